@@ -1,5 +1,6 @@
 import { Piscina } from 'piscina'
 import { errorOf } from './crash.ts'
+import { guardExitsOf, guardProcessExit } from './exit-guard.ts'
 
 export interface JobPoolOptions {
   /** Maximum number of threads. They are started on demand, and end after `idleMs`. */
@@ -50,6 +51,7 @@ export class JobPool {
   constructor({ threadsMax, queueMax, idleMs = 10_000, heapMbMax, youngHeapMbMax }: JobPoolOptions) {
     this.#threadsMax = threadsMax
     this.#queueMax = queueMax
+    guardProcessExit()
     this.#pool = new Piscina({
       minThreads: 0,
       maxThreads: threadsMax,
@@ -82,7 +84,7 @@ export class JobPool {
     let stopped: 'time-out' | 'aborted' | undefined
     const stopFor = (reason: 'time-out' | 'aborted'): void => {
       stopped ??= reason
-      stop.abort()
+      guardExitsOf(this.#pool, () => stop.abort())
     }
     const onAbort = (): void => stopFor('aborted')
     const timer = timeoutMs === Number.POSITIVE_INFINITY ? undefined : setTimeout(stopFor, timeoutMs, 'time-out')
@@ -134,7 +136,7 @@ export class JobPool {
   async close(): Promise<void> {
     this.#closed = true
     for (const wait of this.#waiting.splice(0)) wait(false)
-    await this.#pool.destroy()
+    await guardExitsOf(this.#pool, () => this.#pool.destroy())
   }
 
   /** Waits for a free thread, which the job then takes over. @returns false if the job was aborted or the pool closed */

@@ -3,6 +3,7 @@ import nodeEndpoint from 'comlink/dist/umd/node-adapter.js'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type ResourceLimits, Worker } from 'node:worker_threads'
 import type { Cancellable, Clock } from './clock.ts'
 import { errorOf } from './crash.ts'
+import { guardExit, guardProcessExit, terminateThread } from './exit-guard.ts'
 import type { SharedLogLevel } from './shared-log-level.ts'
 import type { Movable, ThreadBirth, ThreadControl, ThreadNews } from './thread-protocol.ts'
 
@@ -47,6 +48,7 @@ export class ThreadLife {
   readonly #control: MessagePort
   readonly #news: MessagePort
   readonly #counter: Int32Array
+  readonly #mayExit = new Int32Array(new SharedArrayBuffer(4))
   readonly #waiting = new Set<(error: Error) => void>()
   #heartbeat: Cancellable | undefined = undefined
   #lastBeat = 0
@@ -71,9 +73,11 @@ export class ThreadLife {
       news: news.port2,
       heartbeat: shared,
       heartbeatMs,
+      mayExit: this.#mayExit.buffer,
       incarnationBase,
       logLevel: logLevel.shared
     }
+    guardProcessExit()
     this.#worker = new Worker(options.module, {
       name,
       workerData: { birth },
@@ -149,6 +153,7 @@ export class ThreadLife {
     } catch (error) {
       this.#cause ??= errorOf(error)
     }
+    this.#allowExit()
     try {
       if (!this.#over) await this.ask('stop', stopMs, remote => remote.stop())
     } catch (error) {
@@ -169,13 +174,20 @@ export class ThreadLife {
     const timer = this.#clock.after(exitMs, () =>
       this.#events.stuck(new Error(`the thread ${name} could not be terminated within ${exitMs} ms`, { cause }))
     )
-    void this.#worker.terminate()
+    void terminateThread(this.#worker)
     await this.#exited
     timer.cancel()
   }
 
+  #allowExit(): void {
+    guardExit(this.#worker)
+    Atomics.store(this.#mayExit, 0, 1)
+    Atomics.notify(this.#mayExit, 0)
+  }
+
   #onNews(news: ThreadNews): void {
     if (this.#over) return
+    if (news.kind === 'exiting') this.#allowExit()
     if (news.kind === 'gave-up' && this.#cause === undefined) {
       this.#cause = Object.assign(new Error(news.error), { stack: news.stack })
       // The thread may hold locks, so it gets a chance to release them.

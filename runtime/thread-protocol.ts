@@ -18,6 +18,8 @@ export interface ThreadBirth {
   /** A 32-bit counter that the thread's event loop increments. */
   readonly heartbeat: SharedArrayBuffer
   readonly heartbeatMs: number
+  /** A 32-bit flag that the main thread sets once it guards the thread's exit (`exit-guard.ts`). */
+  readonly mayExit: SharedArrayBuffer
   /** First incarnation number of the thread; unique to each life. */
   readonly incarnationBase: number
   /** Memory of a `SharedLogLevel`. */
@@ -39,7 +41,7 @@ export type ThreadNews =
   | { readonly kind: 'crash'; readonly report: CrashReport }
   /** For the program of the main thread. */
   | { readonly kind: 'told'; readonly name: string; readonly argument: unknown }
-  /** The thread is exiting. Its sockets close slightly later, and the main thread is notified of the exit after that. */
+  /** The thread is exiting, and waits for `mayExit`. Then its sockets close, and the main thread is notified of the exit. */
   | { readonly kind: 'exiting' }
   /** The thread's final counters, sent before it ends. */
   | { readonly kind: 'figures'; readonly figures: readonly MetricSnapshot[] }

@@ -40,6 +40,9 @@ export interface Seat {
 /** A thread that still runs this long after its stop says what keeps it. The main thread terminates it after `exitMs`. */
 const lingerMs = 1_000
 
+/** How long a thread that ends by itself waits for the main thread to guard its exit. */
+const guardWaitMsMax = 1_000
+
 /**
  * Runs a thread. Call it once, at the end of the thread's module. An uncaught exception ends the thread, and the main thread
  * replaces it.
@@ -62,6 +65,7 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
     if (hasStopped) return
     tell({ kind: 'exiting' })
     tellFigures()
+    Atomics.wait(new Int32Array(birth.mayExit), 0, 0, guardWaitMsMax)
   })
   const seat: Seat = {
     name: birth.name,

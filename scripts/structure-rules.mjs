@@ -68,6 +68,7 @@ export const adapters = [
   'runtime/worker-host.ts',
   'runtime/worker-thread.ts',
   'runtime/thread-life.ts',
+  'runtime/exit-guard.ts',
   'runtime/jobs.ts',
   'runtime/garbage-collection.ts',
   'runtime/port-bus.ts',

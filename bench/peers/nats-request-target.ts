@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { tokenUser } from '../../api/client/client-options.ts'
+import { terminateThread } from '../../runtime/exit-guard.ts'
 import type { NatsEcho } from './nats-echo-thread.ts'
 import { NatsRequester } from './nats-requester.ts'
 import { OperationFailure, type Target } from './target.ts'
@@ -23,7 +24,7 @@ export async function openNatsRequest({ servers, token }: NatsRequestOptions): P
   const subject = `_INBOX.${randomBytes(8).toString('hex')}.echo`
   let thread: Worker | undefined
   const close = async (): Promise<void> => {
-    await thread?.terminate()
+    if (thread !== undefined) await terminateThread(thread)
     await requester.close()
   }
   try {

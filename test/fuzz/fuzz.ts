@@ -1,6 +1,7 @@
 // npm run fuzz: tries the parsers of outside input with damaged and hostile inputs. See docs/testing.md.
 import { parseArgs } from 'node:util'
 import { Worker } from 'node:worker_threads'
+import { terminateThread } from '../../runtime/exit-guard.ts'
 import type { FuzzOrder, FuzzReport } from './fuzz-worker.ts'
 import { inputOf } from './fuzzed-parser.ts'
 import { type Finding, type ParserTally, tryCase } from './fuzzer.ts'
@@ -46,7 +47,7 @@ async function run(inputs: number, seed: number): Promise<void> {
   let findings = 0
   let tallies: readonly ParserTally[] = []
   await new Promise<void>((resolve, reject) => {
-    const stop = (): void => void worker.terminate().then(() => resolve())
+    const stop = (): void => void terminateThread(worker).then(() => resolve())
     const watch = watchProgress(progress, () => {
       findings++
       stop()

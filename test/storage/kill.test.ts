@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { MessageChannel, Worker } from 'node:worker_threads'
 import t from 'tap'
 import type { Key } from '../../model/key.ts'
+import { terminateThread } from '../../runtime/exit-guard.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { tableDamage, walkTable } from '../../storage/table-check.ts'
 import type { TableWriterRequest } from '../../storage/table-writer-protocol.ts'
@@ -67,7 +68,7 @@ void t.test(
           if (++seen === count) resolve()
         })
       })
-      await worker.terminate()
+      await terminateThread(worker)
       port1.close()
       first += 100_000
       const report = await supervisor.recover(0)

@@ -1,0 +1,59 @@
+import { setFlagsFromString } from 'node:v8'
+import { isMainThread, type Worker } from 'node:worker_threads'
+
+/**
+ * Keeps Node 20 from aborting the whole process when a thread ends.
+ *
+ * Node forgets a thread's task queue before V8 stops compiling for that thread. If the compiler then finds a garbage collection
+ * due, it posts a task to that queue, and an assertion in `NodePlatform::ForIsolate` fails. So these tasks are switched off
+ * while a thread ends. Meanwhile, the other threads collect garbage as they allocate.
+ */
+const isNeeded = Number.parseInt(process.versions.v8, 10) < 12
+
+/** The threads that are ending. V8's flags belong to the process, so this set belongs to no supervisor. */
+const ending = new Set<object>()
+let guardsProcessExit = false
+
+function begin(thread: object): void {
+  if (isNeeded && ending.size === 0) setFlagsFromString('--no-incremental-marking-task')
+  ending.add(thread)
+}
+
+function finish(thread: object): void {
+  ending.delete(thread)
+  if (isNeeded && ending.size === 0) setFlagsFromString('--incremental-marking-task')
+}
+
+/** Guards the process until this thread has exited. Call it before the thread begins to end. Idempotent. */
+export function guardExit(thread: Worker): void {
+  const hasExited = thread.threadId === -1
+  if (hasExited || ending.has(thread)) return
+  begin(thread)
+  thread.once('exit', () => finish(thread))
+}
+
+/** Guards the exits of those threads that `end` removes from a pool. */
+export function guardExitsOf<T>(pool: { readonly threads: readonly Worker[] }, end: () => T): T {
+  const before = pool.threads
+  begin(pool)
+  try {
+    return end()
+  } finally {
+    const remaining = new Set(pool.threads)
+    for (const thread of before) if (!remaining.has(thread)) guardExit(thread)
+    finish(pool)
+  }
+}
+
+/** Guards the exit of the process, which terminates all threads that still run. Idempotent. */
+export function guardProcessExit(): void {
+  if (!isNeeded || !isMainThread || guardsProcessExit) return
+  guardsProcessExit = true
+  process.once('exit', () => begin(process))
+}
+
+/** Like `thread.terminate()`, but guarded. */
+export async function terminateThread(thread: Worker): Promise<void> {
+  guardExit(thread)
+  await thread.terminate()
+}
