@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { drive } from './peers/load.ts'
 import { capacityOf } from '../model/capacity/capacity.ts'
 import { totalOf } from '../model/capacity/capacity-demand.ts'
@@ -8,7 +9,6 @@ import { within } from './capacity/deviation.ts'
 import { type StoredPairs, storedPairs, valueBytes } from './targets/pairs.ts'
 import { diskBytes, memoryMb } from './targets/processes.ts'
 import { askTargets, say } from './targets/setting.ts'
-import { sleep } from './targets/waiting.ts'
 
 /*
  * `node build/bench/capacity.js [--quick] [--keys 1000000] [--data DIR] [--json]`
@@ -67,7 +67,7 @@ async function afterWork(
   await drive(() => stored.get(), { inFlight, rate: 0, seconds })
   say('comparing the Merkle trees')
   await stored.cluster.compareReplicas()
-  await sleep(pauseMs)
+  await wait(pauseMs)
   const medianMb = (field: 'Pss' | 'Pss_Anon'): number =>
     median(stored.cluster.hosts.map(host => memoryMb(host.pids, field) ?? Number.NaN))
   const anonymousMb = medianMb('Pss_Anon')

@@ -10,6 +10,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { Agent, request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { connect, type NatsConnection } from 'nats'
 import { devHosts } from '../deploy/dev.ts'
 import { median } from './allocation.ts'
@@ -18,7 +19,6 @@ import { claimBasePort } from './peers/free-ports.ts'
 import { ask } from './question.ts'
 import { PacedLoad } from './targets/paced-load.ts'
 import { TargetHost } from './targets/target-host.ts'
-import { sleep } from './targets/waiting.ts'
 
 const keys = 1_000
 const settleMs = 2_000
@@ -81,9 +81,9 @@ await ask('How much slower are requests beside connections that idle or are slow
     nats = await connect({ servers: host.nats })
     const works = { HTTP: overHttp(httpPort, agent), NATS: overNats(nats) }
     const measured = async (when: string): Promise<Record<string, number>> => {
-      await sleep(settleMs)
+      await wait(settleMs)
       const loads = Object.entries(works).map(([door, work]) => [door, new PacedLoad(work, rate / 2)] as const)
-      await sleep(seconds * 1_000)
+      await wait(seconds * 1_000)
       const p99s: Record<string, number> = {}
       for (const [door, load] of loads) {
         const { operations, p50Ms, p99Ms, failed, failures } = await load.end()

@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { keyClassesOf } from '../actors/ring/key-classes.ts'
 import { type StoreResources, storeResources, type StoreSettings } from '../actors/vnode/store-resources.ts'
 import { VnodeTree } from '../actors/vnode/vnode-tree.ts'
@@ -103,7 +104,7 @@ await ask('What does a Merkle tree cost a vnode: to update it on a write, and to
   }
   const measure = async (title: string): Promise<void> => {
     system.send(self, { kind: 'measure', title })
-    await new Promise(resolve => setTimeout(resolve, 0))
+    await wait(0)
   }
 
   await measure('a write, tree not built')

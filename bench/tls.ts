@@ -8,6 +8,7 @@ import { once } from 'node:events'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { runBench } from './peers/bench.ts'
 import type { StartedCluster } from './peers/bench-options.ts'
@@ -42,7 +43,7 @@ async function allUp(servers: readonly string[], ca: string | undefined, hosts: 
       last = error
     }
     if (performance.now() > end) throw new Error(`fewer than ${hosts} hosts were up after ${upMsMax} ms`, { cause: last })
-    await new Promise(resolve => setTimeout(resolve, 200))
+    await wait(200)
   }
 }
 

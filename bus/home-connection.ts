@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { Writer } from './codec.ts'
 import { NatsLink, type NatsLinkOptions } from './nats-link.ts'
 import { withoutNames } from './nats-tls.ts'
@@ -73,7 +74,7 @@ export class HomeConnection {
   async ready(): Promise<void> {
     while (!(await this.#link.isRead(answerMsMax))) {
       if (this.#isClosed || this.#link.hasEnded) throw new Error('the connection was closed')
-      await after(pauseMsMin)
+      await wait(pauseMsMin)
     }
   }
 
@@ -96,12 +97,12 @@ export class HomeConnection {
   /** The server has announced that it is about to end. */
   #leaveBehind(before: NatsLink): Promise<void> {
     return this.#move(before, async () => {
-      await after(Math.random() * spreadMs)
+      await wait(Math.random() * spreadMs)
       while (!this.#isClosed && before.connected) {
         const next = await this.#openBeside(before)
         if (next !== undefined && next.address !== before.address && (await known(next)) !== undefined) return next
         await next?.close(0).catch(() => {})
-        await after(pauseMsMin)
+        await wait(pauseMsMin)
       }
       return undefined
     })
@@ -174,7 +175,7 @@ export class HomeConnection {
     if (this.#options.others === undefined || this.#isMoving || this.#isClosed) return
     this.#isMoving = true
     let pauseMs = left.connected ? 0 : lostMs
-    await after(pauseMs + Math.random() * spreadMs)
+    await wait(pauseMs + Math.random() * spreadMs)
     while (this.#isAway(left)) {
       const next = await this.#openBeside(left)
       if (next !== undefined && this.#isAway(left)) {
@@ -183,7 +184,7 @@ export class HomeConnection {
       }
       await next?.close(0)
       pauseMs = Math.min(Math.max(pauseMs * 2, pauseMsMin), pauseMsMax)
-      if (this.#isAway(left)) await after(pauseMs * (0.5 + Math.random() / 2))
+      if (this.#isAway(left)) await wait(pauseMs * (0.5 + Math.random() / 2))
     }
     this.#isMoving = false
     if (!this.#link.connected) void this.#seek(this.#link)
@@ -224,8 +225,4 @@ export class HomeConnection {
     await next.close(0)
     return undefined
   }
-}
-
-function after(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }

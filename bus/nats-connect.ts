@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { connect, type ConnectionOptions, errors, type NatsConnection } from 'nats'
 
 /** How often a server has to end a connection that has just begun. */
@@ -28,7 +29,7 @@ export async function connectToNats(options: ConnectionOptions): Promise<NatsCon
       // The library tries no other server after one that ended the connection.
       if (Array.isArray(first.servers)) first.servers = [...first.servers.slice(1), ...first.servers.slice(0, 1)]
       const pauseMs = pausesMs[Math.min(failures, pausesMs.length) - 1]!
-      await new Promise(resolve => setTimeout(resolve, pauseMs * (0.5 + Math.random() / 2)))
+      await wait(pauseMs * (0.5 + Math.random() / 2))
     }
   }
 }

@@ -4,6 +4,7 @@ import { chmod, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Writable } from 'node:stream'
+import { setTimeout as wait } from 'node:timers/promises'
 import type { LeafPort } from './interest.ts'
 import type { NatsBinary } from './nats-binary.ts'
 import { type Credentials, type NatsConfig, natsConfigText, type NatsPorts, type NatsUser } from './nats-config.ts'
@@ -341,7 +342,7 @@ async function portsOf(running: Running, directory: string, hasMonitor: boolean)
       )
     const ports = await readPorts(join(directory, `nats-server_${running.child.pid}.ports`), hasMonitor)
     if (ports !== undefined) return { ...ports, ...(await leafPortOf(running)) }
-    await new Promise(resolve => setTimeout(resolve, readyPollMs))
+    await wait(readyPollMs)
   }
   throw new Error(`nats-server was not ready within ${readyMsMax} ms: ${running.lines.join(' | ')}`)
 }
@@ -365,7 +366,7 @@ async function leafPortOf({ lines }: Running): Promise<Pick<NatsPorts, 'leaf'>> 
       const [, port] = /Listening for leafnode connections on .*:(\d+)$/.exec(line) ?? []
       if (port !== undefined) return { leaf: Number(port) }
     }
-    await new Promise(resolve => setTimeout(resolve, readyPollMs))
+    await wait(readyPollMs)
   }
   return {}
 }

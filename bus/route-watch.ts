@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { createInbox, type NatsConnection } from 'nats'
 import type { PeerConnection } from '../model/peer-connection.ts'
 import { monitorSubject, serverPingSubject } from './subject.ts'
@@ -135,7 +136,7 @@ export class RouteWatch {
       }
     })
     connection.publish(serverPingSubject, '', { reply: inbox })
-    await new Promise(resolve => setTimeout(resolve, answerMsMax))
+    await wait(answerMsMax)
     subscription.unsubscribe()
     return names
   }

@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { NatsLink } from './nats-link.ts'
 
 /** Attempts to reach a server that is not about to end, since servers are chosen at random. */
@@ -49,16 +50,12 @@ export async function connectToOther(
 }
 
 export function lingering(): Promise<void> {
-  return after(lingerMs)
-}
-
-function after(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
+  return wait(lingerMs)
 }
 
 /** Waits until every server knows the subscriptions of that connection. @returns undefined if it was lost meanwhile */
 export async function known(link: NatsLink): Promise<NatsLink | undefined> {
   await link.flush().catch(() => {})
-  await after(knownMs)
+  await wait(knownMs)
   return link.connected ? link : undefined
 }

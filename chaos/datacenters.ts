@@ -1,9 +1,9 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { ReplicationShown } from '../api/admin/admin-replication.ts'
 import { StoreError } from '../api/client/errors.ts'
 import type { ChaosCluster } from './chaos-cluster.ts'
 import type { Cut } from './network.ts'
 import { type Stage, withStore } from './scenario.ts'
-import { pause } from './shell.ts'
 import { workloadBucket, workloadKey } from './load-client.ts'
 import { codeOf } from './workload.ts'
 
@@ -45,7 +45,7 @@ export async function checkNothingOwed({ cluster, report }: Stage, sinceMs: numb
     const wrong = shown === undefined ? [`${witness!.name} does not tell`] : faultsOf(shown, cluster.hosts.length)
     const tookMs = performance.now() - sinceMs
     if (wrong.length > 0 && tookMs < bothEqualMsMax) {
-      await pause(againMs)
+      await wait(againMs)
       continue
     }
     const sum = (name: 'created' | 'delivered' | 'superseded' | 'pending'): number =>

@@ -1,8 +1,8 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { ChaosCluster } from './chaos-cluster.ts'
 import { carryOut, obstacleOf, type PlannedFault, planFaults, textOf } from './faults.ts'
 import { HostNeeds } from './host-needs.ts'
 import { checkHealed, setStage, type StageOptions, startLoad, tellEnds } from './scenario.ts'
-import { pause } from './shell.ts'
 import { SeededRandom } from '../runtime/random.ts'
 
 /** Clients work while faults occur as drawn from the seed. Then everything is healed, and the clients' ledger is checked. */
@@ -50,9 +50,9 @@ async function injectAll(
   const busy = new Set<number>()
   const running: Promise<void>[] = []
   for (const fault of plan) {
-    await pause(Math.max(0, fault.atMs - (performance.now() - startMs)))
+    await wait(Math.max(0, fault.atMs - (performance.now() - startMs)))
     running.push(carryOut(fault, cluster, busy, hosts => told(fault, hosts)))
   }
-  await pause(Math.max(0, spanMs - (performance.now() - startMs)))
+  await wait(Math.max(0, spanMs - (performance.now() - startMs)))
   await Promise.all(running)
 }

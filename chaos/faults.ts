@@ -1,9 +1,9 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { Random } from '../runtime/random.ts'
 import type { ChaosCluster } from './chaos-cluster.ts'
 import type { Ground } from './ground.ts'
 import type { Cut, Loss } from './network.ts'
 import type { FaultKind } from './options.ts'
-import { pause } from './shell.ts'
 
 /** One fault, completely drawn in advance. The same seed gives the same faults, whatever the cluster does. */
 export interface PlannedFault {
@@ -129,7 +129,7 @@ export async function carryOut(
   if (fault.cuts.length > 0) {
     told(fault.hosts)
     await cluster.network?.cut(fault.cuts)
-    await pause(fault.durationMs)
+    await wait(fault.durationMs)
     return await cluster.network?.reconnect(fault.cuts)
   }
   const free = fault.hosts.filter(number => !busy.has(number)).slice(0, fault.count)
@@ -140,7 +140,7 @@ export async function carryOut(
   try {
     await Promise.all(hosts.map(number => begin(fault, cluster, number)))
     if (fault.kind === 'power' && hosts.length > 0) await cluster.losePower(hosts)
-    await pause(fault.durationMs)
+    await wait(fault.durationMs)
     for (const number of hosts) end(fault, cluster, number)
   } finally {
     for (const number of hosts) busy.delete(number)

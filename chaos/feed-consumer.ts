@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { Store } from '../api/client/store.ts'
 import type { StoreChange } from '../api/client/change-feed.ts'
 
@@ -81,7 +82,7 @@ export async function followThroughFaults(connect: () => Promise<Store>, faults:
       } catch {
         // The outcome may be unknown, so nothing is expected of this write.
       }
-      await new Promise(resolve => setTimeout(resolve, writePauseMs * 2 * Math.random()))
+      await wait(writePauseMs * 2 * Math.random())
     }
     await store.close()
   }
@@ -91,7 +92,7 @@ export async function followThroughFaults(connect: () => Promise<Store>, faults:
   await load
   const sinceMs = performance.now()
   const missed = (): string[] => [...written].filter(each => !received.has(each))
-  while (missed().length > 0 && performance.now() < sinceMs + lateMsMax) await new Promise(resolve => setTimeout(resolve, 100))
+  while (missed().length > 0 && performance.now() < sinceMs + lateMsMax) await wait(100)
   const lateMs = performance.now() - sinceMs
   stop.abort()
   await consuming

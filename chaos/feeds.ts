@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { connect } from '../api/client/client.ts'
 import { DevCluster } from '../deploy/dev.ts'
@@ -32,10 +33,10 @@ try {
     () => connect({ servers: cluster.servers }),
     async () => {
       while (performance.now() < untilMs) {
-        await new Promise(resolve => setTimeout(resolve, killMs))
+        await wait(killMs)
         cluster.processOf(cluster.hosts[kills++ % cluster.hosts.length]!.name)?.kill('SIGKILL')
       }
-      await new Promise(resolve => setTimeout(resolve, killMs))
+      await wait(killMs)
     }
   )
   say(JSON.stringify({ kills, ...outcome, missed: outcome.missed.slice(0, 20), missed_count: outcome.missed.length }))

@@ -1,6 +1,6 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { ChaosHost } from './chaos-host.ts'
 import type { Report } from './report.ts'
-import { pause } from './shell.ts'
 
 /** Time after healing within which every hint has to be delivered. */
 const deliveredMsMax = 30_000
@@ -30,7 +30,7 @@ export async function checkHints(hosts: readonly ChaosHost[], report: Report): P
     const isOver = performance.now() - startMs > deliveredMsMax
     // While hints are being delivered, the counters are not read at the same moment.
     if ((pending > 0 || unbalanced.length > 0) && !isOver) {
-      await pause(againMs)
+      await wait(againMs)
       continue
     }
     report.figure('hints', {

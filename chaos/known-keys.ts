@@ -1,7 +1,7 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { connect } from '../api/client/client.ts'
 import type { ChaosHost } from './chaos-host.ts'
 import { type Stage, withStore } from './scenario.ts'
-import { pause } from './shell.ts'
 import { codeOf } from './workload.ts'
 
 const bucket = 'known'
@@ -31,7 +31,7 @@ export function watchKnown(
   const end = new AbortController()
   const watch = async (host: ChaosHost): Promise<void> => {
     for (let number = 0; !end.signal.aborted; number = (number + 1) % count) {
-      await pause(againMs)
+      await wait(againMs)
       try {
         const value = await readAt(host, nameOf(number))
         note(value === nameOf(number) ? 'right' : 'wrong')

@@ -1,10 +1,10 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { Store } from '../api/client/store.ts'
 import type { ConsistencyLevel } from '../model/quorum.ts'
 import type { Random } from '../runtime/random.ts'
 import type { ChaosHost } from './chaos-host.ts'
 import type { Ledger } from './ledger.ts'
 import type { WorkloadKind } from './options.ts'
-import { pause } from './shell.ts'
 import type { Tally } from './tally.ts'
 
 export interface Client {
@@ -43,7 +43,7 @@ export const workloadBucket: Readonly<Record<WorkloadKind, string>> = Object.fre
 export async function forever({ stop, random, pauseMs }: Client, step: () => Promise<void>): Promise<void> {
   while (!stop.aborted) {
     await step()
-    await pause(random.below(pauseMs))
+    await wait(random.below(pauseMs))
   }
 }
 

@@ -1,6 +1,7 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { Store } from '../api/client/store.ts'
 import type { ChaosHost } from './chaos-host.ts'
-import { eachOf, pause } from './shell.ts'
+import { eachOf } from './shell.ts'
 
 const inFlight = 16
 const readTimeoutMs = 10_000
@@ -57,7 +58,7 @@ export async function waitForEquality(
     open = still
     const tookMs = performance.now() - startMs
     if (open.size === 0 || tookMs > timeoutMs) return { tookMs, unequal: open }
-    await pause(againMs)
+    await wait(againMs)
   }
 }
 

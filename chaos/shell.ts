@@ -1,4 +1,5 @@
 import { execFile, execFileSync } from 'node:child_process'
+import { setTimeout as wait } from 'node:timers/promises'
 
 /** Runs a system program. @returns its output @throws {Error} it failed; the message includes its output */
 export function run(program: string, ...args: readonly string[]): Promise<string> {
@@ -31,13 +32,9 @@ export async function until(what: string, holds: () => boolean | Promise<boolean
   const startMs = performance.now()
   while (!(await holds())) {
     if (performance.now() - startMs > timeoutMs) throw new Error(`not within ${timeoutMs} ms: ${what}`)
-    await pause(50)
+    await wait(50)
   }
   return performance.now() - startMs
-}
-
-export function pause(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }
 
 /** Calls `work` for each item, with at most this many calls at a time. */

@@ -8,6 +8,7 @@ import { type ActorFlags, addActorOptions, placeOf } from './actor-options.ts'
 import type { Cluster } from './cluster.ts'
 import { interruptible } from './interruption.ts'
 import { wholeOption, withCluster } from './options.ts'
+import { pause } from './pause.ts'
 import { counted } from './quantity.ts'
 import { jsonLine } from './silent-host.ts'
 import { tableOf } from './table.ts'
@@ -51,7 +52,7 @@ async function watchedFor(terminal: Terminal, cluster: Cluster, actor: string, f
   const begun = await cluster.admin('actor-watch', { ...placeOf(actor, flags), seconds, messages }, timeout)
   const { host, actor: named, left_ms: leftMs } = shaped<Watched>(begun, 'handled', 'actor-watch')
   await terminal.errors.write(`${printable(named)} of ${host} for ${seconds} s …\n`)
-  await interruptible(terminal, signal => pause(terminal, leftMs, signal))
+  await interruptible(terminal, signal => pause(terminal.clock, leftMs, signal))
   const listed: WatchedMessage[] = []
   for (;;) {
     const after = listed.at(-1)?.number ?? 0
@@ -83,14 +84,4 @@ async function textOf({ output }: Terminal, { handled, messages, kinds }: Watche
   const table = await tableOf(output, ['KIND', 'MESSAGES', 'BYTES', 'TOOK', 'SLOWEST'], sums)
   const first = rows.length < handled ? `, the first ${rows.length} above` : ''
   return `${list}${list === '' ? '' : '\n'}${table}${counted(handled, 'message')}${first}; times in ms\n`
-}
-
-function pause({ clock }: Terminal, ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise(resolve => {
-    const timer = clock.after(ms, resolve)
-    signal.addEventListener('abort', () => {
-      timer.cancel()
-      resolve()
-    })
-  })
 }

@@ -4,6 +4,7 @@ import { shaped } from '../api/admin/reply-shape.ts'
 import type { Cluster } from './cluster.ts'
 import { interruptible } from './interruption.ts'
 import { addConnectionOptions, type ConnectionFlags, timeoutOption, wholeOption, withCluster } from './options.ts'
+import { pause } from './pause.ts'
 import { stageChange } from './plan-text.ts'
 import { jsonLine } from './silent-host.ts'
 import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
@@ -70,7 +71,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
           const text = textOf(shown)
           if (flags.json !== true && text !== said) await terminal.output.write(`${text}\n`)
           said = text
-          await new Promise<void>(resolve => void terminal.clock.after(lookMs, resolve))
+          await pause(terminal.clock, lookMs)
           shown = await ask('tell')
         }
         return signal.aborted

@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { systemClock } from '../runtime/system-clock.ts'
 import { DirectoryLock } from '../storage/directory-lock.ts'
 
@@ -13,7 +14,7 @@ export async function lockData(directory: string): Promise<DirectoryLock> {
       return DirectoryLock.take(directory)
     } catch (error) {
       if (systemClock.now() > deadlineMs) throw error
-      await new Promise(resolve => setTimeout(resolve, lockPollMs))
+      await wait(lockPollMs)
     }
   }
 }

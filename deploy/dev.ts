@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync, renameSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { restartWindow } from '../model/restart-window.ts'
 import { systemClock } from '../runtime/system-clock.ts'
@@ -142,7 +143,7 @@ export class DevCluster {
         if (this.#stillborn !== undefined) throw new Error(this.#stillborn)
         if (systemClock.now() > deadlineMs)
           throw new Error(`${host.name} is not ready after ${waitMs / 1000} s: its log is above`)
-        await new Promise(resolve => setTimeout(resolve, readyPollMs))
+        await wait(readyPollMs)
       }
     }
     this.#isReady = true

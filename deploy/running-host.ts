@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { Store } from '../api/client/store.ts'
 import type { User } from '../model/access/user-table.ts'
 import type { NatsBus } from '../bus/nats-bus.ts'
@@ -253,7 +254,7 @@ export class RunningHost implements Host {
   async #takeLeave(): Promise<void> {
     if (this.#nats === undefined) return
     this.#nats.announceEnd()
-    await new Promise(resolve => setTimeout(resolve, farewellMs))
+    await wait(farewellMs)
   }
 
   /** Ends the host after an error that it cannot recover from. Its supervisor restarts it, with its data from disk. */

@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { type RingKeeperReply, ringKeeperOf } from '../../actors/membership/ring-keeper-protocol.ts'
 import {
@@ -101,13 +102,13 @@ export class BucketAdmin {
       const { table, defaults } = await this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, spreadMsMax)
       return propertiesOf(table, bucket, defaults).type === type
     }
-    const wait = async (host: HostView): Promise<void> => {
+    const waitFor = async (host: HostView): Promise<void> => {
       while (performance.now() < untilMs) {
         if (await isKnownBy(host).catch(() => !isConsistent)) return void untold.delete(host)
-        await new Promise(resolve => setTimeout(resolve, spreadPauseMs))
+        await wait(spreadPauseMs)
       }
     }
-    await Promise.all(hosts.filter(isReachable).map(wait))
+    await Promise.all(hosts.filter(isReachable).map(waitFor))
     if (isConsistent && untold.size > 0) throw errorOf(notToldFault(bucket, [...untold]))
   }
 

@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type UserKeeperMessage, type UserKeeperReply, userKeeperOf } from '../../actors/membership/user-keeper-protocol.ts'
 import { hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
@@ -132,7 +133,7 @@ export class UserAdmin {
     while (performance.now() < untilMs) {
       const table = await this.#ask(host, { kind: 'describe-users' }).catch(() => undefined)
       if (table !== undefined && mergeUsers(table, changed) === table) return true
-      await new Promise(resolve => setTimeout(resolve, spreadPauseMs))
+      await wait(spreadPauseMs)
     }
     return false
   }

@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { hostnameOf } from '../../bus/nats-tls.ts'
 import { serversBeside } from '../../bus/server-change.ts'
 import { firstToGreet } from '../../bus/server-greeting.ts'
@@ -96,7 +97,7 @@ export class StandingConnection {
       this.#current = undefined
       this.#interruption ??= { fromMs: connection.provenMs, why }
       const pauseMs = why === 'server-silent' ? Math.random() * spreadMs : 0
-      void after(pauseMs).then(() => this.#search(connection.address))
+      void wait(pauseMs).then(() => this.#search(connection.address))
     })
     void connection.leaving.then(() => {
       if (this.#leaving.size >= leavingMax) this.#leaving.clear()
@@ -118,7 +119,7 @@ export class StandingConnection {
     this.#isSearching = true
     while (!this.#isClosed && (this.#current === undefined || this.#leaving.has(this.#current.serverId))) {
       const next = await this.#open(left)
-      if (next === undefined) await after(pauseMsMin + Math.random() * pauseMsSpread)
+      if (next === undefined) await wait(pauseMsMin + Math.random() * pauseMsSpread)
       else if (!(await this.#moveTo(next))) await next.close()
     }
     this.#isSearching = false
@@ -127,11 +128,11 @@ export class StandingConnection {
   /** @returns false if the server stopped or fell silent meanwhile */
   async #moveTo(next: ServerConnection): Promise<boolean> {
     this.#options.opened(next)
-    const isHeard = await Promise.race([next.flush().then(() => true), after(answerMsMax).then(() => false)]).catch(() => false)
+    const isHeard = await Promise.race([next.flush().then(() => true), wait(answerMsMax).then(() => false)]).catch(() => false)
     if (!isHeard || this.#isClosed) return false
     // Requests can already use the new connection.
     if (this.#current === undefined) this.#use(next)
-    await after(knownMs)
+    await wait(knownMs)
     const before = this.#current === next ? undefined : this.#current
     if (!next.isOpen || this.#isClosed) {
       this.#use(before)
@@ -148,7 +149,7 @@ export class StandingConnection {
 
   async #retire(connection: ServerConnection): Promise<void> {
     this.#replaced.add(connection)
-    await after(lingerMs)
+    await wait(lingerMs)
     await connection.retire()
     this.#replaced.delete(connection)
   }
@@ -173,8 +174,4 @@ export class StandingConnection {
     }
     return undefined
   }
-}
-
-function after(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }

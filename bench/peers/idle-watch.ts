@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { loadClock } from './load.ts'
 import { readStat } from './process-cpu.ts'
 import type { Target } from './target.ts'
@@ -22,7 +23,7 @@ export async function untilIdle(
   let fromMs = loadClock.now()
   let from = cpuMicrosecondsOf(processes)
   while (loadClock.now() < endMs && !stopped()) {
-    await new Promise(resolve => setTimeout(resolve, windowMs))
+    await wait(windowMs)
     const toMs = loadClock.now()
     const to = cpuMicrosecondsOf(processes)
     if ((to - from) / 1000 <= (toMs - fromMs) * idleShareMax) return
@@ -96,7 +97,7 @@ export async function timeUntilIdle(
   if (processes.length === 0) return undefined
   const watch = new IdleWatch(rule, loadClock.now(), cpuMicrosecondsOf(processes))
   while (!stopped()) {
-    await new Promise(resolve => setTimeout(resolve, rule.windowMs))
+    await wait(rule.windowMs)
     const result = watch.read(loadClock.now(), cpuMicrosecondsOf(processes))
     if (result !== undefined) return result
   }

@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { loadClock } from './load.ts'
 import type { SkippedPeer, Target } from './target.ts'
 
@@ -55,7 +56,7 @@ async function storeAll(
         return await store(key, value())
       } catch (error) {
         if (attempt === attemptsMax || stopped()) throw error
-        await new Promise(resolve => setTimeout(resolve, attempt * retryPauseMs))
+        await wait(attempt * retryPauseMs)
       }
     }
   }

@@ -2,6 +2,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import type { TargetProcess } from './target.ts'
 import { PeerProcess, type PeerCommand } from './process.ts'
 
@@ -88,7 +89,7 @@ class Running implements RunningPeer {
       } catch (error) {
         lastError = `: ${error instanceof Error ? error.message : String(error)}`
       }
-      await new Promise(resolve => setTimeout(resolve, pollMs))
+      await wait(pollMs)
     }
     throw new Error(`timed out after ${readyMsMax / 1000} s waiting for ${what}${lastError}`)
   }

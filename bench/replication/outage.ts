@@ -1,4 +1,4 @@
-import { sleep } from '../targets/waiting.ts'
+import { setTimeout as wait } from 'node:timers/promises'
 import type { ReplicatedSystem } from './system.ts'
 
 const writers = 8
@@ -29,14 +29,14 @@ export async function outageOf(system: ReplicatedSystem, afterMs: number): Promi
       } catch {
         failed++
       }
-      await sleep(pauseMs)
+      await wait(pauseMs)
     }
   }
   const all = Promise.all(Array.from({ length: writers }, (_, number) => writer(number)))
-  await sleep(beforeMs)
+  await wait(beforeMs)
   const killedMs = performance.now()
   const killed = await system.kill()
-  await sleep(afterMs)
+  await wait(afterMs)
   stop.abort()
   const endMs = performance.now()
   await all

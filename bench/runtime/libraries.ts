@@ -1,11 +1,11 @@
 import { EventEmitter } from 'node:events'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { systemClock } from '../../runtime/system-clock.ts'
 import { VirtualClock } from '../../runtime/virtual-clock.ts'
 import { ask, type Bench, cpuNs } from '../question.ts'
-import { sleep } from '../targets/waiting.ts'
 import { ping, type Countdown, startPairs } from './bench-system.ts'
 
 /*
@@ -129,9 +129,9 @@ async function nactOnLoop(bench: Bench, { start, spawn, dispatch, stop }: Nact, 
 
 /** Measures CPU per handled message over a period of time. */
 async function onLoop(bench: Bench, what: string, handled: () => number): Promise<void> {
-  await sleep(warmUpMs)
+  await wait(warmUpMs)
   const [before, used] = [handled(), cpuNs()]
-  await sleep(bench.option('seconds', secondsDefault) * 1_000)
+  await wait(bench.option('seconds', secondsDefault) * 1_000)
   const operations = handled() - before
   if (operations === 0) throw new Error(`${what}: no message was handled`)
   bench.row({ what, cpu_ns: (cpuNs() - used) / operations, operations })

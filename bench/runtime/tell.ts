@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { systemClock } from '../../runtime/system-clock.ts'
 import { VirtualClock } from '../../runtime/virtual-clock.ts'
 import { ask, cpuNs } from '../question.ts'
@@ -32,15 +33,11 @@ await ask('What does it cost to send a message to an actor in the same thread, a
     countdown.left = Number.POSITIVE_INFINITY
     for (const to of actors) for (let each = 0; each < inFlight; each++) system.send(to, ping)
     const handled = (): number => system.describe().children.reduce((sum, { mailbox }) => sum + mailbox.handled, 0)
-    await sleep(300)
+    await wait(300)
     const [before, used] = [handled(), cpuNs()]
-    await sleep(bench.option('seconds', 1) * 1_000)
+    await wait(bench.option('seconds', 1) * 1_000)
     const operations = handled() - before
     bench.row({ what: `2 actors, ${inFlight} each, on the event loop`, cpu_ns: (cpuNs() - used) / operations, operations })
     await system.stop()
   }
 })
-
-function sleep(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
-}

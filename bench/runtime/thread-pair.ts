@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { setTimeout as wait } from 'node:timers/promises'
 import type { BusFigures } from '../../bus/bus.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
@@ -49,11 +50,11 @@ export async function measureThreadPair(
     return { messages: sum(one => one.messagesOut), batches: sum(one => one.batchesOut) }
   }
   await first.command('serve', inFlight)
-  await sleep(warmUpMs)
+  await wait(warmUpMs)
   const serversNs = (): number => servers.reduce<number>((sum, pid) => sum + cpuNsOf(pid), 0)
   const before = await sent()
   const [used, serversUsed, since] = [cpuNs(), serversNs(), performance.now()]
-  await sleep(bench.option('seconds', secondsDefault) * 1_000)
+  await wait(bench.option('seconds', secondsDefault) * 1_000)
   const after = await sent()
   const operations = after.messages - before.messages
   // Messages are delivered at most once. If all pings were lost, there is nothing to measure.
@@ -67,8 +68,4 @@ export async function measureThreadPair(
     per_second: (operations / (performance.now() - since)) * 1_000
   })
   await threads.stop()
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }

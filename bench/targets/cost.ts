@@ -1,10 +1,10 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { drive, type Work } from '../peers/load.ts'
 import { median } from '../allocation.ts'
 import { atMost, judged, short } from './judgement.ts'
 import { type StoredPairs, storedPairs } from './pairs.ts'
 import { cpuUs } from './processes.ts'
 import { askTargets, say, type TargetSetting } from './setting.ts'
-import { sleep } from './waiting.ts'
 
 /*
  * `node build/bench/targets/cost.js [--quick] [--pairs 1000000] [--data DIR] [--json]`
@@ -31,7 +31,7 @@ async function measureIdle({ cluster }: StoredPairs, setting: TargetSetting): Pr
   const ms = setting.isQuick ? idleMs / 10 : idleMs
   const { pids } = cluster
   const from = cpuUs(pids)
-  await sleep(ms)
+  await wait(ms)
   return (cpuUs(pids) - from) / ms
 }
 

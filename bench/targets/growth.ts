@@ -1,11 +1,11 @@
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { drive } from '../peers/load.ts'
 import { median } from '../allocation.ts'
 import { atMost, judged, short } from './judgement.ts'
 import { rawBytes, type StoredPairs, storedPairs } from './pairs.ts'
 import { diskBytes, memoryMb } from './processes.ts'
 import { askTargets, say } from './setting.ts'
-import { sleep } from './waiting.ts'
 
 /*
  * `node build/bench/targets/growth.js [--quick] [--pairs 1000000] [--data DIR] [--json]`
@@ -44,7 +44,7 @@ await askTargets('How much disk, memory and start time does a host with a millio
     await drive(() => stored.get(), { inFlight, rate: 0, seconds: setting.seconds * 2 })
     say('comparing the Merkle trees')
     await cluster.compareReplicas()
-    await sleep(setting.isQuick ? 0 : settleMs)
+    await wait(setting.isQuick ? 0 : settleMs)
     const anonymous = cluster.hosts.map(host => memoryMb(host.pids, 'Pss_Anon') ?? Number.NaN)
     return { startMs, startCpuS: median(startCpu), anonymousMb: median(anonymous) }
   }

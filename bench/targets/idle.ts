@@ -1,10 +1,10 @@
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { median } from '../allocation.ts'
 import { atMost, judged } from './judgement.ts'
 import { memoryMb } from './processes.ts'
 import { askTargets, say } from './setting.ts'
 import { TargetCluster } from './target-cluster.ts'
-import { sleep } from './waiting.ts'
 
 /* `node build/bench/targets/idle.js [--quick] [--rounds 3] [--json]` runs real hosts without data, each with its nats-server. */
 const idleMs = 5_000
@@ -23,7 +23,7 @@ await askTargets('How soon is an empty host ready, and how much memory does an i
   bench.row(judged('time to start an empty host', median(starts) / 1_000, atMost(2, 's'), { cpu_s: median(cpu) }))
   const cluster = await TargetCluster.start(join(setting.data, 'idle'), 3)
   setting.atEnd(() => cluster.stop())
-  await sleep(setting.isQuick ? idleQuickMs : idleMs)
+  await wait(setting.isQuick ? idleQuickMs : idleMs)
   const each = cluster.hosts.map(host => memoryMb(host.pids, 'Pss') ?? Number.NaN)
   bench.row(
     judged('memory of an idle host in a cluster of three, with its nats-server', Math.max(...each), atMost(150, 'MB'), {

@@ -1,11 +1,12 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { during, judgeTails, loadText, peakOf } from './load.ts'
 import { atLeast, atMost, judged } from './judgement.ts'
 import { rawBytes, type StoredPairs, storedPairs } from './pairs.ts'
 import { askTargets, say, type TargetSetting } from './setting.ts'
-import { sleep, until } from './waiting.ts'
+import { until } from './waiting.ts'
 
 /*
  * `node build/bench/targets/join.js [--quick] [--pairs 1000000] [--data DIR] [--json]`
@@ -27,7 +28,7 @@ await askTargets('How fast does a joining host get its data, and how much slower
   const stored = await storedPairs(setting, setting.pairs)
   const peak = await peakOf(stored, setting.seconds)
   say('measuring latency before the join')
-  const before = await during(stored, peak / 2, () => sleep(setting.seconds * 1_000))
+  const before = await during(stored, peak / 2, () => wait(setting.seconds * 1_000))
   say('a host joins under load')
   let busy: Transfer | undefined
   const joining = await during(stored, peak / 2, async () => {

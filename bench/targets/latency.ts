@@ -1,8 +1,9 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { connect } from '../../api/client/client.ts'
 import { during, judgeTails, loadText, peakOf } from './load.ts'
 import { type StoredPairs, storedPairs } from './pairs.ts'
 import { askTargets, say } from './setting.ts'
-import { sleep, until } from './waiting.ts'
+import { until } from './waiting.ts'
 
 /*
  * `node build/bench/targets/latency.js [--quick] [--pairs 1000000] [--data DIR] [--json]`
@@ -29,13 +30,13 @@ await askTargets('How far is p99 from p50 at half of peak load, even during rest
   }
   const restart = async (signal: 'SIGTERM' | 'SIGKILL'): Promise<void> => {
     const host = cluster.hosts.at(-1)!
-    await sleep(marginMs)
+    await wait(marginMs)
     await host.stop(signal)
     host.start()
     await cluster.ready()
-    await sleep(marginMs)
+    await wait(marginMs)
   }
-  await judge('undisturbed', () => sleep(setting.seconds * 2_000))
+  await judge('undisturbed', () => wait(setting.seconds * 2_000))
   await judge('a replica restarts after a clean stop', () => restart('SIGTERM'))
   await judge('a replica is killed and restarts', () => restart('SIGKILL'))
   const stale = await missWrites(stored, setting.isQuick ? staleQuick : staleDefault)

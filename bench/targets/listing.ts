@@ -1,9 +1,9 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { drive } from '../peers/load.ts'
 import { atLeast, atMost, judged, short } from './judgement.ts'
 import { PacedLoad } from './paced-load.ts'
 import { type StoredPairs, storedPairs } from './pairs.ts'
 import { askTargets, say } from './setting.ts'
-import { sleep } from './waiting.ts'
 
 /*
  * `node build/bench/targets/listing.js [--quick] [--pairs 1000000] [--data DIR] [--json]`
@@ -28,7 +28,7 @@ await askTargets('How fast are keys listed, and how much slower are gets meanwhi
     return (await gets.end()).p99Ms
   }
   say('measuring gets without a listing')
-  const before = await p99During(() => sleep(setting.seconds * 2_000))
+  const before = await p99During(() => wait(setting.seconds * 2_000))
   say('measuring gets beside a listing')
   let secondsBeside = Number.NaN
   const beside = await p99During(async () => {

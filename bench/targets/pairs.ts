@@ -1,11 +1,11 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import { keysOf, valuesOf } from '../peers/workload.ts'
 import type { Bucket } from '../../api/client/bucket.ts'
 import { connect } from '../../api/client/client.ts'
 import { say, type TargetSetting } from './setting.ts'
 import { TargetCluster } from './target-cluster.ts'
-import { sleep } from './waiting.ts'
 
 export const valueBytes = 100
 const hostCount = 3
@@ -78,7 +78,7 @@ async function fill(bucket: Bucket<Uint8Array>, keys: readonly string[], value: 
         return void (await bucket.put(key, value(), { durability: 'committed' }))
       } catch (error) {
         if (attempt === fillAttemptsMax) throw error
-        await sleep(fillPauseMs)
+        await wait(fillPauseMs)
       }
     }
   }

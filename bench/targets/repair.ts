@@ -1,8 +1,9 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { connect } from '../../api/client/client.ts'
 import { atMost, judged } from './judgement.ts'
 import { storedPairs, valueBytes } from './pairs.ts'
 import { askTargets, say } from './setting.ts'
-import { sleep, until } from './waiting.ts'
+import { until } from './waiting.ts'
 
 /*
  * `node build/bench/targets/repair.js [--quick] [--pairs 1000000] [--differing 1000] [--data DIR] [--json]`
@@ -37,7 +38,7 @@ await askTargets('How many bytes does it take to repair a replica that missed wr
   const stride = Math.max(1, Math.floor(keys.length / differing))
   const written = keys.filter((_, index) => index % stride === 0).slice(0, differing)
   for (const key of written) await bucket.put(key, value(), { timeoutMs: 20_000 })
-  await sleep(settleMs)
+  await wait(settleMs)
   // The metrics of the host that was down restart at zero, so only the others' count as the starting point.
   const before = { bytes: await sumOf(sentBytes), repaired: await sumOf(repairedKeys) }
   const repairedSince = async (): Promise<number> => (await cluster.metric(repairedKeys)) - before.repaired

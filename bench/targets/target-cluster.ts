@@ -1,8 +1,9 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { claimBasePort } from '../peers/free-ports.ts'
 import { type DevHost, devHosts } from '../../deploy/dev.ts'
 import { cpuUs } from './processes.ts'
 import { TargetHost } from './target-host.ts'
-import { sleep, until } from './waiting.ts'
+import { until } from './waiting.ts'
 
 const settleMsMax = 60_000
 /** Hosts write a few bytes every few seconds, to check that their disk works. */
@@ -104,7 +105,7 @@ export class TargetCluster {
     const { pids } = this
     for (const endMs = performance.now() + settleMsMax; performance.now() < endMs; ) {
       const before = cpuUs(pids)
-      await sleep(windowMs)
+      await wait(windowMs)
       if (cpuUs(pids) - before < windowMs * 1_000 * idleShareMax) return
     }
   }

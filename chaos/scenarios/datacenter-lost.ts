@@ -1,8 +1,8 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { DatacenterLoad } from '../datacenter-load.ts'
 import { bothEqualMsMax, checkEachQuorum, checkNothingOwed } from '../datacenters.ts'
 import { storeKnown, watchKnown } from '../known-keys.ts'
 import { checkHealed, type Stage } from '../scenario.ts'
-import { pause } from '../shell.ts'
 import { contentsOf } from '../stores.ts'
 import { workloadKey } from '../load-client.ts'
 import { registers } from '../workload.ts'
@@ -39,21 +39,21 @@ async function powerFails(stage: Stage, round: number, lost: string, other: stri
   const { cluster, report } = stage
   const hosts = cluster.hostsOf(lost)
   const load = await DatacenterLoad.start(stage, `power ${round}`)
-  await pause(calmMs)
+  await wait(calmMs)
   load.phase(`round ${round}: before`, false)
   report.say(`round ${round}: the power of all hosts of ${lost} fails`)
   await cluster.loseHosts(hosts)
   await checkDisks(stage, lost)
-  await pause(awayMs)
+  await wait(awayMs)
   await checkEachQuorum(stage, other, lost, true)
   load.phase(`round ${round}: without power in ${lost}`, true)
   for (const host of hosts) host.up()
   const settledMs = await cluster.settled()
   const healedMs = performance.now()
   report.say(`round ${round}: ${lost} is up again, with its disks, after ${(settledMs / 1000).toFixed(1)} s`)
-  await pause(graceMs)
+  await wait(graceMs)
   load.phase(`round ${round}: ${lost} comes back`, true)
-  await pause(afterMs)
+  await wait(afterMs)
   await load.stop([lost])
   await Promise.all([checkNothingOwed(stage, healedMs), checkHealed(stage, { sinceMs: healedMs, limitMs: bothEqualMsMax })])
 }
@@ -85,11 +85,11 @@ async function isReplaced(stage: Stage, round: number, lost: string, other: stri
   const { cluster, report } = stage
   const hosts = cluster.hostsOf(lost)
   const load = await DatacenterLoad.start(stage, `replaced ${round}`, [other])
-  await pause(calmMs)
+  await wait(calmMs)
   report.say(`round ${round}: all of ${lost} is lost, disks and all`)
   load.phase(`round ${round}: before the loss`, true)
   await cluster.loseHosts(hosts)
-  await pause(awayMs)
+  await wait(awayMs)
   load.phase(`round ${round}: ${lost} is lost`, true)
   cluster.replaceByEmpty(hosts)
   const startMs = performance.now()
@@ -99,7 +99,7 @@ async function isReplaced(stage: Stage, round: number, lost: string, other: stri
   const healedMs = performance.now()
   report.figure(`round ${round}: ${lost} is founded anew`, { all_up_after_ms: Math.round(healedMs - startMs) })
   load.phase(`round ${round}: ${lost} is founded anew`, true)
-  await pause(afterMs)
+  await wait(afterMs)
   load.phase(`round ${round}: ${lost} is back`, true)
   await load.stop()
   report.figure(`round ${round}: reads of ${lost} meanwhile`, await watch.stop())

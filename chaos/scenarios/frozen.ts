@@ -1,5 +1,5 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { checkHealed, type Stage, startLoad } from '../scenario.ts'
-import { pause } from '../shell.ts'
 
 const calmMs = 10_000
 const frozenMs = 30_000
@@ -11,13 +11,13 @@ const failedShareMax = 0.01
 export async function frozen(stage: Stage): Promise<void> {
   const { cluster, report } = stage
   const load = await startLoad(stage)
-  await pause(calmMs)
+  await wait(calmMs)
   report.figure('before: plain NATS clients', load.plain.figures())
   report.figure('before: clients that know every host', load.phase().figures())
   const host = cluster.host(frozenHost)
   report.say(`${host.name} and its nats-server are frozen`)
   host.freeze('both')
-  await pause(frozenMs)
+  await wait(frozenMs)
   const { plain } = load
   report.figure('while it stands still: plain NATS clients at other hosts', plain.figures())
   report.figure('while it stands still: clients that know every host', load.phase().figures())

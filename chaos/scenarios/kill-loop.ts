@@ -1,5 +1,5 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { checkHealed, checkValues, keysOf, type Stage, startLoad } from '../scenario.ts'
-import { pause } from '../shell.ts'
 import { contentsOf } from '../stores.ts'
 
 const workMsMin = 500
@@ -15,7 +15,7 @@ export async function killLoop(stage: Stage): Promise<void> {
   const load = await startLoad(stage)
   let killed = 0
   for (let round = 1; round <= options.rounds; round++) {
-    await pause(workMsMin + random.below(workMsMax - workMsMin))
+    await wait(workMsMin + random.below(workMsMax - workMsMin))
     const count = [1, 1, 1, 2, cluster.hosts.length][random.below(5)]!
     const first = random.below(cluster.hosts.length)
     const hosts = Array.from({ length: count }, (_, index) => cluster.hosts[(first + index) % cluster.hosts.length]!)

@@ -1,5 +1,5 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { checkHealed, type Stage, startLoad } from '../scenario.ts'
-import { pause } from '../shell.ts'
 
 const calmMs = 10_000
 const graceMs = 2_000
@@ -13,14 +13,14 @@ const down = 2
 export async function oneDown(stage: Stage): Promise<void> {
   const { cluster, report } = stage
   const load = await startLoad(stage)
-  await pause(calmMs)
+  await wait(calmMs)
   report.figure('before', load.phase().figures())
   const host = cluster.host(down)
   report.say(`${host.name} is killed`)
   await host.down('SIGKILL')
-  await pause(graceMs)
+  await wait(graceMs)
   report.figure('first 2 s', load.phase().figures())
-  await pause(downMs)
+  await wait(downMs)
   const after = load.phase()
   report.figure('from then on', after.figures())
   if (after.failed > 0)

@@ -1,6 +1,6 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { ReachOfHosts } from '../../api/admin/admin-reach.ts'
 import { checkHealed, type Stage, startLoad } from '../scenario.ts'
-import { pause } from '../shell.ts'
 
 const calmMs = 20_000
 const cutMs = 30_000
@@ -13,7 +13,7 @@ const [a, b] = [1, 2]
 export async function pairCut(stage: Stage): Promise<void> {
   const { cluster, report } = stage
   const load = await startLoad(stage)
-  await pause(calmMs)
+  await wait(calmMs)
   const before = load.phase()
   report.figure('before', before.figures())
   const cuts = [
@@ -66,7 +66,7 @@ async function watchViews({ cluster }: Stage, forMs: number): Promise<Map<string
         changes.set(change, (changes.get(change) ?? 0) + 1)
       }
     }
-    await pause(lookMs)
+    await wait(lookMs)
   }
   return changes
 }

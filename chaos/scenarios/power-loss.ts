@@ -1,5 +1,5 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { checkHealed, type Stage, startLoad } from '../scenario.ts'
-import { pause } from '../shell.ts'
 import { contentsOf } from '../stores.ts'
 
 const workMsMin = 1_000
@@ -15,7 +15,7 @@ export async function powerLoss(stage: Stage): Promise<void> {
   const random = stage.random.fork('power')
   const load = await startLoad(stage, ['set'])
   for (let round = 1; round <= options.rounds; round++) {
-    await pause(workMsMin + random.below(workMsMax - workMsMin))
+    await wait(workMsMin + random.below(workMsMax - workMsMin))
     await cluster.losePower(cluster.hosts.map((_, index) => index + 1))
     // No host is running, so no further write can be acknowledged.
     const contents = []

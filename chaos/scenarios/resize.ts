@@ -1,8 +1,8 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { ChaosHost } from '../chaos-host.ts'
 import type { Load } from '../load.ts'
 import { leaveByPlan } from '../plans.ts'
 import { checkHealed, type Stage, startLoad } from '../scenario.ts'
-import { pause } from '../shell.ts'
 import { Tally } from '../tally.ts'
 
 export const resizeBegins = 3
@@ -54,9 +54,9 @@ export async function resize(stage: Stage): Promise<void> {
   const endMs = performance.now() + options.minutes * 60_000
   try {
     do {
-      await pause(restMsMin + random.below(restMsMax - restMsMin))
+      await wait(restMsMin + random.below(restMsMax - restMsMin))
       await moving('two have joined', () => join(stage, figures, random.below(apartMsMax)))
-      await pause(restMsMin + random.below(restMsMax - restMsMin))
+      await wait(restMsMin + random.below(restMsMax - restMsMin))
       const leaving = drawnOf(cluster.members, newcomers, length => random.below(length))
       const names = leaving.map(({ name }) => name).join(' and ')
       await moving(`${names} have left`, async () => {
@@ -81,7 +81,7 @@ async function join({ cluster, random }: Stage, figures: Figures, apartMs: numbe
   const coming = drawnOf(absent, newcomers, length => random.below(length))
   const routes = cluster.members.map(({ route }) => route)
   for (const [index, host] of coming.entries()) {
-    if (index > 0) await pause(apartMs)
+    if (index > 0) await wait(apartMs)
     // The nats-server of a host that has left may end a moment later.
     await host.down()
     host.comeAnew(routes)
@@ -96,7 +96,7 @@ async function killSome({ cluster, random, report }: Stage, figures: Figures, st
   const chance = random.fork('kills')
   while (!stop.aborted) {
     const nextMs = performance.now() + killGapMsMin + chance.below(killGapMsMax - killGapMsMin)
-    while (!stop.aborted && performance.now() < nextMs) await pause(againMs)
+    while (!stop.aborted && performance.now() < nextMs) await wait(againMs)
     const running = cluster.members.filter(({ pid }) => pid !== undefined)
     const host = running[chance.below(Math.max(1, running.length))]
     if (stop.aborted || host === undefined) continue

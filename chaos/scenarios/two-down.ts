@@ -1,8 +1,9 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import { QuorumUnavailable } from '../../api/client/errors.ts'
 import type { Explained } from '../replicas.ts'
 import { explain } from '../replicas.ts'
 import { checkHealed, type Stage, withStore } from '../scenario.ts'
-import { eachOf, pause } from '../shell.ts'
+import { eachOf } from '../shell.ts'
 import { workloadBucket, workloadKey } from '../load-client.ts'
 import { codeOf } from '../workload.ts'
 
@@ -36,7 +37,7 @@ export async function twoDown(stage: Stage): Promise<void> {
     const awayOf = await ownersAway(stage, names.map(nameOf))
     for (const number of down) await cluster.host(number).down('SIGKILL')
     report.say(`${down.map(number => `host-${number}`).join(' and ')} were killed`)
-    await pause(noticeMs)
+    await wait(noticeMs)
 
     const write = async (kind: string, options: object, told: (key: string, outcome: unknown) => void): Promise<Counts> => {
       const counts: Counts = { asked: 0, succeeded: 0, errors: new Map() }

@@ -4,6 +4,7 @@ import type { Cluster } from '../cluster.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, timeoutOption, wholeOption, withCluster } from '../options.ts'
 import { bytesText } from '../../api/bytes-text.ts'
+import { pause } from '../pause.ts'
 import { briefPlan, changeText, describePlan, orderPlan, type PlanFlags, printBrief } from '../plan-text.ts'
 import { jsonLine } from '../silent-host.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
@@ -64,7 +65,7 @@ function follow(terminal: Terminal, flags: Flags, cluster: Cluster, { id }: Plan
       const text = textOf(plan.changes, plan.waits_for)
       if (flags.json !== true && text !== said) await terminal.output.write(`${text}\n`)
       said = text
-      await new Promise<void>(resolve => void terminal.clock.after(lookMs, resolve))
+      await pause(terminal.clock, lookMs)
     }
   })
 }
@@ -82,7 +83,7 @@ async function undoneOf(terminal: Terminal, flags: Flags, cluster: Cluster, plan
     const { hosts } = await describeCluster(cluster, flags.timeout)
     const undone = plan.changes.filter(change => !isDone(change, hosts))
     if (undone.length === 0 || look === lastLooks) return undone
-    await new Promise<void>(resolve => void terminal.clock.after(lookMs, resolve))
+    await pause(terminal.clock, lookMs)
   }
 }
 

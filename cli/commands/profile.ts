@@ -6,6 +6,7 @@ import { type ProfileShown } from '../cluster-shapes.ts'
 import { shaped } from '../../api/admin/reply-shape.ts'
 import { downloadFile } from '../downloaded-file.ts'
 import { addConnectionOptions, timeoutOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { pause } from '../pause.ts'
 import { jsonLine } from '../silent-host.ts'
 import { tableOf } from '../table.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
@@ -65,12 +66,12 @@ async function taken(terminal: Terminal, cluster: Cluster, flags: Flags): Promis
   const order = { thread, seconds, ...(named === undefined ? {} : { host: named }) }
   const { host, id } = shaped<ProfileShown>(await cluster.admin('profile-begin', order, timeout), 'id', 'profile-begin')
   await terminal.errors.write(`${printable(thread)} of ${host} for ${seconds} s …\n`)
-  await pause(terminal, seconds * 1_000)
+  await pause(terminal.clock, seconds * 1_000)
   for (let look = 0; look < looksMax; look++) {
     const profile = shaped<ProfileShown>(await cluster.admin('profile', { host, top }, timeout), 'state', 'profile')
     if (profile.id !== id) throw new CommandFailure(`another profile was started on ${host} before this one was read: try again`)
     if (profile.state !== 'running') return profile
-    await pause(terminal, Math.max(lookMs, profile.left_ms))
+    await pause(terminal.clock, Math.max(lookMs, profile.left_ms))
   }
   throw new CommandFailure(`${host} did not finish the profile: see its log`)
 }
@@ -110,8 +111,4 @@ function percent(share: number): string {
 function aligned(column: readonly string[]): readonly string[] {
   const width = Math.max(0, ...column.map(cell => cell.length))
   return column.map(cell => cell.padStart(width))
-}
-
-function pause({ clock }: Terminal, ms: number): Promise<void> {
-  return new Promise(resolve => void clock.after(ms, resolve))
 }

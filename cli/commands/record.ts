@@ -7,6 +7,7 @@ import type { Cluster } from '../cluster.ts'
 import { downloadFile } from '../downloaded-file.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, timeoutOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { pause } from '../pause.ts'
 import { startProgress } from '../progress.ts'
 import { counted } from '../quantity.ts'
 import { jsonLine } from '../silent-host.ts'
@@ -83,7 +84,7 @@ async function recorded(terminal: Terminal, cluster: Cluster, flags: Flags): Pro
       while (shown.state === 'running') {
         if (signal.aborted) shown = shownOf(await cluster.admin('recording-end', { host }, timeout))
         else {
-          await pause(terminal, Math.min(lookMs, Math.max(shown.left_ms, 100)), signal)
+          await pause(terminal.clock, Math.min(lookMs, Math.max(shown.left_ms, 100)), signal)
           shown = shownOf(await cluster.admin('recording', { host }, timeout))
         }
       }
@@ -98,14 +99,4 @@ function secondsOf(text: string): number {
   const seconds = /^[0-9]*\.?[0-9]+$/.test(text) ? Math.round(Number(text) * 60) : 0
   if (seconds >= 1 && seconds <= limits.recordingSecondsMax) return seconds
   throw new InvalidArgumentError(`Expected minutes, from 0.02 to ${limits.recordingSecondsMax / 60}.`)
-}
-
-function pause({ clock }: Terminal, ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise(resolve => {
-    const timer = clock.after(ms, resolve)
-    signal.addEventListener('abort', () => {
-      timer.cancel()
-      resolve()
-    })
-  })
 }

@@ -3,6 +3,7 @@ import type { Cluster } from '../cluster.ts'
 import { beginRepair, describeWork } from '../cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, timeoutOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { pause } from '../pause.ts'
 import { startProgress } from '../progress.ts'
 import { type RepairFigures, RepairProgress } from '../../api/admin/repair-progress.ts'
 import { jsonLine } from '../silent-host.ts'
@@ -49,7 +50,7 @@ export function define(command: Command, terminal: Terminal): void {
         let movedMs = terminal.clock.now()
         try {
           while (figures.through < figures.pieces && !signal.aborted && terminal.clock.now() < endMs) {
-            await new Promise<void>(resolve => void terminal.clock.after(lookMs, resolve))
+            await pause(terminal.clock, lookMs)
             const { through } = figures
             figures = work.figures(await describeWork(cluster, flags.timeout))
             if (figures.through !== through) movedMs = terminal.clock.now()

@@ -1,9 +1,8 @@
+import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
 import { isSucceeded, replaceRequest } from '../../bench/replication/etcd-replace.ts'
 import { concurrentWrites } from '../../bench/replication/concurrent.ts'
 import { type Adder, bytesOf, linesOf } from '../../bench/replication/system.ts'
-
-const turn = (): Promise<void> => new Promise(resolve => setImmediate(resolve))
 
 /** A register in memory, with one turn of the event loop between a read and the write that follows. */
 function registerOf(

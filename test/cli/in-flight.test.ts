@@ -1,3 +1,4 @@
+import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
 import { InFlight, inFlightAtFirst, inFlightBytesMax, slowMs } from '../../cli/in-flight.ts'
 import { LineQueue, linesHeldMax } from '../../cli/line-queue.ts'
@@ -30,10 +31,6 @@ class ControlledWork {
     for (const complete of this.completions.splice(0, count)) complete()
     await turn()
   }
-}
-
-function turn(): Promise<void> {
-  return new Promise(resolve => setImmediate(resolve))
 }
 
 t.test('in flight: work completes quickly → the number in flight doubles each round, up to the limit', async t => {
