@@ -122,3 +122,13 @@ export interface RetiredId {
 
 /** After this long, no request that used a replaced id is still in flight. */
 export const retiredMs = 2 * limits.requestTimeoutMsMax
+
+/** Reads a record, but skips a damaged one: the scrub reports it. @returns undefined if the record is damaged or missing */
+export function readIfSound(store: Pick<RecordStore, 'read'>, partition: number, key: Key): Uint8Array | undefined {
+  try {
+    return store.read(partition, key)
+  } catch (error) {
+    if (error instanceof CorruptRecord) return undefined
+    throw error
+  }
+}

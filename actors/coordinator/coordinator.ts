@@ -29,8 +29,8 @@ import { SlowRequests } from './slow-requests.ts'
 import { TracedRequests } from './traced-requests.ts'
 import { ValueCompression } from './value-compression.ts'
 import { RingIndex } from '../ring/ring-index.ts'
-import { ringKeeperOf, ringLeaseMs } from '../membership/ring-keeper-protocol.ts'
-import { isOutdated, type RingNews } from '../ring/ring-news.ts'
+import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
+import { isOutdated } from '../ring/ring-news.ts'
 import { dataThreadOf, type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { WorkMessage } from '../repair/work-protocol.ts'
@@ -242,8 +242,7 @@ function tick(state: CoordinatorState, context: CoordinatorContext): void {
 }
 
 function subscribe(state: CoordinatorState, context: CoordinatorContext): void {
-  const keeper = ringKeeperOf(threadAddressOf(context.host, 'system'))
-  context.signal(keeper, { kind: 'subscribe', have: state.ring?.view.revision ?? '', replyTo: context.replyRef<RingNews>(0) })
+  subscribeToRing(context, state.ring?.view.revision)
   context.after(state.ring === undefined ? renewMs / 8 : renewMs, { kind: 'renew' })
 }
 

@@ -1,5 +1,5 @@
 import type { GetReply, Refused } from '../coordinator/coordinator-protocol.ts'
-import { type RingKeeperReply, ringKeeperOf, ringLeaseMs } from '../membership/ring-keeper-protocol.ts'
+import { ringKeeperOf, type RingKeeperReply, ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import { isOutdated, type RingNews } from '../ring/ring-news.ts'
 import { isToken, type Message, threadAddressOf } from '../../bus/bus.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
@@ -301,7 +301,7 @@ function renew(state: State, context: ServerContext): void {
   const keeper = ringKeeperOf(threadAddressOf(context.host, 'system'))
   if (state.cluster === undefined)
     context.signal(keeper, { kind: 'describe-cluster', replyTo: context.replyRef<RingKeeperReply>(0) })
-  context.signal(keeper, { kind: 'subscribe', have: state.view?.revision ?? '', replyTo: context.replyRef<RingNews>(0) })
+  subscribeToRing(context, state.view?.revision)
   state.renewMs = context.now() + (state.cluster === undefined ? ringLeaseMs / 8 : ringLeaseMs)
 }
 

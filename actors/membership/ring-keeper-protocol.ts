@@ -1,4 +1,5 @@
-import { addressOf, type Ref, refTo, type ThreadAddress } from '../../bus/bus.ts'
+import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
+import type { Context } from '../../runtime/actor.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
 import type { BucketProperties, BucketTable } from '../ring/bucket-table.ts'
 import type { RingNews } from '../ring/ring-news.ts'
@@ -43,4 +44,10 @@ export type RingKeeperReply = {
 /** The ring keeper of a host, which runs on its system thread. */
 export function ringKeeperOf(system: ThreadAddress): Ref<RingKeeperMessage> {
   return refTo(addressOf(system, 'ring-keeper'))
+}
+
+/** Subscribes an actor to the ring of its host, or renews its subscription. @param have the revision that it has, if any */
+export function subscribeToRing(context: Pick<Context, 'host' | 'signal' | 'replyRef'>, have = ''): void {
+  const keeper = ringKeeperOf(threadAddressOf(context.host, 'system'))
+  context.signal(keeper, { kind: 'subscribe', have, replyTo: context.replyRef<RingNews>(0) })
 }

@@ -5,8 +5,7 @@ import { wireOfUsers, wireRangeOf } from '../../model/wire-version.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { type HostView, hostsOfAll, isReachable } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
-import { ringKeeperOf, ringLeaseMs } from './ring-keeper-protocol.ts'
-import type { RingNews } from '../ring/ring-news.ts'
+import { ringLeaseMs, subscribeToRing } from './ring-keeper-protocol.ts'
 import { type UserKeeperMessage, type UserKeeperReply, userKeeperOf } from './user-keeper-protocol.ts'
 
 /** How often this host compares its users with those of another. */
@@ -74,7 +73,7 @@ export const userKeeper: Behaviour<State, UserKeeperMessage, undefined, SystemRe
 }
 
 function round(context: KeeperContext, have: string): void {
-  context.signal(ringKeeperOf(context.thread), { kind: 'subscribe', have, replyTo: context.replyRef<RingNews>(0) })
+  subscribeToRing(context, have)
   context.after(Math.min(roundMs, ringLeaseMs), { kind: 'round' })
 }
 

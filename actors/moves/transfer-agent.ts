@@ -9,7 +9,7 @@ import { type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
 import type { GossipMessage } from '../membership/gossip-protocol.ts'
 import { gainsOf, hasSources, isLost, isLostSource } from '../ring/gained-partitions.ts'
 import { type HostView, hostsOfAll, isReachable, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
-import { ringKeeperOf, ringLeaseMs } from '../membership/ring-keeper-protocol.ts'
+import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import type { TransferCheckReply } from './transfer-check.ts'
@@ -140,8 +140,7 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
 }
 
 function subscribe(view: RingView | undefined, context: TransferContext): void {
-  const keeper = ringKeeperOf(context.thread)
-  context.signal(keeper, { kind: 'subscribe', have: view?.revision ?? '', replyTo: context.replyRef<RingNews>(0) })
+  subscribeToRing(context, view?.revision)
   context.after(ringLeaseMs, { kind: 'renew' })
 }
 

@@ -11,7 +11,7 @@ import { compareAsks, mergeAsks, mergedOf, recordsOf, richerOf } from './exchang
 import { gainedShares, rootAsks, rootsOf, sharesAcross, sharesOf, sharesWithin } from './exchange-shares.ts'
 import { classesHash, keyClassesOf } from '../ring/key-classes.ts'
 import { sizeOfMessage } from '../ring/message-size.ts'
-import { ringKeeperOf, ringLeaseMs } from '../membership/ring-keeper-protocol.ts'
+import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { type HostView, hostsOfAll, type RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
@@ -83,8 +83,7 @@ export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, unde
 }
 
 function subscribe(view: RingView | undefined, context: ResponderContext): void {
-  const keeper = ringKeeperOf(context.thread)
-  context.signal(keeper, { kind: 'subscribe', have: view?.revision ?? '', replyTo: context.replyRef<RingNews>(0) })
+  subscribeToRing(context, view?.revision)
   context.after(ringLeaseMs, { kind: 'subscribe' })
 }
 

@@ -8,7 +8,7 @@ import type { FloorAgentMessage, FloorAgentReply } from './floor-agent-protocol.
 import { FloorRound } from './floor-round.ts'
 import { type KeyClasses, keyClassesOf } from '../ring/key-classes.ts'
 import { preferenceOf } from '../ring/ring-index.ts'
-import { ringKeeperOf, ringLeaseMs } from '../membership/ring-keeper-protocol.ts'
+import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { epochOfAll, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
 import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
@@ -113,8 +113,7 @@ function roundMsOf(context: AgentContext): number {
 }
 
 function subscribe(view: RingView | undefined, context: AgentContext): void {
-  const keeper = ringKeeperOf(context.thread)
-  context.signal(keeper, { kind: 'subscribe', have: view?.revision ?? '', replyTo: context.replyRef<RingNews>(0) })
+  subscribeToRing(context, view?.revision)
   context.after(ringLeaseMs, { kind: 'renew' })
 }
 

@@ -1,4 +1,4 @@
-import { refTo, addressOf, type Ref, threadAddressOf, type UndeliveredReason } from '../../bus/bus.ts'
+import { refTo, addressOf, type Ref, type UndeliveredReason } from '../../bus/bus.ts'
 import { hintsEnd, hintsStart, keyOfHint, targetOfHint } from '../../model/hint.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -8,7 +8,7 @@ import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { type BucketProperties, type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
 import type { RepairWanted } from './record-repairer-protocol.ts'
 import { preferenceOf } from '../ring/ring-index.ts'
-import { ringKeeperOf, ringLeaseMs } from '../membership/ring-keeper-protocol.ts'
+import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import { isOutdated, type RingNews } from '../ring/ring-news.ts'
 import { isReachable, type RingView, vnodeAddressOf, vnodeNameOf } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
@@ -106,8 +106,7 @@ function subscribe(state: RepairerState, context: RepairerContext): void {
     state.view = undefined
     return
   }
-  const keeper = ringKeeperOf(threadAddressOf(context.host, 'system'))
-  context.signal(keeper, { kind: 'subscribe', have: state.view?.revision ?? '', replyTo: context.replyRef<RingNews>(0) })
+  subscribeToRing(context, state.view?.revision)
   context.after(state.view === undefined ? ringLeaseMs / 8 : ringLeaseMs, { kind: 'renew' })
 }
 

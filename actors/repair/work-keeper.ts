@@ -15,7 +15,7 @@ import { limits } from '../../model/limits.ts'
 import type { AnyBehaviour, Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
-import { ringKeeperOf, ringLeaseMs } from '../membership/ring-keeper-protocol.ts'
+import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
@@ -136,8 +136,7 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
 }
 
 function subscribe(view: RingView | undefined, context: KeeperContext): void {
-  const keeper = ringKeeperOf(context.thread)
-  context.signal(keeper, { kind: 'subscribe', have: view?.revision ?? '', replyTo: context.replyRef<RingNews>(0) })
+  subscribeToRing(context, view?.revision)
   context.after(ringLeaseMs, { kind: 'subscribe' })
 }
 

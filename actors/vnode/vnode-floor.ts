@@ -15,6 +15,7 @@ import { decodeFloor, encodeFloor, floorKeysOf, floorsEnd, floorsStart, type Kep
 import { type ReceivedVersions, noteReceived } from './received-versions.ts'
 import { ClassLookup, classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
 import { FloorIntake, type LookedUpFloor, vectorIn, withLookup } from './kept-floors.ts'
+import { refuse } from './refusal.ts'
 import { SettledWrite } from './settled-write.ts'
 import { SettledWrites } from './settled-writes.ts'
 import type { StoreResources } from './store-resources.ts'
@@ -277,10 +278,11 @@ export class VnodeFloors {
   #raise({ n, classes, token, floor, replyTo }: Raise, context: VnodeContext): void {
     const prepared = this.#prepared
     const { store } = context.resources
-    if (prepared?.token !== token) return fail(replyTo, outdated, context)
+    if (prepared?.token !== token) return refuse(replyTo, outdated, context)
     this.#prepared = undefined
-    if (prepared.failures !== store.failures) return fail(replyTo, changed, context)
-    for (const [vnode, lowest] of prepared.received) if (counterOf(floor, vnode) >= lowest) return fail(replyTo, changed, context)
+    if (prepared.failures !== store.failures) return refuse(replyTo, changed, context)
+    for (const [vnode, lowest] of prepared.received)
+      if (counterOf(floor, vnode) >= lowest) return refuse(replyTo, changed, context)
     const before = this.#kept.find(kept => kept.n === n)
     const kept: KeptFloor = { n, vector: join(before?.vector ?? [], floor), classes }
     const told = (why: Fault | undefined): void =>
@@ -388,7 +390,3 @@ const changed = fault('unavailable', 'a record arrived or was lost that the floo
 })
 const nobody = (): void => {}
 const ignored: Completion = Object.freeze({ settled() {} })
-
-function fail(to: FloorRef, why: Fault, context: VnodeContext): void {
-  context.send(to, { kind: 'failed', fault: why })
-}

@@ -19,6 +19,7 @@ import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-c
 import type { Context } from '../../runtime/actor.ts'
 import { type Completion, CorruptRecord, type Durability } from '../../storage/record-store.ts'
 import { type HintLedger, type PartitionHints } from './hint-ledger.ts'
+import { refuse } from './refusal.ts'
 import type { VnodeOwed } from './vnode-owed.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import type { StoreResources } from './store-resources.ts'
@@ -82,13 +83,13 @@ export class VnodeHints {
     const seen = message.context ?? emptyContext
     const known = own === undefined ? local : merge(decodeSiblings(own), local)
     const unmet = conditionFault(message.condition, known, context.wallMs())
-    if (unmet !== undefined) return refuse(message, unmet, context)
+    if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
     const vnode = standInIdOf(dots.vnode)
     const counter = dots.next()
     if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) {
       const detail =
         'the context refers to writes that this host never made: read the key again and send the context of that read'
-      return refuse(message, fault('bad_request', detail, { outcome: 'refused' }), context)
+      return refuse(message.replyTo, fault('bad_request', detail, { outcome: 'refused' }), context)
     }
     const { value, contentType, expiresMs, tombstone } = message
     const modifiedMs = stampOf(message.modifiedMs, known, message.resolver)
@@ -104,7 +105,7 @@ export class VnodeHints {
     const size = sizeOf(resolved, siblings.length)
     const room = message.update === undefined ? roomFault(sizeBefore, size) : updateFault(message, resolved, undefined, context)
     const why = room ?? entriesFault(resolved, local)
-    if (why !== undefined) return refuse(message, why, context)
+    if (why !== undefined) return refuse(message.replyTo, why, context)
     if (message.owes !== undefined) this.#owed.owe(message.key, message.owes, siblings, false, message.resolver, context)
     if (!this.#write(target, message.key, siblings, message.durability, message.replyTo, context)) return
     context.send<VnodeReply>(message.replyTo, {
@@ -242,10 +243,6 @@ function entriesFault(written: Siblings, local: Siblings): Fault | undefined {
   if (entries <= limits.standInEntriesMax || entries <= entriesOf(local.context)) return undefined
   const detail = `the owners of the key are away, and ${entries} writes were made in their place, over the limit of ${limits.standInEntriesMax}: try again when they are back`
   return fault('unavailable', detail, { limit: limits.standInEntriesMax, size: entries, outcome: 'refused' })
-}
-
-function refuse(message: Write, why: Fault, context: VnodeContext): void {
-  context.send<VnodeReply>(message.replyTo, { kind: 'failed', fault: why })
 }
 
 /** Counts the hint once it is as durable as requested, then acknowledges it. */

@@ -7,7 +7,7 @@ import { emptySiblings, merge } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import { CorruptRecord } from '../../storage/record-store.ts'
+import { CorruptRecord, readIfSound } from '../../storage/record-store.ts'
 import type { Settlement } from './floor-protocol.ts'
 import type { RepairWanted } from '../repair/record-repairer-protocol.ts'
 import type { StoreResources } from './store-resources.ts'
@@ -128,7 +128,7 @@ export class VnodeRepair {
 
   #write(key: Key, siblings: Uint8Array, replyTo: Ref<RepairReply | Settlement>, context: VnodeContext): void {
     const { store } = context.resources
-    const sound = soundRecord(this.#partition, key, context)
+    const sound = readIfSound(context.resources.store, this.#partition, key)
     const isHint = key > hintsStart && key < hintsEnd
     if (sound === undefined && siblings.length === 0 && !isHint) {
       // No owner knows the key, so there is nothing to repair it with. What only this replica had is lost; a permanent error
@@ -161,16 +161,6 @@ export class VnodeRepair {
 function tellRepairer(partition: number, key: Key, context: VnodeContext): void {
   const repairer: Ref<RepairWanted> = refTo(addressOf(context.thread, 'record-repairer'))
   context.send(repairer, { kind: 'repair-wanted', partition, key })
-}
-
-/** @returns undefined if the record is damaged or missing */
-function soundRecord(partition: number, key: Key, context: VnodeContext): Uint8Array | undefined {
-  try {
-    return context.resources.store.read(partition, key)
-  } catch (error) {
-    if (error instanceof CorruptRecord) return undefined
-    throw error
-  }
 }
 
 class RepairedRecord {

@@ -9,6 +9,7 @@ import type { Counter } from '../../runtime/metrics.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import { encodeFloor, floorsEnd, floorsStart } from '../ring/floor-codec.ts'
 import type { Settlement } from './floor-protocol.ts'
+import { refuse } from './refusal.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeOwed } from './vnode-owed.ts'
 import { SettledWrites } from './settled-writes.ts'
@@ -84,13 +85,13 @@ export class VnodeStrays {
     const token = `${context.incarnation}-${++this.#begun}`
     this.#token = undefined
     this.#opening = undefined
-    if (!this.#floors.letGo()) return fail(replyTo, floorComes, context)
+    if (!this.#floors.letGo()) return refuse(replyTo, floorComes, context)
     this.#opening = token
     const told = (why: Fault | undefined): void => {
       const isOpen = this.#opening === token
       if (isOpen) this.#opening = undefined
-      if (why !== undefined) return fail(replyTo, why, context)
-      if (!isOpen) return fail(replyTo, interrupted, context)
+      if (why !== undefined) return refuse(replyTo, why, context)
+      if (!isOpen) return refuse(replyTo, interrupted, context)
       this.#token = token
       context.send(replyTo, { kind: 'clearing', partition: this.#partition, token })
     }
@@ -115,11 +116,11 @@ export class VnodeStrays {
   }
 
   #forget(token: string, strays: readonly Stray[], replyTo: StrayRef, context: VnodeContext): void {
-    if (token !== this.#token) return fail(replyTo, interrupted, context)
-    if (strays.length > limits.listPageMax) return fail(replyTo, tooMany(strays.length), context)
+    if (token !== this.#token) return refuse(replyTo, interrupted, context)
+    if (strays.length > limits.listPageMax) return refuse(replyTo, tooMany(strays.length), context)
     let erased = 0
     const told = (why: Fault | undefined): void => {
-      if (why !== undefined) return fail(replyTo, why, context)
+      if (why !== undefined) return refuse(replyTo, why, context)
       this.#cleared.add(erased)
       context.send(replyTo, { kind: 'strays-forgotten', partition: this.#partition, erased, kept: strays.length - erased })
     }
@@ -155,10 +156,6 @@ const interrupted = fault(
 function tooMany(size: number): Fault {
   const detail = `the request lists ${size} records, over the limit of ${limits.listPageMax}: send fewer at once`
   return fault('bad_request', detail, { limit: limits.listPageMax, size, outcome: 'refused' })
-}
-
-function fail(to: StrayRef, why: Fault, context: VnodeContext): void {
-  context.send(to, { kind: 'failed', fault: why })
 }
 
 /** @returns undefined if the record is damaged or missing */

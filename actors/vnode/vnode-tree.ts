@@ -1,5 +1,5 @@
 import type { Ref } from '../../bus/bus.ts'
-import { fault, type Fault } from '../../model/fault.ts'
+import { fault } from '../../model/fault.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { depthFor, levelOf, MerkleTree, nodeAt, treeHashOf } from '../../model/merkle-tree.ts'
@@ -7,8 +7,9 @@ import { contextOfBytes, digestOf } from '../../model/siblings-codec.ts'
 import { encodeChildren, encodeListed, type ListedKey } from '../../model/tree-codec.ts'
 import type { VersionVector } from '../../model/version-vector.ts'
 import type { Context } from '../../runtime/actor.ts'
-import { CorruptRecord, type StoredPair } from '../../storage/record-store.ts'
+import { readIfSound, type StoredPair } from '../../storage/record-store.ts'
 import { ClassLookup, classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
+import { refuse } from './refusal.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
 import type { FetchedPair, TreeFailure, TreeMessage, TreeReply } from './merkle-protocol.ts'
@@ -99,7 +100,7 @@ export class VnodeTree {
       case 'nodes': {
         const tree = this.#built(message.n, context)
         if (tree === undefined || message.nodes.some(node => levelOf(node) >= tree.depth))
-          return fail(message.replyTo, nothingBuilt, context)
+          return refuse(message.replyTo, nothingBuilt, context)
         const children = encodeChildren(tree, message.nodes)
         return context.send(message.replyTo, { kind: 'nodes', partition: this.#partition, n: message.n, children })
       }
@@ -132,7 +133,7 @@ export class VnodeTree {
     const isRight = isFresh && this.#isTrusted(context) && this.#classesHash === hash
     if (isRight && this.#position === undefined && !this.#hasOutgrown()) return this.#answer(waiter, context)
     if (this.#waiters.length >= waitersMax)
-      return fail(
+      return refuse(
         waiter.to,
         fault('overloaded', 'too many requests are waiting for this tree: try again later', { limit: waitersMax }),
         context
@@ -232,9 +233,9 @@ export class VnodeTree {
   }
 
   #list({ n, nodes, replyTo }: ListMessage, context: TreeContext): void {
-    if (this.#built(n, context) === undefined) return fail(replyTo, nothingBuilt, context)
+    if (this.#built(n, context) === undefined) return refuse(replyTo, nothingBuilt, context)
     if (this.#listings.length >= listingsMax)
-      return fail(
+      return refuse(
         replyTo,
         fault('overloaded', 'too many requests are listing this partition: try again later', { limit: listingsMax }),
         context
@@ -264,7 +265,7 @@ export class VnodeTree {
     if (listing.found.length > limits.treeListMax) {
       this.#listings.shift()
       const detail = `the nodes hold more than ${limits.treeListMax} keys: ask for fewer nodes`
-      return fail(listing.to, fault('overloaded', detail, { limit: limits.treeListMax }), context)
+      return refuse(listing.to, fault('overloaded', detail, { limit: limits.treeListMax }), context)
     }
     if (page.next !== undefined) return
     this.#listings.shift()
@@ -313,7 +314,7 @@ export class VnodeTree {
     const found: FetchedPair[] = []
     for (const key of this.#listed.get(hash) ?? []) {
       if (this.#lookup.of(key) !== n) continue
-      const siblings = readSound(this.#partition, key, context)
+      const siblings = readIfSound(context.resources.store, this.#partition, key)
       if (siblings !== undefined) found.push({ key, siblings })
     }
     return found
@@ -337,18 +338,4 @@ export class VnodeTree {
     const floor = pairs[0] === undefined ? undefined : floorOf(pairs[0].key)
     context.send(replyTo, { kind: 'fetched', partition: this.#partition, n, pairs, floor, taken: 0, next })
   }
-}
-
-/** Skips damaged records; the scrub reports them. */
-function readSound(partition: number, key: Key, context: TreeContext): Uint8Array | undefined {
-  try {
-    return context.resources.store.read(partition, key)
-  } catch (error) {
-    if (error instanceof CorruptRecord) return undefined
-    throw error
-  }
-}
-
-function fail(to: Ref<TreeReply | TreeFailure>, why: Fault, context: TreeContext): void {
-  context.send(to, { kind: 'failed', fault: why })
 }

@@ -10,6 +10,7 @@ import { epochOf, uidOf, type VersionVector } from '../../model/version-vector.t
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import type { NoteRepair } from './damage-protocol.ts'
+import { refuse } from './refusal.ts'
 import type { ReplicaReader } from './replica-reader.ts'
 import { ReplicaSpan } from './replica-span.ts'
 import type { StoreResources } from './store-resources.ts'
@@ -228,12 +229,13 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   const local = before === undefined ? emptySiblings : decodeSiblings(before)
   const seen = message.context ?? emptyContext
   const unmet = conditionFault(message.condition, local, context.wallMs())
-  if (unmet !== undefined) return refuse(message, unmet, context)
-  if (!dots.isWhole && local.context.cloud.length / 2 > limits.brokenEpochDotsMax) return refuse(message, beginsEpoch, context)
+  if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
+  if (!dots.isWhole && local.context.cloud.length / 2 > limits.brokenEpochDotsMax)
+    return refuse(message.replyTo, beginsEpoch, context)
   const counter = dots.next()
   if (counterSeen(seen, dots.vnode) >= counter || counterSeen(local.context, dots.vnode) >= counter) {
     const detail = 'the context refers to writes that this host never made: read the key again and send the context of that read'
-    return refuse(message, fault('bad_request', detail, { outcome: 'refused' }), context)
+    return refuse(message.replyTo, fault('bad_request', detail, { outcome: 'refused' }), context)
   }
   const { value, contentType, expiresMs, tombstone } = message
   const modifiedMs = stampOf(message.modifiedMs, local, message.resolver)
@@ -249,7 +251,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   if (message.update === undefined && message.isFirst === false && isCrowded(sizeBefore, size))
     return context.send<VnodeReply>(message.replyTo, crowded)
   const excess = message.update === undefined ? roomFault(sizeBefore, size) : updateFault(message, resolved, before, context)
-  if (excess !== undefined) return refuse(message, excess, context)
+  if (excess !== undefined) return refuse(message.replyTo, excess, context)
   state.writes++
   const done = new Acknowledgement(message, state, context)
   if (message.owes !== undefined) state.owed.owe(message.key, message.owes, siblings, true, message.resolver, context)
@@ -264,10 +266,6 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
     siblings,
     context: message.update === undefined ? contextAfterWrite(resolved, seen, { vnode: dots.vnode, counter }) : resolved.context
   })
-}
-
-function refuse(message: Write, why: Fault, context: VnodeContext): void {
-  context.send<VnodeReply>(message.replyTo, { kind: 'failed', fault: why })
 }
 
 function replicate(state: VnodeState, message: Replicate, context: VnodeContext): void {

@@ -1,8 +1,7 @@
 import type { Msg } from 'nats'
-import { ringKeeperOf } from '../../actors/membership/ring-keeper-protocol.ts'
-import { isOutdated, type RingNews } from '../../actors/ring/ring-news.ts'
+import { subscribeToRing } from '../../actors/membership/ring-keeper-protocol.ts'
+import { isOutdated } from '../../actors/ring/ring-news.ts'
 import { isReachable } from '../../actors/ring/ring-view.ts'
-import { threadAddressOf } from '../../bus/bus.ts'
 import { processInbox, serviceSubjects } from '../../bus/subject.ts'
 import { isGuestInbox, replySubject } from '../../bus/user-subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
@@ -207,7 +206,6 @@ function leave(state: State): void {
 
 /** Asks the ring keeper repeatedly, since either side may have been restarted. */
 function renew(state: State, context: DoorContext): void {
-  const keeper = ringKeeperOf(threadAddressOf(context.host, 'system'))
-  context.signal(keeper, { kind: 'subscribe', have: state.routes?.view.revision ?? '', replyTo: context.replyRef<RingNews>(0) })
+  subscribeToRing(context, state.routes?.view.revision)
   context.after(state.routes === undefined ? renewFirstMs : renewMs, { kind: 'renew' })
 }
