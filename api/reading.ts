@@ -2,7 +2,7 @@ import type { Got } from '../actors/coordinator/coordinator-protocol.ts'
 import { emptyContext, encodeContext } from '../model/causal-context.ts'
 import { fault } from '../model/fault.ts'
 import { shownVersions } from '../model/mergeable/folded.ts'
-import { newest, type Sibling } from '../model/siblings.ts'
+import { newest, newestFirst, type Sibling } from '../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../model/siblings-codec.ts'
 import { MalformedValue, plainVersion, plainVersions } from '../model/value-coding.ts'
 import { CorruptRecord } from './client/errors.ts'
@@ -79,9 +79,4 @@ export function ttlSecondsOf({ expiresMs }: Pick<Sibling, 'expiresMs'>, nowMs: n
 /** The ETag that `If-Match` compares: the digest of context and dots in hex, which changes with every write. */
 export function etagOf(siblings: Uint8Array): string {
   return digestOf(siblings).toString(16)
-}
-
-/** Same order as `newest` in model/siblings: by time, then by dot. */
-function newestFirst(a: Sibling, b: Sibling): number {
-  return b.modifiedMs - a.modifiedMs || b.vnode - a.vnode || b.counter - a.counter
 }

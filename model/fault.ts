@@ -75,6 +75,11 @@ export function isTrouble(code: FaultCode): boolean {
   return troubles.has(code)
 }
 
+/** HTTP status of a fault. A host of a later version may send a code that this one does not know. */
+export function statusOf({ code }: Fault): number {
+  return Object.hasOwn(faultStatus, code) ? faultStatus[code] : 500
+}
+
 export function isFault(value: unknown): value is Fault {
   return (
     typeof value === 'object' &&

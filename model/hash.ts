@@ -53,10 +53,10 @@ export function hash32(bytes: Uint8Array, seed: number): number {
     let c = seed | 0
     let d = (seed - prime1) | 0
     for (const last = length - 16; at <= last; at += 16) {
-      a = lane(a, word(bytes, at))
-      b = lane(b, word(bytes, at + 4))
-      c = lane(c, word(bytes, at + 8))
-      d = lane(d, word(bytes, at + 12))
+      a = lane(a, wordAt(bytes, at))
+      b = lane(b, wordAt(bytes, at + 4))
+      c = lane(c, wordAt(bytes, at + 8))
+      d = lane(d, wordAt(bytes, at + 12))
     }
     hash = (rotate(a, 1) + rotate(b, 7) + rotate(c, 12) + rotate(d, 18)) | 0
   } else {
@@ -64,7 +64,7 @@ export function hash32(bytes: Uint8Array, seed: number): number {
   }
   hash = (hash + length) | 0
   for (const last = length - 4; at <= last; at += 4) {
-    hash = Math.imul(rotate((hash + Math.imul(word(bytes, at), prime3)) | 0, 17), prime4)
+    hash = Math.imul(rotate((hash + Math.imul(wordAt(bytes, at), prime3)) | 0, 17), prime4)
   }
   for (; at < length; at++) {
     hash = Math.imul(rotate((hash + Math.imul(bytes[at]!, prime5)) | 0, 11), prime1)
@@ -96,7 +96,7 @@ function mixed(value: number): number {
   return (hash ^ (hash >>> 16)) >>> 0
 }
 
-function word(bytes: Uint8Array, at: number): number {
+export function wordAt(bytes: Uint8Array, at: number): number {
   return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
 }
 
@@ -106,4 +106,9 @@ function lane(accumulator: number, input: number): number {
 
 function rotate(value: number, bits: number): number {
   return (value << bits) | (value >>> (32 - bits))
+}
+
+/** XXH32 of a text's UTF-8 bytes, with the seed 0. Placement and storage keys depend on it. */
+export function hashOfText(text: string): number {
+  return hash32(new TextEncoder().encode(text), 0)
 }

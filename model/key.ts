@@ -86,3 +86,8 @@ export function positionOf(key: Key): number {
 export function partitionOf(position: number, partitions: number): number {
   return Math.floor(position / (0x1_0000_0000 / partitions))
 }
+
+/** Bucket and key together in base64, as the requests of a backup name them. */
+export function keyBase64Of(key: Key): string {
+  return Buffer.from(key, 'latin1').toString('base64')
+}

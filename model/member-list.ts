@@ -1,4 +1,4 @@
-import { hash32, mix32 } from './hash.ts'
+import { hashOfText, mix32 } from './hash.ts'
 import { changeWords, hostStates, type HostState, type Member, type Membership, type Standing, standings } from './membership.ts'
 
 /**
@@ -89,7 +89,7 @@ export function memberOf(brief: Brief, known: Member): Member {
  */
 export function aboutOf(member: Member): number {
   const { name, dc, zone, weight, threads, http, nats, route, version, pid, seat } = member
-  return textHash(
+  return hashOfText(
     JSON.stringify([name, dc, zone, weight, threads, http, nats, route, version, pid, seat ?? null, ...changeWords(member)])
   )
 }
@@ -105,8 +105,4 @@ function digestOf(member: Member, about: number): number {
 /** An epoch as a number; −1 if there is none. */
 function epochWord(epoch: string): number {
   return epoch === '' ? -1 : Number.parseInt(epoch, 16)
-}
-
-function textHash(text: string): number {
-  return hash32(new TextEncoder().encode(text), 0)
 }

@@ -1,4 +1,4 @@
-import { hash32 } from './hash.ts'
+import { hashOfText } from './hash.ts'
 import type { Key } from './key.ts'
 
 /**
@@ -24,7 +24,7 @@ export interface Owed {
 
 /** Number that stands for a datacenter in storage keys: a 32-bit hash of its name. */
 export function owedTagOf(dc: string): number {
-  return hash32(new TextEncoder().encode(dc), 0)
+  return hashOfText(dc)
 }
 
 export function owedStartOf(tag: number): Key {

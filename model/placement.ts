@@ -1,5 +1,5 @@
 import { fairShares, zonesOf, type PlacementHost, type Zones } from './fair-share.ts'
-import { hash32 } from './hash.ts'
+import { hashOfText } from './hash.ts'
 import { sortLowest } from './lowest.ts'
 import { blockRow, namedRow, seatRows, seatsMax } from './seat-rows.ts'
 import { rowsOfSeat, type SeatRows } from './seat.ts'
@@ -79,10 +79,10 @@ function rowsOf(hosts: readonly PlacementHost[], partitions: number, depth: numb
     const rows = seatedRows(host)
     if (rows !== undefined) ends.set(host.zone, Math.max(ends.get(host.zone) ?? 0, rows.first + rows.count))
   }
-  const rowsIn = new Map([...ends].map(([zone, end]) => [zone, rememberedRows(partitions, depth, textSeed(zone), end)]))
+  const rowsIn = new Map([...ends].map(([zone, end]) => [zone, rememberedRows(partitions, depth, hashOfText(zone), end)]))
   return hosts.map(host => {
     const rows = seatedRows(host)
-    if (rows === undefined) return namedRow(partitions, textSeed(host.name))
+    if (rows === undefined) return namedRow(partitions, hashOfText(host.name))
     return blockRow(rowsIn.get(host.zone)!.slice(rows.first, rows.first + rows.count))
   })
 }
@@ -105,10 +105,6 @@ function rememberedRows(partitions: number, depth: number, seed: number, count: 
   if (remembered.size >= rememberedMax) remembered.delete(remembered.keys().next().value!)
   remembered.set(name, rows)
   return rows
-}
-
-function textSeed(text: string): number {
-  return hash32(new TextEncoder().encode(text), 0)
 }
 
 /**

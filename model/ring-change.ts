@@ -1,4 +1,5 @@
 import { hash32, mix32 } from './hash.ts'
+import { hexWord } from './hex-word.ts'
 import { displacedOf, isGone, type Member, placeOf, ringMembers, successorOf } from './membership.ts'
 import { wireOfAttempts, wireSpoken } from './wire-version.ts'
 
@@ -196,7 +197,7 @@ export function beingRemoved(members: readonly Member[]): ReadonlySet<number> {
  * whose place changes
  */
 export function arrivalOf(epoch: string, subject: number): string {
-  return mix32(Number.parseInt(epoch, 16), subject).toString(16).padStart(8, '0')
+  return hexWord(mix32(Number.parseInt(epoch, 16), subject))
 }
 
 /** The ticket for a new change of the ring. It is higher than that of any member, so that earlier requests come first. */

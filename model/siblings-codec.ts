@@ -358,3 +358,8 @@ function readDouble(cursor: Cursor): number {
   cursor.at = start + 8
   return value
 }
+
+/** Like `decodeSiblings`, but no bytes stand for a key without a record. */
+export function decodeSiblingsOrEmpty(bytes: Uint8Array): Siblings {
+  return bytes.length === 0 ? emptySiblings : decodeSiblings(bytes)
+}

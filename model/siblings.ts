@@ -1,6 +1,6 @@
 import * as contexts from './causal-context.ts'
 import type { CausalContext } from './causal-context.ts'
-import type { Dot, Relation, VnodeId } from './version-vector.ts'
+import { type Dot, isSameDot, type Relation, type VnodeId } from './version-vector.ts'
 
 /** One value, with the dot that names it. */
 export interface Sibling extends Dot {
@@ -124,6 +124,16 @@ export function newest(siblings: Siblings): Sibling | undefined {
     if (best === undefined || version.modifiedMs >= best.modifiedMs) best = version
   }
   return best
+}
+
+/** Sorts versions in the order in which they are shown, so that `newest` comes first. */
+export function newestFirst(a: Sibling, b: Sibling): number {
+  return b.modifiedMs - a.modifiedMs || b.vnode - a.vnode || b.counter - a.counter
+}
+
+/** Whether one of the versions has this dot. */
+export function hasVersion({ versions }: Siblings, dot: Dot): boolean {
+  return versions.some(version => isSameDot(version, dot))
 }
 
 /** The values to return: no tombstones and, if `nowMs` is given, none that has expired by then. */

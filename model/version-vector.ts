@@ -15,6 +15,10 @@ export interface Dot {
   readonly counter: number
 }
 
+export function isSameDot(a: Dot, b: Dot): boolean {
+  return a.vnode === b.vnode && a.counter === b.counter
+}
+
 export type Relation = 'equal' | 'before' | 'after' | 'concurrent'
 
 const epochs = 0x10_0000

@@ -1,5 +1,6 @@
 import type { SpanContext } from '@opentelemetry/api'
 import { hash32 } from '../model/hash.ts'
+import { hexWord } from '../model/hex-word.ts'
 import type { Random } from './random.ts'
 
 const pattern = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/
@@ -54,18 +55,14 @@ export function newSpanContext(random: Pick<Random, 'below'>, parent?: SpanConte
  */
 export function namedSpanContext(parent: SpanContext, name: string): SpanContext {
   const bytes = Buffer.from(`${parent.spanId} ${name}`, 'latin1')
-  const spanId = valid(hexOf(hash32(bytes, 0)) + hexOf(hash32(bytes, 1)))
+  const spanId = valid(hexWord(hash32(bytes, 0)) + hexWord(hash32(bytes, 1)))
   return { traceId: parent.traceId, spanId, traceFlags: parent.traceFlags }
 }
 
 function hex(random: Pick<Random, 'below'>, words: number): string {
   let text = ''
-  for (let i = 0; i < words; i += 1) text += hexOf(random.below(0x1_0000_0000))
+  for (let i = 0; i < words; i += 1) text += hexWord(random.below(0x1_0000_0000))
   return valid(text)
-}
-
-function hexOf(word: number): string {
-  return word.toString(16).padStart(8, '0')
 }
 
 /** All zeros would be an invalid id. */

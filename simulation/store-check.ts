@@ -1,7 +1,7 @@
 import { hasBallot } from '../model/consistent/ballot.ts'
 import { hash53 } from '../model/hash.ts'
 import { type Key, keyText, systemKeysEnd } from '../model/key.ts'
-import { relation, type Sibling, type Siblings } from '../model/siblings.ts'
+import { hasVersion, relation, type Sibling, type Siblings } from '../model/siblings.ts'
 import { isEntry } from '../model/mergeable/entry.ts'
 import { decodeSiblings } from '../model/siblings-codec.ts'
 import { plainVersion } from '../model/value-coding.ts'
@@ -93,7 +93,7 @@ export class StoreCheck {
   }
 
   #supersede(key: Key, before: Siblings, after: Siblings): void {
-    for (const version of before.versions) if (!holds(after, version)) this.#superseded.add(dotOf(key, version))
+    for (const version of before.versions) if (!hasVersion(after, version)) this.#superseded.add(dotOf(key, version))
   }
 
   /**
@@ -103,7 +103,7 @@ export class StoreCheck {
   #isPurged(key: Key, before: Siblings, after: Siblings): boolean {
     if (!this.#purged.has(key)) return false
     return before.versions.every(
-      version => version.tombstone || holds(after, version) || this.#superseded.has(dotOf(key, version))
+      version => version.tombstone || hasVersion(after, version) || this.#superseded.has(dotOf(key, version))
     )
   }
 }
@@ -111,10 +111,6 @@ export class StoreCheck {
 /** Each vnode has its own counters, so a dot belongs to a single key. */
 function dotOf(key: Key, { vnode, counter }: Sibling): string {
   return `${vnode}:${counter}:${key}`
-}
-
-function holds({ versions }: Siblings, { vnode, counter }: Sibling): boolean {
-  return versions.some(version => version.vnode === vnode && version.counter === counter)
 }
 
 function dotText(dot: string): string {

@@ -1,3 +1,5 @@
+import { hexWord } from '../model/hex-word.ts'
+
 const firstHigh = 0x2127599b
 const firstLow = 0x0f4a5c61
 
@@ -36,7 +38,7 @@ export class TraceHash {
 
   /** Number of events, followed by the hash: `1234:0123456789abcdef`. */
   get digest(): string {
-    return `${this.#count}:${hex(this.#high)}${hex(this.#low)}`
+    return `${this.#count}:${hexWord(this.#high)}${hexWord(this.#low)}`
   }
 
   #add(word: number): void {
@@ -51,8 +53,4 @@ function hashOf(text: string): number {
   let hash = 0x811c9dc5
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193)
   return hash ^ (hash >>> 15)
-}
-
-function hex(word: number): string {
-  return (word >>> 0).toString(16).padStart(8, '0')
 }

@@ -2,8 +2,8 @@ import type { UndeliveredReason } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
 import { type Floor, type FloorAnswer, withoutPurged } from '../../model/floor.ts'
 import type { Key } from '../../model/key.ts'
-import { emptySiblings, merge, relation, resolveLastWriteWins, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
+import { merge, relation, resolveLastWriteWins, type Siblings } from '../../model/siblings.ts'
+import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import {
   type CoordinatorContext,
   type CoordinatorState,
@@ -279,7 +279,7 @@ export class GetOperation implements RequestInFlight {
     const answers: FloorAnswer[] = []
     for (let slot = 0; slot < this.#slots.count; slot++) {
       if (!this.#slots.is(slot, 'answered')) continue
-      answers.push({ siblings: siblingsOf(this.#heldBy(slot)), floor: this.#floors.get(slot) })
+      answers.push({ siblings: decodeSiblingsOrEmpty(this.#heldBy(slot)), floor: this.#floors.get(slot) })
     }
     return withoutPurged(merged, answers)
   }
@@ -290,8 +290,8 @@ export class GetOperation implements RequestInFlight {
   }
 
   #merge(): Siblings {
-    let merged = siblingsOf(this.#first)
-    for (const bytes of this.#theirs?.values() ?? []) merged = merge(merged, siblingsOf(bytes))
+    let merged = decodeSiblingsOrEmpty(this.#first)
+    for (const bytes of this.#theirs?.values() ?? []) merged = merge(merged, decodeSiblingsOrEmpty(bytes))
     return this.#terms.resolver === 'last-write-wins' ? resolveLastWriteWins(merged) : merged
   }
 
@@ -304,7 +304,7 @@ export class GetOperation implements RequestInFlight {
     if (this.#shown(merged) !== merged) return
     const bytes = encodeSiblings(merged)
     for (const [slot, replica] of this.#terms.set.replicas.entries()) {
-      if (!this.#slots.is(slot, 'answered') || relation(siblingsOf(this.#heldBy(slot)), merged) === 'equal') continue
+      if (!this.#slots.is(slot, 'answered') || relation(decodeSiblingsOrEmpty(this.#heldBy(slot)), merged) === 'equal') continue
       state.figures.repaired.add()
       context.send(replica.vnode, {
         kind: 'replicate',
@@ -316,8 +316,4 @@ export class GetOperation implements RequestInFlight {
       })
     }
   }
-}
-
-function siblingsOf(bytes: Uint8Array): Siblings {
-  return bytes.length === 0 ? emptySiblings : decodeSiblings(bytes)
 }

@@ -2,7 +2,7 @@ import { covers, counterSeen } from '../../model/causal-context.ts'
 import { roundsId } from '../../model/consistent/ballot.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import type { Sibling, Siblings } from '../../model/siblings.ts'
-import { counterOf, type Dot } from '../../model/version-vector.ts'
+import { counterOf, type Dot, isSameDot } from '../../model/version-vector.ts'
 import type { DecidedRequest, Effect } from './decided-request.ts'
 
 interface SentValue extends Dot {
@@ -40,7 +40,7 @@ export class SentValues {
 
   /** @returns the effects that came with the value, if it is one of these */
   effectsWith(value: Sibling | undefined): readonly Effect[] | undefined {
-    return this.#values.find(sent => value !== undefined && isSame(sent, value))?.effects
+    return this.#values.find(sent => value !== undefined && isSameDot(sent, value))?.effects
   }
 
   /**
@@ -55,13 +55,9 @@ export class SentValues {
     return records.some(record => {
       const { context } = record
       const { value } = heldIn(record)
-      if (value === undefined || !isSame(value, present) || counterOf(context.vector, roundsId) === 0) return false
+      if (value === undefined || !isSameDot(value, present) || counterOf(context.vector, roundsId) === 0) return false
       if (!covers(context, this.#before.vnode, this.#before.counter)) return false
       return !this.#values.some(({ vnode, counter }) => covers(context, vnode, counter))
     })
   }
-}
-
-function isSame(a: Dot, b: Dot): boolean {
-  return a.vnode === b.vnode && a.counter === b.counter
 }

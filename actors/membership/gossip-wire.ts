@@ -1,5 +1,6 @@
 import type { Ref } from '../../bus/bus.ts'
 import type { MessageCodec, Reader, Writer } from '../../bus/codec.ts'
+import { hexWord } from '../../model/hex-word.ts'
 import type { Brief } from '../../model/member-list.ts'
 import { type HostState, hostStates, type Member, saysMore, standings } from '../../model/membership.ts'
 import { planOfText, planText } from '../../model/staged-plan.ts'
@@ -41,12 +42,8 @@ function readCondition(reader: Reader): Condition {
   if (state === undefined || standing === undefined) return reader.fail('unknown state of a host')
   const incarnation = reader.varint()
   const heartbeat = reader.varint()
-  const seen = (flags & hasSeen) === 0 ? '' : hex(reader.u32())
-  return { incarnation, state, standing, heartbeat, seen, arrived: (flags & hasArrived) === 0 ? '' : hex(reader.u32()) }
-}
-
-function hex(word: number): string {
-  return word.toString(16).padStart(8, '0')
+  const seen = (flags & hasSeen) === 0 ? '' : hexWord(reader.u32())
+  return { incarnation, state, standing, heartbeat, seen, arrived: (flags & hasArrived) === 0 ? '' : hexWord(reader.u32()) }
 }
 
 function writeBrief(brief: Brief, writer: Writer): void {

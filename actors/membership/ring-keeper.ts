@@ -1,5 +1,6 @@
 import type { Ref } from '../../bus/bus.ts'
 import { goneDatacenters, membersIn, otherDatacenters } from '../../model/datacenter.ts'
+import { hexWord } from '../../model/hex-word.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership.ts'
 import { atTurn, changesOf, membershipEpoch } from '../../model/ring-change.ts'
 import { ringOf } from '../../model/ring.ts'
@@ -152,7 +153,7 @@ function byName(a: SeenMember, b: SeenMember): number {
  * A host whose name another has taken must not receive that one's messages. It is listed under a name on which no actor listens.
  */
 function viewNameOf({ name, uid, isReplaced }: SeenMember): string {
-  return isReplaced ? `${name.slice(0, nameCharactersMax - 9)}-${uid.toString(16).padStart(8, '0')}` : name
+  return isReplaced ? `${name.slice(0, nameCharactersMax - 9)}-${hexWord(uid)}` : name
 }
 
 function hostViewOf(member: SeenMember): HostView {

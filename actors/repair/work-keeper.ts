@@ -1,3 +1,4 @@
+import { hexWord } from '../../model/hex-word.ts'
 import {
   finish,
   grant,
@@ -21,7 +22,7 @@ import type { RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import { drawn, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'
 import { type WorkArguments, type WorkKind, type WorkMessage, type WorkReply, workLeaseMs } from './work-protocol.ts'
-import { uidText, type WorkWanted, workWanted } from './work-wanted.ts'
+import { type WorkWanted, workWanted } from './work-wanted.ts'
 
 /** The worker for each kind of work. A kind without one is not run. */
 export type WorkBehaviours = Readonly<Partial<Record<WorkKind, AnyBehaviour>>>
@@ -192,7 +193,7 @@ function hintsPending(state: KeeperState, targets: readonly number[], context: K
     if (host === undefined && !state.orphans.has(uid)) {
       if (state.orphans.size >= limits.workOrphansMax) {
         context.log.warn(
-          { uid: uidText(uid), limit: limits.workOrphansMax },
+          { uid: hexWord(uid), limit: limits.workOrphansMax },
           'too many removed hosts still have hints: postponing the rest'
         )
         continue
@@ -200,7 +201,7 @@ function hintsPending(state: KeeperState, targets: readonly number[], context: K
       state.orphans.add(uid)
       reconcile(state, state.view, context)
     }
-    const item = state.items.get(`handoff/${host?.name ?? uidText(uid)}`)
+    const item = state.items.get(`handoff/${host?.name ?? hexWord(uid)}`)
     if (item === undefined) continue
     item.mayHold = true
     // The current run may have missed the hint, so another follows soon, but not one for every write.
@@ -233,7 +234,7 @@ function done(state: KeeperState, message: Extract<WorkMessage, { kind: 'done' }
   if (isPart || !again) item.afterReturn = false
   item.mayHold ||= again
   state.runs[item.kind].add()
-  const orphan = item.mayHold ? undefined : [...state.orphans].find(uid => job === `handoff/${uidText(uid)}`)
+  const orphan = item.mayHold ? undefined : [...state.orphans].find(uid => job === `handoff/${hexWord(uid)}`)
   if (orphan === undefined) return
   state.orphans.delete(orphan)
   state.items.delete(job)

@@ -1,3 +1,4 @@
+import { hexWord } from '../../model/hex-word.ts'
 import { isSettled } from '../ring/stray-partitions.ts'
 import { datacenterPeersOf } from '../ring/datacenter-peers.ts'
 import { preferenceOf } from '../ring/ring-index.ts'
@@ -47,7 +48,7 @@ export function workWanted(
   // Writes owed to a removed datacenter are dropped.
   for (const dc of view.gone ?? []) want('replicate', dc, true, 0)
   for (const peer of datacenterPeersOf(view, self)) want('bridge', peer.name, true, peer.incarnation)
-  for (const uid of orphans) want('handoff', uidText(uid), true, 0)
+  for (const uid of orphans) want('handoff', hexWord(uid), true, 0)
   for (let thread = 0; thread < self.threads; thread++) want('scrub', `data-${thread}`, true, 0)
   want('clear', self.name, isSettled(view), 0)
   if (leaderOf(view) === self) want('scale', view.cluster, true, 0)
@@ -60,11 +61,6 @@ export function workWanted(
  */
 export function leaderOf({ hosts }: RingView): HostView | undefined {
   return hosts.filter(({ state, standing }) => state === 'up' && standing === 'up').sort((a, b) => a.uid - b.uid)[0]
-}
-
-/** The uid as the subject of a work item. */
-export function uidText(uid: number): string {
-  return uid.toString(16).padStart(8, '0')
 }
 
 /** Hosts that own a partition together with this one, now or in the future. */

@@ -2,6 +2,7 @@ import { fault, type Fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { type BucketType, bucketTypes, isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { resolverNameFault } from '../../model/resolver-name.ts'
+import { isWhole } from '../../model/value-checks.ts'
 import { type Compression, compressions } from '../../model/value-coding.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { Resolver } from '../vnode/vnode-protocol.ts'
@@ -272,10 +273,6 @@ function isPropertyName(name: string): name is keyof BucketProperties {
 function unknownProperty(name: string): Fault {
   const known = 'n, r, w, preset, resolver, ttl, durability, rate, bandwidth, concurrency, watchers, compression, type, merge'
   return fault('bad_request', `bucket property ${JSON.stringify(name.slice(0, 64))} is unknown: use one of ${known}`)
-}
-
-function isWhole(value: unknown, min: number, max: number): value is number {
-  return typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
 }
 
 function bad(name: string, value: unknown, allowed: string): Fault {

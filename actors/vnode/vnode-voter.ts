@@ -1,8 +1,8 @@
 import { type Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
-import { type Ballot, compareBallots, isIntent, noBallot, roundsId } from '../../model/consistent/ballot.ts'
+import { compareBallots, isIntent, noBallot, roundsId } from '../../model/consistent/ballot.ts'
 import { heldIn, mergeHeld, replacesAll, votesFor } from '../../model/consistent/held.ts'
-import type { Siblings } from '../../model/siblings.ts'
+import { hasVersion } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import { counterOf } from '../../model/version-vector.ts'
 import type { Context } from '../../runtime/actor.ts'
@@ -85,7 +85,7 @@ export class VnodeVoter {
     const taken = this.#floors.isAny ? this.#floors.admit(key, before, asked, undefined, replyTo, context) : asked
     // The floors refused all of it, and have told the sender.
     if (taken === undefined) return
-    if (taken !== asked && !includes(taken, ballot))
+    if (taken !== asked && !hasVersion(taken, ballot))
       return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: purgedRound })
     const merged = own === undefined ? taken : mergeHeld(own, taken)
     const record = merged === own ? before! : merged === asked ? siblings : encodeSiblings(merged)
@@ -122,10 +122,6 @@ export class VnodeVoter {
 }
 
 const nothingHeld = Object.freeze({ ballot: noBallot, isOpen: false })
-
-function includes({ versions }: Siblings, { vnode, counter }: Ballot): boolean {
-  return versions.some(version => version.vnode === vnode && version.counter === counter)
-}
 
 /** Tells the host that asked for the vote once it is flushed, or that it failed. */
 class CastVote implements Completion {

@@ -1,9 +1,10 @@
 import { isFault } from '../../model/fault.ts'
-import { bucketFault, bucketOf, type Key, keyFault, keyLengthOf, systemKeysEnd } from '../../model/key.ts'
+import { bucketFault, bucketOf, type Key, keyBase64Of, keyFault, keyLengthOf, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { MalformedBytes } from '../../model/dot-codec.ts'
 import { decodeWords } from '../../model/tree-codec.ts'
+import { isWhole } from '../../model/value-checks.ts'
 import type { Admin } from './admin.ts'
 import type { RestoreRecord } from './admin-restore.ts'
 import { badRequest } from '../client/errors.ts'
@@ -36,10 +37,10 @@ export const backupRequests: Readonly<Record<string, (admin: Admin, request: Mem
       below: wordsOf(request, 'below')
     })
     return JSON.stringify({
-      pairs: page.pairs.flatMap(({ key, siblings }) => [base64Of(key), Buffer.from(siblings).toString('base64')]),
-      next: page.next === undefined ? null : base64Of(page.next),
+      pairs: page.pairs.flatMap(({ key, siblings }) => [keyBase64Of(key), Buffer.from(siblings).toString('base64')]),
+      next: page.next === undefined ? null : keyBase64Of(page.next),
       corrupt: page.corrupt,
-      oversized: page.oversized.map(base64Of)
+      oversized: page.oversized.map(keyBase64Of)
     })
   },
   'restore-open': async (admin, request) => {
@@ -62,13 +63,9 @@ export const backupRequests: Readonly<Record<string, (admin: Admin, request: Mem
   }
 })
 
-function base64Of(key: Key): string {
-  return Buffer.from(key, 'latin1').toString('base64')
-}
-
 function wholeOf(request: Members, name: string): number {
   const value = request[name]
-  if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value < limits.partitionsMax) return value
+  if (isWhole(value, 0, limits.partitionsMax - 1)) return value
   throw badRequest(`"${name}" is ${JSON.stringify(value)?.slice(0, 64)}: expected a whole number`)
 }
 

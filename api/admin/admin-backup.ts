@@ -7,6 +7,7 @@ import { classesHash, classesIn, keyClassesOf } from '../../actors/ring/key-clas
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
+import { hexWord } from '../../model/hex-word.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { badRequest, errorOf } from '../client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../client/store-core.ts'
@@ -149,7 +150,7 @@ export async function childrenOf(
 }
 
 export function rootText({ high, low }: { readonly high: number; readonly low: number }): string {
-  return `${(high >>> 0).toString(16).padStart(8, '0')}${(low >>> 0).toString(16).padStart(8, '0')}`
+  return hexWord(high) + hexWord(low)
 }
 
 /** Refuses while a member's place on the ring is changing, or is about to. */

@@ -4,6 +4,7 @@ import type { RingKeeperMessage, RingKeeperReply } from '../../actors/membership
 import { bucketsWithProperties, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { addressOf, type Message, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { hexWord } from '../../model/hex-word.ts'
 import type { HistoryShown } from '../../model/history/figure-history.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import { limits } from '../../model/limits.ts'
@@ -160,7 +161,7 @@ async function hintsOf(
   }
   return Promise.all(
     [...byTarget].map(async ([target, { pending, partitions }]) => ({
-      target: view.hosts.find(({ uid }) => uid === target)?.name ?? target.toString(16).padStart(8, '0'),
+      target: view.hosts.find(({ uid }) => uid === target)?.name ?? hexWord(target),
       pending,
       oldest_ms: await ageOf(core, host, target, partitions.slice(0, sampledPartitionsMax), timeoutMs, wallMs)
     }))

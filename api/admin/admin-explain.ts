@@ -4,6 +4,7 @@ import { preferenceOf } from '../../actors/ring/ring-index.ts'
 import { isReachable, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
+import { hexWord } from '../../model/hex-word.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { StoreError } from '../client/errors.ts'
 import type { StoreCore } from '../client/store-core.ts'
@@ -132,7 +133,7 @@ function shownOf({
 function hintsOf(view: RingView, keeper: number, reply: Inspected | undefined): readonly HintExplained[] {
   // Hosts of an earlier release do not report hints.
   return (reply?.hints ?? []).map(({ target, ageMs }) => ({
-    target: view.hosts.find(({ uid }) => uid === target)?.name ?? target.toString(16).padStart(8, '0'),
+    target: view.hosts.find(({ uid }) => uid === target)?.name ?? hexWord(target),
     keeper: view.hosts[keeper]!.name,
     age_ms: ageMs
   }))

@@ -5,6 +5,7 @@ import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, type Key, keyBefore, keyBytesOf, keyOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { isWhole } from '../../model/value-checks.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
 import { badRequest, errorOf, StoreError } from '../client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../client/store-core.ts'
@@ -230,7 +231,11 @@ function cursorOf(cursor: string, { bucket, prefix }: KeysQuery, view: RingView)
   if (forBucket !== bucket || forPrefix !== Buffer.from(prefix).toString('base64')) {
     return fault('bad_request', 'the cursor belongs to a listing of another bucket or prefix: start again without a cursor')
   }
-  if (!isCount(partition, view.partitions) || !isCount(unanswered, view.partitions) || !(key === null || typeof key === 'string'))
+  if (
+    !isWhole(partition, 0, view.partitions) ||
+    !isWhole(unanswered, 0, view.partitions) ||
+    !(key === null || typeof key === 'string')
+  )
     return badCursor
   const after = key === null ? undefined : (Buffer.from(key, 'base64').toString('latin1') as Key)
   if (after !== undefined && (!after.startsWith(`${bucket}\0`) || after.length > bucket.length + 1 + 2 * limits.keyBytesMax))
@@ -249,10 +254,6 @@ export function fieldsOf(cursor: string): readonly unknown[] {
 }
 
 export const badCursor = fault('bad_request', 'the cursor is not valid: start again without one')
-
-function isCount(value: unknown, max: number): value is number {
-  return typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= max
-}
 
 function coverageOf(view: RingView, unanswered: number): number {
   return (view.partitions - unanswered) / view.partitions

@@ -9,6 +9,7 @@ import type { Member } from '../../model/membership.ts'
 import { planIn, type Progress, progressOf, turnsOf } from '../../model/plan.ts'
 import { type Gain, type Preview, previewOf } from '../../model/plan-preview.ts'
 import type { StagedChange } from '../../model/staged-plan.ts'
+import { isWhole } from '../../model/value-checks.ts'
 import { type PartitionSize, sizesOf } from './admin-sizes.ts'
 import { badRequest, errorOf, StoreError } from '../client/errors.ts'
 import type { StoreCore } from '../client/store-core.ts'
@@ -267,7 +268,7 @@ function nameOf(field: string, value: unknown): string {
 
 /** Bytes per second as a user sent them. @throws {StoreError} */
 export function throttleOf(input: unknown): number {
-  if (typeof input === 'number' && Number.isInteger(input) && input >= 0) return input
+  if (isWhole(input, 0, Number.POSITIVE_INFINITY)) return input
   throw badRequest(
     `bytes_per_second is ${JSON.stringify(input)?.slice(0, 80)}: expected a whole number of bytes per second for each host, or 0 for no limit`
   )

@@ -9,7 +9,7 @@ import { admitted } from '../../model/floor.ts'
 import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { emptySiblings, isDeleted, merge, relation, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import { uidOf } from '../../model/version-vector.ts'
 import { askVnode, tryVnode } from './admin-backup.ts'
 import { answered } from './host-questions.ts'
@@ -155,7 +155,7 @@ function isLook(reply: VnodeReply | undefined): boolean {
 /** Whether the record would change anything at the owner; undefined if that is unknown. */
 function adds(siblings: Siblings, look: VnodeReply, compared: Siblings): boolean | undefined {
   if (look.kind !== 'same' && look.kind !== 'record') return undefined
-  const theirs = look.kind === 'same' ? compared : decodedOf(look.siblings)
+  const theirs = look.kind === 'same' ? compared : decodeSiblingsOrEmpty(look.siblings)
   return merge(theirs, siblings) !== theirs
 }
 
@@ -164,7 +164,7 @@ function stateOf(siblings: Siblings, looks: readonly (VnodeReply | undefined)[])
   let known = emptySiblings
   for (const look of looks) {
     if (look?.kind === 'same') known = merge(known, siblings)
-    else if (look?.kind === 'record') known = merge(known, decodedOf(look.siblings))
+    else if (look?.kind === 'record') known = merge(known, decodeSiblingsOrEmpty(look.siblings))
   }
   return known
 }
@@ -172,7 +172,7 @@ function stateOf(siblings: Siblings, looks: readonly (VnodeReply | undefined)[])
 function outcomeOf(siblings: Siblings, looks: readonly (VnodeReply | undefined)[], before: Siblings): RestoreOutcome {
   for (const look of looks) {
     if (look?.kind !== 'record' || look.floor === undefined) continue
-    const taken = admitted(look.floor, decodedOf(look.siblings), siblings, undefined)
+    const taken = admitted(look.floor, decodeSiblingsOrEmpty(look.siblings), siblings, undefined)
     // A delete that the floor covers is not news, and nothing is lost.
     if (taken !== siblings) return isDeleted(siblings) ? 'known' : 'obsolete'
   }
@@ -181,10 +181,6 @@ function outcomeOf(siblings: Siblings, looks: readonly (VnodeReply | undefined)[
   if (how === 'equal') return 'known'
   if (how !== 'before') return 'merged'
   return isDeleted(before) && !isDeleted(siblings) ? 'deleted' : 'known'
-}
-
-function decodedOf(bytes: Uint8Array): Siblings {
-  return bytes.length === 0 ? emptySiblings : decodeSiblings(bytes)
 }
 
 function done(outcome: RestoreOutcome): RestoredRecord {

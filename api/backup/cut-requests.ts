@@ -1,5 +1,5 @@
 import type { BucketProperties } from '../../actors/ring/bucket-table.ts'
-import type { Key } from '../../model/key.ts'
+import { type Key, keyBase64Of } from '../../model/key.ts'
 import { faultStatus } from '../../model/fault.ts'
 import { encodeWords } from '../../model/tree-codec.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -74,7 +74,7 @@ export class CutRequests {
     const { after, below, bucket, ...rest } = wanted
     const request = {
       ...rest,
-      ...(after === undefined ? {} : { after: keyText(after) }),
+      ...(after === undefined ? {} : { after: keyBase64Of(after) }),
       ...(below === undefined ? {} : { below: wordsText(below) }),
       ...(bucket === undefined ? {} : { bucket })
     }
@@ -107,7 +107,7 @@ export class CutRequests {
   /** Outcomes are in the order of the pairs. */
   async restore({ pairs, isDry, asNew, isForeign, buckets }: RecordsGiven): Promise<readonly RestoredRecord[]> {
     const request = {
-      pairs: pairs.flatMap(({ key, record }) => [keyText(key), Buffer.from(record).toString('base64')]),
+      pairs: pairs.flatMap(({ key, record }) => [keyBase64Of(key), Buffer.from(record).toString('base64')]),
       dry: isDry,
       as_new: asNew,
       foreign: isForeign,
@@ -143,10 +143,6 @@ export function pauseBetween(clock: Clock, attempt: number): Promise<void> {
 
 export function pause(clock: Clock, ms: number): Promise<void> {
   return ms <= 0 ? Promise.resolve() : new Promise(resolve => void clock.after(ms, resolve))
-}
-
-function keyText(key: Key): string {
-  return Buffer.from(key, 'latin1').toString('base64')
 }
 
 function keyOf(text: string): Key {

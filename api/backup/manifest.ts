@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import type { BucketProperties } from '../../actors/ring/bucket-table.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { isObject, isWhole } from '../../model/value-checks.ts'
 import { isTooDeep, jsonDepthMax } from '../json-text.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { WrittenSegment } from './segment-format.ts'
@@ -97,7 +98,7 @@ function digestOfText(text: string): string {
 type Members = Readonly<Record<string, unknown>>
 
 function membersOf(value: unknown): Members {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Members) : {}
+  return isObject(value) ? value : {}
 }
 
 /**
@@ -159,8 +160,4 @@ function isSegment(value: unknown): boolean {
 
 function isHex(value: unknown, digits: number): boolean {
   return typeof value === 'string' && value.length === digits && /^[0-9a-f]*$/.test(value)
-}
-
-function isWhole(value: unknown, min: number, max: number): value is number {
-  return typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
 }

@@ -1,4 +1,5 @@
 import { ClassLookup, classesIn, type KeyClasses, keyClassesOf } from '../../actors/ring/key-classes.ts'
+import { hexWord } from '../../model/hex-word.ts'
 import type { Key } from '../../model/key.ts'
 import { MerkleTree } from '../../model/merkle-tree.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
@@ -30,7 +31,7 @@ export class RecordTrees {
 }
 
 export function rootOf(tree: MerkleTree): string {
-  return [tree.high(0), tree.low(0)].map(word => word.toString(16).padStart(8, '0')).join('')
+  return hexWord(tree.high(0)) + hexWord(tree.low(0))
 }
 
 /** Whether two sets of roots are equal, regardless of their order and of classes without keys. */

@@ -1,7 +1,7 @@
 import type { Got, Receipt, Strength, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { encodeContext, type CausalContext } from '../../model/causal-context.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
-import type { Sibling } from '../../model/siblings.ts'
+import { newestFirst, type Sibling } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import { asWritten } from '../reading.ts'
 import { JsonCodec, type ValueCodec } from './value-codec.ts'
@@ -119,9 +119,4 @@ export function storedOf(written: Written): Stored {
     answered: written.answered,
     receipt: written.receipt
   }
-}
-
-/** Same order as `newest` in model/siblings: by time, then by dot. */
-function newestFirst(a: Sibling, b: Sibling): number {
-  return b.modifiedMs - a.modifiedMs || b.vnode - a.vnode || b.counter - a.counter
 }

@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify'
 import type { Access } from '../../model/access/access.ts'
+import { isObject } from '../../model/value-checks.ts'
 import type { Audit } from '../audit/audit-trail.ts'
 import { tokenIn } from './caller.ts'
 import { pathOf } from './failures.ts'
@@ -63,9 +64,7 @@ function codeOf(payload: unknown): string {
 function objectOf(text: string): Readonly<Record<string, unknown>> | undefined {
   try {
     const value: unknown = JSON.parse(text)
-    return typeof value === 'object' && value !== null && !Array.isArray(value)
-      ? (value as Readonly<Record<string, unknown>>)
-      : undefined
+    return isObject(value) ? (value as Readonly<Record<string, unknown>>) : undefined
   } catch {
     return undefined
   }

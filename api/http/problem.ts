@@ -1,5 +1,5 @@
 import type { FastifyReply } from 'fastify'
-import { type Fault, type FaultCode, faultStatus } from '../../model/fault.ts'
+import { type Fault, type FaultCode, statusOf } from '../../model/fault.ts'
 
 /** @see RFC 9457 */
 export const problemType = 'application/problem+json'
@@ -46,11 +46,6 @@ export function problemOf(fault: Fault, status: number = statusOf(fault)): Reado
     outcome,
     request_id: requestId
   }
-}
-
-/** A host of a later version may send a code that this one does not know. */
-export function statusOf(fault: Fault): number {
-  return Object.hasOwn(faultStatus, fault.code) ? faultStatus[fault.code] : 500
 }
 
 /** @param status if it differs from the code's usual status, as for 431 */

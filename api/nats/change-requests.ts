@@ -5,6 +5,7 @@ import { parseChangesSubject, processInbox } from '../../bus/subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { isWhole } from '../../model/value-checks.ts'
 import { changeText } from '../change-text.ts'
 import { clientNameOf } from '../client-limits.ts'
 import { feedServerAt, meetingPlace } from '../feed-place.ts'
@@ -88,7 +89,7 @@ function termsOf(data: Uint8Array): Pick<PullChanges, 'since' | 'prefix' | 'wait
   if (typeof given !== 'object' || given === null || Array.isArray(given)) return malformed
   const { since = '', prefix = '', wait_ms: waitMs = waitMsDefault, ...more } = given as Readonly<Record<string, unknown>>
   const { group, member, seen = 0, ...others } = more
-  const isWait = typeof waitMs === 'number' && Number.isInteger(waitMs) && waitMs >= 0 && waitMs <= limits.feedWaitMsMax
+  const isWait = isWhole(waitMs, 0, limits.feedWaitMsMax)
   if (typeof since !== 'string' || typeof prefix !== 'string' || !isWait || Object.keys(others).length > 0) return malformed
   const terms = { since, prefix: Buffer.from(prefix, 'utf8').latin1Slice(), waitMs }
   if (group === undefined && member === undefined && seen === 0) return terms

@@ -12,6 +12,7 @@ import { bucketFault, type Key, keyFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { consistencyLevels } from '../../model/quorum.ts'
+import { isWhole } from '../../model/value-checks.ts'
 
 const etagCharactersMax = 64
 const vnodeIdMax = 2 ** 52
@@ -29,7 +30,7 @@ export function clientRequestOf(
   const { kind } = message
   if (kind === 'recall') {
     const { put } = given
-    if (!isWhole(put, Number.MAX_SAFE_INTEGER))
+    if (!isWhole(put, 0, Number.MAX_SAFE_INTEGER))
       return fault('bad_request', '"put" is not the number of a request: send a whole number')
     return { kind, put, replyTo: message.replyTo as never }
   }
@@ -44,11 +45,11 @@ export function clientRequestOf(
   const replyTo = message.replyTo as never
   if (kind === 'peek') {
     const { slot, isDigest, epoch } = given
-    if (!isWhole(slot, limits.replicasMax) || typeof isDigest !== 'boolean' || !isEpoch(epoch)) return malformedPeek
+    if (!isWhole(slot, 0, limits.replicasMax) || typeof isDigest !== 'boolean' || !isEpoch(epoch)) return malformedPeek
     return { kind, key, options, slot, isDigest, epoch, replyTo }
   }
   const { timeoutMs } = given
-  if (timeoutMs !== undefined && !isWhole(timeoutMs, limits.requestTimeoutMsMax))
+  if (timeoutMs !== undefined && !isWhole(timeoutMs, 0, limits.requestTimeoutMsMax))
     return fault('bad_request', '"timeoutMs" is not valid: expected a whole number of milliseconds')
   if (kind === 'get') return { kind, key, options, hops: 0, timeoutMs, replyTo }
   const { context, ifMatch } = given
@@ -67,7 +68,7 @@ export function clientRequestOf(
   if (typeof contentType !== 'string' || !isContentType(contentType))
     return fault('bad_request', 'the content type is not 1 to 128 printable ASCII characters')
   if (mode !== 'put' && mode !== 'create') return fault('bad_request', '"mode" is not valid: expected put or create')
-  if (!isWhole(ttlSeconds, limits.ttlSecondsMax))
+  if (!isWhole(ttlSeconds, 0, limits.ttlSecondsMax))
     return fault('bad_request', '"ttlSeconds" is not valid: expected a whole number of seconds')
   if (!isFlag(countsAcks)) return fault('bad_request', '"countsAcks" is not valid: expected true or false')
   const isCounted = countsAcks === true
@@ -89,7 +90,7 @@ function peekListOf(message: Message, given: Readonly<Record<string, unknown>>):
     const key = checkedKey(each?.['key'])
     if (isFault(key)) return key
     const { slot, isDigest, number } = each!
-    if (!isWhole(slot, limits.replicasMax) || typeof isDigest !== 'boolean' || !isWhole(number, Number.MAX_SAFE_INTEGER))
+    if (!isWhole(slot, 0, limits.replicasMax) || typeof isDigest !== 'boolean' || !isWhole(number, 0, Number.MAX_SAFE_INTEGER))
       return malformedPeek
     checked.push({ key, slot, isDigest, number })
   }
@@ -130,7 +131,7 @@ function areOptions(options: unknown): options is StoreRequest['options'] {
 }
 
 function isReplicas(value: unknown): boolean {
-  return value === undefined || isWhole(value, 255)
+  return value === undefined || isWhole(value, 0, 255)
 }
 
 function isFlag(value: unknown): boolean {
@@ -149,7 +150,7 @@ function areDots(dots: unknown, isVector: boolean): boolean {
   for (let at = 0; at < dots.length; at += 2) {
     const vnode: unknown = dots[at]
     const counter: unknown = dots[at + 1]
-    if (!isWhole(vnode, vnodeIdMax) || !isWhole(counter, Number.MAX_SAFE_INTEGER) || counter === 0) return false
+    if (!isWhole(vnode, 0, vnodeIdMax) || !isWhole(counter, 0, Number.MAX_SAFE_INTEGER) || counter === 0) return false
     if (at === 0) continue
     const before = dots[at - 2] as number
     if (vnode < before || (vnode === before && (isVector || counter <= (dots[at - 1] as number)))) return false
@@ -160,8 +161,4 @@ function areDots(dots: unknown, isVector: boolean): boolean {
 function isContentType(text: string): boolean {
   if (text === mutationType) return true
   return text.length > 0 && text.length <= limits.contentTypeCharactersMax && /^[\x20-\x7e]+$/.test(text)
-}
-
-function isWhole(value: unknown, max: number): value is number {
-  return typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= max
 }

@@ -1,7 +1,7 @@
 import { headers, type MsgHdrs } from 'nats'
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { encodeContext } from '../../model/causal-context.ts'
-import { type Fault, fault, faultStatus } from '../../model/fault.ts'
+import { type Fault, fault, statusOf } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { bytesType, jsonType, valueMembers } from '../json-value.ts'
 import { CorruptRecord } from '../client/errors.ts'
@@ -97,8 +97,4 @@ function problemBytes(why: Fault): Uint8Array {
   const { retryAfterMs, requestId, ...figures } = why
   const renamed = { retry_after_ms: retryAfterMs, request_id: requestId }
   return textEncoder.encode(JSON.stringify({ status: statusOf(why), ...figures, ...renamed }))
-}
-
-function statusOf(why: Fault): number {
-  return Object.hasOwn(faultStatus, why.code) ? faultStatus[why.code] : 500
 }

@@ -1,3 +1,5 @@
+import { wordAt } from '../../model/hash.ts'
+
 /*
  * LZ4's block format in plain TypeScript, to compare with the methods built into Node. It has no entropy coding, so it is faster
  * but compresses less. Only good enough for this benchmark. Source: https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md
@@ -22,10 +24,6 @@ const table = new Int32Array(1 << hashBits)
 /** Entries of the table below this number belong to earlier values. So the table need not be cleared for each value. */
 let base = 1
 let scratch = Buffer.allocUnsafe(64 * 1024)
-
-function wordAt(bytes: Uint8Array, at: number): number {
-  return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
-}
 
 function hashOf(word: number): number {
   return Math.imul(word, -1640531535) >>> (32 - hashBits)

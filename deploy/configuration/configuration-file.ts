@@ -2,6 +2,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import type * as Yaml from 'yaml'
 import { textOfFileBytes } from '../../api/file-text.ts'
+import { isObject } from '../../model/value-checks.ts'
 import { ConfigurationError } from './configuration-error.ts'
 
 /** A configuration file's text and where it was found. */
@@ -60,7 +61,7 @@ export function flattenedFile(file: ConfigurationFile): Map<string, unknown> {
   }
   const flat = new Map<string, unknown>()
   if (content === null || content === undefined) return flat
-  if (!isGroup(content)) throw problem(file.path, 'is not a map of settings: write one `key: value` per line.')
+  if (!isObject(content)) throw problem(file.path, 'is not a map of settings: write one `key: value` per line.')
   flatten(content, '', 1, flat)
   return flat
 }
@@ -99,13 +100,9 @@ function falseSpaceIn(text: string): string | undefined {
 function flatten(group: Record<string, unknown>, prefix: string, depth: number, flat: Map<string, unknown>): void {
   for (const [name, value] of Object.entries(group)) {
     const key = prefix + name
-    if (isGroup(value) && depth < groupDepthMax) flatten(value, `${key}.`, depth + 1, flat)
+    if (isObject(value) && depth < groupDepthMax) flatten(value, `${key}.`, depth + 1, flat)
     else flat.set(key, value)
   }
-}
-
-function isGroup(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function problem(path: string, what: string): ConfigurationError {

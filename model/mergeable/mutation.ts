@@ -1,4 +1,5 @@
 import { type Fault, fault, isFault } from '../fault.ts'
+import { isObject } from '../value-checks.ts'
 import type { MergeableType } from './bucket-type.ts'
 
 /** What a field of a map is used as. */
@@ -170,10 +171,6 @@ function jsonOf(body: Uint8Array): unknown {
 function isShallow(value: unknown, levels: number): boolean {
   if (typeof value !== 'object' || value === null) return true
   return levels > 0 && Object.values(value).every(each => isShallow(each, levels - 1))
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function shown(value: unknown): string {

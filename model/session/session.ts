@@ -2,7 +2,7 @@ import { type CausalContext, covers } from '../causal-context.ts'
 import { hash32 } from '../hash.ts'
 import type { Key } from '../key.ts'
 import type { Siblings } from '../siblings.ts'
-import type { Dot } from '../version-vector.ts'
+import { type Dot, isSameDot } from '../version-vector.ts'
 
 const markSeed = 0x5e55_1011
 const markBits = 64
@@ -149,7 +149,7 @@ export class Session {
         this.keys.set(mark, { ...seen, isWhole: seen.isWhole && this.isComplete })
         continue
       }
-      const dots = [...own.dots, ...seen.dots.filter(dot => !own.dots.some(each => isSame(each, dot)))]
+      const dots = [...own.dots, ...seen.dots.filter(dot => !own.dots.some(each => isSameDot(each, dot)))]
       this.keys.set(mark, { ...bothOf(own, seen), dots, isWhole: own.isWhole && seen.isWhole })
     }
     // What the other has forgotten may be about any key of this one.
@@ -186,10 +186,6 @@ export class Session {
 /** Where two versions of a key are, together. */
 function bothOf(one: Keeper, other: Keeper): Keeper {
   return { host: one.host === other.host ? one.host : anyOwner, isAway: one.isAway || other.isAway }
-}
-
-function isSame(one: Dot, other: Dot): boolean {
-  return one.vnode === other.vnode && one.counter === other.counter
 }
 
 /** The latest dot of each vnode, and all single ones. */

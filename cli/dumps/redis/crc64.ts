@@ -1,3 +1,5 @@
+import { hexWord } from '../../../model/hex-word.ts'
+
 /** CRC-64 of Redis (Jones, reflected): the upper and lower halves of its table, since numbers have no 64 bits. */
 const polynomial = 0x95ac9329ac4bc9b5n
 const upper = new Uint32Array(256)
@@ -28,6 +30,6 @@ export class Crc64 {
 
   /** As 16 hexadecimal digits. */
   get text(): string {
-    return [this.#upper, this.#lower].map(half => (half >>> 0).toString(16).padStart(8, '0')).join('')
+    return hexWord(this.#upper) + hexWord(this.#lower)
   }
 }
