@@ -66,7 +66,7 @@ export function isStoppable({ version }: NatsBinary): boolean {
   return patch < (soundPatches[`${major}.${minor}`] ?? Number.POSITIVE_INFINITY)
 }
 
-function isExecutable(path: string): boolean {
+export function isExecutable(path: string): boolean {
   try {
     accessSync(path, constants.X_OK)
     return statSync(path).isFile()

@@ -135,7 +135,7 @@ export function wholeOption(flags: string, description: string, min: number, max
   })
 }
 
-function renamed(option: Option, name: string): Option {
+export function renamed(option: Option, name: string): Option {
   option.attributeName = () => name
   return option
 }
@@ -230,4 +230,11 @@ export function keyOfArgument(text: string, isBase64: boolean): Uint8Array {
   const wrong = keyFault(key.length)
   if (wrong !== undefined) throw new UsageError(wrong.detail)
   return key
+}
+
+/** Parses an argument that names a bucket. */
+export function bucketName(text: string): string {
+  const wrong = bucketFault(text)
+  if (wrong !== undefined) throw new InvalidArgumentError(wrong.detail)
+  return text
 }

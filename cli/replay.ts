@@ -1,6 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { printable } from '../api/printable.ts'
-import { type Key, keyText } from '../model/key.ts'
+import { shownText } from '../deploy/shown-text.ts'
 import { stateView } from '../runtime/state-view.ts'
 import { type Difference, Replay, type ReplayFigures, type ReplayObserver } from '../simulation/recording/replay.ts'
 import { readRecording, type Recording, UnusableRecording } from '../simulation/recording/recording-file.ts'
@@ -119,10 +119,6 @@ function traced(
     onSent: ({ atMs, actor }, { to, message }) =>
       log.onMessage({ atMs: since(atMs), from: addressOf(thread, actor), to, message, isArrival: false })
   }
-}
-
-function shownText(text: string): string {
-  return text.includes('\0') ? keyText(text as Key) : text
 }
 
 function textOf({ output }: Terminal, { info }: Recording, outcome: Outcome, { until, actor }: ReplayFlags): string {

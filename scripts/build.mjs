@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, s
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { attempt, describeFailure } from './command.mjs'
+import { readIfThere } from './optional-file.mjs'
 import { fail, SetUpError } from './set-up-error.mjs'
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -134,15 +135,6 @@ function entriesOf(folder) {
     return readdirSync(folder, { withFileTypes: true }).sort((a, b) => (a.name < b.name ? -1 : 1))
   } catch (error) {
     if (error.code === 'ENOENT') return []
-    throw error
-  }
-}
-
-function readIfThere(path) {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    if (error.code === 'ENOENT') return undefined
     throw error
   }
 }

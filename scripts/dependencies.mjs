@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { attempt, describeFailure, run } from './command.mjs'
+import { readIfThere } from './optional-file.mjs'
 import { SetUpError } from './set-up-error.mjs'
 
 const stampName = '.carillon-dependencies'
@@ -72,13 +73,4 @@ async function checkNativeModules(root) {
 export function npmCommand() {
   const own = process.env.npm_execpath
   return own !== undefined && /npm-cli\.[cm]?js$/.test(own) ? [process.execPath, own] : ['npm']
-}
-
-function readIfThere(path) {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    if (error.code === 'ENOENT') return undefined
-    throw error
-  }
 }

@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto'
-import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, unlinkSync, utimesSync, writeFileSync } from 'node:fs'
+import { linkSync, mkdirSync, renameSync, rmSync, statSync, unlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
+import { readIfThere } from './optional-file.mjs'
 import { SetUpError } from './set-up-error.mjs'
 
 const heartbeatMs = 2_000
@@ -36,7 +37,7 @@ export async function exclusively(path, work) {
   }
   const heartbeat = setInterval(() => touch(path, me), heartbeatMs)
   const release = () => {
-    if (readText(path) === me) rmSync(path, { force: true })
+    if (readIfThere(path) === me) rmSync(path, { force: true })
   }
   const onSignal = signal => {
     release()
@@ -68,7 +69,7 @@ function take(path, me) {
 }
 
 function holderOf(path) {
-  const text = readText(path)
+  const text = readIfThere(path)
   if (text === undefined) return undefined
   const pid = Number.parseInt(text, 10)
   let ageMs
@@ -85,7 +86,7 @@ function evict(path, text) {
   const aside = `${path}.stale.${process.pid}`
   try {
     renameSync(path, aside)
-    if (readText(aside) !== text) linkSync(aside, path)
+    if (readIfThere(aside) !== text) linkSync(aside, path)
   } catch (error) {
     if (error.code !== 'ENOENT' && error.code !== 'EEXIST') throw error
   }
@@ -103,16 +104,7 @@ function isAlive(pid) {
 }
 
 function touch(path, me) {
-  if (readText(path) !== me) return
+  if (readIfThere(path) !== me) return
   const now = new Date()
   utimesSync(path, now, now)
-}
-
-function readText(path) {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    if (error.code === 'ENOENT') return undefined
-    throw error
-  }
 }

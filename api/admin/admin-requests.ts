@@ -14,7 +14,7 @@ import { requestRefusal } from './request-needs.ts'
 import { backupRequests } from './admin-backup-requests.ts'
 import { userRequests } from './admin-user-requests.ts'
 import { checkedLimit, type KeysPage } from './admin-keys.ts'
-import { flagOf, type Members, numberTextOf, textOf } from './request-members.ts'
+import { flagOf, type Members, numberTextOf, requiredTextOf, textOf } from './request-members.ts'
 import type { Act } from '../audit/audit-trail.ts'
 import { badRequest, errorOf, StoreError } from '../client/errors.ts'
 import { jsonTextOf } from '../json-text.ts'
@@ -68,9 +68,10 @@ export const requests: Readonly<Record<string, (admin: Admin, request: Members) 
       })
     ),
   repair: async admin => JSON.stringify(await admin.repair()),
-  leave: async (admin, request) => JSON.stringify(await admin.leave(requiredHost(request), orderOf(request))),
-  remove: async (admin, request) => JSON.stringify(await admin.remove(requiredHost(request), orderOf(request))),
-  'remove-datacenter': async (admin, request) => JSON.stringify(await admin.removeDatacenter(requiredDatacenter(request))),
+  leave: async (admin, request) => JSON.stringify(await admin.leave(requiredTextOf(request, 'host'), orderOf(request))),
+  remove: async (admin, request) => JSON.stringify(await admin.remove(requiredTextOf(request, 'host'), orderOf(request))),
+  'remove-datacenter': async (admin, request) =>
+    JSON.stringify(await admin.removeDatacenter(requiredTextOf(request, 'datacenter'))),
   plan: async (admin, request) =>
     JSON.stringify({ plan: await (flagOf(request, 'brief') ? admin.plans.brief() : admin.plans.shown()) }),
   'plan.stage': async (admin, request) => JSON.stringify({ plan: await admin.plans.stage(wantedChangeOf(request)) }),
@@ -102,15 +103,15 @@ export const requests: Readonly<Record<string, (admin: Admin, request: Members) 
     return JSON.stringify({ bucket, ...shown, ...(await admin.explain(bucket, key)) })
   },
   'bucket-get': async (admin, request) => {
-    const bucket = requiredBucket(request)
+    const bucket = requiredTextOf(request, 'bucket')
     return JSON.stringify({ bucket, ...(await admin.buckets.properties(bucket)) })
   },
   'bucket-set': async (admin, request) => {
-    const bucket = requiredBucket(request)
+    const bucket = requiredTextOf(request, 'bucket')
     return JSON.stringify({ bucket, ...(await admin.buckets.set(bucket, request['properties'])) })
   },
   'bucket-remove': async (admin, request) => {
-    const bucket = requiredBucket(request)
+    const bucket = requiredTextOf(request, 'bucket')
     return JSON.stringify({ bucket, ...(await admin.buckets.reset(bucket)) })
   },
   buckets: async (admin, request) => {
@@ -227,24 +228,6 @@ function bytesOf(encoded: string, name: string): Buffer {
   const bytes = Buffer.from(encoded, 'base64')
   if (bytes.toString('base64') !== encoded && bytes.toString('base64url') !== encoded) throw badRequest(`${name} is not base64`)
   return bytes
-}
-
-function requiredBucket(request: Members): string {
-  const bucket = textOf(request, 'bucket')
-  if (bucket === undefined) throw badRequest('the request has no "bucket": add it')
-  return bucket
-}
-
-function requiredHost(request: Members): string {
-  const host = textOf(request, 'host')
-  if (host === undefined) throw badRequest('the request has no "host": add it')
-  return host
-}
-
-function requiredDatacenter(request: Members): string {
-  const datacenter = textOf(request, 'datacenter')
-  if (datacenter === undefined) throw badRequest('the request has no "datacenter": add it')
-  return datacenter
 }
 
 function orderOf(request: Members): ChangeOrder {

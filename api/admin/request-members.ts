@@ -11,6 +11,13 @@ export function textOf(request: Members, name: string): string | undefined {
   return value
 }
 
+/** @throws {BadRequest} the member is missing, or not a string */
+export function requiredTextOf(request: Members, name: string): string {
+  const text = textOf(request, name)
+  if (text === undefined) throw badRequest(`the request has no "${name}": add it`)
+  return text
+}
+
 /** A number in the form of a query parameter. @throws {BadRequest} */
 export function numberTextOf(request: Members, name: string): string | undefined {
   const value = request[name]

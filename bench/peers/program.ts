@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
-import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { isExecutable } from '../../bus/nats-binary.ts'
 import { PeerMissing } from './target.ts'
 
 /** Folders to search after the PATH, since on Debian the PATH of an ordinary user lacks the folder of the daemons. */
@@ -37,13 +37,4 @@ export function programVersion(path: string): Promise<string> {
       resolve(/\d+\.\d+(?:\.\d+)?[\w.-]*/.exec(stdout + stderr)?.[0] ?? '')
     })
   })
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return statSync(path).isFile()
-  } catch {
-    return false
-  }
 }

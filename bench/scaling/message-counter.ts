@@ -1,5 +1,5 @@
 import { wireCodecs } from '../../actors/wire.ts'
-import { hostOf, type Ref, type ThreadAddress } from '../../bus/bus.ts'
+import { hostOf, type Ref, type ThreadAddress, threadOf } from '../../bus/bus.ts'
 import { writeEnvelope } from '../../bus/envelope.ts'
 import { codecRegistry, Writer } from '../../bus/codec.ts'
 import type { SeenMessage } from '../../simulation/watched-system.ts'
@@ -101,10 +101,6 @@ export class MessageCounter {
 
 function noMessages(): TopicCount {
   return { messages: 0, between: 0, bytesBetween: 0 }
-}
-
-function threadOf(address: string): ThreadAddress {
-  return address.slice(0, address.lastIndexOf('.')) as ThreadAddress
 }
 
 function topicOf(kind: string): Topic {

@@ -1,3 +1,4 @@
+import { countText } from '../peers/cell-text.ts'
 import { floorMessages } from './background-load.ts'
 import { clusterLimits, exceededAt, ringMs } from './cluster-limits.ts'
 import type { ClusterPlan } from './cluster-plan.ts'
@@ -44,7 +45,7 @@ export function countedTable(rows: readonly CountedRow[], predictionOf: (row: Co
         pair(row.putOfAnyone, put.messages + forwards),
         pair(row.getOfAnyone, get.messages + forwards),
         pair(row.gossipMessages, gossip.messages),
-        `${integer(row.gossipBytes)} / ${integer(gossip.bytes)}`,
+        `${countText(row.gossipBytes)} / ${countText(gossip.bytes)}`,
         pair(row.repairMessages, background.exchanges),
         pair(row.withinMessages, background.within, 1),
         pair(row.peers, peersOf(plan), 1),
@@ -58,10 +59,10 @@ export function ringTable(rows: readonly RingRow[], times: ServiceTimes): string
   return tableText(
     ['hosts', 'partitions', 'CPU, ms', 'model, ms', 'peers', 'fullest host', 'hosts without data'],
     rows.map(row => [
-      integer(row.hosts),
-      integer(row.partitions),
-      integer(row.cpuMs),
-      integer((times.ringPair * row.partitions * row.hosts) / 1_000),
+      countText(row.hosts),
+      countText(row.partitions),
+      countText(row.cpuMs),
+      countText((times.ringPair * row.partitions * row.hosts) / 1_000),
       row.peers.toFixed(1),
       row.unevenness.toFixed(2),
       row.without
@@ -91,15 +92,15 @@ export function predictionTable(predictions: readonly Prediction[]): string {
       const { plan, put, get, throughput } = prediction
       const share = first === undefined ? 1 : throughput / plan.hosts / (first.throughput / first.plan.hosts)
       return [
-        integer(plan.hosts),
-        integer(plan.partitions),
+        countText(plan.hosts),
+        countText(plan.partitions),
         thousands(prediction.puts),
         thousands(prediction.gets),
         thousands(throughput),
         percent(share, 0),
         prediction.bottleneck,
         `${put.batches.toFixed(1)} / ${get.batches.toFixed(1)}`,
-        `${integer(put.hostsUs + put.natsUs)} / ${integer(get.hostsUs + get.natsUs)}`,
+        `${countText(put.hostsUs + put.natsUs)} / ${countText(get.hostsUs + get.natsUs)}`,
         percent(prediction.fixedShare, 2),
         percent(prediction.fixedShareAway, 2),
         prediction.exceeded.map(({ name, effect }) => (effect === 'breaks' ? `**${name}**` : name)).join('; ') || '–'
@@ -132,21 +133,21 @@ export function sizeTable(predictions: readonly Prediction[], times: ServiceTime
       const bytes = ringBytes(plan)
       const gossip = gossipLoad(plan.hosts)
       return [
-        integer(plan.hosts),
-        integer(plan.partitions),
+        countText(plan.hosts),
+        countText(plan.partitions),
         ((plan.partitions * Math.min(plan.replicas, plan.hosts)) / plan.hosts).toFixed(1),
-        integer(background.routes),
-        integer((plan.hosts * background.routes) / 2),
-        integer((background.routes * times.routeBytes) / 1e6),
+        countText(background.routes),
+        countText((plan.hosts * background.routes) / 2),
+        countText((background.routes * times.routeBytes) / 1e6),
         peersOf(plan).toFixed(1),
-        integer(bytes.bus / 1_000),
-        integer(bytes.json / 1_000),
-        integer(ringMs(plan, times)),
+        countText(bytes.bus / 1_000),
+        countText(bytes.json / 1_000),
+        countText(ringMs(plan, times)),
         background.exchanges.toFixed(2),
         background.handoffs.toFixed(2),
-        integer(gossip.bytes),
-        integer(gossip.bytesPerJoin / 1_000),
-        integer(floorMessages(plan))
+        countText(gossip.bytes),
+        countText(gossip.bytesPerJoin / 1_000),
+        countText(floorMessages(plan))
       ]
     })
   )
@@ -163,7 +164,7 @@ export function limitTable(planFor: Readonly<Record<string, (hosts: number) => C
       limit.effect,
       ...names.map(name => {
         const hosts = exceededAt(limit, planFor[name]!, times)
-        return hosts === undefined ? '–' : integer(hosts)
+        return hosts === undefined ? '–' : countText(hosts)
       })
     ])
   )
@@ -171,10 +172,6 @@ export function limitTable(planFor: Readonly<Record<string, (hosts: number) => C
 
 function pair(counted: number, modelled: number, digits = 2): string {
   return `${counted.toFixed(digits)} / ${modelled.toFixed(digits)}`
-}
-
-function integer(number: number): string {
-  return Math.round(number).toLocaleString('en-US')
 }
 
 function thousands(number: number): string {

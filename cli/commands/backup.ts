@@ -1,5 +1,4 @@
-import { type Command, InvalidArgumentError } from 'commander'
-import { bucketFault } from '../../model/key.ts'
+import type { Command } from 'commander'
 import { BackupDirectory } from '../../api/backup/backup-directory.ts'
 import { type BackupFigures, type BackupOptions, BackupRun } from '../../api/backup/backup-run.ts'
 import { CutRequests } from '../../api/backup/cut-requests.ts'
@@ -8,7 +7,7 @@ import { Interrupted } from '../../api/backup/part-backup.ts'
 import type { Damage } from '../../api/backup/part-check.ts'
 import { VerifyRun } from '../../api/backup/verify-run.ts'
 import { interruptible } from '../interruption.ts'
-import { addConnectionOptions, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { addConnectionOptions, bucketName, type ConnectionFlags, wholeOption, withCluster } from '../options.ts'
 import { startProgress } from '../progress.ts'
 import { tableOf } from '../table.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
@@ -71,12 +70,6 @@ export function addPaceOptions(command: Command): Command {
     )
 }
 
-export function bucketNamed(text: string): string {
-  const wrong = bucketFault(text)
-  if (wrong !== undefined) throw new InvalidArgumentError(wrong.detail)
-  return text
-}
-
 function defineCreate(command: Command, terminal: Terminal): void {
   const create = command
     .command('create', { isDefault: true })
@@ -87,7 +80,7 @@ function defineCreate(command: Command, terminal: Terminal): void {
     .argument('DIR', 'directory of the backup, created if missing')
     .option('-i, --incremental', 'add to the latest cut: read and write only what has changed')
     .option('--resume', 'continue an interrupted backup')
-    .option('-b, --bucket <NAME>', 'only this bucket', bucketNamed)
+    .option('-b, --bucket <NAME>', 'only this bucket', bucketName)
     .option('--partial', 'continue without hosts that may hold the only copy of a write, and report them')
     .addOption(wholeOption('--patience <SECONDS>', 'seconds to retry a partition that cannot be read', 0, 86_400).default(60))
   addConnectionOptions(addPaceOptions(create)).action((path: string, flags: CreateFlags) =>

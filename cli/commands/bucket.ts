@@ -1,6 +1,5 @@
-import { InvalidArgumentError, type Command } from 'commander'
-import { bucketFault } from '../../model/key.ts'
-import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
+import type { Command } from 'commander'
+import { addConnectionOptions, bucketName, type ConnectionFlags, timeoutOption, withCluster } from '../options.ts'
 import { tableOf } from '../table.ts'
 import { UsageError, type Terminal } from '../terminal.ts'
 
@@ -58,12 +57,6 @@ export function define(command: Command, terminal: Terminal): void {
       await print(terminal, flags, reply)
     })
   )
-}
-
-function bucketName(text: string): string {
-  const wrong = bucketFault(text)
-  if (wrong !== undefined) throw new InvalidArgumentError(wrong.detail)
-  return text
 }
 
 /** Whole numbers become numbers, the rest stays text. The cluster validates the values. */

@@ -4,6 +4,7 @@ import { capacityConstants } from '../../model/capacity/capacity-constants.ts'
 import { totalOf } from '../../model/capacity/capacity-demand.ts'
 import { capacityBounds, capacityDefaults, type CapacityPlan } from '../../model/capacity/capacity-plan.ts'
 import { keyOrders } from '../../model/capacity/table-pages.ts'
+import { renamed } from '../options.ts'
 import { type QuantityUnit, quantityOption } from '../quantity.ts'
 import { tableOf } from '../table.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
@@ -44,11 +45,11 @@ export function define(command: Command, terminal: Terminal): void {
   command.description('Estimate how many hosts a load needs, and the disk, memory, CPU and network of each. Contacts no cluster.')
   for (const [name, flags, description, unit] of wanted) {
     const { least, most } = capacityBounds[name]
-    command.addOption(named(quantityOption(flags, description, unit, least, most), name).makeOptionMandatory())
+    command.addOption(renamed(quantityOption(flags, description, unit, least, most), name).makeOptionMandatory())
   }
   for (const [name, flags, description, unit, shown] of given) {
     const { least, most } = capacityBounds[name]
-    const option = named(quantityOption(flags, description, unit, least, most), name)
+    const option = renamed(quantityOption(flags, description, unit, least, most), name)
     const value = capacityDefaults[name]
     command.addOption(shown === '' ? option.default(value) : option.default(value, shown))
   }
@@ -66,11 +67,6 @@ export function define(command: Command, terminal: Terminal): void {
           : await shownAsText(terminal, estimate, flags.formulae === true)
       )
     })
-}
-
-function named(option: Option, name: string): Option {
-  option.attributeName = () => name
-  return option
 }
 
 function estimateOf(plan: Flags): CapacityEstimate {

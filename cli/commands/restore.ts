@@ -6,12 +6,12 @@ import type { Manifest } from '../../api/backup/manifest.ts'
 import { type NotRestored, type RestoreOptions, RestoreRun } from '../../api/backup/restore-run.ts'
 import { VerifyRun } from '../../api/backup/verify-run.ts'
 import { interruptible } from '../interruption.ts'
-import { addConnectionOptions, withCluster, type ConnectionFlags } from '../options.ts'
+import { addConnectionOptions, bucketName, type ConnectionFlags, withCluster } from '../options.ts'
 import { keyText } from '../pair-text.ts'
 import { startProgress } from '../progress.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { printable } from '../../api/printable.ts'
-import { addPaceOptions, bucketNamed, shownOf } from './backup.ts'
+import { addPaceOptions, shownOf } from './backup.ts'
 import { counted } from '../quantity.ts'
 
 interface Flags extends ConnectionFlags {
@@ -41,7 +41,7 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--cut <ID>', 'cut to restore (default: the latest)')
     .option('--dry-run', 'report what would happen to each record, and write nothing')
     .option('--as-new', 'write keys that were deleted since the backup as new values, unless they have a value now')
-    .option('-b, --bucket <NAME>', 'only this bucket', bucketNamed)
+    .option('-b, --bucket <NAME>', 'only this bucket', bucketName)
     .option('--keep-open', 'keep tombstones, because another cut of the same cluster will be restored next')
     .option('--close', 'end a restore that was interrupted or kept open, without restoring anything')
     .option('--no-verify', 'do not check the whole cut before restoring it')

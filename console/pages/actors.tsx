@@ -17,6 +17,7 @@ import { counted, oneLine, timeText } from '../model/text.ts'
 import { ActorTable } from '../parts/actor-table.tsx'
 import { ActorTree } from '../parts/actor-tree.tsx'
 import { ActorView } from '../parts/actor-view.tsx'
+import { NameOptions } from '../parts/name-options.tsx'
 import { Failure, PollNote } from '../parts/notes.tsx'
 import { clusterPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
@@ -50,11 +51,7 @@ function AllActors({ route }: { readonly route: Route }) {
         Host
         <select value={chosen} onChange={event => go(hashOf('actors', { host: event.currentTarget.value }))}>
           <option value="">All hosts that are up</option>
-          {[...new Set([...hosts.map(({ name }) => name), ...(chosen === '' ? [] : [chosen])])].map(name => (
-            <option key={name} value={name}>
-              {oneLine(name, 64)}
-            </option>
-          ))}
+          <NameOptions names={[...new Set([...hosts.map(({ name }) => name), ...(chosen === '' ? [] : [chosen])])]} />
         </select>
       </label>
       {known.map(({ host, failure }) => (

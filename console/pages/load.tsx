@@ -7,10 +7,10 @@ import { presentHosts } from '../model/attention.ts'
 import { coresText, millisecondsText, percentText, rateText } from '../model/figure-text.ts'
 import { diskSentence, joinedFigure, type Joining, jointTimes } from '../model/host-figures.ts'
 import { mayOperate } from '../model/rights.ts'
-import { oneLine } from '../model/text.ts'
 import { Busiest } from '../parts/busiest.tsx'
 import { Chart } from '../parts/chart.tsx'
 import { FigureTable } from '../parts/figure-table.tsx'
+import { NameOptions } from '../parts/name-options.tsx'
 import { Failure, PollNote } from '../parts/notes.tsx'
 import { SlowRequests } from '../parts/slow-requests.tsx'
 import { clusterPath } from '../paths.ts'
@@ -95,11 +95,7 @@ export function LoadPage({ route }: { readonly route: Route }) {
           onChange={event => go(hashOf('load', { host: event.currentTarget.value }))}
         >
           <option value="">All together</option>
-          {names.map(name => (
-            <option key={name} value={name}>
-              {oneLine(name, 64)}
-            </option>
-          ))}
+          <NameOptions names={names} />
         </select>
       </label>
       {histories.length > 0 && histories.length < chosen.length && (

@@ -6,9 +6,10 @@ import { logParts } from '../../model/log/log-part.ts'
 import { useLogLines } from '../log-lines.ts'
 import { presentHosts } from '../model/attention.ts'
 import { logSentence } from '../model/log-words.ts'
-import { listed, oneLine } from '../model/text.ts'
+import { listed } from '../model/text.ts'
 import { AuditView } from '../parts/audit-view.tsx'
 import { LogList } from '../parts/log-list.tsx'
+import { NameOptions } from '../parts/name-options.tsx'
 import { Failure } from '../parts/notes.tsx'
 import { clusterPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
@@ -128,11 +129,7 @@ function SearchForm({ search, children }: { readonly search: Search; readonly ch
         Host
         <select value={search.host} onChange={change('host')}>
           <option value="">All</option>
-          {[...new Set([...names, ...(search.host === '' ? [] : [search.host])])].map(name => (
-            <option key={name} value={name}>
-              {oneLine(name, 64)}
-            </option>
-          ))}
+          <NameOptions names={[...new Set([...names, ...(search.host === '' ? [] : [search.host])])]} />
         </select>
       </label>
       {search.view !== auditView && <PartField value={search.part} onChange={change('part')} />}

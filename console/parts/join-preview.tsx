@@ -2,9 +2,10 @@ import { useState } from 'preact/hooks'
 import type { ClusterShown } from '../../api/admin/admin.ts'
 import type { RingShown } from '../../api/admin/ring-shown.ts'
 import { joinEstimate } from '../model/plan-words.ts'
-import { counted, grouped, oneLine } from '../model/text.ts'
+import { counted, grouped } from '../model/text.ts'
 import { ringPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
+import { NameOptions } from './name-options.tsx'
 
 const ringEveryMs = 60_000
 const weightMax = 1_000
@@ -25,11 +26,7 @@ export function JoinPreview({ cluster }: { readonly cluster: ClusterShown }) {
           <label>
             Datacenter
             <select value={dc} onChange={event => setDc(event.currentTarget.value)}>
-              {cluster.datacenters.map(name => (
-                <option key={name} value={name}>
-                  {oneLine(name, 64)}
-                </option>
-              ))}
+              <NameOptions names={cluster.datacenters} />
             </select>
           </label>
         )}

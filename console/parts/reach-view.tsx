@@ -5,6 +5,7 @@ import { oneLine, timeText } from '../model/text.ts'
 import { type Polled, usePoll } from '../polling.ts'
 import { hostNow } from '../requests.ts'
 import { go, hashOf } from '../route.ts'
+import { NameOptions } from './name-options.tsx'
 import { Badge, PollNote } from './notes.tsx'
 
 export const reachPath = 'api/v1/reach'
@@ -45,11 +46,7 @@ export function ReachView({ poll, names, chosen }: ReachProps) {
         All connections of
         <select value={chosen} onChange={event => go(hashOf('', { reach: event.currentTarget.value }))}>
           <option value="">no host</option>
-          {names.map(name => (
-            <option key={name} value={name}>
-              {oneLine(name, 64)}
-            </option>
-          ))}
+          <NameOptions names={names} />
         </select>
       </label>
       {names.includes(chosen) && <Connections host={chosen} />}

@@ -3,10 +3,10 @@ import type { ClusterShown } from '../../api/admin/admin.ts'
 import type { ChangeStaged } from '../../api/admin/admin-plan.ts'
 import { presentHosts } from '../model/attention.ts'
 import type { WantedChange } from '../model/plan-words.ts'
-import { oneLine } from '../model/text.ts'
 import { clusterPath, planPath, planTimeoutMs } from '../paths.ts'
 import { refresh } from '../polling.ts'
 import { messageOf, tell } from '../requests.ts'
+import { NameOptions } from './name-options.tsx'
 import { Failure } from './notes.tsx'
 
 interface FormProps {
@@ -134,11 +134,7 @@ function HostChoice({ label, names, value, choose }: ChoiceProps) {
     <label>
       {label}
       <select value={value} onChange={event => choose(event.currentTarget.value)}>
-        {names.map(name => (
-          <option key={name} value={name}>
-            {oneLine(name, 64)}
-          </option>
-        ))}
+        <NameOptions names={names} />
       </select>
     </label>
   )

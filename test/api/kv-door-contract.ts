@@ -1,11 +1,8 @@
 import type { Test } from 'tap'
-import { header, type RawMessage, type RawNatsClient } from './raw-nats-client.ts'
+import { base64url, code, header, type RawMessage, type RawNatsClient } from './raw-nats-client.ts'
 
 /** Limit for an event or a write to become visible, on a busy machine. */
 const visibleMsMax = 10_000
-
-const base64url = (text: string | Uint8Array): string => Buffer.from(text as string).toString('base64url')
-const code = (message: RawMessage): string => header(message, 'Nats-Service-Error-Code')
 
 /**
  * What docs/nats.md promises to any NATS client, tested through a plain socket.

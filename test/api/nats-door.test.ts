@@ -2,9 +2,7 @@ import t from 'tap'
 import { fault } from '../../model/fault.ts'
 import { undeliveredMessage } from '../../runtime/signal.ts'
 import { natsRig } from './nats-rig.ts'
-import { header, type RawMessage } from './raw-nats-client.ts'
-
-const code = (message: RawMessage): string => header(message, 'Nats-Service-Error-Code')
+import { code, header } from './raw-nats-client.ts'
 
 t.test('NATS door: the coordinator refuses with a fault → its code and text in headers, its figures as JSON', async t => {
   const { client, store } = await natsRig(t)

@@ -201,3 +201,13 @@ export class RawNatsClient {
 export function header(message: RawMessage, name: string): string {
   return message.headers.get(name.toLowerCase())?.[0] ?? ''
 }
+
+/** The error status of a reply; '' if it has none. */
+export function code(message: RawMessage): string {
+  return header(message, 'Nats-Service-Error-Code')
+}
+
+/** A key in the form of the header `Carillon-Key`. */
+export function base64url(key: string | Uint8Array): string {
+  return Buffer.from(key as string).toString('base64url')
+}

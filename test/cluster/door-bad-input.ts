@@ -1,12 +1,10 @@
 import type { Test } from 'tap'
 import { limits } from '../../model/limits.ts'
-import { header, type RawMessage } from '../api/raw-nats-client.ts'
+import { base64url, code, header } from '../api/raw-nats-client.ts'
 import { type DoorRig, keysOf } from './door-rig.ts'
 import { actorFailures } from './door-shapes.ts'
 
 const bucket = 'bad'
-const base64url = (text: string | Uint8Array): string => Buffer.from(text as string).toString('base64url')
-const code = (message: RawMessage): string => header(message, 'Nats-Service-Error-Code')
 
 const hostileKeys: readonly string[] = [
   '../../etc/passwd',

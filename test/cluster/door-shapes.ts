@@ -186,7 +186,7 @@ export async function actorFailures(ports: readonly number[]): Promise<string[]>
   return found
 }
 
-function allActors(tree: ActorDescription): ActorDescription[] {
+export function allActors(tree: ActorDescription): ActorDescription[] {
   return [tree, ...tree.children.flatMap(allActors)]
 }
 

@@ -5,6 +5,7 @@ import { StoreError } from '../../api/client/errors.ts'
 import type { Store } from '../../api/client/store.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { ask, inject, startCluster, until } from './cluster-rig.ts'
+import { allActors } from './door-shapes.ts'
 
 /** Set CARILLON_SOAK_SECONDS=60 to run for a minute. */
 const seconds = Number(process.env['CARILLON_SOAK_SECONDS'] ?? 10)
@@ -167,8 +168,4 @@ async function check(store: Store, { own, shared, violations }: Ledger): Promise
         violations.push(`I5: ${value} of shared-${index} is lost`)
     }
   }
-}
-
-function allActors(tree: ActorDescription): ActorDescription[] {
-  return [tree, ...tree.children.flatMap(allActors)]
 }

@@ -3,13 +3,10 @@ import t from 'tap'
 import { connect } from '../../api/client/client.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { ask, inject, startCluster, until } from './cluster-rig.ts'
+import { allActors } from './door-shapes.ts'
 
 interface Tree {
   readonly tree: ActorDescription
-}
-
-function allActors(tree: ActorDescription): ActorDescription[] {
-  return [tree, ...tree.children.flatMap(allActors)]
 }
 
 t.test('one host with two data threads: parts fail → they restart with their state from disk, others keep working', async t => {

@@ -3,12 +3,11 @@ import { join } from 'node:path'
 import t from 'tap'
 import { tlsOf, tokenOf } from '../../cli/credentials.ts'
 import { flattenedFile, readConfigurationFile } from '../../deploy/configuration/configuration-file.ts'
-import { readConfiguration } from '../../deploy/configuration/configuration.ts'
-import type { HostSettings } from '../../deploy/configuration/configuration-schema.ts'
 import { withSecrets } from '../../deploy/host-secrets.ts'
 import { hostTlsOf } from '../../deploy/host-tls.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { issue } from './certificate-files.ts'
+import { hostOf } from './host-settings.ts'
 
 const mark = '\ufeff'
 const crlf = (text: string): string => text.replaceAll('\n', '\r\n')
@@ -24,8 +23,6 @@ const forms: Readonly<Record<string, (text: string) => Buffer>> = {
   'UTF-16 without a byte order mark': text => Buffer.from(text, 'utf16le')
 }
 
-const hostOf = (given: Partial<HostSettings>): HostSettings =>
-  readConfiguration({ hostname: 'a', workingDirectory: '/', given }).settings
 const environment = { servers: '', token: '', cluster: '' }
 
 t.test('configuration, token and certificate files in all usual encodings → read alike', async t => {

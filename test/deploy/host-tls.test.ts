@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { makeCertificates } from '../../deploy/certificates.ts'
-import { readConfiguration } from '../../deploy/configuration/configuration.ts'
 import type { HostSettings } from '../../deploy/configuration/configuration-schema.ts'
 import { certificateSecretOf, routeSecretsOf, secretsOf, withSecrets } from '../../deploy/host-secrets.ts'
 import { daysLeft, hostTlsOf } from '../../deploy/host-tls.ts'
+import { hostOf } from './host-settings.ts'
 
 const dayMs = 86_400_000
 
@@ -14,10 +14,6 @@ function folderOf(t: Test): string {
   const folder = mkdtempSync(join(tmpdir(), 'carillon-tls-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
   return folder
-}
-
-function hostOf(given: Partial<HostSettings>): HostSettings {
-  return readConfiguration({ hostname: 'a', workingDirectory: '/', given }).settings
 }
 
 t.test(

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
@@ -42,4 +42,9 @@ export function writeTree(top: string, files: Readonly<Record<string, string>>):
     mkdirSync(dirname(join(top, name)), { recursive: true })
     writeFileSync(join(top, name), text)
   }
+}
+
+/** The text of a file of the checkout. */
+export function read(name: string): string {
+  return readFileSync(join(root, name), 'utf8')
 }

@@ -1,10 +1,8 @@
 import t from 'tap'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { faultStatus } from '../../model/fault.ts'
-import { root } from './checkout.ts'
-
-const read = (name: string) => readFileSync(join(root, name), 'utf8')
+import { read, root } from './checkout.ts'
 
 t.test('docs/errors.md: exactly one heading for each code of model/fault.ts, each with its three parts', async t => {
   const sections = read('docs/errors.md').split(/^## /m).slice(1)

@@ -1,9 +1,8 @@
 import t from 'tap'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { root } from './checkout.ts'
+import { read, root } from './checkout.ts'
 
-const read = (name: string) => readFileSync(join(root, name), 'utf8')
 const documents = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).filter(name => name.endsWith('.md'))
 
 interface Package {

@@ -1,3 +1,4 @@
+import { isSpace } from '../../json-values.ts'
 import { UnreadableForm } from '../../unreadable-form.ts'
 import { PartText } from './part-text.ts'
 
@@ -110,7 +111,3 @@ class Splitter {
 }
 
 const otherText = 'it is not JSON from etcd: export with “etcdctl get "" --prefix -w json”'
-
-function isSpace(byte: number): boolean {
-  return byte === 0x20 || (byte >= 0x09 && byte <= 0x0d)
-}

@@ -27,7 +27,7 @@ export function ziplistElements(bytes: Buffer): Buffer[] {
       return from + length
     }
     const integer = (size: number, value: number | bigint): number => {
-      elements.push(textOf(value))
+      elements.push(digitsOf(value))
       return at + 1 + size
     }
     if (first < 0x40) return string(at + 1, first)
@@ -54,7 +54,7 @@ export function intsetElements(bytes: Buffer): Buffer[] {
   if (![2, 4, 8].includes(size) || bytes.length !== 8 + size * count) throw damaged('intset')
   return Array.from({ length: count }, (_, index) => {
     const at = 8 + index * size
-    return textOf(size === 8 ? bytes.readBigInt64LE(at) : bytes.readIntLE(at, size))
+    return digitsOf(size === 8 ? bytes.readBigInt64LE(at) : bytes.readIntLE(at, size))
   })
 }
 
@@ -81,15 +81,15 @@ function elementsOf(
 function listpackElement(bytes: Buffer, at: number): readonly [size: number, element: Buffer] {
   const first = bytes.readUInt8(at)
   const string = (header: number, length: number) => [header + length, cut(bytes, at + header, length)] as const
-  if (first < 0x80) return [1, textOf(first)]
+  if (first < 0x80) return [1, digitsOf(first)]
   if (first < 0xc0) return string(1, first & 0x3f)
-  if (first < 0xe0) return [2, textOf(((bytes.readUInt16BE(at) & 0x1fff) << 19) >> 19)]
+  if (first < 0xe0) return [2, digitsOf(((bytes.readUInt16BE(at) & 0x1fff) << 19) >> 19)]
   if (first < 0xf0) return string(2, bytes.readUInt16BE(at) & 0x0fff)
   if (first === 0xf0) return string(5, bytes.readUInt32LE(at + 1))
-  if (first === 0xf1) return [3, textOf(bytes.readInt16LE(at + 1))]
-  if (first === 0xf2) return [4, textOf(bytes.readIntLE(at + 1, 3))]
-  if (first === 0xf3) return [5, textOf(bytes.readInt32LE(at + 1))]
-  if (first === 0xf4) return [9, textOf(bytes.readBigInt64LE(at + 1))]
+  if (first === 0xf1) return [3, digitsOf(bytes.readInt16LE(at + 1))]
+  if (first === 0xf2) return [4, digitsOf(bytes.readIntLE(at + 1, 3))]
+  if (first === 0xf3) return [5, digitsOf(bytes.readInt32LE(at + 1))]
+  if (first === 0xf4) return [9, digitsOf(bytes.readBigInt64LE(at + 1))]
   throw damaged('listpack')
 }
 
@@ -98,7 +98,7 @@ function cut(bytes: Buffer, at: number, length: number): Buffer {
   return bytes.subarray(at, at + length)
 }
 
-function textOf(value: number | bigint): Buffer {
+export function digitsOf(value: number | bigint): Buffer {
   return Buffer.from(String(value), 'latin1')
 }
 

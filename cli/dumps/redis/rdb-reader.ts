@@ -1,6 +1,7 @@
 import { limits } from '../../../model/limits.ts'
 import { type ByteReader, DamagedDump } from '../byte-reader.ts'
 import { unpackedLzf } from './lzf.ts'
+import { digitsOf } from './packed-lists.ts'
 
 /** Size limit of one string in memory. No value that a cluster could store has a longer one. */
 export const stringBytesMax = 2 * limits.pairBytesCeiling
@@ -23,11 +24,11 @@ export class RdbReader {
     const first = await this.bytes.byte()
     switch (first) {
       case 0xc0:
-        return textOf((await this.bytes.take(1)).readInt8())
+        return digitsOf((await this.bytes.take(1)).readInt8())
       case 0xc1:
-        return textOf((await this.bytes.take(2)).readInt16LE())
+        return digitsOf((await this.bytes.take(2)).readInt16LE())
       case 0xc2:
-        return textOf((await this.bytes.take(4)).readInt32LE())
+        return digitsOf((await this.bytes.take(4)).readInt32LE())
       case 0xc3: {
         const packedBytes = await this.length()
         const size = await this.length()
@@ -54,8 +55,4 @@ export class RdbReader {
     if (first === 0x81) return Number((await this.bytes.take(8)).readBigUInt64BE())
     throw new DamagedDump(`a length is not valid, before byte ${this.bytes.position}: make a new dump`)
   }
-}
-
-function textOf(value: number): Buffer {
-  return Buffer.from(String(value), 'latin1')
 }
