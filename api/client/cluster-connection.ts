@@ -145,7 +145,8 @@ export function connectError(error: unknown, servers: readonly string[]): StoreE
   if (error instanceof StoreError) return error
   const { message } = error as Error
   if (isRefusal(error)) {
-    return errorOf(fault('unauthorized', `${servers.join(', ')} refused the credentials: give token, or user and password`))
+    const detail = `${servers.join(', ')} refused the credentials, which are missing, wrong, expired or revoked: give a valid token, or user and password`
+    return errorOf(fault('unauthorized', detail))
   }
   const { code } = rootOf(error as Error) as NodeJS.ErrnoException
   if (code !== undefined && /CERT|ALTNAME|SSL|TLS|SIGNED|SIGNATURE|ISSUER/.test(code)) {
