@@ -147,7 +147,7 @@ export class MemoryBus implements Bus {
     receiver.delivered()
   }
 
-  /** @internal nobody listens there */
+  /** @internal Reports that nothing listens at that thread. */
   hint(thread: ThreadAddress, flush: number | undefined): void {
     if (this.#open) this.#receiver?.unreachable(thread, flush)
   }

@@ -57,7 +57,7 @@ export async function findNatsServer(
 }
 
 /**
- * Whether anybody on the same machine can stop the server without credentials, through the port for the host's own threads
+ * Whether any local user can stop the server without credentials, through the port for the host's own threads
  * (CVE-2026-29785, CVE-2026-33218). No other known flaw matters here: see docs/dependencies.md.
  */
 export function isStoppable({ version }: NatsBinary): boolean {

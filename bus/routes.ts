@@ -22,7 +22,7 @@ export interface Route {
   isSplit: boolean
 }
 
-/** Of a thread's bus: where batches for each other thread go. */
+/** Decides where a thread's bus sends the batches for each other thread. */
 export class Routes {
   readonly #scheme: SubjectScheme
   readonly #thread: ThreadAddress

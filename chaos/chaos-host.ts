@@ -118,7 +118,7 @@ export class ChaosHost {
    * Starts the host with an empty directory, as a new host. It must not be running.
    * @param join route addresses of members
    */
-  comeAnew(join: readonly string[]): void {
+  startAsNew(join: readonly string[]): void {
     if (isRunning(this.#child)) throw new Error(`${this.name} is running: stop it before it joins as a new host`)
     rmSync(this.place.data, { recursive: true, force: true })
     this.#links = { ...this.#links, join }

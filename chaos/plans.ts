@@ -36,7 +36,7 @@ export async function leaveByPlan(
   const what = `${leaving.map(({ name }) => name).join(' and ')} leave`
   return until(what, isOver, timeoutMs).catch((error: unknown) => {
     const still = leaving.filter(host => !host.hasLeft).map(({ name }) => name)
-    throw new Error(`${(error as Error).message}; ${still.join(', ') || 'nobody'} is still there: ${waitsFor}`)
+    throw new Error(`${(error as Error).message}; ${still.join(', ') || 'no host'} is still there: ${waitsFor}`)
   })
 }
 

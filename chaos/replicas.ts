@@ -68,7 +68,7 @@ export function areSame(explained: readonly (Explained | undefined)[]): boolean 
 }
 
 function differenceOf(explained: Explained | undefined): string {
-  if (explained === undefined) return 'nobody explains it'
+  if (explained === undefined) return 'no host explains it'
   return explained.preference
     .map(
       ({ host, reached, found, digest, dots }) =>

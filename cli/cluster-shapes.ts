@@ -78,7 +78,7 @@ export interface Margin {
   readonly belowQuorum: number
 }
 
-/** @param isFounding whether hosts are still missing that found the cluster: then a quorum counts them, too */
+/** @param isFounding whether founding hosts are still missing; if so, a quorum counts them too */
 export function marginOf({ owners, replicas }: RingShown, hosts: readonly HostShown[], isFounding = false): Margin {
   // The ring and the list of hosts are read at the same time. A host that has just joined may own partitions but still be listed
   // as joining.

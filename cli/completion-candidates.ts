@@ -90,7 +90,7 @@ function optionNamed(command: Command, name: string): Option | undefined {
   return allOptions(command).find(({ long, short }) => long === name || short === name)
 }
 
-/** With those of the subcommand that is meant if none is named. Commander has no public name for it. */
+/** Options of a command and of its default subcommand, for which Commander has no public property. */
 function allOptions(command: Command): readonly Option[] {
   const usual: unknown = Reflect.get(command, '_defaultCommandName')
   return [...command.options, ...(command.commands.find(each => each.name() === usual)?.options ?? [])]

@@ -1,4 +1,4 @@
-/** Ends early if the signal aborts, or if somebody looks at the page again. */
+/** Ends early if the signal aborts, or if the page becomes visible again. */
 export function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise(resolve => {
     const end = (): void => {

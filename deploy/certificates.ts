@@ -92,7 +92,7 @@ subjectKeyIdentifier = hash
 }
 
 interface Wanted {
-  /** Of its files, without `.pem`. */
+  /** Name of its files, without `.pem`. */
   readonly name: string
   readonly subject: string
   readonly usages: string

@@ -44,7 +44,7 @@ export async function startHostNats({
   const busLog = logOf(log, 'bus')
   let hasStarted = false
   const binary = await findNatsServer(natsServer === '' ? process.env['CARILLON_NATS_SERVER'] : natsServer, process.env['PATH'])
-  // Without credentials, anybody on this machine may change everything anyway.
+  // Without credentials, any local user may change everything anyway.
   if (token !== '' && isStoppable(binary))
     busLog.warn(
       { ...binary },

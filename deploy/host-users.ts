@@ -25,7 +25,7 @@ export interface HostUsersOptions {
   use(users: readonly User[]): Promise<unknown>
 }
 
-/** The users who may log in at this host now. Its doors are told when that changes, and when somebody's access expires. */
+/** The users who may log in at this host now. Its doors are told when that changes, and when a user's access expires. */
 export class HostUsers {
   readonly #options: HostUsersOptions
   /** For doors of the main thread. */

@@ -68,8 +68,8 @@ export class ThreadRecorder {
 }
 
 /**
- * @param names a `*` at the end stands for any rest; none: all but the vnodes, which read so much from the disk that they could
- * fill a recording alone
+ * @param names the actors to record; a `*` at the end matches any rest. An empty list means all but the vnodes, whose disk reads
+ * alone could fill a recording
  */
 function isWanted(name: string, kind: string, names: readonly string[]): boolean {
   if (names.length === 0) return kind !== 'vnode'

@@ -5,7 +5,7 @@ import type { Key } from './key.ts'
 import { limits } from './limits.ts'
 
 /**
- * Where a consumer stands in the changes of a bucket. Each data thread numbers the changes that it stores with the counter of its
+ * A consumer's position in the changes of a bucket. Each data thread numbers the changes that it stores with the counter of its
  * vnode id, so one number for each thread is enough.
  */
 export interface FeedPosition {
@@ -34,7 +34,7 @@ const pattern = /^[A-Za-z0-9_-]+$/
 
 /**
  * An opaque token for consumers: base64url of version, hash of the place, marks, snapshot, XXH32.
- * @param place what the position belongs to: cluster and bucket
+ * @param place the cluster and bucket that the position belongs to
  */
 export function encodePosition({ marks, snapshot }: FeedPosition, place: string): string {
   const key = Buffer.from(snapshot?.after ?? '', 'latin1')

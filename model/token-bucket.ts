@@ -42,7 +42,7 @@ export class TokenBucket {
     this.#tokens -= tokens
   }
 
-  /** Whether the bucket is full by now, so that it can be discarded. */
+  /** Whether the bucket has filled up again, so that it can be discarded. */
   isFull(nowMs: number): boolean {
     return this.#tokens + ((nowMs - this.#atMs) * this.perSecond) / 1000 >= this.burst
   }

@@ -6,7 +6,7 @@ import { RateLimits } from './rate-limits.ts'
 /** What one client, or all clients of a bucket, may use of a host. 0 or undefined: no limit. */
 export interface Allowance {
   readonly requestsPerSecond?: number | undefined
-  /** Of keys and values in requests and replies. */
+  /** Bytes of keys and values in requests and replies. */
   readonly bytesPerSecond?: number | undefined
   readonly requestsInFlight?: number | undefined
 }

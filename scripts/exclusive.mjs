@@ -6,7 +6,7 @@ import { readIfThere } from './optional-file.mjs'
 import { SetUpError } from './set-up-error.mjs'
 
 const heartbeatMs = 2_000
-/** A lock without a heartbeat for this long is abandoned, even if another process has the pid by now. */
+/** A lock without a heartbeat for this long is abandoned, even if another process now has the same pid. */
 const staleMs = 60_000
 const waitMsMax = 20 * 60_000
 const pollMs = 100

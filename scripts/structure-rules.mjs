@@ -15,6 +15,7 @@ export const retiredWords = [
   ['elsewhere', 'the name of the other place'],
   ['clerk', 'messenger'],
   ['desk', 'connection, or requests'],
+  ['anew', 'again, or as new'],
   ['under way', 'in flight, or running']
 ]
 

@@ -164,7 +164,7 @@ export const client: Behaviour<ClientState, ClientMessage, ClientArguments, unde
   unreachable(state, thread, context) {
     if (thread !== state.thread || state.phase === 'idle') return
     context.cancel(state.giveUp)
-    rest(state, 'indeterminate', context, 'nobody is there')
+    rest(state, 'indeterminate', context, 'no responders')
   },
 
   summary: state => ({ operations: state.operations, workload: state.args.workload.name })

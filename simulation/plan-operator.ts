@@ -40,7 +40,7 @@ export class PlanOperator {
       if (nowMs >= pausedMs) this.#tellSomebody({ what: 'pause' })
       else {
         const wanted = change()
-        const host = this.#somebody()
+        const host = this.#anyHost()
         // A host that knows of a committed plan would refuse another change.
         if (wanted !== undefined && host !== undefined && planIn(host.saved?.members ?? [])?.plan.isCommitted !== true) {
           this.#order(host.name, { what: 'stage', change: wanted })
@@ -75,11 +75,11 @@ export class PlanOperator {
   }
 
   #tellSomebody(order: PlanOrder): void {
-    const host = this.#somebody()
+    const host = this.#anyHost()
     if (host !== undefined) this.#order(host.name, order)
   }
 
-  #somebody(): Machine | undefined {
+  #anyHost(): Machine | undefined {
     const able = this.#cluster.machines.filter(({ isRunning, name }) => isRunning && !this.#cluster.host(name).isPaused)
     return able[this.#chance.below(Math.max(1, able.length))]
   }

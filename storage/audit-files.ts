@@ -113,7 +113,7 @@ export class AuditFiles {
     return { file, bytes: end, hash: last === '' || last === hash || hashes.includes(last) ? hash : last }
   }
 
-  /** For a file without a complete line. */
+  /** The hash at which a file without a complete line continues the chain. */
   async #hashBefore(file: string): Promise<string> {
     const files = await this.#files()
     const before = files[files.indexOf(file) - 1]

@@ -100,7 +100,7 @@ export class CommitLog {
     return this.#spares.length
   }
 
-  /** Deletes files that are kept for reuse, except so many. */
+  /** Deletes files that are kept for reuse, until only `keep` are left. */
   dropSpares(keep: number): void {
     for (const spare of this.#spares.splice(keep)) this.#files.unlink(spare, ignore)
   }

@@ -185,4 +185,4 @@ function readIdentity(path: string): IdentityFile {
   return read as IdentityFile
 }
 
-const whatToDo = 'restore it from a backup with restored: true, or empty the directory and let the host join anew'
+const whatToDo = 'restore it from a backup with restored: true, or empty the directory and let the host join again'

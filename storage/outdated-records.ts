@@ -10,7 +10,7 @@ export interface OutdatedPage {
   readonly next: Key | undefined
 }
 
-/** A page ends after so many records, outdated or not. */
+/** Maximum number of records read for one page, outdated or not. */
 const recordsMax = 500
 
 /** Partitions that have records, ascending. */

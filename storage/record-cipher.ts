@@ -113,7 +113,7 @@ export class RecordCipher implements RecordFrames {
     if (why !== undefined) throw new CorruptRecord(key, why)
     const body = this.#decrypted(framed, length, partition, key)
     if (body === undefined) throw new UnknownKey(framed.toString('hex', idAt, nonceAt))
-    if (body === 'changed') throw new CorruptRecord(key, 'it was changed by somebody without the key')
+    if (body === 'changed') throw new CorruptRecord(key, 'it was changed without the encryption key')
     const payload = allocate(body.length)
     payload.set(body)
     return payload

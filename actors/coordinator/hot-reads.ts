@@ -159,7 +159,7 @@ export class HotReads {
 
   /** Removes and returns the readers that have timed out. Their rounds continue for the others. */
   late(nowMs: number): readonly LateReader[] {
-    if (nowMs < this.#lateFromMs) return nobody
+    if (nowMs < this.#lateFromMs) return noReaders
     this.#lateFromMs = Number.POSITIVE_INFINITY
     const late: LateReader[] = []
     for (const round of this.#rounds) {
@@ -222,7 +222,7 @@ export class HotReads {
 }
 
 const notBegun: SharedOperation = Object.freeze({ needed: 0, answers: 0, slots: undefined })
-const nobody: readonly LateReader[] = Object.freeze([])
+const noReaders: readonly LateReader[] = Object.freeze([])
 const noQueues: readonly ReadQueue[] = Object.freeze([])
 
 /** Little's law: reads per second times the duration of a read is the number in flight. */

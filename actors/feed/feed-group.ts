@@ -116,7 +116,7 @@ export class FeedGroup {
     return { kind: 'changes-pulled', gap, changes, isCurrent: isCurrent && isLast, position, positionWithin: position, number }
   }
 
-  /** Gives the changes of members that have ended to others. @returns whether anybody is left */
+  /** Gives the changes of members that have ended to others. @returns whether any member is left */
   expire(nowMs: number): boolean {
     for (const [name, member] of this.#members) {
       if (nowMs - member.seenMs < memberMsMax) continue

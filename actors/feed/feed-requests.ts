@@ -38,7 +38,7 @@ export class FeedRequests {
     request.answered(reply)
   }
 
-  /** Ends requests without an answer. @param lost all requests to this thread have failed */
+  /** Fails the requests whose deadline has passed. @param lost an unreachable thread: requests to it fail at once */
   expire(lost?: ThreadAddress): void {
     const nowMs = this.#context.now()
     const ended = this.#waiting.values().filter(({ to, deadlineMs }) => to === lost || deadlineMs <= nowMs)

@@ -4,7 +4,7 @@ import type { Context } from '../../runtime/actor.ts'
 import { LimitNotes } from '../ring/limit-notes.ts'
 import type { PullChanges } from './feed-protocol.ts'
 
-/** Somebody may close a feed at any time. */
+/** When a refused consumer should retry. It is short, since another feed may be closed at any time. */
 const retryAfterMs = 1_000
 
 export interface OpenFeed {

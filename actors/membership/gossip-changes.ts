@@ -72,9 +72,9 @@ export function takeBack(state: GossipState, context: GossipContext): void {
       'a host that was declared dead is alive: its removal is withdrawn'
     )
   // An earlier promise was made for other data sources, and is no longer valid.
-  const begunAnew =
+  const restartedJoin =
     self.replaces === self.removing && self.standing === 'joining' ? { ticket: ticketOf(members), arrived: '' } : {}
-  setSelf(state, { ...withoutRemoval(self), ...begunAnew }, context)
+  setSelf(state, { ...withoutRemoval(self), ...restartedJoin }, context)
 }
 
 /**

@@ -248,7 +248,7 @@ function begun(state: StrayState, token: string, context: StrayContext): void {
   const { clearing } = state
   if (!isAnswer(state, context) || clearing === undefined) return
   clearing.token = token
-  // An intake that started before the token was issued belongs to a ring that the keeper knows by now. A later intake
+  // An intake that started before the token was issued belongs to a ring that the keeper already knows. A later intake
   // invalidates the token.
   const correlation = state.deliveries.takeCorrelation()
   state.question = { kind: 'check', correlation, askedMs: context.now() }

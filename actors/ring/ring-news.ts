@@ -13,7 +13,7 @@ export interface RingNews {
 
 /**
  * Whether the ring keeper sent this view before the one that is known. On the way to another thread, news may be overtaken.
- * Somebody who went back would write by a ring without the hosts that have joined, and to consistent buckets as to plain ones.
+ * A thread that took the older view would miss hosts that have joined, and treat consistent buckets as plain ones.
  */
 export function isOutdated({ revision }: RingView, known: RingView | undefined): boolean {
   if (known === undefined) return false

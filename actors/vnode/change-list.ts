@@ -43,7 +43,7 @@ const none: readonly number[] = Object.freeze([])
 
 /**
  * The recent changes of one data thread, from which consumers of changes are served: see docs/decisions/0032-change-feeds.md. It
- * is closed, and costs nothing, until somebody asks for changes. It contains no values except those of the last writes.
+ * is closed, and costs nothing, until a consumer asks for changes. It contains no values except those of the last writes.
  */
 export class ChangeList {
   readonly #dots: DotClock

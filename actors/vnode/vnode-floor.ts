@@ -225,7 +225,7 @@ export class VnodeFloors {
   repair(key: Key, context: VnodeContext): NoteRepair {
     if (key <= floorsStart || key >= floorsEnd) return 'no-note'
     const kept = this.#kept.find(({ n }) => floorKeysOf(n).includes(key))
-    if (kept !== undefined) this.#enforce(kept, kept, nobody, context)
+    if (kept !== undefined) this.#enforce(kept, kept, ignoreOutcome, context)
     return kept === undefined ? 'lost' : 'repaired'
   }
 
@@ -352,7 +352,7 @@ export class VnodeFloors {
     if (!siblings.versions.some(version => version.tombstone && (siblings.versions.length === 1 || !isIntent(version)))) return
     const floor = this.vectorFor(key)
     if (sweep.purges && floor !== undefined && isPurgeable(floor, siblings)) {
-      this.#erase(key, record, new SettledWrite(this.#partition, context.resources.shared.writeFaults, nobody), context)
+      this.#erase(key, record, new SettledWrite(this.#partition, context.resources.shared.writeFaults, ignoreOutcome), context)
       this.#purged.add()
       sweep.purged++
     } else {
@@ -388,5 +388,5 @@ const outdated = fault('unavailable', 'another floor round or a restart has repl
 const changed = fault('unavailable', 'a record arrived or was lost that the floor does not allow for: start over', {
   outcome: 'refused'
 })
-const nobody = (): void => {}
+const ignoreOutcome = (): void => {}
 const ignored: Completion = Object.freeze({ settled() {} })

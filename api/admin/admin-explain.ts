@@ -63,7 +63,7 @@ export async function explainKey(
   const [replies, others, wait] = await Promise.all([
     Promise.all(places.map(index => ask(core, view, index, partition, key, timeoutMs))),
     Promise.all(keepers.map(index => ask(core, view, index, partition, key, timeoutMs))),
-    waitOf(core, view, partition, timeoutMs)
+    tombstoneReasonOf(core, view, partition, timeoutMs)
   ])
   const preference = places.map((index, at) => explained(view, index, replies[at]))
   const tombstone_waits = preference.some(replica => replica.tombstone) ? wait : null
@@ -72,8 +72,8 @@ export async function explainKey(
   return { partition, preference, hints, agree: digests.size <= 1, tombstone_waits }
 }
 
-/** Reason given by the host that leads the purging of the partition's tombstones. */
-async function waitOf(core: StoreCore, view: RingView, partition: number, timeoutMs: number): Promise<string> {
+/** Why the partition's tombstones are still there, according to the host that leads their purging. */
+async function tombstoneReasonOf(core: StoreCore, view: RingView, partition: number, timeoutMs: number): Promise<string> {
   const leader = leaderOf(view, partition)
   if (leader === undefined || !isReachable(leader))
     return `${leader?.name ?? 'the first owner'}, which confirms that all owners know it, is down`

@@ -3,7 +3,7 @@ import { heldIn } from '../../model/consistent/held.ts'
 import type { Key } from '../../model/key.ts'
 import { newest, type Siblings } from '../../model/siblings.ts'
 import type { StoreCore } from '../client/store-core.ts'
-import { mintAnew } from './admin-restore-anew.ts'
+import { restoreAsNew } from './admin-restore-as-new.ts'
 import type { RestoredRecord } from './restore-outcome.ts'
 
 const readMs = 10_000
@@ -23,5 +23,5 @@ export async function restoreByVotes(core: StoreCore, key: Key, siblings: Siblin
     return { outcome: present.length === 0 ? 'minted' : 'known', why: '', mayRetry: false }
   }
   const plain = { ...version, contentType: withoutBallot(version.contentType) }
-  return mintAnew(core, key, { context: siblings.context, versions: [plain] })
+  return restoreAsNew(core, key, { context: siblings.context, versions: [plain] })
 }

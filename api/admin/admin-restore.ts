@@ -13,7 +13,7 @@ import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../model/sib
 import { uidOf } from '../../model/version-vector.ts'
 import { askVnode, tryVnode } from './admin-backup.ts'
 import { answered } from './host-questions.ts'
-import { mintAnew } from './admin-restore-anew.ts'
+import { restoreAsNew } from './admin-restore-as-new.ts'
 import { restoreByVotes } from './admin-restore-voted.ts'
 import type { RestoredRecord, RestoreOutcome } from './restore-outcome.ts'
 import { badRequest, errorOf } from '../client/errors.ts'
@@ -102,7 +102,7 @@ async function restoreRecord(
   const outcome = outcomeOf(siblings, looks, before)
   if ((outcome === 'deleted' || outcome === 'obsolete') && terms.asNew) {
     if (terms.isDry) return wouldMint(siblings, outcome)
-    return mintAnew(core, key, siblings)
+    return restoreAsNew(core, key, siblings)
   }
   if (terms.isDry || outcome === 'obsolete' || (outcome === 'known' && isDeleted(siblings))) return done(outcome)
   // Include what the owners know: one that missed the delete of an old value must not receive that value alone.

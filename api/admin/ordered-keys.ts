@@ -222,7 +222,7 @@ function positionOf(query: OrderedQuery): Position | Fault {
       'the cursor belongs to a listing of another bucket, prefix or range: start again without a cursor'
     )
   const after = typeof key === 'string' ? (Buffer.from(key, 'base64').toString('latin1') as Key) : undefined
-  // A cursor that somebody has changed must not lead to keys before the prefix, which the client may not be allowed to read.
+  // A forged cursor must not lead to keys before the prefix, which the client may not be allowed to read.
   const isInside = after !== undefined && after >= start && after.startsWith(`${bucket}\0`)
   const isValid = isInside && after.length <= bucket.length + 1 + 2 * limits.keyBytesMax
   if (!isValid || typeof unanswered !== 'number' || !Number.isInteger(unanswered) || unanswered < 0) return badCursor

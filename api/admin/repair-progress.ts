@@ -46,10 +46,10 @@ export class RepairProgress {
         const begun = this.#begun.get(`${host} ${item.job}`)
         if (begun === undefined || !item.ready) continue
         // A restarted host counts from 0, and has forgotten the request.
-        const isAnew = item.runs < begun.item.runs
+        const hasRestarted = item.runs < begun.item.runs
         figures.pieces++
-        if (item.runs >= (isAnew ? 1 : begun.runsWanted)) figures.through++
-        const gained = (name: string) => (item.totals[name] ?? 0) - (isAnew ? 0 : (begun.item.totals[name] ?? 0))
+        if (item.runs >= (hasRestarted ? 1 : begun.runsWanted)) figures.through++
+        const gained = (name: string) => (item.totals[name] ?? 0) - (hasRestarted ? 0 : (begun.item.totals[name] ?? 0))
         figures.repaired += gained('repaired')
         figures.delivered += gained('delivered')
         figures.failed += gained('failed')

@@ -40,7 +40,7 @@ export class BackupJournal {
   }
 
   /** Opens the latest interrupted backup. @throws {WorkFailure} there is none, or it cannot be resumed */
-  static async goOn(directory: BackupDirectory): Promise<BackupJournal> {
+  static async resume(directory: BackupDirectory): Promise<BackupJournal> {
     const path = (await directory.journals()).at(-1)
     if (path === undefined) throw new WorkFailure(`${directory.path} contains no interrupted backup: run it without --resume`)
     const [first, ...lines] = (await readFile(path, 'utf8')).split('\n')

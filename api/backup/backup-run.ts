@@ -70,7 +70,7 @@ export class BackupRun {
     const beganMs = this.#clock.wallMs()
     const begun = await this.#requests.begin()
     this.figures.partitions = begun.partitions
-    const journal = isResumed ? await this.#goOn(begun) : undefined
+    const journal = isResumed ? await this.#resume(begun) : undefined
     const parent = journal === undefined ? await this.#parentFor(begun) : await this.#parentOf(journal)
     const head = {
       cluster_id: begun.cluster_id,
@@ -163,16 +163,16 @@ export class BackupRun {
     }
   }
 
-  async #goOn(begun: CutBegun): Promise<BackupJournal> {
-    const journal = await BackupJournal.goOn(this.#directory)
+  async #resume(begun: CutBegun): Promise<BackupJournal> {
+    const journal = await BackupJournal.resume(this.#directory)
     const { head } = journal
     const wrong =
       head.cluster_id !== begun.cluster_id || head.partitions !== begun.partitions
-        ? 'is of another cluster'
+        ? 'belongs to another cluster'
         : head.bucket !== (this.#options.bucket ?? null)
-          ? `is of ${head.bucket === null ? 'all buckets' : `bucket ${head.bucket}`}`
+          ? `covers ${head.bucket === null ? 'all buckets' : `bucket ${head.bucket}`}`
           : head.classes !== classesHash(classesOfCut(begun))
-            ? 'began when the n of some bucket was another'
+            ? 'began before the n of a bucket was changed'
             : undefined
     if (wrong === undefined) {
       this.#say(`continuing cut ${head.id}: ${journal.parts.size} of ${begun.partitions} partitions are complete`)

@@ -266,12 +266,12 @@ export class Attempts {
     request.coordinator = undefined
     // Don't add load by asking other hosts as well.
     request.slowness = hedgesMax
-    this.#anew(request)
+    this.#countRetry(request)
     this.#wait(request, nowMs + delayMs)
   }
 
-  /** Counts another attempt. */
-  #anew(request: Request): void {
+  /** Counts another attempt. A write also gets a new number. */
+  #countRetry(request: Request): void {
     this.figures.retries += 1
     if (request.isWrite) this.#renumber(request)
   }
@@ -293,7 +293,7 @@ export class Attempts {
       this.fail(request, withoutEffect(request, code, `${why}: tried ${request.setbacks} times`))
       return
     }
-    this.#anew(request)
+    this.#countRetry(request)
     if (delayMs > 0) this.#wait(request, nowMs + delayMs)
     else this.#attempt(request, nowMs, failed)
   }

@@ -3,9 +3,9 @@ import type { Key } from '../../model/key.ts'
 import type { Message } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
 
-/** Most concurrent reads of one key; further ones wait. With a lower limit, waiting would cost more than it saves. */
+/** Maximum number of concurrent reads of one key; further ones wait. With a lower limit, waiting would cost more than it saves. */
 const runningMax = 3
-/** Most keys whose reads are shared; reads of further keys run alone. */
+/** Maximum number of keys whose reads are shared; reads of further keys run alone. */
 const keysMax = 4_096
 
 /** The reads of one key. */

@@ -36,7 +36,7 @@ export function forbidden(detail: string): Fault {
   return fault('forbidden', detail, { outcome: 'refused' })
 }
 
-/** For requests that ask for credentials in the usual way. @returns undefined if there is no token */
+/** The bearer token of a request. @returns undefined if there is no token */
 export function tokenIn({ headers: { authorization } }: Pick<FastifyRequest['raw'], 'headers'>): string | undefined {
   return authorization !== undefined && /^bearer /i.test(authorization) ? authorization.slice(7).trim() : undefined
 }

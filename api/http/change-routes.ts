@@ -92,7 +92,7 @@ function begin(reply: FastifyReply): ServerResponse {
 
 function framesOf({ gap, changes, isCurrent, position, positionWithin }: ChangesPulled): string {
   const frames: string[] = []
-  // Without an id, so that a reader that reconnects before the next change is told of the gap again.
+  // Without an id, so that a reader that reconnects before the next change gets the notice of the gap again.
   if (gap !== undefined) frames.push(`event: gap\ndata: ${JSON.stringify({ why: gap })}\n\n`)
   for (const [at, change] of changes.entries()) {
     const isLast = at === changes.length - 1

@@ -42,7 +42,7 @@ export function eventRoutes(app: FastifyInstance, { feed, settings }: Door): voi
     streams.add(end)
     stream.on('close', end)
     const { gap, events } = feed.since(lastSeenOf(request.headers['last-event-id']))
-    // Sent without an id, so that a reader that reconnects before the next event is told of the gap again.
+    // Sent without an id, so that a reader that reconnects before the next event gets the notice of the gap again.
     if (gap !== undefined) write(`event: gap\ndata: ${JSON.stringify({ at: new Date().toISOString(), ...gap })}\n\n`)
     for (const seen of events) write(frameOf(seen))
     return reply

@@ -47,7 +47,7 @@ export type NatsDoorMessage =
   | { readonly kind: 'asked'; readonly incoming: Incoming; readonly cameMs: number }
   | { readonly kind: 'ring-asked'; readonly reply: string }
   | { readonly kind: 'service-asked'; readonly verb: ServiceVerb; readonly reply: string }
-  /** The owners of a key may have what a session has seen by now. */
+  /** Retries a session's read, since the owners may have caught up with the session. */
   | { readonly kind: 'read-again'; readonly pending: number }
   | { readonly kind: 'tick' }
   | { readonly kind: 'renew' }
@@ -91,7 +91,7 @@ export interface State {
   correlation: number
   isTicking: boolean
   /** Whether the subscriptions are being ended, which happens while the door drains. */
-  leaving: 'no' | 'under way' | 'done'
+  leaving: 'no' | 'begun' | 'done'
 }
 
 export function stateOf(args: NatsDoorArguments, context: DoorContext): State {

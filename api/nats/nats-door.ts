@@ -196,7 +196,7 @@ function answerRing(state: State, reply: string, context: DoorContext): void {
 
 /** Other members of the queue group take over. Requests already on their way to this door are still served. */
 function leave(state: State): void {
-  state.leaving = 'under way'
+  state.leaving = 'begun'
   const left = (): void => {
     state.leaving = 'done'
   }

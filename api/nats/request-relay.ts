@@ -32,13 +32,13 @@ export interface RequestRelayOptions {
 }
 
 /** Interval at which the threads are asked whether they accept requests, in milliseconds. */
-const lookMs = 2_000
-/** Interval while they do not. */
-const lookAgainMs = 100
+const checkMs = 2_000
+/** The same interval while the threads accept none. */
+const checkAgainMs = 100
 /** Threads that do not confirm within this time are considered not to accept requests. */
 const answerMsMax = 1_000
-/** Most other hosts among which the requests are divided. */
-const helpersMax = 8
+/** Maximum number of other hosts among which the requests are divided. */
+const targetsMax = 8
 /** Marks a forwarded request. Two hosts whose threads hang must not send it back and forth. */
 const forwardedHeader = 'Forwarded-By'
 
@@ -48,19 +48,19 @@ const forwardedHeader = 'Forwarded-By'
  */
 export class RequestRelay {
   readonly #options: RequestRelayOptions
-  readonly #passedOn: Counter
+  readonly #forwarded: Counter
   #subscriptions: Subscription[] = []
   #state: 'watching' | 'holding' | 'closed' = 'watching'
   #wake: () => void = () => {}
-  /** First tokens under which requests are forwarded. */
-  #ways: readonly string[]
+  /** Subject prefixes to which requests are forwarded: one for each chosen host, or the one for any host. */
+  #targetPrefixes: readonly string[]
   /** Number of calls of `begin`. Confirmations that threads sent before the last call are ignored. */
   #begins = 0
 
   constructor(options: RequestRelayOptions) {
     this.#options = options
-    this.#ways = [this.#anyHost]
-    this.#passedOn = options.metrics.counter(
+    this.#targetPrefixes = [this.#anyHost]
+    this.#forwarded = options.metrics.counter(
       'nats_requests_passed_on_total',
       'Requests of NATS clients that this host passed on to others because its own threads took none'
     )
@@ -69,8 +69,8 @@ export class RequestRelay {
 
   /** Call when a thread is about to end. Forwarding starts at once, and lasts until a thread accepts requests again. */
   begin(): void {
-    if (this.#state === 'watching') this.#take()
-    this.#ways = [this.#anyHost]
+    if (this.#state === 'watching') this.#startForwarding()
+    this.#targetPrefixes = [this.#anyHost]
     this.#begins++
     this.#wake()
   }
@@ -81,45 +81,45 @@ export class RequestRelay {
    */
   async hold(): Promise<void> {
     if (this.#state === 'watching') this.#state = 'holding'
-    await this.#look()
+    await this.#check()
     this.#wake()
     await this.#options.connection.flush().catch(() => {})
   }
 
   close(): void {
     this.#state = 'closed'
-    this.#release()
+    this.#stopForwarding()
     this.#wake()
   }
 
-  get isPassingOn(): boolean {
+  get isForwarding(): boolean {
     return this.#subscriptions.length > 0
   }
 
   async #watch(): Promise<void> {
-    while (this.#state !== 'closed') await this.#pause((await this.#look()) ? lookMs : lookAgainMs)
+    while (this.#state !== 'closed') await this.#pause((await this.#check()) ? checkMs : checkAgainMs)
   }
 
   /** @returns whether threads of this host accept requests */
-  async #look(): Promise<boolean> {
+  async #check(): Promise<boolean> {
     const begins = this.#begins
-    const areThere = this.#state === 'watching' && (await this.#areThere())
+    const threadsAnswer = this.#state === 'watching' && (await this.#threadsAnswer())
     if (begins !== this.#begins) return false
-    const others = areThere ? undefined : await this.#others()
-    if (others !== undefined && this.#state !== 'closed') this.#take()
-    else this.#release()
-    // If the question went to a thread that hangs, the names are unknown, and the ways found before still hold.
-    if (others !== undefined && others.length > 0) this.#ways = await this.#waysTo(others)
-    return areThere
+    const others = threadsAnswer ? undefined : await this.#otherHosts()
+    if (others !== undefined && this.#state !== 'closed') this.#startForwarding()
+    else this.#stopForwarding()
+    // If the question went to a thread that hangs, the names are unknown, and the earlier prefixes still hold.
+    if (others !== undefined && others.length > 0) this.#targetPrefixes = await this.#prefixesOf(others)
+    return threadsAnswer
   }
 
-  #take(): void {
+  #startForwarding(): void {
     const { connection, cluster, requestPrefix, host, kinds, log } = this.#options
-    if (this.isPassingOn || connection.isClosed()) return
+    if (this.isForwarding || connection.isClosed()) return
     log.info({ kinds }, 'no thread of this host accepts requests of NATS clients: they are forwarded to other hosts')
     const own = ownRequests(requestPrefix, host)
     const callback = (error: Error | null, message: Msg): void => {
-      if (error === null) this.#passOn(message.subject.slice(own.length), message)
+      if (error === null) this.#forward(message.subject.slice(own.length), message)
     }
     // A thread that hangs still has its subscription.
     this.#subscriptions = kinds.flatMap(kind =>
@@ -129,8 +129,8 @@ export class RequestRelay {
     )
   }
 
-  #release(): void {
-    if (!this.isPassingOn) return
+  #stopForwarding(): void {
+    if (!this.isForwarding) return
     const subscriptions = this.#subscriptions
     this.#subscriptions = []
     for (const subscription of subscriptions) void subscription.drain().catch(() => {})
@@ -138,16 +138,19 @@ export class RequestRelay {
   }
 
   /** @param request the subject without its first tokens */
-  #passOn(request: string, message: Msg): void {
-    this.#passedOn.add()
+  #forward(request: string, message: Msg): void {
+    this.#forwarded.add()
     const { data, reply } = message
     const headers = headersOf(message)
-    // Another host could not read them either.
+    // Another host could not read these headers either.
     if (isFault(headers)) return this.#publish(replySubject(this.#options.cluster, reply), faultReply(headers))
-    const way = headers?.has(forwardedHeader) === true ? undefined : this.#ways[Math.floor(Math.random() * this.#ways.length)]
+    const prefix =
+      headers?.has(forwardedHeader) === true
+        ? undefined
+        : this.#targetPrefixes[Math.floor(Math.random() * this.#targetPrefixes.length)]
     const marked = headers ?? emptyHeaders()
     marked.set(forwardedHeader, this.#options.host)
-    this.#publish((way ?? this.#anyHost) + request, { payload: data, headers: marked, reply })
+    this.#publish((prefix ?? this.#anyHost) + request, { payload: data, headers: marked, reply })
   }
 
   #publish(
@@ -169,7 +172,7 @@ export class RequestRelay {
     return passedOnRequests(this.#options.requestPrefix)
   }
 
-  async #areThere(host = this.#options.host): Promise<boolean> {
+  async #threadsAnswer(host = this.#options.host): Promise<boolean> {
     const { requestPrefix, kinds } = this.#options
     const answer = await this.#ask(presenceSubject(requestPrefix, host, kinds[0]!))
     return typeof answer === 'object'
@@ -179,7 +182,7 @@ export class RequestRelay {
    * Other hosts that can be reached, if their names are known. Undefined if there is none: NATS itself then tells clients that
    * nothing listens, which is faster than a timeout.
    */
-  async #others(): Promise<readonly string[] | undefined> {
+  async #otherHosts(): Promise<readonly string[] | undefined> {
     const answer = await this.#ask(ringSubject(this.#anyHost))
     if (typeof answer !== 'object') return answer === 'silent' ? [] : undefined
     // A host that does not know the ring yet reports that in a header, and cannot serve requests.
@@ -189,25 +192,25 @@ export class RequestRelay {
   }
 
   /**
-   * Requests to any host also reach the threads here, which may hang. So they go to hosts whose threads answer. Those of earlier
-   * releases do not, and get them like any host.
+   * Chooses the hosts that get forwarded requests. A request to any host might reach the threads here, which may hang. So requests
+   * go to named hosts whose threads answer. Threads of earlier releases never answer; if none does, requests go to any host.
    */
-  async #waysTo(others: readonly string[]): Promise<readonly string[]> {
+  async #prefixesOf(others: readonly string[]): Promise<readonly string[]> {
     const { requestPrefix } = this.#options
     const first = Math.floor(Math.random() * others.length)
-    const asked = [...others.slice(first), ...others.slice(0, first)].slice(0, helpersMax)
-    const answers = await Promise.all(asked.map(async host => ((await this.#areThere(host)) ? host : undefined)))
+    const asked = [...others.slice(first), ...others.slice(0, first)].slice(0, targetsMax)
+    const answers = await Promise.all(asked.map(async host => ((await this.#threadsAnswer(host)) ? host : undefined)))
     const present = answers.filter(host => host !== undefined)
     return present.length === 0 ? [this.#anyHost] : present.map(host => ownRequests(requestPrefix, host))
   }
 
-  async #ask(subject: string): Promise<Msg | 'silent' | 'nobody listens'> {
+  async #ask(subject: string): Promise<Msg | 'silent' | 'no responders'> {
     try {
       return await this.#options.connection.request(subject, '', { timeout: answerMsMax })
     } catch (error) {
       // The error of a request wraps its cause.
       const isHeard = ![error, (error as Error).cause].some(each => each instanceof errors.NoRespondersError)
-      return isHeard ? 'silent' : 'nobody listens'
+      return isHeard ? 'silent' : 'no responders'
     }
   }
 

@@ -84,7 +84,7 @@ async function join({ cluster, random }: Stage, figures: Figures, apartMs: numbe
     if (index > 0) await wait(apartMs)
     // The nats-server of a host that has left may end a moment later.
     await host.down()
-    host.comeAnew(routes)
+    host.startAsNew(routes)
     figures.joins++
     cluster.members = [...cluster.members, host]
   }

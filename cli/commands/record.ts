@@ -16,7 +16,7 @@ import { labelled } from '../wrapping.ts'
 
 interface Flags extends ConnectionFlags {
   readonly host: string
-  /** In seconds. */
+  /** The duration given with `--minutes`, converted to seconds. */
   readonly minutes: number
   readonly output: string
   readonly actors?: string

@@ -26,7 +26,7 @@ const refreshMs = 2_000
 /** Width of a table that is not printed to a screen. */
 const columnsDefault = 80
 const busiestKey = 'b'
-/** In raw mode, the terminal sends the last two instead of signals. */
+/** Keys that end the command. In raw mode, Ctrl-C and Ctrl-D arrive as characters. */
 const endKeys: readonly string[] = ['q', 'Q', '\u0003', '\u0004']
 
 /** The load of all hosts, live. */

@@ -157,7 +157,7 @@ interface FieldProps {
   readonly onChange: (event: { readonly currentTarget: { readonly value: string } }) => void
 }
 
-/** Its text counts when it is complete. Until then, the page's updates leave alone what somebody types. */
+/** A field whose text applies once the user has finished typing. Until then, updates of the page leave it alone. */
 function TypedField({ type, value, onChange }: FieldProps & { readonly type: 'search' | 'datetime-local' }) {
   const [typed, setTyped] = useState(value)
   useEffect(() => setTyped(value), [value])

@@ -2,7 +2,7 @@ import { forgetToken, hasToken } from '../access.ts'
 import { oneLine } from '../model/text.ts'
 import { useRights } from '../rights.ts'
 
-/** Who uses the page, and a way to let somebody else use it. */
+/** The user who is logged in, and a way to log in as another. */
 export function Account() {
   const rights = useRights()
   if (!hasToken()) return null

@@ -15,7 +15,7 @@ import { ValueText } from './value-text.tsx'
 
 interface KeyProps {
   readonly bucket: string
-  /** In base64url. */
+  /** The key, in base64url. */
   readonly name: string
 }
 

@@ -3,7 +3,7 @@ import { bytesText } from '../../api/bytes-text.ts'
 import { hexText, type StoredValue, textOf } from '../model/stored-value.ts'
 import { durationText, oneLine, visible } from '../model/text.ts'
 
-/** Long values are cut until somebody wants to see them. */
+/** Long values are cut until the user expands them. */
 const charactersMax = 4_000
 const hexBytesMax = 512
 

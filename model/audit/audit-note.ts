@@ -30,7 +30,7 @@ export interface AuditNote {
 /** Latest time that dates can have. */
 const timeMsMax = 8.64e15
 
-/** @returns undefined if an entry that was read from a file lacks members: somebody may have changed it */
+/** @returns undefined if an entry that was read from a file lacks members: the file may have been altered */
 export function auditNoteOf(entry: Readonly<Record<string, unknown>>): AuditNote | undefined {
   const { atMs, firstMs = atMs, door, act, outcome, arguments: given } = entry
   const areTimes = [atMs, firstMs].every(time => typeof time === 'number' && Math.abs(time) <= timeMsMax)

@@ -3,7 +3,7 @@ const bytesOfRequest = 4_096
 
 export interface Load {
   readonly requests: number
-  /** Of values that were sent and received. */
+  /** Bytes of the values that were sent and received. */
   readonly bytes: number
   /** Requests that failed or were refused. */
   readonly errors: number

@@ -28,7 +28,7 @@ export const capacityConstants = Object.freeze({
   ascendingFill: constant(
     0.91,
     '',
-    'of a leaf, where keys come in order but several writes are under way',
+    'of a leaf, if keys come in order but several writes are in flight',
     'docs/storage.md, Measured: 187 B a pair of 169'
   ),
   splitFill: constant(
@@ -127,7 +127,7 @@ export const capacityConstants = Object.freeze({
   loadFactor: constant(
     1.1,
     '',
-    'a host holds at most so much of its share, and one partition more',
+    'a host holds at most this multiple of its share, plus one partition',
     'decision 2, docs/scaling.md'
   ),
   shareWanted: constant(30, '', 'partitions that a host should hold at least', 'decision 2')

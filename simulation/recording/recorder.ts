@@ -15,7 +15,7 @@ export type Result = { readonly value: unknown } | { readonly object: number }
 /** Something that an actor asks its host for, or does there. */
 export interface Question {
   readonly name: string
-  /** Of what the actor gave; 0 for nothing. */
+  /** Digest of the arguments that the actor passed; 0 if there were none. */
   readonly digest: number
   /** Numbers of the objects and functions that the host may call back. */
   readonly callBacks: readonly number[]

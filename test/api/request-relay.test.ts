@@ -77,13 +77,13 @@ t.test(
     const doorB = await open(t, second)
     const queuesB = queuesOf(doorB, 'b')
     for (const queue of queuesB) queue.follow(viewOf({ a: 'up', b: 'up' }))
-    await until('a passes its requests on', () => relay.isPassingOn)
+    await until('a passes its requests on', () => relay.isForwarding)
     await doorA.flush()
     t.strictSame([...(await answersOf(client, 20, patientMs))], [[served, 20]])
 
     const queuesA = queuesOf(doorA, 'a')
     for (const queue of queuesA) queue.follow(viewOf({ a: 'up', b: 'up' }))
-    await until('a has threads again', () => !relay.isPassingOn)
+    await until('a has threads again', () => !relay.isForwarding)
     await doorA.flush()
     t.strictSame([...(await answersOf(client, 20, patientMs))], [['a carillon.kv.get.users.alice', 20]])
 
@@ -146,7 +146,7 @@ t.test('request relay: two hosts hang that believe each other well → a request
       return { relay, passedOn: () => passedOnBy(metrics) }
     })
   )
-  await until('both forward their requests', () => relays.every(({ relay }) => relay.isPassingOn))
+  await until('both forward their requests', () => relays.every(({ relay }) => relay.isForwarding))
   const client = await open(t, first, false)
   await until('both know the way to the other', async () => {
     const before = relays[1]!.passedOn()
@@ -210,11 +210,11 @@ t.test(
     })
     t.teardown(() => relay.close())
     const [clientA, clientB] = [await open(t, older, false), await open(t, newer, false)]
-    await until('the newer host passes its requests on', () => relay.isPassingOn)
+    await until('the newer host passes its requests on', () => relay.isForwarding)
     await doorB.flush()
     t.strictSame([...(await answersOf(clientB, 10, patientMs))], [['a', 10]])
     queue.follow(viewOf({ a: 'up', b: 'up' }))
-    await until('the newer host has threads', () => !relay.isPassingOn)
+    await until('the newer host has threads', () => !relay.isForwarding)
     await doorB.flush()
     await until('the older nats-server knows the newer host’s threads', async () =>
       (await answersOf(clientA, 5, patientMs)).has('b')

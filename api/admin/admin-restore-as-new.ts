@@ -12,7 +12,7 @@ const writeMs = 10_000
  * Writes the values of a deleted record as new ones, with dots of this cluster, if the key has no value now. The first value is
  * created only if the key is still empty, so concurrent writes are safe. The others are written blindly and become its siblings.
  */
-export async function mintAnew(core: StoreCore, key: Key, siblings: Siblings): Promise<RestoredRecord> {
+export async function restoreAsNew(core: StoreCore, key: Key, siblings: Siblings): Promise<RestoredRecord> {
   const nowMs = Date.now()
   const versions = live(siblings, nowMs).map(plainVersion)
   if (versions.length === 0) return { outcome: 'deleted', why: '', mayRetry: false }
