@@ -1,4 +1,5 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { contentTypeFault, pairFault } from '../given-value.ts'
@@ -6,7 +7,17 @@ import { bufferOf, bytesType, jsonType } from '../json-value.ts'
 import { type Reading, readingOf, ttlSecondsOf } from '../reading.ts'
 import type { Door } from './door.ts'
 import { multipartOf } from './multipart.ts'
-import { headerOf, keyIn, operationOf, statusOfConditions, storeFor, tellReading, tellSession, tellWritten } from './operation.ts'
+import {
+  headerOf,
+  keyIn,
+  operationOf,
+  type OperationTerms,
+  statusOfConditions,
+  storeFor,
+  tellReading,
+  tellSession,
+  tellWritten
+} from './operation.ts'
 import { sendFault } from './problem.ts'
 import { takeBodies } from './request-body.ts'
 import { describeRaw } from './raw-schemas.ts'
@@ -21,6 +32,12 @@ type RawKey = { Params: { bucket: string; key: string } }
 export function rawRoutes(app: FastifyInstance, door: Door): void {
   const { core, settings } = door
   takeBodies(app, '*', settings)
+
+  const setWriteHeaders = (reply: FastifyReply, written: Written, operation: OperationTerms): void => {
+    tellWritten(reply, written)
+    tellSession(reply, operation, core)
+    if (written.receipt !== undefined) reply.header('carillon-receipt', asHeader(written.receipt))
+  }
 
   app.get<RawKey>(path, { schema: describeRaw.get }, async (request, reply) => {
     const operation = operationOf(request, 'get', settings.requestTimeoutMs, request.params.bucket)
@@ -52,9 +69,7 @@ export function rawRoutes(app: FastifyInstance, door: Door): void {
     if (tooLarge !== undefined) return sendFault(reply, tooLarge)
     const written = await putValue(storeFor(operation, core), operation, key, { bytes, contentType }, operation.context, 'put')
     if (isFault(written)) return sendFault(reply, written)
-    tellWritten(reply, written)
-    tellSession(reply, operation, core)
-    if (written.receipt !== undefined) reply.header('carillon-receipt', asHeader(written.receipt))
+    setWriteHeaders(reply, written, operation)
     return reply.code(201).send()
   })
 
@@ -73,9 +88,7 @@ export function rawRoutes(app: FastifyInstance, door: Door): void {
       'put'
     )
     if (isFault(written)) return sendFault(reply, written)
-    tellWritten(reply, written)
-    tellSession(reply, operation, core)
-    if (written.receipt !== undefined) reply.header('carillon-receipt', asHeader(written.receipt))
+    setWriteHeaders(reply, written, operation)
     return reply.header('content-type', jsonType).send(bufferOf(written.value ?? Buffer.from('null')))
   })
 
@@ -86,9 +99,7 @@ export function rawRoutes(app: FastifyInstance, door: Door): void {
     if (isFault(key)) return sendFault(reply, key)
     const written = await deleteKey(storeFor(operation, core), operation, key, operation.context)
     if (isFault(written)) return sendFault(reply, written)
-    tellWritten(reply, written)
-    tellSession(reply, operation, core)
-    if (written.receipt !== undefined) reply.header('carillon-receipt', asHeader(written.receipt))
+    setWriteHeaders(reply, written, operation)
     return reply.code(204).send()
   })
 }
