@@ -1,4 +1,4 @@
-/** A number of at most five characters, up to 999 million; a dash for null. */
+/** Formats a number of up to 999 million in at most five characters. Null becomes a dash. */
 export function rateText(value: number | null): string {
   if (value === null) return '–'
   if (value > 0 && value < 9.95) return value.toFixed(1)
@@ -10,7 +10,7 @@ export function rateText(value: number | null): string {
   return `${Math.round(value)}`
 }
 
-/** A text that is cut to a number of columns. */
+/** Truncates text to the given number of columns. */
 export function cut(text: string, columns: number): string {
   return text.length <= columns ? text : `${text.slice(0, Math.max(1, columns - 1))}…`
 }

@@ -2,9 +2,9 @@
 export interface Finding {
   /** `problem`: something fails or soon will, and needs action. `warning`: it may become a problem. */
   readonly severity: 'problem' | 'warning'
-  /** Kind of the finding. Kinds may be added. */
+  /** Kind of finding. Later releases may add kinds. */
   readonly code: string
-  /** Names of the affected hosts; empty if it concerns the whole cluster, or the machine of the command. */
+  /** Names of the affected hosts; empty if the finding is about the whole cluster or the local machine. */
   readonly hosts: readonly string[]
   /** What is wrong, without the names of the hosts. */
   readonly detail: string

@@ -4,19 +4,19 @@ import { type LocalFacts, localFindings } from './local-findings.ts'
 import { machineFindings } from './machine-findings.ts'
 import type { SilentHost } from './silent-host.ts'
 
-/** Everything that the findings are derived from. Plain values. */
+/** Everything that the findings are derived from, as plain data. */
 export interface DoctorFacts {
   /** Milliseconds since 1970. */
   readonly nowMs: number
-  /** The cluster, or why it cannot be asked. */
+  /** Facts about the cluster, or why it could not be queried. */
   readonly cluster: ClusterFacts | Unanswered
-  /** Hosts that accept connections and do not answer. */
+  /** Hosts that accept connections but do not answer. */
   readonly silent: readonly SilentHost[]
-  /** The machine of the command; undefined if a host of the cluster runs there, since it reports the same. */
+  /** Facts about the local machine; undefined if one of the cluster's hosts runs on it and reports the same facts. */
   readonly local: LocalFacts | undefined
 }
 
-/** Why the cluster cannot be asked. */
+/** Why the cluster could not be queried. */
 export interface Unanswered {
   /** Code of the fault. */
   readonly code: string
@@ -25,10 +25,10 @@ export interface Unanswered {
 
 const severities = ['problem', 'warning'] as const
 
-/** Decides what is wrong. Problems come first; within each severity, the order is that of the checks: what affects most first. */
+/** Decides what is wrong. Problems come first; within a severity, the checks with the widest impact come first. */
 export function findingsOf({ nowMs, cluster, silent, local }: DoctorFacts): readonly Finding[] {
-  const isThere = 'about' in cluster
-  const found = isThere
+  const hasCluster = 'about' in cluster
+  const found = hasCluster
     ? [
         ...clusterFindings(cluster, silent, nowMs),
         ...(cluster.checkup?.hosts ?? []).flatMap(({ host, machine }) =>
@@ -36,7 +36,7 @@ export function findingsOf({ nowMs, cluster, silent, local }: DoctorFacts): read
         )
       ]
     : [unansweredFinding(cluster)]
-  const here = local === undefined ? [] : localFindings(local, nowMs, isThere)
+  const here = local === undefined ? [] : localFindings(local, nowMs, hasCluster)
   const all = merged([...found, ...here])
   return severities.flatMap(severity => all.filter(finding => finding.severity === severity))
 }

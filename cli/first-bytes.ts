@@ -1,12 +1,12 @@
-/** A stream whose first bytes are known, which tell its format. */
+/** A stream whose first bytes have been read ahead, to detect its format. */
 export interface HeadedStream extends AsyncIterable<Uint8Array> {
-  /** As many as were asked for, or more; all of them if the stream is shorter. */
+  /** The first bytes: at least as many as requested, or the whole stream if it is shorter. */
   readonly head: Uint8Array
   /** Ends the stream without reading the rest. */
   close(): Promise<void>
 }
 
-/** Reads the first `count` bytes. @returns a stream that still has every byte, the first ones in one chunk */
+/** Reads the first `count` bytes. @returns a stream that still yields every byte, with the head as its first chunk */
 export async function withHead(chunks: AsyncIterable<Uint8Array>, count: number): Promise<HeadedStream> {
   const iterator = chunks[Symbol.asyncIterator]()
   let head: Uint8Array = Buffer.alloc(0)
@@ -16,14 +16,14 @@ export async function withHead(chunks: AsyncIterable<Uint8Array>, count: number)
     head = head.length === 0 ? next.value : Buffer.concat([head, next.value])
   }
   const close = async (): Promise<void> => void (await iterator.return?.())
-  return { head, close, [Symbol.asyncIterator]: () => rest(head, iterator) }
+  return { head, close, [Symbol.asyncIterator]: () => headThenRest(head, iterator) }
 }
 
 export function begins(head: Uint8Array, bytes: readonly number[]): boolean {
   return bytes.every((byte, at) => head[at] === byte)
 }
 
-async function* rest(head: Uint8Array, iterator: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* headThenRest(head: Uint8Array, iterator: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
     yield head
     for (let next = await iterator.next(); next.done !== true; next = await iterator.next()) yield next.value

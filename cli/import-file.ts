@@ -3,29 +3,29 @@ import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CommandFailure, type Terminal } from './terminal.ts'
 
-interface About {
-  /** As people read it. */
+interface FileInfo {
+  /** Name to show in messages. */
   readonly name: string
-  /** How many bytes will be read; 0 if it is unknown. */
+  /** How many bytes will be read; 0 if unknown. */
   readonly bytes: number
-  /** Whether it can be read again from its beginning. */
+  /** Whether the file can be read again from the start. */
   readonly isRepeatable: boolean
-  /** The notes that `nats stream backup` leaves beside its data; undefined for other files. */
+  /** The metadata that `nats stream backup` writes next to its data; undefined for other files. */
   readonly backupNotes?: string | undefined
 }
 
-/** The argument of `carillon import`. Counts the bytes that were read. */
+/** The input of `carillon import`. Counts the bytes read. */
 export class ImportFile {
-  readonly about: About
+  readonly about: FileInfo
   bytesRead = 0
   readonly #open: () => AsyncIterable<Uint8Array>
 
-  constructor(about: About, open: () => AsyncIterable<Uint8Array>) {
+  constructor(about: FileInfo, open: () => AsyncIterable<Uint8Array>) {
     this.about = about
     this.#open = open
   }
 
-  /** Reads it from its beginning. */
+  /** Reads the file from the start. */
   async *open(): AsyncGenerator<Uint8Array> {
     for await (const chunk of this.#open()) {
       this.bytesRead += chunk.length

@@ -1,11 +1,11 @@
 import { BadLine, pairOfLine, type PairLine } from './pair-line.ts'
 import { pairTexts } from './pair-texts.ts'
 
-/** What an import finds in a file, in its order: a pair, or something that cannot be stored as one. */
+/** One item of an imported file, in file order: a pair, or something that cannot be stored as one. */
 export type ImportItem = PairItem | RefusedItem
 
 export interface PairItem {
-  /** Undefined if the file has no lines. */
+  /** Line number; undefined if the format is not line-based. */
   readonly line?: number
   readonly pair: PairLine
 }
@@ -18,13 +18,13 @@ export interface RefusedItem {
   readonly code: 'bad_line' | 'unsupported'
 }
 
-/** Longer than any pair of the largest size with every byte escaped. */
+/** Maximum line length: enough for the largest pair, even with every byte escaped. */
 export const lineBytesMax = 4 * 1024 * 1024
 
 /**
- * The pairs of NDJSON or of a JSON array.
+ * Reads pairs from NDJSON or from a JSON array.
  * @param chunks UTF-8
- * @param bucket for lines without one
+ * @param bucket default for lines that name no bucket
  * @throws {UnreadableForm} a JSON array is not closed
  */
 export async function* lineItems(chunks: AsyncIterable<Uint8Array>, bucket: string): AsyncGenerator<ImportItem> {
@@ -41,7 +41,7 @@ function itemOf(line: number, bytes: Uint8Array | undefined, bucket: string): Im
   }
 }
 
-/** Only the items whose key begins with `prefix`, and those without a readable key. */
+/** Keeps only the items whose key begins with `prefix`, and those without a readable key. */
 export async function* withPrefix(items: AsyncIterable<ImportItem>, prefix: string): AsyncGenerator<ImportItem> {
   const bytes = Buffer.from(prefix)
   for await (const item of items) {

@@ -2,8 +2,8 @@ import { keyLine } from './key-line.ts'
 import { CommandFailure } from './terminal.ts'
 
 /**
- * Ends a command whose requests for some of its keys have failed.
- * @param others further lines about keys
+ * Fails the command if the request for any of its keys failed.
+ * @param others more error lines about keys, which also fail the command
  * @throws the error itself if the command had a single key, otherwise a `CommandFailure` with a line for each failed key
  */
 export function throwFailures(

@@ -3,27 +3,28 @@ import type { Finding } from './finding.ts'
 import { machineFindings, type MachineFinding } from './machine-findings.ts'
 import { bytesText } from '../api/bytes-text.ts'
 
-/** What a host would find on the machine of the command. */
+/** What a host would find on the machine that runs the command. */
 export interface LocalFacts {
   readonly machine: MachineFacts
   /** Address space that a host needs to start, in bytes. */
   readonly addressBytesNeeded: number
-  /** Ports that a host needs and cannot open, as sentences. */
+  /** One sentence for each port that a host needs but cannot open. */
   readonly ports: readonly string[]
   /** What is wrong with nats-server, with the remedy after a colon; undefined if a host can use it. */
   readonly natsServer: string | undefined
-  /** Problems of the configuration; undefined if it is valid. */
+  /** What is wrong with the configuration; undefined if it is valid. */
   readonly configuration: string | undefined
 }
 
 /**
  * What would keep a host from running on this machine.
- * @param hasCluster if another cluster answers, this machine may not be meant for a host: nothing is worse than a warning
+ * @param hasCluster whether a cluster answers. If so, this machine may not be meant to run a host, so every finding
+ * is only a warning
  */
 export function localFindings(local: LocalFacts, nowMs: number, hasCluster: boolean): readonly Finding[] {
   const found = [
     ...startFindings(local),
-    // If a host could not even start, this is already said.
+    // `startFindings` already reports too little address space to start a host.
     ...machineFindings(local.machine, nowMs).filter(({ code }) => code !== 'address_space')
   ]
   return found.map(finding => ({

@@ -9,7 +9,7 @@ import { machineFacts } from '../deploy/machine-facts.ts'
 import { configurationOf } from './commands/configuration.ts'
 import type { LocalFacts } from './local-findings.ts'
 
-/** Whether one of these addresses, as URLs, belongs to this machine. */
+/** Whether any of these URLs points to this machine. */
 export function isHere(urls: readonly string[]): boolean {
   const own = new Set([
     'localhost',
@@ -24,7 +24,7 @@ export async function localFacts(config: string | undefined): Promise<LocalFacts
   const read = configurationFrom(config)
   const host = read instanceof ConfigurationError ? undefined : read
   return {
-    machine: machineFacts(existing(host?.data ?? '.')),
+    machine: machineFacts(nearestExistingDirectory(host?.data ?? '.')),
     addressBytesNeeded: addressBytesOf(dataThreadsOf(host ?? { threads: 0 })),
     ports: host === undefined ? [] : await takenPorts(host, name => settings.find(each => each.name === name)!.flag),
     natsServer: host === undefined || host.busServers.length > 0 ? undefined : await natsServerProblem(host.natsServer),
@@ -52,7 +52,7 @@ async function natsServerProblem(given: string): Promise<string | undefined> {
 }
 
 /** The directory, or its nearest parent that exists. */
-function existing(directory: string): string {
+function nearestExistingDirectory(directory: string): string {
   let path = resolve(directory)
   while (!existsSync(path) && dirname(path) !== path) path = dirname(path)
   return path

@@ -18,7 +18,7 @@ interface Flags extends ConnectionFlags {
 const parts = ['all', ...Object.keys(logParts)]
 const levels = [...logLevels, 'default']
 
-/** `log level [PART=LEVEL…]`: shows the levels of the log, after changing some. */
+/** `log level [PART=LEVEL…]`: applies any given changes, then shows the log levels. */
 export function defineLevel(log: Command, terminal: Terminal): void {
   const command = log
     .command('level')

@@ -3,16 +3,19 @@ import type { Finding } from './finding.ts'
 import { bytesText } from '../api/bytes-text.ts'
 import { durationText } from './quantity.ts'
 
-/** Use of a resource from which it is a warning, and a problem. */
+/** Thresholds at which the use of a resource becomes a warning or a problem. */
 const diskShares = { warning: 0.85, problem: 0.95 }
 const memoryLeftShares = { warning: 0.1, problem: 0.05 }
 const filesShares = { warning: 0.6, problem: 0.8 }
-/** Time until a disk is full, or a certificate expires. Hosts warn of certificates 21 days before, and alerts come 14 days before. */
+/**
+ * Thresholds for the time until a disk is full or a certificate expires. Hosts warn 21 days before a certificate expires, and
+ * alerts fire 14 days before.
+ */
 const diskSeconds = { warning: 7 * 86_400, problem: 86_400 }
 const certificateSeconds = { warning: 21 * 86_400, problem: 14 * 86_400 }
-/** Files that a host should be able to open. Every connection counts. */
+/** Number of files that a host should be able to open. Each connection counts as one. */
 const openFilesMin = 4_096
-/** Connections that may wait to be accepted when all clients of a host return at once. */
+/** Listen backlog that a host needs when all of its clients reconnect at once. */
 const waitingConnectionsMin = 512
 const swappedBytesMin = 64 * 2 ** 20
 /** Address space and memory that a host needs to restart a thread. */
@@ -47,7 +50,7 @@ function diskFindings({ disk }: MachineFacts): MachineFinding[] {
       remedy: 'free space, enlarge the disk, or add hosts: clients can write again once there is room'
     })
   else if (level !== undefined) found.push({ severity: level, code: 'disk_full', detail: text, remedy })
-  const soon = seconds === null ? undefined : below(seconds, diskSeconds)
+  const soon = seconds === null ? undefined : severityBelow(seconds, diskSeconds)
   if (seconds !== null && soon !== undefined)
     found.push({
       severity: soon,
@@ -61,7 +64,7 @@ function diskFindings({ disk }: MachineFacts): MachineFinding[] {
 function certificateFindings({ certificate_expires_ms: expiresMs }: MachineFacts, nowMs: number): MachineFinding[] {
   if (expiresMs === null) return []
   const seconds = (expiresMs - nowMs) / 1_000
-  const severity = below(seconds, certificateSeconds)
+  const severity = severityBelow(seconds, certificateSeconds)
   if (severity === undefined) return []
   const detail = seconds < 0 ? 'the certificate has expired' : `the certificate expires in ${durationText(seconds)}`
   return [{ severity, code: 'certificate', detail, remedy: 'replace the files of tls.cert and tls.key; no restart is needed' }]
@@ -70,7 +73,7 @@ function certificateFindings({ certificate_expires_ms: expiresMs }: MachineFacts
 function memoryFindings({ memory }: MachineFacts): MachineFinding[] {
   const { bytes, available_bytes: left, swapped_bytes: swapped } = memory
   const found: MachineFinding[] = []
-  const severity = left === null ? undefined : below(left / bytes, memoryLeftShares)
+  const severity = left === null ? undefined : severityBelow(left / bytes, memoryLeftShares)
   if (left !== null && severity !== undefined)
     found.push({
       severity,
@@ -132,6 +135,6 @@ function kernelFindings({ kernel }: MachineFacts): MachineFinding[] {
   return found
 }
 
-function below(value: number, bounds: Readonly<Record<Finding['severity'], number>>): Finding['severity'] | undefined {
+function severityBelow(value: number, bounds: Readonly<Record<Finding['severity'], number>>): Finding['severity'] | undefined {
   return value < bounds.problem ? 'problem' : value < bounds.warning ? 'warning' : undefined
 }

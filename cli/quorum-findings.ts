@@ -7,7 +7,10 @@ import { counted } from './quantity.ts'
 export const isUp = ({ state }: Pick<HostShown, 'state'>): boolean => state === 'up' || state === 'leaving' || state === 'joining'
 export const isAway = ({ state }: Pick<HostShown, 'state'>): boolean => state === 'down' || state === 'suspect'
 
-/** Partitions by how many more owners may fail before they lose their quorum, and who would have to return. */
+/**
+ * Counts the matching partitions, and lists their owners that are away.
+ * @param fits receives the number of further owners that can fail before the partition loses its quorum
+ */
 function partitionsWith({ owners }: RingShown, hosts: readonly HostShown[], fits: (spare: number) => boolean) {
   const up = new Set(hosts.filter(isUp).map(({ name }) => name))
   const found = owners.filter(names => fits(names.filter(name => up.has(name)).length - quorumOf(Math.max(1, names.length))))
@@ -24,7 +27,7 @@ export function lostFindings(ring: RingShown, hosts: readonly HostShown[]): Find
   return [{ severity: 'problem', code: 'no_quorum', hosts: [], detail, remedy: `start ${away.join(', ')}` }]
 }
 
-/** Partitions that would have none if one more host failed. */
+/** Partitions that would lose their quorum if one more host failed. */
 export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Finding[] {
   const { text, isNone, away } = partitionsWith(ring, hosts, spare => spare === 0)
   if (isNone) return []
@@ -42,7 +45,7 @@ export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Find
 
 /** Buckets whose properties ask for more hosts than there are. */
 export function bucketFindings({ defaults, buckets }: CheckupShown, hosts: readonly HostShown[], ring: RingShown): Finding[] {
-  // Only this datacenter's hosts count, and those own partitions in its ring.
+  // Only this datacenter's hosts count: they are the ones that own partitions in its ring.
   const owners = new Set(ring.owners.flat())
   const up = hosts.filter(host => owners.has(host.name) && isUp(host)).length
   const named = [

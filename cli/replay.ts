@@ -35,14 +35,17 @@ const shownMax = 20
 
 interface Outcome {
   readonly figures: ReplayFigures
-  /** The first ones of each. */
+  /** Only the first `shownMax` differences and violations are kept. */
   readonly differences: Found[]
   readonly violations: Found[]
   readonly states: Record<string, unknown>
   readonly trace: string[]
 }
 
-/** Runs a recording with the actors of this program. @throws {CommandFailure} they decide differently, or violate an invariant */
+/**
+ * Replays a recording against the actors of this build.
+ * @throws {CommandFailure} the actors decide differently than in the recording, or violate an invariant
+ */
 export async function replayRecording(terminal: Terminal, flags: ReplayFlags): Promise<void> {
   const recording = await recordingIn(flags.replay)
   const outcome = outcomeOf(recording, flags)
@@ -102,7 +105,7 @@ function isWanted(thread: string, { actor: name }: RecordedStep, wanted: string 
   return wanted === undefined || wanted === name || wanted === `${thread}.${name}`
 }
 
-/** Writes every message that an actor gets and sends. @param since time from the beginning of the recording */
+/** Traces every message that an actor receives or sends. @param since converts to time since the recording began */
 function traced(
   thread: ThreadAddress,
   since: (atMs: number) => number,

@@ -1,13 +1,13 @@
 import type { ReadStream, WriteStream } from 'node:tty'
 
-/** A terminal that shows a picture which changes, and reads single keys. */
+/** A full-screen terminal display that can be redrawn and reads single key presses. */
 export interface Screen {
   readonly columns: number
   readonly rows: number
   /**
-   * Shows an empty screen in place of the text of the terminal.
+   * Switches the terminal to an empty screen.
    * @param onKey receives each key, and '' when the size has changed
-   * @returns brings the terminal back as it was; idempotent
+   * @returns an idempotent function that restores the terminal
    */
   open(onKey: (key: string) => void): () => void
   /** Replaces what is shown. */
@@ -15,11 +15,11 @@ export interface Screen {
 }
 
 const escape = '\u001b['
-/** Another page without a cursor, on which long lines are cut instead of continued. */
+/** Switches to the alternate screen, hides the cursor and turns off line wrapping. */
 const enter = `${escape}?1049h${escape}?25l${escape}?7l`
 const leave = `${escape}?7h${escape}?25h${escape}?1049l`
 
-/** @returns undefined if the process is not run from a terminal that can do this */
+/** @returns undefined unless the process runs in a terminal that supports a full-screen display */
 export function processScreen(input: ReadStream, output: WriteStream, isDumb: boolean): Screen | undefined {
   if (!input.isTTY || !output.isTTY || isDumb) return undefined
   return {
@@ -43,7 +43,7 @@ export function processScreen(input: ReadStream, output: WriteStream, isDumb: bo
         input.pause()
         output.write(leave)
       }
-      // Also after an error that ends the process.
+      // Restore the terminal even if an error ends the process.
       process.once('exit', close)
       output.on('resize', onResize)
       input.setRawMode(true)
@@ -52,7 +52,7 @@ export function processScreen(input: ReadStream, output: WriteStream, isDumb: bo
       return close
     },
     draw(lines) {
-      // Each line is overwritten and its rest erased, which does not flicker.
+      // To avoid flicker, overwrite each line and erase the rest of it.
       output.write(
         `${escape}H${lines
           .slice(0, output.rows || 24)

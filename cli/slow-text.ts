@@ -6,7 +6,7 @@ import { tableOf } from './table.ts'
 import { painted, type Terminal } from './terminal.ts'
 import { labelled } from './wrapping.ts'
 
-/** Longest key in the table; the steps of a request show it in full. */
+/** Maximum key length in the table. The view of a single request shows the full key. */
 const keyCharactersMax = 20
 const barCharacters = 20
 
@@ -17,7 +17,7 @@ const doors: Readonly<Record<SlowRequestShown['door'], string>> = Object.freeze(
   host: 'another datacenter'
 })
 
-/** Slow requests as a table, with the hosts that did not answer below. */
+/** A table of slow requests, followed by the hosts that did not answer. */
 export async function slowTable({ output, clock }: Terminal, { requests, hosts }: SlowShown): Promise<string> {
   const rows = requests.map(request => {
     const { id, at, operation, ms, code } = request

@@ -7,14 +7,14 @@ import { counted } from './quantity.ts'
 import { tableOf } from './table.ts'
 import { painted, type TextSink } from './terminal.ts'
 
-/** From these values on, a host needs attention. The alerts of Prometheus use the same. */
+/** Thresholds at which a host needs attention. The Prometheus alerts use the same values. */
 const diskShareMax = 0.85
 const diskFullSecondsMin = 8 * 3_600
 const blockedMsMin = 1_000
 
 const columnsMin = 80
 const hostWidthMin = 12
-/** Columns that the figures take, with the gaps between them. */
+/** Total width of the figures, including the gaps between them. */
 const figuresWidth = 66
 const headings = ['HOST', 'STATE', 'GET/s', 'PUT/s', 'GET ms', 'PUT ms', 'ERR/s', ' CPU', ' DISK', 'HINTS']
 
@@ -49,7 +49,10 @@ export interface TopSize {
   readonly rows: number
 }
 
-/** One screen: the cluster in a line, what needs attention, and a table of hosts, or of what causes the load. Lines that do not fit are counted. */
+/**
+ * Renders one screen: a one-line cluster summary, what needs attention, and a table of hosts or of the sources of load. The last
+ * line says how many lines did not fit.
+ */
 export async function topLines(sink: TextSink, now: ClusterNow, { columns, rows }: TopSize): Promise<readonly string[]> {
   const { about, hosts } = now
   const up = hosts.filter(({ about, isSilent }) => about.state === 'up' && !isSilent).length
@@ -58,7 +61,7 @@ export async function topLines(sink: TextSink, now: ClusterNow, { columns, rows 
   const rates = `${rateText(sum(...gets))} gets, ${rateText(sum(...puts))} puts, ${rateText(sum(...errors))} errors a second`
   const attention = attentionOf(now)
   const headline = cut(`${printable(about.cluster)}: ${up} of ${counted(hosts.length, 'host')} up, ${rates}`, columns)
-  // The headline, an empty line, the headings of the table, and a line that says what is left out.
+  // Reserve four rows: the headline, an empty line, the table headings, and the line that says what is left out.
   const room = Math.max(2, rows - 4)
   const isBusiest = now.busiest !== undefined
   const [heading = '', ...lines] = isBusiest
@@ -68,15 +71,15 @@ export async function topLines(sink: TextSink, now: ClusterNow, { columns, rows 
       })
     : await hostLines(sink, hosts, columns)
   const attentionRows = Math.max(1, Math.min(attention.length, Math.max(room - lines.length, Math.floor(room / 3))))
-  const noted = attention.slice(0, attentionRows).map(text => painted(sink, 'yellow', cut(printable(text), columns)))
+  const attentionLines = attention.slice(0, attentionRows).map(text => painted(sink, 'yellow', cut(printable(text), columns)))
   const shown = lines.slice(0, Math.max(1, room - attentionRows))
   const left = [
     ...(shown.length < lines.length ? [counted(lines.length - shown.length, isBusiest ? 'more line' : 'more host')] : []),
-    ...(noted.length < attention.length ? [counted(attention.length - noted.length, 'more line')] : [])
+    ...(attentionLines.length < attention.length ? [counted(attention.length - attentionLines.length, 'more line')] : [])
   ]
   return [
     painted(sink, 'bold', headline),
-    ...(attention.length === 0 ? [painted(sink, 'green', 'Nothing needs attention.')] : noted),
+    ...(attention.length === 0 ? [painted(sink, 'green', 'Nothing needs attention.')] : attentionLines),
     '',
     heading,
     ...shown,

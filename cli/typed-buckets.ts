@@ -24,7 +24,7 @@ export function typedBucketsOption(): Option {
     })
 }
 
-/** Gives each bucket its type, unless it has it. Rejects if a bucket holds data of another type. */
+/** Sets each bucket's type, unless it is already set. Rejects if a bucket holds data of another type. */
 export async function setBucketTypes(cluster: Cluster, typed: TypedBuckets, timeoutMs: number): Promise<void> {
   for (const [type, bucket] of Object.entries(typed)) {
     const { type: present } = (await cluster.admin('bucket-get', { bucket }, timeoutMs)) as { readonly type?: string }

@@ -1,4 +1,4 @@
-/** A file that cannot be imported in its form. The message says what it is, then what to do. */
+/** A file whose format cannot be imported. The message says what the file is, then what to do. */
 export class UnreadableForm extends Error {
   constructor(text: string) {
     super(text)

@@ -8,7 +8,7 @@ const gzipBytes: readonly number[] = [0x1f, 0x8b]
 
 /**
  * Unpacks a file if it is gzipped, and reads its first `count` bytes.
- * @throws {UnreadableForm} it is compressed twice
+ * @throws {UnreadableForm} the file is compressed twice
  */
 export async function unzipped(chunks: AsyncIterable<Uint8Array>, count: number): Promise<HeadedStream> {
   const stream = await withHead(chunks, count)
@@ -21,7 +21,7 @@ export async function unzipped(chunks: AsyncIterable<Uint8Array>, count: number)
 
 async function* inflated(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const gunzip = createGunzip({ chunkSize: chunkBytes })
-  // An error of either stream is thrown by the iteration.
+  // The loop below throws any error from either stream.
   pipeline(bytes, gunzip, () => {})
   try {
     for await (const chunk of gunzip) yield chunk as Buffer

@@ -1,6 +1,6 @@
 import { printable } from '../api/printable.ts'
 
-/** A JSON value as indented lines, `name: value`, without the marks that only programs need. */
+/** Formats a JSON value as indented `name: value` lines, without quotes, brackets or commas. */
 export function valueLines(value: unknown, indent = ''): string[] {
   if (typeof value !== 'object' || value === null) return [`${indent}${textOf(value)}`]
   const members = Array.isArray(value) ? value.map(item => ['-', item] as const) : Object.entries(value)

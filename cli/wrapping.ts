@@ -1,7 +1,7 @@
-/** Width of lines if the output is not a screen. */
+/** Line width when the output is not a terminal. */
 const columnsDefault = 80
 
-/** @param columns width of the screen; 0: no screen */
+/** @param columns width of the terminal; 0 if the output is not a terminal */
 export function widthOf({ columns }: { readonly columns: number }): number {
   return columns === 0 ? columnsDefault : columns
 }
@@ -9,7 +9,7 @@ export function widthOf({ columns }: { readonly columns: number }): number {
 const noBreakSpace = '\u00a0'
 
 /**
- * Breaks a text between words, into lines of at most `width` characters. Longer words, such as paths, keep a line of their own.
+ * Wraps text between words, into lines of at most `width` characters. A longer word, such as a path, gets its own line.
  * @returns at least one line
  */
 export function wrapped(text: string, width: number): string[] {
@@ -34,7 +34,7 @@ export function separated(text: string): string {
   return text.replaceAll(noBreakSpace, ' ')
 }
 
-/** A text after its label, wrapped so that all of its lines begin below each other. @param label padded with spaces */
+/** Puts text after a label, and wraps it with a hanging indent. @param label already padded with spaces */
 export function labelled(sink: { readonly columns: number }, label: string, text: string): string {
   return `${label}${wrapped(text, widthOf(sink) - label.length).join(`\n${' '.repeat(label.length)}`)}`
 }

@@ -2,7 +2,7 @@ import type { Cluster, Stored } from './cluster.ts'
 import { jsonLine } from './silent-host.ts'
 import type { Terminal } from './terminal.ts'
 
-/** Reports a write that succeeded: as JSON if wanted, otherwise only its receipt. */
+/** Reports a successful write: the whole reply with `--json`, otherwise only its receipt. */
 export async function tellWritten(
   terminal: Terminal,
   cluster: Cluster,

@@ -1,4 +1,4 @@
-/** Kept for this tab only: the browser forgets it with the tab, and no link contains it. */
+/** The token is stored for this tab only: the browser discards it when the tab closes, and it never appears in a link. */
 const tokenName = 'carillon-token'
 
 /** Whether the page needs a token, and why it asks. */
@@ -22,30 +22,30 @@ export function authorization(): Readonly<Record<string, string>> {
   return token === null ? {} : { authorization: `Bearer ${token}` }
 }
 
-/** A host refused a request. @param sent the request's headers, since the token may have changed in the meantime */
+/** Called when a host refuses a request's credentials. @param sent the request's headers; the token may have changed since */
 export function noteRefusal(sent: Readonly<Record<string, string>>): void {
   if (sent['authorization'] !== authorization()['authorization']) return
-  const isTold = sent['authorization'] !== undefined
+  const wasTokenSent = sent['authorization'] !== undefined
   sessionStorage.removeItem(tokenName)
-  change(isTold ? 'refused' : access === 'refused' ? 'refused' : 'missing')
+  setAccess(wasTokenSent ? 'refused' : access === 'refused' ? 'refused' : 'missing')
 }
 
 export function keepToken(token: string): void {
   sessionStorage.setItem(tokenName, token)
-  change('open')
+  setAccess('open')
 }
 
 export function hasToken(): boolean {
   return sessionStorage.getItem(tokenName) !== null
 }
 
-/** The page asks for a token again. */
+/** Discards the token, so that the page asks for one again. */
 export function forgetToken(): void {
   sessionStorage.removeItem(tokenName)
-  change('missing')
+  setAccess('missing')
 }
 
-function change(next: Access): void {
+function setAccess(next: Access): void {
   if (next === access) return
   access = next
   for (const listener of listeners) listener(next)

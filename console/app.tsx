@@ -21,7 +21,7 @@ import { hashOf, type Route, useRoute } from './route.ts'
 interface Page {
   readonly name: string
   readonly title: string
-  /** Whether the others are not offered it. */
+  /** Whether the page is hidden from users who are not operators. */
   readonly isForOperators?: true
   readonly Content: FunctionComponent<{ readonly route: Route }>
 }

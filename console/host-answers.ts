@@ -6,23 +6,23 @@ import { ask, messageOf } from './requests.ts'
 /** What a host answered, or why there is no answer. */
 export interface HostAnswer<T> {
   readonly host: string
-  /** The last answer; stays after a failure. */
+  /** The last answer, which is kept after a failure. */
   readonly value: T | undefined
   readonly failure: string | undefined
 }
 
 /**
- * Pause between two hosts of a round, so that one viewer costs little however many hosts there are: this many times as long as the
- * answer took, within limits. The first round has the shortest pauses.
+ * After each host, a round pauses for this multiple of the response time, within the limits below. This keeps the cost of one
+ * viewer low, however many hosts there are. The first round uses the minimum pause.
  */
-const restsPerAnswer = 10
-const restMsMin = 50
-const restMsMax = 400
+const pauseFactor = 10
+const pauseMsMin = 50
+const pauseMsMax = 400
 const timeoutMs = 4_000
 
 /**
- * Asks hosts the same question in rounds, one after the other, while the page is visible.
- * @param pathOf the question for one host; must be a constant function
+ * Polls the hosts in rounds, one host at a time, while the page is visible.
+ * @param pathOf returns the request path for a host; must be the same function on every render
  * @param roundMs pause between two rounds
  */
 export function useHostAnswers<T>(
@@ -40,24 +40,24 @@ export function useHostAnswers<T>(
         const value = await ask<T>(pathOf(host), { signal, timeoutMs })
         show(before => new Map(before).set(host, { host, value, failure: undefined }))
       } catch (error) {
-        // A request that was given up says nothing about the host.
+        // An aborted request says nothing about the host.
         if (!signal.aborted)
           show(before => new Map(before).set(host, { host, value: before.get(host)?.value, failure: messageOf(error) }))
       }
     }
-    const follow = async (): Promise<void> => {
-      for (let rests = 0; !signal.aborted; rests = restsPerAnswer) {
+    const poll = async (): Promise<void> => {
+      for (let factor = 0; !signal.aborted; factor = pauseFactor) {
         for (const host of names === '' ? [] : names.split('\n')) {
           if (signal.aborted || document.visibilityState !== 'visible' || currentAccess() !== 'open') break
           const askedMs = performance.now()
           await askOne(host)
-          const restMs = rests * (performance.now() - askedMs)
-          await pause(Math.min(restMsMax, Math.max(restMsMin, restMs)), signal)
+          const pauseMs = factor * (performance.now() - askedMs)
+          await pause(Math.min(pauseMsMax, Math.max(pauseMsMin, pauseMs)), signal)
         }
         await pause(roundMs, signal)
       }
     }
-    void follow()
+    void poll()
     return () => rounds.abort()
   }, [names, pathOf, roundMs])
   return hosts.flatMap(host => answers.get(host) ?? [])

@@ -13,22 +13,22 @@ const listeners = new Set<(changes: readonly HostChange[]) => void>()
 let stream: AbortController | undefined
 let retry: ReturnType<typeof setTimeout> | undefined
 
-/** The latest changes of hosts, oldest first. The stream is open only while the page is visible. */
+/** The latest host state changes, oldest first. The stream is open only while the page is visible. */
 export function useHostChanges(): readonly HostChange[] {
   const [shown, show] = useState(changes)
   useEffect(() => {
     listeners.add(show)
     show(changes)
-    follow()
+    openOrCloseStream()
     return () => {
       listeners.delete(show)
-      follow()
+      openOrCloseStream()
     }
   }, [])
   return shown
 }
 
-function follow(): void {
+function openOrCloseStream(): void {
   const isWanted = listeners.size > 0 && document.visibilityState === 'visible' && currentAccess() === 'open'
   if (isWanted && stream === undefined) void read((stream = new AbortController()))
   if (isWanted) return
@@ -37,12 +37,12 @@ function follow(): void {
   clearTimeout(retry)
 }
 
-document.addEventListener('visibilitychange', follow)
-listenToAccess(follow)
+document.addEventListener('visibilitychange', openOrCloseStream)
+listenToAccess(openOrCloseStream)
 
-async function read(own: AbortController): Promise<void> {
+async function read(controller: AbortController): Promise<void> {
   try {
-    const reply = await send('api/v1/events', { signal: own.signal, timeoutMs: streamMsMax })
+    const reply = await send('api/v1/events', { signal: controller.signal, timeoutMs: streamMsMax })
     const pieces = reply.body?.pipeThrough(new TextDecoderStream()).getReader()
     const reader = new ServerEventReader()
     // Each stream begins with all changes that the host still knows.
@@ -55,9 +55,9 @@ async function read(own: AbortController): Promise<void> {
       for (const listener of listeners) listener(changes)
     }
   } catch {
-    // The rest of the page says whether the host answers. Without the stream, it only lacks the times.
+    // The rest of the page shows whether the host answers. Without the stream, only the times of changes are missing.
   }
-  if (stream !== own) return
+  if (stream !== controller) return
   stream = undefined
-  retry = setTimeout(follow, retryMs)
+  retry = setTimeout(openOrCloseStream, retryMs)
 }

@@ -18,16 +18,16 @@ export interface LogLines {
   readonly failure: string | undefined
 }
 
-const nothing: LogLines = Object.freeze({ lines: undefined, hasMore: false, silent: [], failure: undefined })
+const initialState: LogLines = Object.freeze({ lines: undefined, hasMore: false, silent: [], failure: undefined })
 
 /**
  * The log lines that a search finds. New ones are added while the page is visible.
  * @param search parameters of `/api/v1/log` without `since` and `limit`
  * @param since '' for all lines
- * @param isLive false: asks only once
+ * @param isLive if false, the lines are fetched only once
  */
 export function useLogLines(search: string, since: string, limit: number, isLive: boolean): LogLines {
-  const [state, show] = useState(nothing)
+  const [state, show] = useState(initialState)
   useEffect(() => {
     const following = new AbortController()
     const { signal } = following
@@ -49,15 +49,15 @@ export function useLogLines(search: string, since: string, limit: number, isLive
         })
         return true
       } catch (error) {
-        // A request that was given up says nothing about the host.
+        // An aborted request says nothing about the host.
         if (!signal.aborted) show(before => ({ ...before, failure: messageOf(error) }))
         return false
       }
     }
     const follow = async (): Promise<void> => {
       while (!signal.aborted) {
-        const isSeen = document.visibilityState === 'visible' && currentAccess() === 'open'
-        if (isSeen && (await askOnce()) && !isLive) return
+        const isVisible = document.visibilityState === 'visible' && currentAccess() === 'open'
+        if (isVisible && (await askOnce()) && !isLive) return
         await pause(everyMs, signal)
       }
     }

@@ -1,17 +1,17 @@
-/** Questions that several parts of the page share, so that they are asked once. */
+/** Paths that several parts of the page share, so that each path is polled only once. */
 export const clusterPath = 'api/v1/cluster'
 export const planPath = 'api/v1/plan'
 export const workPath = 'api/v1/work'
 export const ringPath = 'api/v1/ring'
 export const busiestPath = 'api/v1/busiest'
 
-/** All hosts are asked. */
+/** This request queries every host. */
 export const busiestTimeoutMs = 10_000
 
-/** Computing the effect of a plan asks an owner of every partition that moves. */
+/** Computing the effect of a plan queries an owner of every partition that moves. */
 export const planTimeoutMs = 20_000
 
-/** Path of the requests about one actor. @param rest such as `/watch` */
+/** Path of the requests about one actor. @param rest a suffix such as `/watch` */
 export function actorPath(host: string, actor: string, rest = ''): string {
   return `api/v1/actors/${encodeURIComponent(actor)}${rest}?host=${encodeURIComponent(host)}`
 }

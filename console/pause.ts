@@ -1,4 +1,4 @@
-/** Ends early if the signal aborts, or if the page becomes visible again. */
+/** Waits for `ms` milliseconds. Ends early if the signal aborts or the page's visibility changes. */
 export function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise(resolve => {
     const end = (): void => {

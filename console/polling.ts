@@ -2,16 +2,16 @@ import { useEffect, useState } from 'preact/hooks'
 import { currentAccess, listenToAccess } from './access.ts'
 import { ask, messageOf, RequestFailure, timeoutMsDefault } from './requests.ts'
 
-/** The latest answer to a repeated question. */
+/** The latest result of polling a path. */
 export interface Polled<T> {
-  /** Stays after a failure; `failure` says that it is old. */
+  /** The last answer. It is kept after a failure, in which case `failure` marks it as stale. */
   readonly value: T | undefined
   readonly valueAtMs: number
   /** Why the last request failed. */
   readonly failure: string | undefined
-  /** Whether the host answered the last request, if only with an error. */
+  /** Whether the host answered the last request, even with an error. */
   readonly isAnswered: boolean
-  /** Time of the first failure in a row. */
+  /** When the current run of failures began. */
   readonly failingSinceMs: number
 }
 
@@ -21,10 +21,10 @@ export interface PollOptions {
 }
 
 const everyMsDefault = 2_000
-/** Questions whose last answers are kept, so that a page that was left shows them at once when it is opened again. */
+/** Maximum number of paths whose last answers are cached, so that a page shows them at once when the user returns to it. */
 const pollsMax = 64
 const polls = new Map<string, Poll>()
-const nothing: Polled<never> = Object.freeze({
+const initialState: Polled<never> = Object.freeze({
   value: undefined,
   valueAtMs: 0,
   failure: undefined,
@@ -32,12 +32,12 @@ const nothing: Polled<never> = Object.freeze({
   failingSinceMs: 0
 })
 
-/** Repeats one question while the page is visible and something shows the answer. Only one request is in flight. */
+/** Polls one path while the page is visible and a component shows the answer. At most one request is in flight. */
 class Poll {
   readonly listeners = new Set<(state: Polled<unknown>) => void>()
   readonly #path: string
   readonly #options: Required<PollOptions>
-  state: Polled<unknown> = nothing
+  state: Polled<unknown> = initialState
   #timer: ReturnType<typeof setTimeout> | undefined
   #request: AbortController | undefined
 
@@ -57,10 +57,10 @@ class Poll {
     this.#request?.abort()
   }
 
-  /** The next answers may be for another user, who must not see these. */
+  /** Discards the cached answer: another user may log in next, and must not see it. */
   forget(): void {
-    this.state = nothing
-    for (const listener of this.listeners) listener(nothing)
+    this.state = initialState
+    for (const listener of this.listeners) listener(initialState)
   }
 
   async #ask(): Promise<void> {
@@ -73,7 +73,7 @@ class Poll {
       this.state = { value, valueAtMs: Date.now(), failure: undefined, isAnswered: true, failingSinceMs: 0 }
     } catch (error) {
       const { failure, failingSinceMs } = this.state
-      // A request that was given up says nothing about the host.
+      // An aborted request says nothing about the host.
       if (!request.signal.aborted)
         this.state = {
           ...this.state,
@@ -105,15 +105,15 @@ listenToAccess(access => {
   refreshAll()
 })
 
-/** Asks for a path again soon, after a change. */
+/** Polls a path again without waiting for its interval. Call it after a change. */
 export function refresh(path: string): void {
   polls.get(path)?.wake()
 }
 
-/** @param path undefined: ask nothing */
+/** @param path if undefined, nothing is polled */
 export function usePoll<T>(path: string | undefined, options: PollOptions = {}): Polled<T> {
   const { everyMs = everyMsDefault, timeoutMs = timeoutMsDefault } = options
-  const [, update] = useState<Polled<unknown>>(nothing)
+  const [, update] = useState<Polled<unknown>>(initialState)
   useEffect(() => {
     if (path === undefined) return undefined
     const poll = pollOf(path, { everyMs, timeoutMs })
@@ -125,12 +125,12 @@ export function usePoll<T>(path: string | undefined, options: PollOptions = {}):
       if (poll.listeners.size === 0) poll.rest()
     }
   }, [path, everyMs, timeoutMs])
-  return ((path === undefined ? undefined : polls.get(path)?.state) ?? nothing) as Polled<T>
+  return ((path === undefined ? undefined : polls.get(path)?.state) ?? initialState) as Polled<T>
 }
 
 function pollOf(path: string, options: Required<PollOptions>): Poll {
   const poll = polls.get(path) ?? new Poll(path, options)
-  // Moves it to the end: the first ones are forgotten.
+  // Move the poll to the end of the map: entries are evicted from the front.
   polls.delete(path)
   polls.set(path, poll)
   for (const [other, { listeners }] of polls) {

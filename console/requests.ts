@@ -22,7 +22,7 @@ export interface Question {
 }
 
 export const timeoutMsDefault = 5_000
-/** The clock of this browser may be wrong. Smaller differences are the delay of the reply. */
+/** Smallest difference from the host's clock that counts as browser clock skew. Anything less is put down to latency. */
 const skewMsMin = 2_000
 
 let skewMs = 0
@@ -86,7 +86,7 @@ async function detailOf(reply: Response): Promise<string> {
     const { detail } = (await reply.json()) as { readonly detail?: unknown }
     if (typeof detail === 'string') return detail
   } catch {
-    // A proxy may answer with a page.
+    // A proxy may answer with an HTML page.
   }
   return `the host answered with status ${reply.status}`
 }

@@ -6,7 +6,7 @@ export interface Route {
   readonly query: URLSearchParams
 }
 
-/** The page that the address names now, even if it is not shown yet. */
+/** The route in the current URL, even if its page is not shown yet. */
 export function currentRoute(): Route {
   const [, page = '', query = ''] = /^#\/([a-z]*)(?:\?(.*))?$/.exec(location.hash) ?? []
   return { page, query: new URLSearchParams(query) }
@@ -22,7 +22,7 @@ export function useRoute(): Route {
   return route
 }
 
-/** Empty values are left out. */
+/** Builds the URL hash of a page. Empty query values are left out. */
 export function hashOf(page: string, query: Readonly<Record<string, string>> = {}): string {
   const text = new URLSearchParams(Object.entries(query).filter(([, value]) => value !== '')).toString()
   return `#/${page}${text === '' ? '' : `?${text}`}`

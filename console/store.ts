@@ -22,7 +22,7 @@ export function listKeys(bucket: string, prefix: string, cursor: string, signal:
   return ask(`api/v1/buckets/${encodeURIComponent(bucket)}/keys?${query}`, { signal, timeoutMs: listTimeoutMs })
 }
 
-/** Reads all values of a key, as bytes: so the page can write them back unchanged. @throws {RequestFailure} */
+/** Reads all values of a key, as bytes, so that the page can write them back unchanged. @throws {RequestFailure} */
 export async function readKey(bucket: string, key: string, signal: AbortSignal): Promise<StoredKey> {
   let reply: Response
   try {
@@ -39,7 +39,7 @@ export async function readKey(bucket: string, key: string, signal: AbortSignal):
   return { values, context: reply.headers.get('carillon-context') ?? '' }
 }
 
-/** Replaces exactly the values that the context belongs to. The value expires when it would have. @throws {RequestFailure} */
+/** Replaces exactly the values that the context covers. The value keeps its expiry time. @throws {RequestFailure} */
 export async function writeKey(bucket: string, key: string, context: string, value: StoredValue): Promise<void> {
   const headers = { 'content-type': value.contentType, ...contextHeader(context) }
   const { bytes, expiresMs } = value

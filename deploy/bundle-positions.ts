@@ -2,14 +2,14 @@ import { readFileSync } from 'node:fs'
 import { SourceMap, type SourceMapPayload } from 'node:module'
 import { fileURLToPath } from 'node:url'
 
-/** Where code of a bundle comes from. Lines and columns count from 0. */
+/** The original position of bundled code. Lines and columns count from 0. */
 export interface ModulePosition {
   readonly url: string
   readonly line: number
   readonly column: number
 }
 
-/** Node's type leaves out that a frame describes itself. */
+/** Node's `CallSite` type does not declare `toString`. */
 type Frame = NodeJS.CallSite & { toString(): string }
 
 const framePlace = /(file:[^()\s]+\/deploy\/bundles\/[^()\s]+\.js):(\d+):(\d+)/
@@ -24,8 +24,8 @@ export function positionInModule(url: string, line: number, column: number): Mod
 }
 
 /**
- * Has the stack traces of this thread name modules instead of bundles. Node can do so as well, but then reads the source maps at
- * every start; here the first trace does.
+ * Makes this thread's stack traces name modules instead of bundles. Node can do this too, but it reads the source maps at every
+ * start. Here they are not read until a trace needs them.
  */
 export function nameModulesInStacks(): void {
   Error.prepareStackTrace = (error, frames) =>
@@ -52,7 +52,7 @@ function mapOf(url: string): SourceMap | undefined {
   return maps.get(url)
 }
 
-/** Traces must not fail, so a map that is missing or damaged counts as none. */
+/** Traces must not fail, so a missing or damaged map is ignored. */
 function readMap(path: string): SourceMap | undefined {
   try {
     return new SourceMap(JSON.parse(readFileSync(path, 'utf8')) as SourceMapPayload)

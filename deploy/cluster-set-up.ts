@@ -7,7 +7,7 @@ import { hostPort } from '../bus/nats-tls.ts'
 import { makeCertificates } from './certificates.ts'
 
 export interface ClusterOrder {
-  /** Must not exist, or be empty. Created with access for this user only. */
+  /** The directory must be empty or not exist yet. It is created with access for this user only. */
   readonly directory: string
   readonly cluster: string
   /** Addresses at which the hosts are reached. */
@@ -26,7 +26,7 @@ export interface ClusterSetUp {
   /** The admin's token. */
   readonly token: string
   readonly hosts: readonly HostFolder[]
-  /** Keeps the authority's key. */
+  /** Directory that holds the certificate authority's key. */
   readonly authority: string
 }
 
@@ -34,9 +34,9 @@ export interface ClusterSetUp {
 const secretBytes = 32
 
 /**
- * Creates everything that the hosts of a new cluster need, in a folder for each: configuration, certificate and secrets. Git and
- * npm leave the directory out.
- * @throws {Error} one sentence
+ * Creates everything that the hosts of a new cluster need, in one folder per host: configuration, certificate and secrets. Git
+ * and npm ignore the directory.
+ * @throws {Error} with a message for the user
  */
 export async function setUpCluster({ directory, cluster, hosts, days, routePort }: ClusterOrder): Promise<ClusterSetUp> {
   const present = await readdir(directory).catch(() => [])
@@ -78,15 +78,15 @@ function writeSecret(path: string, text: string): Promise<void> {
   return writeFile(path, text, { mode: 0o600, flag: 'wx' })
 }
 
-/** The first part of each address if that is a name of its own; otherwise numbers. */
+/** Names each host after the first label of its address. If any label is invalid, reserved or repeated, numbers them instead. */
 function namesOf(hosts: readonly string[]): readonly string[] {
   const labels = hosts.map(host => (isIP(host) === 0 ? host.split('.', 1)[0]! : ''))
-  const areGood = new Set(labels).size === hosts.length && labels.every(label => isToken(label) && !taken.has(label))
-  return areGood ? labels : hosts.map((_, index) => `host-${index + 1}`)
+  const areUsable = new Set(labels).size === hosts.length && labels.every(label => isToken(label) && !reservedNames.has(label))
+  return areUsable ? labels : hosts.map((_, index) => `host-${index + 1}`)
 }
 
-/** Not allowed as a name of a host, or used for another folder. */
-const taken: ReadonlySet<string> = new Set(['client', 'all', 'authority', 'localhost'])
+/** Names that a host may not have, or that another folder uses. */
+const reservedNames: ReadonlySet<string> = new Set(['client', 'all', 'authority', 'localhost'])
 
 interface HostSettingsText {
   readonly cluster: string

@@ -10,7 +10,7 @@ import type { HostThreads } from './host-threads.ts'
 import { logOf } from './log/log-parts.ts'
 import { diskOf } from './scale/load-sample.ts'
 
-/** How often the disk is measured. Clients can fill it by a few hundred MB in between. */
+/** How often the disk is measured. Clients can write a few hundred MB between two measurements. */
 const intervalMs = 1_000
 
 export interface DiskWatchOptions {
@@ -19,17 +19,17 @@ export interface DiskWatchOptions {
   readonly clock: Clock
   readonly log: Log
   readonly metrics: Metrics
-  /** @returns `bytes` 0 if the disk cannot be read */
+  /** @returns a result whose `bytes` is 0 if the disk cannot be read */
   measure(): DataRoom
   /** Tells the data threads. @param fullShare see `HostRoom` @throws {Error} a thread did not answer */
   tell(fullShare: number): Promise<unknown>
 }
 
-/** Has the data threads refuse clients' writes while the disk is above its high-water mark. */
+/** Makes the data threads refuse clients' writes while the disk is above its high-water mark. */
 export class DiskWatch {
   readonly #options: DiskWatchOptions
   readonly #highWater: HighWater
-  #told = 0
+  #reportedShare = 0
   #timer: Cancellable | undefined
   #isClosed = false
 
@@ -46,7 +46,7 @@ export class DiskWatch {
 
   /** Measures now, then at fixed intervals. */
   async start(): Promise<void> {
-    await this.#look()
+    await this.#check()
   }
 
   close(): void {
@@ -54,7 +54,7 @@ export class DiskWatch {
     this.#timer?.cancel()
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { clock, log, measure, tell, highWater } = this.#options
     const room = measure()
     if (room.bytes > 0) {
@@ -70,21 +70,21 @@ export class DiskWatch {
         else log.info(figures, 'the disk has room again, and clients may write')
       }
       const fullShare = isOver ? 1 - room.freeBytes / room.bytes : 0
-      // The share in the messages to clients need not follow every change.
-      if ((fullShare === 0) !== (this.#told === 0)) {
+      // Notify the threads only when the mark is crossed: the share quoted in errors to clients need not be current.
+      if ((fullShare === 0) !== (this.#reportedShare === 0)) {
         try {
           await tell(fullShare)
-          this.#told = fullShare
+          this.#reportedShare = fullShare
         } catch (error) {
           log.warn({ error: errorText(errorOf(error)) }, 'a data thread did not hear of the high-water mark: trying again')
         }
       }
     }
-    if (!this.#isClosed) this.#timer = clock.after(intervalMs, () => void this.#look())
+    if (!this.#isClosed) this.#timer = clock.after(intervalMs, () => void this.#check())
   }
 }
 
-/** Watches the disk of a host whose threads run. */
+/** Watches the disk of a host whose threads are running. */
 export async function watchDisk(
   { data, storageHighWater }: HostSettings,
   table: HostTable,

@@ -17,9 +17,9 @@ export interface NamedAnswer {
   readonly answer: ActorAnswer
 }
 
-const changes: readonly ActorOrder['what'][] = ['restart', 'suspend', 'resume']
-/** Most threads that an error lists. */
-const placesMax = 8
+const mutatingOrders: readonly ActorOrder['what'][] = ['restart', 'suspend', 'resume']
+/** Maximum number of threads that an error lists. */
+const threadsListedMax = 8
 
 /** Finds the actors of a host by the names that its tree shows, and passes on an operator's orders to them. */
 export class HostActors {
@@ -35,7 +35,7 @@ export class HostActors {
       const place = await this.#find(named)
       if (isFault(place)) return place
       const { thread, name } = place
-      if (thread === 'main' && changes.includes(order.what))
+      if (thread === 'main' && mutatingOrders.includes(order.what))
         return fault('bad_request', `main.${name} carries out such orders itself: restart the host instead`)
       const answer = await this.#options.order(thread, { actor: name, order })
       return isFault(answer) ? answer : { actor: `${thread}.${name}`, answer }
@@ -55,12 +55,12 @@ export class HostActors {
       return fault('not_found', `${this.#options.host} has no actor ${shown}: name it as carillon actors --all does`)
     }
     if (others.length === 0) return { thread: first, name }
-    const places = [...threads].slice(0, placesMax).map(each => `${each}.${name}`)
+    const places = [...threads].slice(0, threadsListedMax).map(each => `${each}.${name}`)
     return fault('bad_request', `${threads.size} threads have an actor ${name}: name one of them, such as ${places.join(', ')}`)
   }
 }
 
-/** Adds the threads of all actors of that name. */
+/** Adds the thread of every actor called `name` to `threads`. */
 function collect({ name: found, thread, children }: ActorDescription, name: string, threads: Set<string>): void {
   if (found === name) threads.add(thread.split('.')[1] ?? thread)
   for (const child of children) collect(child, name, threads)

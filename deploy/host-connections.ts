@@ -5,14 +5,14 @@ import type { HostThreads } from './host-threads.ts'
 
 /**
  * How this host is connected to the others: by routes between the nats-servers, and by direct links between threads.
- * @param isWhole otherwise only connections that are missing
+ * @param includesOpen if false, only missing connections are returned
  */
 export async function connectionsOf(
   threads: HostThreads,
   routes: HostRoutes | undefined,
-  isWhole: boolean
+  includesOpen: boolean
 ): Promise<HostConnections> {
-  const shown = (connections: readonly PeerConnection[]) => connections.filter(({ isOpen }) => isWhole || !isOpen)
+  const shown = (connections: readonly PeerConnection[]) => connections.filter(({ isOpen }) => includesOpen || !isOpen)
   const [routed, links] = await Promise.all([
     routes?.connections().catch(() => undefined),
     threads.answers<readonly PeerConnection[]>('links')

@@ -6,8 +6,8 @@ import type { HostSettings } from './configuration/configuration-schema.ts'
 import type { HostThreads } from './host-threads.ts'
 import { NeededKeys, readRecordKeys } from './record-keys.ts'
 
-/** Interval at which the key file is read, and at which the data threads are asked how far they are. */
-const lookMs = 10_000
+/** How often to read the key file, and to ask the data threads whether they have finished re-encrypting. */
+const checkIntervalMs = 10_000
 
 /** Encrypts a host's records, and changes the key while the host runs. */
 export class HostEncryption {
@@ -16,17 +16,17 @@ export class HostEncryption {
   readonly #clock: Clock
   readonly #log: Log
   #keys: readonly Uint8Array[]
-  /** For the table writer, which runs on the main thread. */
+  /** The cipher for the table writer, which runs on the main thread. */
   readonly cipher: RecordCipher
   #threads: HostThreads | undefined
   #timer: Cancellable | undefined
-  #looking: Promise<void> = Promise.resolve()
+  #lastCheck: Promise<void> = Promise.resolve()
   #isStopped = false
-  #complaint = ''
+  #lastWarning = ''
 
   /**
    * @returns undefined if the host has no keys
-   * @throws {Error} the keys are not valid, or the data directory needs others
+   * @throws {Error} the keys are not valid, or the data directory needs other keys
    */
   static async open(host: HostSettings, clock: Clock, log: Log, metrics: Metrics): Promise<HostEncryption | undefined> {
     const keys = await readRecordKeys(host)
@@ -54,41 +54,41 @@ export class HostEncryption {
     metrics.observe('records_under_other_keys', help, () => (needed.hasOthers(this.cipher.current) ? 1 : 0))
   }
 
-  /** The present key, then those that only decrypt. */
+  /** The current key, followed by the keys that are only used to decrypt. */
   get keys(): readonly Uint8Array[] {
     return this.#keys
   }
 
-  /** Data threads run: begin to watch the keys. */
+  /** Starts watching the keys. Call it once the data threads are running. */
   follow(threads: HostThreads): void {
     this.#threads = threads
-    void this.#inTurn(false)
+    void this.#queueCheck(false)
   }
 
-  /** Reads the keys at once, also from a command. */
+  /** Reads the keys immediately, even if they come from `storage.keysCommand`. */
   readNow(): Promise<void> {
-    this.#complaint = ''
-    return this.#inTurn(true)
+    this.#lastWarning = ''
+    return this.#queueCheck(true)
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#timer?.cancel()
-    await this.#looking
+    await this.#lastCheck
   }
 
-  #inTurn(isAsked: boolean): Promise<void> {
-    this.#looking = this.#looking.then(async () => {
+  #queueCheck(forcesRead: boolean): Promise<void> {
+    this.#lastCheck = this.#lastCheck.then(async () => {
       if (this.#isStopped) return
       this.#timer?.cancel()
-      await this.#look(isAsked).catch((error: Error) => this.#complain(error.message))
-      if (!this.#isStopped) this.#timer = this.#clock.after(lookMs, () => void this.#inTurn(false))
+      await this.#check(forcesRead).catch((error: Error) => this.#warnOnce(error.message))
+      if (!this.#isStopped) this.#timer = this.#clock.after(checkIntervalMs, () => void this.#queueCheck(false))
     })
-    return this.#looking
+    return this.#lastCheck
   }
 
-  async #look(isAsked: boolean): Promise<void> {
-    if (isAsked || this.#host.storageKeysFile !== '') await this.#read()
+  async #check(forcesRead: boolean): Promise<void> {
+    if (forcesRead || this.#host.storageKeysFile !== '') await this.#read()
     const { current } = this.cipher
     if (!this.#needed.hasOthers(current) || (await this.#threads?.useKeys(this.#keys)) !== true) return
     this.#needed.keepOnly(current)
@@ -102,14 +102,14 @@ export class HostEncryption {
     this.#needed.add(keyIdOf(keys[0]!))
     this.#keys = keys
     this.cipher.renew(keys)
-    this.#complaint = ''
+    this.#lastWarning = ''
     this.#log.info({ key: this.cipher.current }, 'records are encrypted under another key from now on')
     await this.#threads?.useKeys(keys)
   }
 
-  #complain(reason: string): void {
-    if (reason === this.#complaint) return
-    this.#complaint = reason
+  #warnOnce(reason: string): void {
+    if (reason === this.#lastWarning) return
+    this.#lastWarning = reason
     this.#log.warn({ error: reason }, 'the keys for records cannot be used, so the previous ones stay in use: correct them')
   }
 }

@@ -24,11 +24,11 @@ export interface HostNatsOptions {
   readonly metrics: Metrics
   readonly audit: HostAudit
   readonly users: readonly User[]
-  /** The server cannot be restarted, or keeps crashing. */
+  /** Called if the server cannot be restarted, or keeps crashing. */
   fail(error: Error): void
 }
 
-/** Starts the host's own nats-server, and restarts it whenever it ends. */
+/** Starts the host's own nats-server, and restarts it whenever it exits. */
 export async function startHostNats({
   settings,
   certificate,

@@ -12,9 +12,9 @@ import { version } from './version.ts'
 export interface HostOperationsOptions {
   readonly host: string
   readonly threads: HostThreads
-  /** Actors of the main thread. Asked when the first order arrives. */
+  /** Returns the main thread's actor system. Called when the first order arrives. */
   mainSystem(): ActorSystem
-  /** Their part of the supervision tree. */
+  /** The main thread's part of the supervision tree. */
   describeMain(): readonly ActorDescription[]
   readonly log: Log
   readonly metrics: Metrics

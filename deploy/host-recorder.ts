@@ -26,7 +26,7 @@ interface RecordedThread {
   /** Patterns for the names of its actors. */
   readonly names: readonly string[]
   readonly memory: SharedRecording
-  /** Late answers in a row. */
+  /** Number of consecutive late answers. */
   late: number
 }
 
@@ -37,7 +37,7 @@ interface Recording {
   readonly endMs: number
   readonly actors: readonly string[]
   readonly threads: readonly RecordedThread[]
-  /** Why it has ended; '' while it is running. */
+  /** Why the recording ended; '' while it is running. */
   ended: string
   parts: readonly Uint8Array[]
 }
@@ -47,7 +47,7 @@ const beatMs = 1_000
 const lateMs = 500
 const lateMax = 3
 
-/** Records actors of this host for a while, once at a time, and keeps the last recording for some minutes. */
+/** Records this host's actors for a limited time. Makes one recording at a time, and keeps the last one for a few minutes. */
 export class HostRecorder {
   readonly #options: HostRecorderOptions
   readonly #count: (outcome: string) => Counter
@@ -104,23 +104,23 @@ export class HostRecorder {
   }
 
   state(): RecordingState | Fault {
-    return this.#last === undefined ? this.#none() : this.#shown(this.#last)
+    return this.#last === undefined ? this.#notFound() : this.#shown(this.#last)
   }
 
-  /** @param discards also forget it, since its file is not needed any more */
+  /** @param discards whether to discard the recording too, because its file is no longer needed */
   async end(discards: boolean): Promise<RecordingState | Fault> {
     const last = this.#last
-    if (last === undefined) return this.#none()
+    if (last === undefined) return this.#notFound()
     await this.#end(last, 'an operator ended it')
     const shown = this.#shown(last)
     if (discards && this.#last === last) this.#forget()
     return shown
   }
 
-  /** @returns at most `limits.profilePieceBytes` of the file; nothing at its end */
+  /** @returns at most `limits.profilePieceBytes` of the file; no bytes at the end of the file */
   piece(id: string, offset: number): ProfilePiece | Fault {
     const last = this.#last
-    if (last === undefined || last.id !== id) return this.#none()
+    if (last === undefined || last.id !== id) return this.#notFound()
     if (last.ended === '')
       return fault('unavailable', `the recording ${id} is still running: end it, or try again when it is done`)
     let start = 0
@@ -136,13 +136,13 @@ export class HostRecorder {
     return { id, offset, size: start, bytes: new Uint8Array(0) }
   }
 
-  /** Ends any recording without its file. The threads are about to end. */
+  /** Ends any recording without producing its file. Called when the threads are about to stop. */
   close(): void {
     for (const { memory } of this.#last?.threads ?? []) closeRecording(memory)
     this.#forget()
   }
 
-  /** The threads of the wanted actors. */
+  /** Finds the threads that run the requested actors. */
   async #find(
     actors: readonly string[]
   ): Promise<
@@ -165,16 +165,16 @@ export class HostRecorder {
         'bad_request',
         `${refused.join(', ')} cannot be recorded, because it also acts without its context: leave it out`
       )
-    const some = found.filter(({ recorded }) => recorded.length > 0)
-    if (some.length > 0) return some
+    const withActors = found.filter(({ recorded }) => recorded.length > 0)
+    if (withActors.length > 0) return withActors
     const shown = actors.join(', ').slice(0, 200)
     return fault('not_found', `${this.#options.host} has no actor ${shown}: name it as carillon actors --all does`)
   }
 
-  /** Ends a recording that is full, or that a thread has no time for. */
+  /** Ends the recording if it is full, or if a thread cannot keep up with its work. */
   #watch(recording: Recording): void {
     const { clock, order } = this.#options
-    const look = async (thread: RecordedThread): Promise<void> => {
+    const checkThread = async (thread: RecordedThread): Promise<void> => {
       const askedMs = clock.now()
       try {
         const answer = await order(thread.name, { what: 'beat' })
@@ -188,10 +188,10 @@ export class HostRecorder {
     const timer = clock.after(beatMs, () => {
       if (recording.ended !== '') return
       const isOver = isFull(recording.threads[0]!.memory)
-      const looking = isOver
+      const checking = isOver
         ? this.#end(recording, 'the limit of its size was reached')
-        : Promise.all(recording.threads.map(look))
-      void looking.then(() => {
+        : Promise.all(recording.threads.map(checkThread))
+      void checking.then(() => {
         if (recording.ended === '') this.#watch(recording)
       })
     })
@@ -202,10 +202,10 @@ export class HostRecorder {
     if (recording.ended !== '') return
     recording.ended = why
     const { host, release, clock, log } = this.#options
-    this.#cancel()
+    this.#cancelTimers()
     for (const { name, memory } of recording.threads) {
       closeRecording(memory)
-      // A thread that has ended has nothing to end.
+      // Errors are ignored: a thread that has exited has no recording to end.
       await this.#options.order(name, { what: 'end' }).catch(() => undefined)
     }
     const seconds = Math.round(clock.now() - recording.beganMs) / 1_000
@@ -216,17 +216,17 @@ export class HostRecorder {
     this.#timers.push(clock.after(limits.recordingKeptMs, () => this.#forget()))
   }
 
-  #cancel(): void {
+  #cancelTimers(): void {
     for (const timer of this.#timers) timer.cancel()
     this.#timers = []
   }
 
   #forget(): void {
-    this.#cancel()
+    this.#cancelTimers()
     this.#last = undefined
   }
 
-  #none(): Fault {
+  #notFound(): Fault {
     const minutes = limits.recordingKeptMs / 60_000
     return fault('not_found', `${this.#options.host} has no such recording: make a new one, which is kept for ${minutes} minutes`)
   }

@@ -1,8 +1,8 @@
 import { limits } from '../../model/limits.ts'
 
 /**
- * Seconds to live of a pair that expires at a time, rounded up, so that nothing expires early.
- * @returns undefined if it has expired
+ * Converts an expiry time to a time to live in seconds, rounded up so that nothing expires early.
+ * @returns undefined if the expiry time has passed
  */
 export function secondsLeft(expiresMs: number, nowMs: number): number | undefined {
   const seconds = Math.ceil((expiresMs - nowMs) / 1_000)

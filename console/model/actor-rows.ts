@@ -30,8 +30,8 @@ const orderings: Readonly<Record<ActorOrder, (row: ActorRow) => number>> = Objec
   handled: row => row.mailbox.handled
 })
 
-/** Rows by tree: a host may have thousands, and the page is drawn again for the answer of each host. */
-const known = new WeakMap<ActorDescription, readonly ActorRow[]>()
+/** Caches the rows of each tree: a host may have thousands, and the page re-renders whenever any host answers. */
+const rowCache = new WeakMap<ActorDescription, readonly ActorRow[]>()
 
 /** Every actor of these hosts. */
 export function actorRows(trees: readonly HostTree[]): ActorRow[] {
@@ -39,15 +39,15 @@ export function actorRows(trees: readonly HostTree[]): ActorRow[] {
 }
 
 function rowsOf(host: string, tree: ActorDescription): readonly ActorRow[] {
-  const before = known.get(tree)
-  if (before !== undefined) return before
+  const cached = rowCache.get(tree)
+  if (cached !== undefined) return cached
   const rows: ActorRow[] = []
   const add = ({ children, ...actor }: ActorDescription): void => {
     rows.push({ host, ...actor })
     children.forEach(add)
   }
   add(tree)
-  known.set(tree, rows)
+  rowCache.set(tree, rows)
   return rows
 }
 
@@ -56,13 +56,13 @@ export function actorName({ thread, name, mailbox }: Pick<ActorDescription, 'thr
   return mailbox.limit > 0 ? `${thread.split('.')[1] ?? thread}.${name}` : undefined
 }
 
-/** Highest first; equal ones by their latest crash. */
+/** Sorts in descending order. Ties go to the actor that crashed most recently. */
 export function sortedActors(rows: readonly ActorRow[], order: ActorOrder): ActorRow[] {
-  const of = orderings[order]
-  return rows.toSorted((a, b) => of(b) - of(a) || crashMs(b) - crashMs(a))
+  const valueOf = orderings[order]
+  return rows.toSorted((a, b) => valueOf(b) - valueOf(a) || crashMs(b) - crashMs(a))
 }
 
-/** Whether an actor has failed, or refuses messages. */
+/** Whether an actor has failed or has refused messages. */
 export function isNotable({ restarts, last_crash: crash, state, mailbox }: ActorRow): boolean {
   return restarts > 0 || crash !== null || mailbox.refused > 0 || !['running', 'stopped'].includes(state)
 }

@@ -12,13 +12,13 @@ export interface Concern {
   readonly since: Since | undefined
   readonly cause: string
   readonly next: string
-  /** Page that helps, as a hash, and the text of its link. */
+  /** Link to a page that helps: its URL hash and the link text. */
   readonly link?: readonly [hash: string, text: string]
 }
 
 export interface Health {
   readonly level: Level
-  /** One sentence with a full stop. */
+  /** One sentence, including the full stop. */
   readonly sentence: string
   readonly concerns: readonly Concern[]
 }
@@ -44,7 +44,7 @@ export function healthOf(cluster: ClusterShown, changes: readonly HostChange[], 
   return { level, sentence: sentenceOf(cluster, concerns.length), concerns: concerns.toSorted((a, b) => rank(a) - rank(b)) }
 }
 
-/** If more hosts are away, they are one concern: they may have the same cause. */
+/** If more hosts than this are away, they are reported as one concern, since there may be a common cause. */
 const awayNamedMax = 4
 const namesShown = 8
 

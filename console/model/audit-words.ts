@@ -1,7 +1,7 @@
 import type { AuditEntryShown } from '../../api/admin/admin-audit.ts'
 import { counted, oneLine, timeText } from './text.ts'
 
-/** The latest act, and whether credentials were refused. @param entries newest first */
+/** Summarises the latest operator action, and how often credentials were refused. @param entries newest first */
 export function auditSentence(entries: readonly AuditEntryShown[], nowMs: number): string {
   const act = entries.find(({ kind }) => kind === 'act')
   const refused = entries.reduce((sum, { kind, count }) => (kind === 'refusal' ? sum + count : sum), 0)

@@ -2,18 +2,18 @@ import type { BusyClient } from '../../api/admin/admin-busiest.ts'
 import { rateText } from './figure-text.ts'
 import { oneLine } from './text.ts'
 
-/** Requests in a minute as a rate. */
+/** Formats a count of requests per minute as a rate per second. */
 export function minuteRateText(requests: number): string {
   const rate = requests / 60
   return rate > 0 && rate < 0.1 ? '< 0.1/s' : rateText(rate)
 }
 
-/** 0 to 1 in percent. */
+/** Formats a share from 0 to 1 as a percentage. */
 export function shareText(share: number): string {
   return share > 0 && share < 0.01 ? '< 1 %' : `${Math.round(100 * share)} %`
 }
 
-/** Who causes most of the load, in one sentence. @param clients the busiest first */
+/** Says in one sentence which client causes the most load. @param clients the busiest first */
 export function clientsSentence(clients: readonly BusyClient[]): string {
   const [first, second] = clients.filter(({ minute }) => minute.share > 0)
   if (first === undefined)

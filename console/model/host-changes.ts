@@ -5,11 +5,11 @@ export interface HostChange {
   readonly atMs: number
   readonly host: string
   readonly state: string
-  /** Null: the first that this host knows of it. */
+  /** The previous state; null if the serving host had not seen this host before. */
   readonly before: string | null
 }
 
-/** Hosts keep as many events. */
+/** Maximum number of changes to keep. Hosts keep the same number of events. */
 export const changesMax = 256
 
 /** @returns undefined for other events */
@@ -21,7 +21,7 @@ export function hostChangeOf({ type, data }: ServerEvent): HostChange | undefine
   return { atMs, host, state, before: typeof before === 'string' ? before : null }
 }
 
-/** Since when a host has been away. */
+/** The time since which a host has been away. */
 export interface Since {
   readonly atMs: number
   /** Whether it may have been away for longer, since the page was not watching before. */
@@ -30,7 +30,7 @@ export interface Since {
 
 const isAway = (state: string | null): boolean => state === 'suspect' || state === 'down'
 
-/** @param changes oldest first @returns undefined if the host is not away, or nothing is known of it */
+/** @param changes oldest first @returns undefined if the host is not away, or has no known changes */
 export function awaySince(changes: readonly HostChange[], host: string): Since | undefined {
   let since: Since | undefined
   for (const change of changes) {

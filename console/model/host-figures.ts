@@ -20,13 +20,13 @@ export interface DiskUse {
   readonly used: number
   readonly bytes: number
   readonly share: number
-  /** Undefined: it does not fill, or the host has not watched it for ten minutes. */
+  /** Time until the disk is full; undefined if it is not filling up, or the host has less than ten minutes of data. */
   readonly fullSeconds: number | undefined
-  /** Whether it is above its high-water mark. */
+  /** Whether the disk is above its high-water mark. */
   readonly refusesWrites: boolean
 }
 
-/** @returns undefined if the host cannot tell */
+/** @returns undefined if the host reports no disk figures */
 export function diskOf(history: HostHistoryShown): DiskUse | undefined {
   const [used, bytes] = [latest(history, 'disk_used_bytes'), latest(history, 'disk_bytes')]
   if (used === undefined || bytes === undefined || bytes <= 0) return undefined
@@ -110,11 +110,11 @@ export function diskSentence(histories: readonly HostHistoryShown[]): string {
   return `The disks will last the night: at the pace of the last hour, ${rest}. ${state}`
 }
 
-/** How the hosts' values of one interval become one. */
+/** How to combine the hosts' values for one interval. */
 export type Joining = 'sum' | 'largest'
 
 /**
- * One line of a chart: a value for each time; null where no host has one.
+ * One line of a chart: a value for each time, or null if no host has one.
  * @param times ascending, see `jointTimes`
  */
 export function joinedFigure(
@@ -142,8 +142,8 @@ export function joinedFigure(
 const intervalsBehindMax = 6
 
 /**
- * Times at which the hosts' figures are compared, since each host ends its intervals at different moments. They end when the first
- * host has no more figures: otherwise the latest sum would lack some hosts.
+ * Common times at which to compare the hosts' figures, since each host ends its intervals at different moments. The times stop
+ * as soon as one host runs out of figures; otherwise the latest sum would be missing some hosts.
  */
 export function jointTimes(histories: readonly HostHistoryShown[]): number[] {
   const known = histories.filter(({ times }) => times.length > 0)

@@ -1,6 +1,6 @@
 /**
- * Lays out JSON text for people, one member a line. It changes only space between tokens, so numbers beyond a double, the order of
- * members and repeated names stay as they were stored.
+ * Pretty-prints JSON text, one member per line. Only whitespace between tokens changes. This preserves the order of members,
+ * duplicate names, and numbers that do not fit in a double.
  * @param text valid JSON
  */
 export function spreadJson(text: string): string {
@@ -23,7 +23,7 @@ export function spreadJson(text: string): string {
   return out
 }
 
-/** Removes all space between tokens. @param text valid JSON */
+/** Removes all whitespace between tokens. @param text valid JSON */
 export function packJson(text: string): string {
   return tokensOf(text).join('')
 }

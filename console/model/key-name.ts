@@ -5,7 +5,7 @@ interface KeyShown {
   readonly key_base64?: string
 }
 
-/** Keys are any bytes. The console names them in base64url, which every route takes, and shows them as text if they are. */
+/** Keys are arbitrary bytes. The console passes them in base64url, which every route accepts, and shows text if it can. */
 export function encodedKey(text: string): string {
   const bytes = new TextEncoder().encode(text)
   let binary = ''
@@ -13,7 +13,7 @@ export function encodedKey(text: string): string {
   return btoa(binary).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
 }
 
-/** The same for a key in an answer of a host, which has `key_base64` if it is not text. */
+/** Encodes a key from a host's reply in base64url. The reply uses `key_base64` if the key is not text. */
 export function encodedKeyOf({ key = '', key_base64: encoded }: KeyShown): string {
   return encoded === undefined ? encodedKey(key) : encoded.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
 }
@@ -29,7 +29,7 @@ export function keyText(encoded: string): string | undefined {
   }
 }
 
-/** A key for people, in one line. */
+/** Formats a key for display on one line. */
 export function shownKey(encoded: string): string {
   const text = keyText(encoded)
   return text === undefined ? `${oneLine(encoded)} (base64url)` : oneLine(text)

@@ -15,7 +15,7 @@ const nouns = [
   ['warn', 'warning']
 ] as const
 
-/** What is worst among the lines, in one sentence. @param lines newest first */
+/** Describes the latest error or, if there is none, the latest warning. @param lines newest first */
 export function logSentence(lines: readonly LogLineShown[], nowMs: number): string {
   if (lines.length === 0) return 'No lines match.'
   for (const [level, noun] of nouns) {

@@ -19,7 +19,7 @@ export function changeWords({ change, host, replaces, weight }: Omit<ChangeStage
   return change === 'weight' ? `${name} gets the weight ${weight}` : `${name} replaces ${oneLine(replaces ?? 'a host', 64)}`
 }
 
-/** What stands in the way of a quorum while a plan runs. */
+/** Says how many host failures the quorums can survive while a plan runs. */
 export function marginWords(margin: number): string {
   if (margin < 0) return 'For a time, some keys cannot be read or written.'
   if (margin === 0) return 'Every key stays available, but not if another host fails meanwhile.'
@@ -33,7 +33,7 @@ export interface JoinEstimate {
   readonly total: number
 }
 
-/** About how much a new host would take over in a datacenter. @returns undefined if no host there owns anything */
+/** Estimates how much a new host would take over in a datacenter. @returns undefined if no host there owns anything */
 export function joinEstimate(
   hosts: readonly HostShown[],
   dc: string,
@@ -45,7 +45,7 @@ export function joinEstimate(
   if (first === undefined) return undefined
   const zones = new Map<string, number>()
   for (const { zone } of owners) zones.set(zone, (zones.get(zone) ?? 0) + 1)
-  // It joins the zone with the fewest hosts, which keeps the zones equal.
+  // Assume that the host joins the zone with the fewest hosts, which keeps the zones balanced.
   const zone = [...zones].toSorted((a, b) => a[1] - b[1])[0]?.[0] ?? first.zone
   const shares = fairShares([...owners, { name: '', weight, zone }], ring.partitions, ring.replicas)
   return { replicas: Math.round(shares.at(-1) ?? 0), total: Math.round(shares.reduce((sum, share) => sum + share, 0)) }

@@ -9,7 +9,7 @@ export type ReachCell = readonly [level: Level | 'none', word: string]
 const works: ReachCell = ['good', 'yes']
 const unknown: ReachCell = ['none', '?']
 
-/** @returns the state of a direction, from what all hosts report */
+/** @returns a function that gives the state of one direction, based on what all hosts report */
 export function reachCells({ hosts, unreached, pairs }: ReachOfHosts): (from: string, to: string) => ReachCell {
   const broken = new Map(pairs.map(pair => [`${pair.from}\n${pair.to}`, pair]))
   return (from, to) => {
@@ -34,10 +34,10 @@ export function reachSentence({ hosts, silent, unreached, pairs }: ReachOfHosts)
   return broken === 0 ? rest : `${counted(broken, 'pair')} of hosts ${broken === 1 ? 'has' : 'have'} a broken connection.`
 }
 
-/** With more troubles, the list of hosts that need attention only has their number. */
+/** With more broken connections than this, the "Needs attention" list shows only their count. */
 const namedMax = 3
 
-/** Troubles between hosts, for the list of what needs attention. */
+/** Connection problems between hosts, for the "Needs attention" list. */
 export function reachConcerns(reach: ReachOfHosts | undefined): Concern[] {
   const troubles = reach === undefined ? [] : reachTroubles(reach)
   if (troubles.length <= namedMax) return troubles.map(concernOf)

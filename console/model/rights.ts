@@ -1,8 +1,8 @@
 import { isAtLeast, type Role } from '../../model/access/role.ts'
 
-/** What the credentials of this page allow, as `/api/v1/access` says it. */
+/** What the credentials of this page allow, as reported by `/api/v1/access`. */
 export interface Rights {
-  /** Null for the cluster's token, and if the cluster needs none. */
+  /** Null if the page uses the cluster's token, or if the cluster needs no token. */
   readonly user: string | null
   readonly role: Role
   /** `BUCKET`, `BUCKET:PREFIX`, or `*` for all keys. */
@@ -22,7 +22,7 @@ export function mayUse(rights: Rights | undefined, use: 'reads' | 'writes', buck
   return rights?.[use].some(covers) === true
 }
 
-/** Where to begin to look for keys: in the bucket `default`, unless the user may only read others. */
+/** Where to start browsing keys: the bucket `default`, unless the user may only read other buckets. */
 export function firstPlace(rights: Rights | undefined): { readonly bucket: string; readonly prefix: string } {
   const [first = '*'] = rights?.reads ?? []
   if (first === '*' || mayUse(rights, 'reads', bucketDefault, '')) return { bucket: bucketDefault, prefix: '' }
@@ -30,7 +30,7 @@ export function firstPlace(rights: Rights | undefined): { readonly bucket: strin
   return { bucket, prefix: first.slice(bucket.length + 1) }
 }
 
-/** Buckets of which the user may read some keys. */
+/** Buckets in which the user may read at least some keys. */
 export function namedBuckets(rights: Rights | undefined): readonly string[] {
   return (rights?.reads ?? []).filter(grant => grant !== '*').map(grant => grant.split(':', 1)[0]!)
 }

@@ -4,7 +4,7 @@ export interface ServerEvent {
   readonly data: string
 }
 
-/** More unfinished text than this is no event of a host. */
+/** Maximum length of an incomplete event to buffer. Hosts never send an event this long. */
 const unfinishedMax = 1024 * 1024
 
 /** Reads a stream of server-sent events, which arrives in arbitrary pieces. @see WHATWG HTML, section 9.2.6 */

@@ -4,11 +4,11 @@ import { jsonFault, packJson, spreadJson } from './json-layout.ts'
 export interface StoredValue {
   readonly bytes: Uint8Array<ArrayBuffer>
   readonly contentType: string
-  /** When it expires, by the clock of this browser; 0: never; undefined for a new value, which gets the time of its bucket. */
+  /** Expiry time by the browser's clock; 0 for never. Undefined for a new value, which gets its bucket's time to live. */
   readonly expiresMs?: number | undefined
 }
 
-/** When a value expires. @param ttlSeconds as the host sends it; '' if it never does */
+/** When a value expires. @param ttlSeconds as the host sends it; '' if the value never expires */
 export function expiryOf(ttlSeconds: string, nowMs: number): number {
   return ttlSeconds === '' ? 0 : nowMs + Number(ttlSeconds) * 1_000
 }
@@ -22,7 +22,7 @@ export interface StoredKey {
 
 const jsonTypes = /^application\/(?:[\w.+-]+\+)?json\s*(?:;|$)/i
 
-/** What a person can read and edit. */
+/** A value as text that a person can read and edit. */
 export interface ValueText {
   readonly text: string
   readonly isJson: boolean
@@ -37,11 +37,11 @@ export function textOf({ bytes, contentType }: StoredValue): ValueText | undefin
     return undefined
   }
   if (jsonTypes.test(contentType) && jsonFault(text) === undefined) return { text: spreadJson(text), isJson: true }
-  // Many binary formats are valid UTF-8, but none is without control characters.
+  // Many binary formats are valid UTF-8, but they all contain control characters.
   return /^text\//i.test(contentType) || !/[\0-\x08\x0e-\x1f]/.test(text) ? { text, isJson: false } : undefined
 }
 
-/** The value that results from an edited text. @returns why it cannot be stored, if it is not valid */
+/** Converts edited text to a value. @returns the value, or an error message if the text is not valid */
 export function valueFrom(text: string, like: StoredValue): StoredValue | string {
   const isJson = jsonTypes.test(like.contentType)
   const wrong = isJson ? jsonFault(text) : undefined
@@ -49,7 +49,7 @@ export function valueFrom(text: string, like: StoredValue): StoredValue | string
   return { ...like, bytes: new TextEncoder().encode(isJson ? packJson(text) : text) }
 }
 
-/** The first bytes as hexadecimal digits, 16 a line, with the characters that they may stand for. */
+/** A hex dump of the first bytes, 16 per line, with their ASCII characters alongside. */
 export function hexText(bytes: Uint8Array, bytesMax: number): string {
   const lines: string[] = []
   for (let at = 0; at < Math.min(bytes.length, bytesMax); at += 16) {
@@ -62,7 +62,7 @@ export function hexText(bytes: Uint8Array, bytesMax: number): string {
 }
 
 /**
- * The parts of a `multipart/mixed` body whose parts all have a `Content-Length`, as hosts send siblings.
+ * Splits the `multipart/mixed` body in which a host sends siblings. Every part must have a `Content-Length`.
  * @see RFC 2046, section 5.1
  */
 export function partsOf(body: Uint8Array<ArrayBuffer>, nowMs: number): StoredValue[] {

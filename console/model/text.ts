@@ -1,14 +1,14 @@
 import { printable } from '../../api/printable.ts'
 
-/** Characters that change the order of the text around them, or cannot be seen. Emoji may have the style mark U+FE0F. */
+/** Characters that change the order of the text around them, or cannot be seen. U+FE0F is allowed because emoji use it. */
 const deceptive = /(?!\ufe0f)[\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu
 
-/** Makes stored text safe to show: control characters and invisible ones are escaped. Line ends and tabs stay. */
+/** Makes stored text safe to show: control characters and invisible ones are escaped. Newlines and tabs are kept. */
 export function visible(text: string): string {
   return printable(text).replaceAll(deceptive, character => `\\u{${character.codePointAt(0)!.toString(16)}}`)
 }
 
-/** A name or key in one line: with line ends escaped as well, and at most `charactersMax` long. */
+/** Formats a name or key on one line: also escapes newlines and tabs, and truncates after `charactersMax` characters. */
 export function oneLine(text: string, charactersMax = 200): string {
   const shown = visible(text.slice(0, charactersMax)).replaceAll('\n', '\\n').replaceAll('\t', '\\t')
   return text.length > charactersMax ? `${shown}…` : shown
@@ -24,7 +24,7 @@ export function grouped(count: number): string {
   return String(Math.round(count)).replaceAll(/\B(?=(?:\d{3})+$)/g, ',')
 }
 
-/** `a`, `a and b`, `a, b and c`; after `most`, the rest is counted. */
+/** `a`, `a and b`, `a, b and c`; with more than `most` names, the list ends in a count such as `3 others`. */
 export function listed(names: readonly string[], most = 4): string {
   const shown = names.length > most ? [...names.slice(0, most - 1), `${names.length - most + 1} others`] : names
   return shown.length < 2 ? (shown[0] ?? '') : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`

@@ -6,7 +6,7 @@ export interface WorkRow {
   readonly item: WorkShown['hosts'][number]['items'][number]
 }
 
-/** The work that runs, waits for a host that is down, or was interrupted; the rest only waits for its turn. */
+/** Work that is running, is waiting for a host that is down, or was interrupted. Other work is just waiting its turn. */
 export function notableWork({ hosts }: WorkShown): WorkRow[] {
   return hosts.flatMap(({ host, items }) =>
     items.filter(({ state, ready, lost }) => state === 'running' || !ready || lost > 0).map(item => ({ host, item }))

@@ -80,13 +80,13 @@ function sentenceOf(trees: readonly HostTree[], wanted: number): string {
 
 function ActorList({ rows, hasHosts }: { readonly rows: readonly ActorRow[]; readonly hasHosts: boolean }) {
   const [order, setOrder] = useState<ActorOrder>('restarts')
-  const [isWhole, setWhole] = useState(false)
-  const wanted = isWhole ? rows : rows.filter(isNotable)
+  const [showsAll, setShowsAll] = useState(false)
+  const wanted = showsAll ? rows : rows.filter(isNotable)
   const shown = sortedActors(wanted, order).slice(0, rowsMax)
   if (rows.length === 0) return null
   return (
     <section aria-labelledby="actors">
-      <h2 id="actors">{isWhole ? 'All actors' : 'Actors that crashed or refused messages'}</h2>
+      <h2 id="actors">{showsAll ? 'All actors' : 'Actors that crashed or refused messages'}</h2>
       <div class="controls">
         <label>
           Most first
@@ -99,7 +99,7 @@ function ActorList({ rows, hasHosts }: { readonly rows: readonly ActorRow[]; rea
           </select>
         </label>
         <label class="check">
-          <input type="checkbox" checked={isWhole} onChange={event => setWhole(event.currentTarget.checked)} />
+          <input type="checkbox" checked={showsAll} onChange={event => setShowsAll(event.currentTarget.checked)} />
           Show all {rows.length} actors
         </label>
       </div>

@@ -38,7 +38,7 @@ function SearchForm({ bucket, text }: { readonly bucket: string; readonly text: 
   const known = usePoll<{ readonly buckets: readonly string[] }>(isOperator ? bucketsPath : undefined, {
     everyMs: bucketsEveryMs
   })
-  // Hosts only list buckets with properties; of the others, those with requests are known.
+  // Hosts list only buckets that have properties. Other buckets show up in the load figures if they receive requests.
   const { buckets = [] } =
     usePoll<BusiestOfHosts>(isOperator ? busiestPath : undefined, {
       everyMs: bucketsEveryMs,

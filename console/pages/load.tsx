@@ -18,11 +18,11 @@ import { usePoll } from '../polling.ts'
 import { useRights } from '../rights.ts'
 import { go, hashOf, type Route } from '../route.ts'
 
-/** Hosts add figures in this interval. */
+/** Hosts record new figures at this interval. */
 const roundMs = 10_000
-/** An hour of ten hosts. With more hosts, the page asks for a shorter time. */
+/** Maximum number of intervals to fetch: one hour for ten hosts. With more hosts, the page asks for a shorter period. */
 const intervalsMax = 3_600
-const intervalsOfHour = 360
+const intervalsPerHour = 360
 
 const fullPath = (host: string): string => `api/v1/history?host=${encodeURIComponent(host)}`
 const shortPath = (host: string): string => `${fullPath(host)}&samples=36`
@@ -70,7 +70,7 @@ const charts: readonly ChartKind[] = [
   { title: 'Processor cores in use', joining: 'sum', textOf: coresText, least: 0.5, lines: [['all hosts', ['cpu_cores']]] }
 ]
 
-/** Traffic, latency, errors and disks, with their last hour. */
+/** Traffic, latency, errors and disks over the last hour. */
 export function LoadPage({ route }: { readonly route: Route }) {
   const rights = useRights()
   const cluster = usePoll<ClusterShown>(clusterPath)
@@ -78,7 +78,7 @@ export function LoadPage({ route }: { readonly route: Route }) {
   const names = hosts.map(({ name }) => name)
   const wanted = route.query.get('host') ?? ''
   const chosen = names.includes(wanted) ? [wanted] : names
-  const path = chosen.length * intervalsOfHour > intervalsMax ? shortPath : fullPath
+  const path = chosen.length * intervalsPerHour > intervalsMax ? shortPath : fullPath
   const answers = useHostAnswers<HostHistoryShown>(chosen, path, roundMs)
   const histories = answers.flatMap(({ value }) => value ?? [])
   return (

@@ -40,14 +40,14 @@ function searchOf({ query }: Route): Search {
   return Object.fromEntries(members.map(name => [name, query.get(name) ?? ''])) as Search
 }
 
-/** Parameters of the routes. The browser's form has the local time. */
+/** Builds the query string for the API. Converts `until` from the form's local time to UTC. */
 function parametersOf({ until, ...others }: Partial<Search>): string {
   const atMs = Date.parse(until ?? '')
   const wanted = { ...others, until: Number.isNaN(atMs) ? '' : new Date(atMs).toISOString() }
   return new URLSearchParams(Object.entries(wanted).filter(([, value]) => value !== '')).toString()
 }
 
-/** What the hosts said, and what operators did. */
+/** The hosts' logs, and the audit of what operators did. */
 export function LogPage({ route }: { readonly route: Route }) {
   const search = searchOf(route)
   if (search.view !== auditView) return <HostLog search={search} />
@@ -60,7 +60,7 @@ export function LogPage({ route }: { readonly route: Route }) {
   )
 }
 
-/** The lines of all hosts, with new ones as they come. */
+/** The log lines of all hosts, updated as new ones arrive. */
 function HostLog({ search }: { readonly search: Search }) {
   const [isLive, setLive] = useState(true)
   const [limit, setLimit] = useState(linesAtFirst)
@@ -157,7 +157,7 @@ interface FieldProps {
   readonly onChange: (event: { readonly currentTarget: { readonly value: string } }) => void
 }
 
-/** A field whose text applies once the user has finished typing. Until then, updates of the page leave it alone. */
+/** A field whose text applies once the user has finished typing. Until then, re-rendering leaves the text alone. */
 function TypedField({ type, value, onChange }: FieldProps & { readonly type: 'search' | 'datetime-local' }) {
   const [typed, setTyped] = useState(value)
   useEffect(() => setTyped(value), [value])

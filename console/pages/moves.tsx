@@ -12,10 +12,10 @@ import { usePoll } from '../polling.ts'
 import { useRights } from '../rights.ts'
 import type { Route } from '../route.ts'
 
-/** Computing the effect of a plan asks many hosts. */
+/** The plan is polled less often, because computing its effect queries many hosts. */
 const planEveryMs = 4_000
 
-/** Changes of the ring, and repair. */
+/** Ring changes and repair. */
 export function MovesPage({ route: { query } }: { readonly route: Route }) {
   const rights = useRights()
   const cluster = usePoll<ClusterShown>(clusterPath)

@@ -18,7 +18,7 @@ import type { Route } from '../route.ts'
 
 const changesShown = 12
 const concernsShown = 20
-/** Hosts measure their disks in this interval. */
+/** Hosts measure their disks at this interval. */
 const figuresRoundMs = 10_000
 
 const figuresPath = (host: string): string => `api/v1/history?samples=1&host=${encodeURIComponent(host)}`
@@ -85,7 +85,7 @@ function ConcernItem({ concern: { level, title, since, cause, next, link } }: { 
 
 function Changes({ changes }: { readonly changes: readonly HostChange[] }) {
   const nowMs = hostNow()
-  // When a host starts, it sees every other one for the first time, which is no change.
+  // When a host starts, it sees every other host for the first time. That does not count as a change.
   const latest = changes
     .filter(({ before, state }) => before !== null && before !== state)
     .slice(-changesShown)

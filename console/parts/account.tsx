@@ -2,7 +2,7 @@ import { forgetToken, hasToken } from '../access.ts'
 import { oneLine } from '../model/text.ts'
 import { useRights } from '../rights.ts'
 
-/** The user who is logged in, and a way to log in as another. */
+/** The user who is logged in, and a button to log out. */
 export function Account() {
   const rights = useRights()
   if (!hasToken()) return null

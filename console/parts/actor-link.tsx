@@ -5,7 +5,7 @@ import { hashOf } from '../route.ts'
 
 type Named = Pick<ActorDescription, 'thread' | 'name' | 'mailbox'>
 
-/** Its name, with a link to what the host shows of it alone. */
+/** The actor's name, linked to its detail page if it has one. */
 export function ActorLink({ host, actor }: { readonly host: string; readonly actor: Named }) {
   const name = actorName(actor)
   const text = oneLine(actor.name, 64)

@@ -7,7 +7,7 @@ import { Badge } from './notes.tsx'
 
 interface TableProps {
   readonly rows: readonly ActorRow[]
-  /** Whether the rows are of several hosts. */
+  /** Whether the rows come from several hosts. */
   readonly hasHosts: boolean
   readonly order: ActorOrder
   readonly setOrder: (order: ActorOrder) => void

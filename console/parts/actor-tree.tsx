@@ -12,7 +12,7 @@ interface TreeProps {
   readonly alike: number
 }
 
-/** An actor and those below it. @param alike number of equal actors that are not listed */
+/** An actor and its descendants. @param alike number of similar actors that are not listed */
 export function ActorTree({ host, actor, alike }: TreeProps) {
   const { name, kind, state, restarts, mailbox, children } = actor
   const facts = [
@@ -51,7 +51,7 @@ export function ActorTree({ host, actor, alike }: TreeProps) {
   )
 }
 
-/** Plain values that the actor tells about its state. */
+/** Formats the scalar values that the actor reports about its state. */
 function summaryOf({ summary = {} }: ActorDescription): string {
   const { strategy, intensity, period_ms: periodMs } = summary
   if (typeof strategy === 'string' && typeof intensity === 'number' && typeof periodMs === 'number')

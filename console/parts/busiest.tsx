@@ -11,12 +11,12 @@ import { useFirstOf } from './first-of.tsx'
 import { Badge, PollNote } from './notes.tsx'
 import { Trend } from './trend.tsx'
 
-/** Hosts count in this interval. */
+/** Hosts update their counts at this interval. */
 const everyMs = 10_000
-/** Rows of a table until the others are asked for. */
-const rowsFirst = 8
+/** Number of rows that a table shows until the user expands it. */
+const initialRows = 8
 
-/** Which clients, buckets and keys cause the load. @param host '' for all together */
+/** Which clients, buckets and keys cause the load. @param host '' for all hosts combined */
 export function Busiest({ host }: { readonly host: string }) {
   const path = `${busiestPath}${host === '' ? '' : `?host=${encodeURIComponent(host)}`}`
   const poll = usePoll<BusiestOfHosts>(path, { everyMs, timeoutMs: busiestTimeoutMs })
@@ -92,7 +92,7 @@ interface TableProps {
 }
 
 function BusyTable({ kind, wide, rows }: TableProps) {
-  const [shown, more] = useFirstOf(rows, rowsFirst, kind)
+  const [shown, more] = useFirstOf(rows, initialRows, kind)
   if (rows.length === 0) return null
   return (
     <div class="scroll">

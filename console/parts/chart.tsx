@@ -13,41 +13,41 @@ interface ChartProps {
   /** At most three. */
   readonly lines: readonly ChartLine[]
   readonly textOf: (value: number) => string
-  /** Highest value that the axis must show, if the lines stay below it. */
+  /** The y-axis extends to at least this value, even if the lines stay below it. */
   readonly least: number
 }
 
 const height = 160
-/** Steps of the time axis. */
+/** Allowed steps of the time axis, in minutes. */
 const minutes = [1, 2, 5, 10, 15, 30, 60]
 const dashes: readonly (readonly number[])[] = [[], [6, 4], [2, 3]]
 
-/** Lines over time. The latest values are also text. */
+/** A line chart over time. The latest values are also shown as text. */
 export function Chart({ title, times, lines, textOf, least }: ChartProps) {
-  const place = useRef<HTMLDivElement>(null)
+  const container = useRef<HTMLDivElement>(null)
   const [plot, setPlot] = useState<uPlot | undefined>()
   const names = lines.map(({ name }) => name).join('\n')
   useEffect(() => {
-    const target = place.current
+    const target = container.current
     if (target === null) return undefined
-    let made: uPlot | undefined
-    let isGone = false
-    // Loaded with the first chart only.
+    let instance: uPlot | undefined
+    let isDisposed = false
+    // Load uPlot only when the first chart is shown.
     void import('uplot').then(({ default: Plot }) => {
-      if (isGone) return
-      made = new Plot(optionsOf(target, names.split('\n'), textOf, least), [[]], target)
-      setPlot(made)
+      if (isDisposed) return
+      instance = new Plot(optionsOf(target, names.split('\n'), textOf, least), [[]], target)
+      setPlot(instance)
     })
-    const sized = new ResizeObserver(() => made?.setSize({ width: target.clientWidth, height }))
-    sized.observe(target)
+    const resizeObserver = new ResizeObserver(() => instance?.setSize({ width: target.clientWidth, height }))
+    resizeObserver.observe(target)
     const scheme = matchMedia('(prefers-color-scheme: dark)')
-    const redraw = (): void => made?.redraw(false, true)
+    const redraw = (): void => instance?.redraw(false, true)
     scheme.addEventListener('change', redraw)
     return () => {
-      isGone = true
-      sized.disconnect()
+      isDisposed = true
+      resizeObserver.disconnect()
       scheme.removeEventListener('change', redraw)
-      made?.destroy()
+      instance?.destroy()
     }
   }, [names, textOf, least])
   useEffect(() => {
@@ -66,7 +66,7 @@ export function Chart({ title, times, lines, textOf, least }: ChartProps) {
           )
         })}
       </figcaption>
-      <div ref={place} aria-hidden="true" />
+      <div ref={container} aria-hidden="true" />
     </figure>
   )
 }

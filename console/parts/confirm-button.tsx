@@ -6,19 +6,19 @@ import { useRights } from '../rights.ts'
 import { Failure } from './notes.tsx'
 
 interface ConfirmProps {
-  /** Text of the button, and of the one that confirms. */
+  /** Text of this button and of the dialog's confirm button. */
   readonly label: string
   /** What will happen, in words. */
   readonly children: ComponentChildren
   readonly isPrimary?: boolean
   readonly isDisabled?: boolean
-  /** Whether it changes only data. Everything else is for operators. */
+  /** Whether the action changes only data. All other actions require an operator. */
   readonly isAboutData?: boolean
-  /** A rejection is shown, and the dialog stays open. */
+  /** The action. If it rejects, the dialog shows the error and stays open. */
   readonly act: () => Promise<unknown>
 }
 
-/** A button whose action changes data or the cluster. It first says what will happen, and asks. */
+/** A button whose action changes data or the cluster. It first says what will happen, and asks for confirmation. */
 export function ConfirmButton({
   label,
   children,
@@ -31,7 +31,7 @@ export function ConfirmButton({
   const isAllowed = isAboutData || mayOperate(rights)
   const clicks = useRef(0)
   const [opened, setOpened] = useState(0)
-  // The browser reports the end of a dialog a moment later. The button may have been clicked again by then.
+  // The browser fires a dialog's close event after a short delay. The button may have been clicked again by then.
   const close = (): void => setOpened(present => (present === opened ? 0 : present))
   return (
     <>
@@ -64,7 +64,7 @@ function ConfirmDialog({
   const [isBusy, setBusy] = useState(false)
   const [failure, setFailure] = useState<string | undefined>()
   useEffect(() => dialog.current?.showModal(), [])
-  // The browser then gives the focus back to the button.
+  // Closing the dialog this way makes the browser return focus to the button.
   const end = (): void => dialog.current?.close()
   const confirm = async (): Promise<void> => {
     setBusy(true)

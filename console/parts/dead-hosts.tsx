@@ -5,7 +5,7 @@ import { refresh } from '../polling.ts'
 import { tell } from '../requests.ts'
 import { ConfirmButton } from './confirm-button.tsx'
 
-/** Hosts that are down can be removed, if no new host is there to replace them. */
+/** Offers to remove hosts that are down, for when there is no new host to replace them. */
 export function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
   const down = cluster.hosts.filter(({ state }) => state === 'down')
   if (down.length === 0) return null

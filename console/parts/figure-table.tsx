@@ -7,8 +7,8 @@ import { durationText, oneLine } from '../model/text.ts'
 import { useFirstOf } from './first-of.tsx'
 import { Badge } from './notes.tsx'
 
-/** With more hosts, the busiest come first, and the others are shown on request. */
-const hostsFirst = 12
+/** With more hosts than this, the busiest come first, and the others are shown on request. */
+const initialHosts = 12
 
 const requests = ['gets_per_second', 'direct_reads_per_second', 'puts_per_second', 'deletes_per_second'] as const
 const failures = ['failed_per_second', 'refused_per_second'] as const
@@ -19,9 +19,9 @@ function sumOf(history: HostHistoryShown, names: readonly HistoryFigure[]): numb
 
 /** The latest figures of each host. */
 export function FigureTable({ histories }: { readonly histories: readonly HostHistoryShown[] }) {
-  const isLong = histories.length > hostsFirst
+  const isLong = histories.length > initialHosts
   const sorted = isLong ? histories.toSorted((a, b) => sumOf(b, requests) - sumOf(a, requests)) : histories
-  const [shown, more] = useFirstOf(sorted, hostsFirst, 'host')
+  const [shown, more] = useFirstOf(sorted, initialHosts, 'host')
   return (
     <section aria-labelledby="now">
       <h2 id="now">{isLong ? 'The busiest hosts now' : 'Each host now'}</h2>

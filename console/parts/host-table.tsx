@@ -9,7 +9,7 @@ import { hashOf } from '../route.ts'
 import { useFirstOf } from './first-of.tsx'
 import { Badge } from './notes.tsx'
 
-/** With more hosts, a field filters them, and only the first are shown. */
+/** With more hosts than this, a filter field appears and only the first hosts are shown. */
 const unfilteredMax = 12
 
 /** Every host; those that need attention come first. */

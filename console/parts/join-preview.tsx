@@ -10,7 +10,7 @@ import { NameOptions } from './name-options.tsx'
 const ringEveryMs = 60_000
 const weightMax = 1_000
 
-/** What a new host would take over, before there is one. */
+/** Previews what a new host would take over, before that host exists. */
 export function JoinPreview({ cluster }: { readonly cluster: ClusterShown }) {
   const ring = usePoll<RingShown>(ringPath, { everyMs: ringEveryMs }).value
   const [dc, setDc] = useState(cluster.datacenters[0] ?? '')

@@ -7,7 +7,7 @@ import { hashOf } from '../route.ts'
 import { listKeys } from '../store.ts'
 import { Failure } from './notes.tsx'
 
-/** The keys of a bucket, page by page. Each page replaces the one before, so that long lists stay quick. */
+/** The keys of a bucket, page by page. Each page replaces the one before, so that long lists stay fast. */
 export function KeyList({ bucket, prefix }: { readonly bucket: string; readonly prefix: string }) {
   const [cursor, setCursor] = useState('')
   const [page, setPage] = useState<KeysShown | undefined>()
@@ -58,9 +58,9 @@ export function KeyList({ bucket, prefix }: { readonly bucket: string; readonly 
   )
 }
 
-function headlineOf({ keys, cursor, coverage }: KeysShown, bucket: string, prefix: string, isLater: boolean): string {
+function headlineOf({ keys, cursor, coverage }: KeysShown, bucket: string, prefix: string, isLaterPage: boolean): string {
   const where = `in bucket ${oneLine(bucket, 64)}${prefix === '' ? '' : ` that begin with ${oneLine(prefix, 60)}`}`
   const gap = coverage < 1 ? ` ${Math.ceil(100 * (1 - coverage))} % of the partitions did not answer, so keys are missing.` : ''
-  if (keys.length === 0 && cursor === null && !isLater) return `There are no keys ${where}.${gap}`
+  if (keys.length === 0 && cursor === null && !isLaterPage) return `There are no keys ${where}.${gap}`
   return `${counted(keys.length, 'key')} ${where}${cursor === null ? '' : ', and there are more'}.${gap}`
 }

@@ -19,7 +19,7 @@ interface KeyProps {
   readonly name: string
 }
 
-/** One key: its values, which can be edited or settled, and what each replica holds. */
+/** One key: its values, which can be edited or resolved, and what each replica holds. */
 export function KeyView({ bucket, name }: KeyProps) {
   const [stored, setStored] = useState<StoredKey | undefined>()
   const [failure, setFailure] = useState<string | undefined>()
@@ -40,31 +40,31 @@ export function KeyView({ bucket, name }: KeyProps) {
     refresh(explainPath(bucket, name))
     return () => request.abort()
   }, [bucket, name, attempt])
-  const again = (): void => setAttempt(attempt + 1)
+  const reload = (): void => setAttempt(attempt + 1)
   const store = async (value: StoredValue): Promise<void> => {
     await writeKey(bucket, name, stored?.context ?? '', value)
-    again()
+    reload()
   }
   return (
     <>
       <h2 class="key">{shownKey(name)}</h2>
       <p class="muted">
         in bucket {oneLine(bucket, 64)}{' '}
-        <button type="button" class="link" onClick={again}>
+        <button type="button" class="link" onClick={reload}>
           Read again
         </button>
       </p>
       <Failure text={failure === undefined ? undefined : `Can’t read this key: ${failure}.`} />
       {stored === undefined && failure === undefined && <p class="muted">Reading the value …</p>}
       {stored !== undefined && (
-        // A new context means other values: an editor must not keep the text that belongs to the old ones.
+        // A new context means that the values have changed: an editor must not keep the text that belongs to the old ones.
         <Values key={stored.context} stored={stored} store={mayWrite ? store : undefined}>
           <ConfirmButton
             label="Delete the key"
             isAboutData
             act={async () => {
               await deleteKey(bucket, name, stored.context)
-              again()
+              reload()
             }}
           >
             <p>This deletes {counted(stored.values.length, 'value')} of the key on all replicas. It cannot be undone.</p>

@@ -2,8 +2,8 @@ import type { PlanShown } from '../../api/admin/admin-plan.ts'
 import { grouped, oneLine } from '../model/text.ts'
 import { useFirstOf } from './first-of.tsx'
 
-/** With more hosts, those that change most come first, and the others are shown on request. */
-const hostsFirst = 12
+/** With more hosts than this, those that change most come first, and the others are shown on request. */
+const initialHosts = 12
 
 const percent = (share: number): string => `${(100 * share).toFixed(1)} %`
 
@@ -11,8 +11,8 @@ const percent = (share: number): string => `${(100 * share).toFixed(1)} %`
 export function LoadTable({ loads }: { readonly loads: PlanShown['loads'] }) {
   const change = ({ replicas_before: before, replicas_after: after }: PlanShown['loads'][number]): number =>
     Math.abs(after - before)
-  const sorted = loads.length > hostsFirst ? loads.toSorted((a, b) => change(b) - change(a)) : loads
-  const [shown, more] = useFirstOf(sorted, hostsFirst, 'host')
+  const sorted = loads.length > initialHosts ? loads.toSorted((a, b) => change(b) - change(a)) : loads
+  const [shown, more] = useFirstOf(sorted, initialHosts, 'host')
   return (
     <div class="scroll">
       <table>

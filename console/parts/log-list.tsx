@@ -7,7 +7,7 @@ import { Badge } from './notes.tsx'
 
 const textMax = 2_000
 const fieldsMax = 4_000
-/** Longer fields, such as the stack of an error, are folded. */
+/** Fields of this length or more, such as a stack trace, are collapsed. */
 const foldedFrom = 300
 
 export function LogList({ lines }: { readonly lines: readonly LogLineShown[] }) {

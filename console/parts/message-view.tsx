@@ -9,7 +9,7 @@ import { Failure } from './notes.tsx'
 const lookMs = 1_000
 const watchSeconds = 10
 
-/** Watches the messages of one actor when it is asked to. */
+/** Watches the messages of one actor when the user asks for it. */
 export function MessageView({ host, actor }: { readonly host: string; readonly actor: string }) {
   const [isWatched, setWatched] = useState(false)
   const [failure, setFailure] = useState<string | undefined>()

@@ -1,6 +1,6 @@
 import { oneLine } from '../model/text.ts'
 
-/** The options of a `select` among hosts or datacenters. */
+/** Host or datacenter names as the options of a `select`. */
 export function NameOptions({ names }: { readonly names: readonly string[] }) {
   return (
     <>

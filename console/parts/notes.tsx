@@ -5,7 +5,7 @@ import { durationText, timeText, visible } from '../model/text.ts'
 import type { Polled } from '../polling.ts'
 import { hostNow } from '../requests.ts'
 
-/** A state in a word. The colour only repeats it. */
+/** A state in one word. The colour only reinforces the word. */
 export function Badge({ level, children }: { readonly level: Level | 'none'; readonly children: ComponentChildren }) {
   return <span class={`badge ${level}`}>{children}</span>
 }
@@ -28,7 +28,7 @@ export function Failure({ text }: { readonly text: string | undefined }) {
   )
 }
 
-/** What to show while there is no answer yet, or in addition to an old one. */
+/** Shows a loading note until the first answer arrives, or the error if the latest request failed. */
 export function PollNote({ poll, what }: { readonly poll: Polled<unknown>; readonly what: string }) {
   if (poll.failure !== undefined) return <Failure text={`Can’t read ${what}: ${poll.failure}. Trying again.`} />
   return poll.value === undefined ? <p class="muted">Reading {what} …</p> : null

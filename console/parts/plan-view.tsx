@@ -76,7 +76,7 @@ function amountWords({
 
 function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words: readonly string[] }) {
   const { state, quorum_margin: margin } = plan
-  const order = async (what: string): Promise<void> => {
+  const sendCommand = async (what: string): Promise<void> => {
     await tell(`${planPath}/${what}`)
     refresh(planPath)
     refresh(clusterPath)
@@ -84,7 +84,7 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
   return (
     <p class="buttons">
       {state === 'staged' && (
-        <ConfirmButton label="Commit the plan" isPrimary act={() => order('commit')}>
+        <ConfirmButton label="Commit the plan" isPrimary act={() => sendCommand('commit')}>
           <p>This happens, one after the other:</p>
           <ul>
             {words.map((text, index) => (
@@ -97,16 +97,16 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
         </ConfirmButton>
       )}
       {state === 'under way' && (
-        <ConfirmButton label="Pause the plan" act={() => order('pause')}>
+        <ConfirmButton label="Pause the plan" act={() => sendCommand('pause')}>
           <p>No further change begins, and no data is fetched until you resume it.</p>
         </ConfirmButton>
       )}
       {state === 'paused' && (
-        <ConfirmButton label="Resume the plan" isPrimary act={() => order('resume')}>
+        <ConfirmButton label="Resume the plan" isPrimary act={() => sendCommand('resume')}>
           <p>The plan continues where it stopped.</p>
         </ConfirmButton>
       )}
-      <ConfirmButton label="Abort the plan" act={() => order('abort')}>
+      <ConfirmButton label="Abort the plan" act={() => sendCommand('abort')}>
         <p>
           {state === 'staged'
             ? 'The staged changes are dropped. Nothing has moved.'

@@ -10,7 +10,7 @@ import { Badge, PollNote } from './notes.tsx'
 
 export const reachPath = 'api/v1/reach'
 export const reachPolling = { everyMs: 15_000, timeoutMs: 10_000 }
-/** With more hosts, a table of all of them could not be read. */
+/** With more hosts than this, the full table would be unreadable. */
 const tableHostsMax = 12
 const troublesShown = 20
 
@@ -88,7 +88,7 @@ function ReachTable({ reach, names }: { readonly reach: ReachOfHosts; readonly n
   )
 }
 
-/** Every way from one host to the others, with since when. */
+/** Every connection from one host to the others, with its state and when that state began. */
 function Connections({ host }: { readonly host: string }) {
   const poll = usePoll<ReachOfHosts>(`${reachPath}?host=${encodeURIComponent(host)}`, reachPolling)
   const { pairs = [], silent = [] } = poll.value ?? {}

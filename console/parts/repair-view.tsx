@@ -10,10 +10,10 @@ import { ConfirmButton } from './confirm-button.tsx'
 import { useFirstOf } from './first-of.tsx'
 import { PollNote } from './notes.tsx'
 
-const rowsFirst = 12
+const initialRows = 12
 const rowsMax = 200
 
-/** The repair work of all hosts, and a way to begin it now. */
+/** The repair work of all hosts, and a button to start it immediately. */
 export function RepairView() {
   const work = usePoll<WorkShown>(workPath)
   const [progress, setProgress] = useState<RepairProgress | undefined>()
@@ -23,7 +23,7 @@ export function RepairView() {
   }
   const { value } = work
   const rows = value === undefined ? [] : notableWork(value)
-  const [shown, more] = useFirstOf(rows.slice(0, rowsMax), rowsFirst, 'job')
+  const [shown, more] = useFirstOf(rows.slice(0, rowsMax), initialRows, 'job')
   return (
     <section aria-labelledby="repair">
       <h2 id="repair">Repair</h2>

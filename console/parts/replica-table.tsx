@@ -9,7 +9,7 @@ import { Badge, PollNote } from './notes.tsx'
 const everyMs = 5_000
 const hintsShown = 20
 
-/** What each replica holds of a key, and whether they agree. */
+/** What each replica holds for a key, and whether the replicas agree. */
 export function ReplicaTable({ path }: { readonly path: string }) {
   const explained = usePoll<Explanation>(path, { everyMs })
   const hosts = usePoll<ClusterShown>(clusterPath).value?.hosts ?? []
@@ -81,7 +81,7 @@ function Holding({ replica: { reached, found, tombstone, siblings, state } }: { 
   return <Badge level={siblings > 1 ? 'warn' : 'good'}>{siblings > 1 ? `${siblings} values` : 'the value'}</Badge>
 }
 
-/** A vnode is named by the uid of its host, its partition and its epoch. */
+/** Names the host of a vnode, which is given as `UID.PARTITION.EPOCH`. */
 function writerOf(vnode: string, hosts: readonly HostShown[]): string {
   const [uid = ''] = vnode.split('.')
   return oneLine(hosts.find(host => String(host.uid) === uid)?.name ?? `a former host (${uid})`, 64)

@@ -5,7 +5,7 @@ import type { Polled } from '../polling.ts'
 
 const othersMax = 8
 
-/** Says that the host that serves this page does not answer, and where to continue. */
+/** Warns that the host serving this page does not answer, and links to the console on other hosts. */
 export function SilentHost({
   cluster: { value, failure, isAnswered, failingSinceMs }
 }: {
@@ -45,7 +45,7 @@ function isHere(http: string): boolean {
   return isLink(http) && new URL(http).host === location.host
 }
 
-/** Names of hosts come from the cluster. Anything but a web address must not become a link. */
+/** Host addresses come from the cluster. Only an HTTP or HTTPS URL may become a link. */
 function isLink(http: string): boolean {
   return /^https?:\/\//.test(http) && URL.canParse(http)
 }

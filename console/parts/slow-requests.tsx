@@ -10,7 +10,10 @@ import { PollNote } from './notes.tsx'
 const everyMs = 5_000
 const shownMax = 30
 
-/** The latest slow and failed requests; each opens into its steps. @param host only those that this host coordinated; '' for all */
+/**
+ * The latest slow and failed requests. Each expands to show its steps.
+ * @param host show only the requests that this host coordinated; '' for all
+ */
 export function SlowRequests({ host }: { readonly host: string }) {
   const poll = usePoll<SlowShown>(`api/v1/slow?limit=${shownMax}${host === '' ? '' : `&host=${encodeURIComponent(host)}`}`, {
     everyMs

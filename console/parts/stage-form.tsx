@@ -11,7 +11,7 @@ import { Failure } from './notes.tsx'
 
 interface FormProps {
   readonly cluster: ClusterShown
-  /** The change that is selected at first. It comes from a link, so it may be any text. */
+  /** The initially selected change. It comes from a link, so it may be any text. */
   readonly change: string
   readonly host: string
   readonly hasPlan: boolean

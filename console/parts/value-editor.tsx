@@ -7,7 +7,7 @@ import { Failure } from './notes.tsx'
 interface EditorProps {
   /** Text of the button that opens the editor. */
   readonly label: string
-  /** The value to begin with. The new one has the same type. */
+  /** The initial value. The new value keeps its content type. */
   readonly like: StoredValue
   readonly store: (value: StoredValue) => Promise<void>
   /** Further buttons, beside the one that opens the editor. */

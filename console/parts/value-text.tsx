@@ -3,11 +3,11 @@ import { bytesText } from '../../api/bytes-text.ts'
 import { hexText, type StoredValue, textOf } from '../model/stored-value.ts'
 import { durationText, oneLine, visible } from '../model/text.ts'
 
-/** Long values are cut until the user expands them. */
+/** Long values are truncated until the user expands them. */
 const charactersMax = 4_000
 const hexBytesMax = 512
 
-/** A stored value: as text if it is one, otherwise its first bytes. */
+/** Shows a stored value as text if possible, otherwise as a hex dump of its first bytes. */
 export function ValueText({ value }: { readonly value: StoredValue }) {
   const [isWhole, showWhole] = useState(false)
   const text = textOf(value)?.text

@@ -23,11 +23,11 @@ export interface HostAuditOptions {
   readonly metrics: Metrics
   /** Removes secrets from a JSON text. */
   conceal(text: string): string
-  /** Finds clients of this host's nats-server by their inboxes. Default: it finds none. */
+  /** Looks up clients of this host's nats-server by their inboxes. If omitted, no clients are looked up. */
   readonly clientsAt?: (inboxes: readonly string[]) => Promise<ReadonlyMap<string, { readonly address: string }>>
 }
 
-interface Kept {
+interface KindState {
   readonly files: AuditFiles
   readonly noted: Counter
   /** Entries that are not on the disk yet. */
@@ -35,47 +35,47 @@ interface Kept {
 }
 
 /**
- * What operators did at this host, and whom its doors refused. The entries of all threads are written here, in files of their own
- * for each kind, so that refusals never displace acts.
+ * Records what operators did on this host, and which callers its doors refused. It writes the entries of all threads. Each kind
+ * of entry has its own files, so that refusals never displace operator actions.
  */
 export class HostAudit {
-  /** For the doors of the main thread. */
+  /** The audit trail for the doors of the main thread. */
   readonly trail: AuditTrail
   readonly #options: HostAuditOptions
-  readonly #kinds: Readonly<Record<AuditKind, Kept>>
+  readonly #kinds: Readonly<Record<AuditKind, KindState>>
   readonly #lost: Counter
-  /** The files are used by one call at a time. */
-  #turn: Promise<unknown> = Promise.resolve()
-  #isWriting = false
-  /** Entries whose clients are being looked up. */
-  readonly #unplaced = new Set<Promise<void>>()
+  /** End of the queue of file operations, which run one at a time. */
+  #queue: Promise<unknown> = Promise.resolve()
+  #isWriteQueued = false
+  /** Client address lookups in flight, one for each entry that is waiting for an address. */
+  readonly #lookups = new Set<Promise<void>>()
 
   constructor(options: HostAuditOptions) {
     this.#options = options
     const { data, clock, metrics } = options
-    const kept = (kind: AuditKind, name: string): Kept => ({
+    const newState = (kind: AuditKind, name: string): KindState => ({
       files: new AuditFiles(join(data, 'audit'), name),
       noted: metrics.counter('audit_entries_total', 'Acts of operators, and refused credentials', { kind }),
       waiting: []
     })
-    this.#kinds = { act: kept('act', 'acts'), refusal: kept('refusal', 'refusals') }
+    this.#kinds = { act: newState('act', 'acts'), refusal: newState('refusal', 'refusals') }
     this.#lost = metrics.counter('audit_entries_lost_total', 'Entries of the audit that could not be written')
     this.trail = new AuditTrail(clock, note => this.note(note))
   }
 
-  /** Writes an entry soon. */
+  /** Queues an entry to be written. */
   note({ inbox, ...note }: AuditNote): void {
     const { clientsAt } = this.#options
-    if (inbox === undefined || clientsAt === undefined || this.#unplaced.size >= limits.clientsAskedMax) return this.#keep(note)
-    const placed = clientsAt([inbox]).then(
-      found => this.#keep({ ...note, address: found.get(inbox)?.address ?? null }),
-      () => this.#keep(note)
+    if (inbox === undefined || clientsAt === undefined || this.#lookups.size >= limits.clientsAskedMax) return this.#buffer(note)
+    const lookup = clientsAt([inbox]).then(
+      found => this.#buffer({ ...note, address: found.get(inbox)?.address ?? null }),
+      () => this.#buffer(note)
     )
-    this.#unplaced.add(placed)
-    void placed.then(() => this.#unplaced.delete(placed))
+    this.#lookups.add(lookup)
+    void lookup.then(() => this.#lookups.delete(lookup))
   }
 
-  #keep(note: AuditNote): void {
+  #buffer(note: AuditNote): void {
     const { waiting, noted } = this.#kinds[note.kind]
     noted.add(note.repeated ?? 1)
     waiting.push(JSON.parse(this.#options.conceal(JSON.stringify(note))) as AuditNote)
@@ -83,12 +83,12 @@ export class HostAudit {
       waiting.shift()
       this.#lost.add()
     }
-    if (!this.#isWriting) void this.#write()
+    if (!this.#isWriteQueued) void this.#write()
   }
 
   async find(query: AuditQuery): Promise<AuditFound> {
-    await Promise.all(this.#unplaced)
-    return this.#alone(async () => {
+    await Promise.all(this.#lookups)
+    return this.#runExclusive(async () => {
       const nowMs = this.#options.clock.wallMs()
       const kinds = (['act', 'refusal'] as const).filter(kind => query.kind === '' || query.kind === kind)
       const found: AuditNote[] = []
@@ -99,7 +99,7 @@ export class HostAudit {
   }
 
   check(): Promise<AuditCheck> {
-    return this.#alone(async () => {
+    return this.#runExclusive(async () => {
       const { act, refusal } = this.#kinds
       const [acts, refusals] = [await act.files.check(), await refusal.files.check()]
       return { entries: acts.entries + refusals.entries, faults: [...acts.faults, ...refusals.faults] }
@@ -109,29 +109,29 @@ export class HostAudit {
   /** Writes everything that is waiting. */
   async close(): Promise<void> {
     this.trail.close()
-    await Promise.all(this.#unplaced)
+    await Promise.all(this.#lookups)
     await this.#write()
   }
 
   async #write(): Promise<void> {
-    this.#isWriting = true
-    await this.#alone(async () => {
-      this.#isWriting = false
-      for (const kept of Object.values(this.#kinds)) await this.#writeKind(kept)
+    this.#isWriteQueued = true
+    await this.#runExclusive(async () => {
+      this.#isWriteQueued = false
+      for (const state of Object.values(this.#kinds)) await this.#writeKind(state)
     })
   }
 
-  async #writeKind(kept: Kept): Promise<void> {
-    const entries = kept.waiting
+  async #writeKind(state: KindState): Promise<void> {
+    const entries = state.waiting
     if (entries.length === 0) return
-    kept.waiting = []
+    state.waiting = []
     try {
-      await kept.files.append(entries)
+      await state.files.append(entries)
     } catch (error) {
-      // The next entry brings another attempt.
-      const later = kept.waiting
-      kept.waiting = [...entries, ...later].slice(-limits.auditWaitingMax)
-      this.#lost.add(entries.length + later.length - kept.waiting.length)
+      // The write is retried when the next entry arrives.
+      const later = state.waiting
+      state.waiting = [...entries, ...later].slice(-limits.auditWaitingMax)
+      this.#lost.add(entries.length + later.length - state.waiting.length)
       this.#options.log.error(
         { error: errorText(errorOf(error)) },
         'the audit cannot be written: its latest entries wait in memory'
@@ -139,14 +139,14 @@ export class HostAudit {
     }
   }
 
-  #alone<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(work)
-    this.#turn = done.catch(() => undefined)
+  #runExclusive<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#queue.then(work)
+    this.#queue = done.catch(() => undefined)
     return done
   }
 }
 
-/** The newest entries, oldest first: one more than wanted, if there are that many. */
+/** The newest entries, oldest first: one more than requested, if there are that many. */
 async function newestOf(files: AuditFiles, query: AuditQuery, nowMs: number): Promise<readonly AuditNote[]> {
   const wanted = query.text.toLowerCase()
   const found: AuditNote[] = []

@@ -5,7 +5,7 @@ import type { Seat } from '../../runtime/worker-thread.ts'
 /** Name under which threads send entries to the main thread. */
 export const auditNote = 'audit-note'
 
-/** For the doors of a thread. The main thread writes the entries. */
+/** The audit trail for the doors of a worker thread. The main thread writes the entries. */
 export function auditOf(seat: Seat): AuditTrail {
   return new AuditTrail(systemClock, note => seat.tell(auditNote, note))
 }

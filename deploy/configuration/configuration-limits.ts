@@ -4,7 +4,7 @@ import { Type } from './setting-types.ts'
 const client =
   'a user, whatever it connects with; with the cluster’s token or without one, a connection to the NATS doors or an address at the HTTP door'
 
-/** Limits of the clients at one host, in the form of `configuration-schema.ts`. */
+/** Per-host limits on clients, in the format of `configuration-schema.ts`. */
 export const clientLimits = {
   requestsPerSecond: Type.Integer({
     key: 'limits.requestsPerSecond',

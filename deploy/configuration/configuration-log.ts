@@ -4,7 +4,7 @@ import { Type } from './setting-types.ts'
 
 const parts = Object.keys(logParts)
 
-/** Settings of the host's log, in the form of `configuration-schema.ts`. */
+/** Settings for the host's log, in the format of `configuration-schema.ts`. */
 export const logSettings = {
   logLevel: Type.Unsafe<'debug' | 'info' | 'warn' | 'error' | 'silent'>({
     key: 'log.level',

@@ -1,6 +1,6 @@
 import { Type } from './setting-types.ts'
 
-/** Settings of how a host uses its disk, in the form of `configuration-schema.ts`. */
+/** Settings for how a host uses its disk, in the format of `configuration-schema.ts`. */
 export const storageSettings = {
   storageCompression: Type.Unsafe<'deflate' | 'none'>({
     key: 'storage.compression',

@@ -1,7 +1,7 @@
 import { limits } from '../../model/limits.ts'
 import { Type } from './setting-types.ts'
 
-/** Settings for slow requests and traces, in the form of `configuration-schema.ts`. */
+/** Settings for slow requests and traces, in the format of `configuration-schema.ts`. */
 export const traceSettings = {
   slowRequestMs: Type.Integer({
     default: 250,

@@ -16,14 +16,14 @@ export interface BusiestWatchOptions {
   readonly metrics: Metrics
 }
 
-/** Keeps what caused the load of this host in the last hour: clients, buckets and keys. */
+/** Tracks which clients, buckets and keys caused this host's load in the last hour. */
 export class BusiestWatch {
   readonly #options: BusiestWatchOptions
   readonly #clients = new LoadHistory(limits.busiestKept, limits.historyIntervalMs)
   readonly #buckets = new LoadHistory(limits.busiestKept, limits.historyIntervalMs)
   readonly #keys = new LoadHistory(limits.busiestKept, limits.historyIntervalMs)
-  /** Clients by inbox, the latest last; undefined if no server knows them. */
-  readonly #known = new Map<string, ConnectedClient | undefined>()
+  /** Cache of clients, keyed by inbox, oldest first. The value is undefined if no server knows the client. */
+  readonly #knownClients = new Map<string, ConnectedClient | undefined>()
   #timer: Cancellable | undefined
   #isClosed = false
 
@@ -31,7 +31,7 @@ export class BusiestWatch {
     this.#options = options
     const help = 'Share of the load of the last minute that the busiest client causes, 0 to 1; see /api/v1/busiest'
     options.metrics.observe('busiest_client_share', help, () => this.#largestClientShare(), {}, { over: 'max' })
-    this.#next()
+    this.#scheduleSample()
   }
 
   shown(): BusiestShown {
@@ -48,18 +48,18 @@ export class BusiestWatch {
     this.#timer?.cancel()
   }
 
-  #next(): void {
+  #scheduleSample(): void {
     this.#timer = this.#options.clock.after(limits.historyIntervalMs, () => void this.#sample())
   }
 
   async #sample(): Promise<void> {
     const threads = await this.#options.collect()
     const clients = threads.flatMap(({ clients }) => clients)
-    await this.#findOut(clients)
+    await this.#identifyClients(clients)
     if (this.#isClosed) return
     const named: NamedLoad[] = []
     let others = threads.map(({ others }) => others).reduce(sumOf, noLoad)
-    for (const { inbox, client = this.#known.get(inbox), ...load } of clients) {
+    for (const { inbox, client = this.#knownClients.get(inbox), ...load } of clients) {
       if (client === undefined) others = sumOf(others, load)
       else named.push(namedLoad(client, load))
     }
@@ -72,22 +72,22 @@ export class BusiestWatch {
       this.#keys,
       threads.flatMap(({ keys = [] }) => keys)
     )
-    this.#next()
+    this.#scheduleSample()
   }
 
-  /** Asks for the busiest clients of which only the inbox is known. */
-  async #findOut(clients: readonly ClientLoad[]): Promise<void> {
+  /** Looks up the busiest of the clients that are known only by their inbox. */
+  async #identifyClients(clients: readonly ClientLoad[]): Promise<void> {
     const unknown = new Map<string, number>()
     for (const { client, inbox, ...load } of clients)
-      if (client === undefined && !this.#known.has(inbox)) unknown.set(inbox, (unknown.get(inbox) ?? 0) + loadOf(load))
+      if (client === undefined && !this.#knownClients.has(inbox)) unknown.set(inbox, (unknown.get(inbox) ?? 0) + loadOf(load))
     if (unknown.size === 0) return
     const busiest = [...unknown].sort(([, one], [, other]) => other - one).slice(0, limits.clientsAskedMax)
     const found = await this.#options.clientsAt(busiest.map(([inbox]) => inbox)).catch(() => undefined)
     if (found === undefined) return
-    for (const [inbox] of busiest) this.#known.set(inbox, found.get(inbox))
-    for (const inbox of this.#known.keys()) {
-      if (this.#known.size <= limits.clientsKnownMax) break
-      this.#known.delete(inbox)
+    for (const [inbox] of busiest) this.#knownClients.set(inbox, found.get(inbox))
+    for (const inbox of this.#knownClients.keys()) {
+      if (this.#knownClients.size <= limits.clientsKnownMax) break
+      this.#knownClients.delete(inbox)
     }
   }
 }
@@ -99,7 +99,7 @@ function addTaken(history: LoadHistory, taken: readonly LoadsTaken[]): void {
   history.add(addedUp(named), taken.map(({ others }) => others).reduce(sumOf, noLoad))
 }
 
-/** The load of several threads, with each name once. */
+/** Adds up the loads of several threads, so that each name appears once. */
 function addedUp(loads: readonly NamedLoad[]): NamedLoad[] {
   const all = new Map<string, NamedLoad>()
   for (const load of loads) {

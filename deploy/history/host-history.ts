@@ -4,7 +4,7 @@ import { limits } from '../../model/limits.ts'
 import type { Cancellable, Clock } from '../../runtime/clock.ts'
 import { type Metrics, silentMetrics } from '../../runtime/metrics.ts'
 
-/** Samples the figures of this host at a fixed interval, and keeps those of the last hour. */
+/** Samples the figures of this host at a fixed interval, and keeps the last hour of samples. */
 export class HostHistory {
   readonly #clock: Clock
   readonly #totals: () => Promise<HostTotals>
@@ -13,12 +13,12 @@ export class HostHistory {
   /** Totals at the end of the last interval, and of the one before it. */
   #last: HostTotals
   #beforeLast: HostTotals
-  /** The latest measurement in between, shared by all who ask at about the same time. */
+  /** The latest measurement between samples, shared by callers that ask at about the same time. */
   #live: { readonly askedMs: number; readonly totals: Promise<HostTotals> } | undefined
   #timer: Cancellable | undefined
   #isClosed = false
 
-  /** @param totals may take a moment while a thread does not answer */
+  /** @param totals may be slow if a thread does not answer */
   constructor(clock: Clock, totals: () => Promise<HostTotals>, metrics: Metrics = silentMetrics) {
     this.#clock = clock
     const full = 'Time until the disk is full at the rate of the last hour; +Inf if it does not fill'
@@ -26,14 +26,14 @@ export class HostHistory {
     this.#totals = totals
     this.#startedMs = clock.now()
     this.#last = this.#beforeLast = noTotals(this.#startedMs)
-    this.#next()
+    this.#scheduleSample()
   }
 
   shown(samplesMax: number): HistoryShown {
     return this.#history.shown(samplesMax)
   }
 
-  /** The latest seconds as one interval: it has at least `historyLiveMsMin`, and at most an interval more. */
+  /** The last few seconds as one interval. It is at least `historyLiveMsMin` long, and at most one sampling interval longer. */
   async live(): Promise<HistoryShown> {
     const { historyIntervalMs, historyLiveMsMin } = limits
     const nowMs = this.#clock.now()
@@ -64,7 +64,7 @@ export class HostHistory {
   }
 
   /** Intervals end at multiples of their length since the start, however long a sample takes. */
-  #next(): void {
+  #scheduleSample(): void {
     const { historyIntervalMs } = limits
     const passedMs = (this.#clock.now() - this.#startedMs) % historyIntervalMs
     this.#timer = this.#clock.after(historyIntervalMs - passedMs, () => void this.#sample())
@@ -79,6 +79,6 @@ export class HostHistory {
       this.#beforeLast = this.#last
       this.#last = totals
     }
-    this.#next()
+    this.#scheduleSample()
   }
 }

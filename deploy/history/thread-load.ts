@@ -9,7 +9,7 @@ export interface ThreadLoad {
   readonly clients: readonly ClientLoad[]
   /** Load of the clients that are not listed. */
   readonly others: Load
-  /** Requests by bucket and by key, of data threads. */
+  /** Requests per bucket and per key. Only data threads report these. */
   readonly buckets?: LoadsTaken
   readonly keys?: LoadsTaken
 }
@@ -20,11 +20,11 @@ export interface ClientLoad extends Load {
   readonly inbox: string
 }
 
-/** @param at finds a client by its inbox, if it is connected to this thread */
+/** @param clientAt finds a client by its inbox, if it is connected to this thread */
 export function dataThreadLoad(
   clients: LoadCounts,
   requests: RequestLoads,
-  at: (inbox: string) => ConnectedClient | undefined
+  clientAt: (inbox: string) => ConnectedClient | undefined
 ): ThreadLoad {
   const { named, others } = clients.take()
   return {
@@ -32,12 +32,12 @@ export function dataThreadLoad(
     others: plain(others),
     clients: named.map(([name, load]) => {
       const inbox = name.startsWith('_') ? name : clientInbox(name as Address)
-      return { ...plain(load), inbox, client: at(inbox) }
+      return { ...plain(load), inbox, client: clientAt(inbox) }
     })
   }
 }
 
-/** HTTP clients are counted by the name or address that they are known by. */
+/** HTTP clients are counted by name or, if they have none, by address. */
 export function httpLoadOf(counts: LoadCounts): ThreadLoad {
   const { named, others } = counts.take()
   return {

@@ -4,8 +4,8 @@ import { mergedMetrics } from '../../runtime/merged-metrics.ts'
 import type { MetricSnapshot, SeriesSnapshot } from '../../runtime/metrics.ts'
 
 const overload = 'overloaded'
-/** The client then asks another host. For ten minutes after a host has returned, this happens to every direct get. */
-const passedOn = 'unavailable'
+/** On this code the client tries another host. Every direct get receives it for ten minutes after a host comes back. */
+const retriedOnOtherHost = 'unavailable'
 
 /** The totals that the history needs, from the same metrics as `/metrics`. @param atMs monotonic */
 export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: number): HostTotals {
@@ -20,11 +20,11 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
       if (counts(series.labels)) for (const [at, count] of (series.buckets ?? []).entries()) all[at] = (all[at] ?? 0) + count
     return { bounds, counts: all }
   }
-  // Hosts also probe each other while a cluster is founded. No client waits for an answer then.
+  // Hosts also probe each other while a cluster is founded. Refused probes are subtracted: no client waits for them.
   const refusals = (counts: (code: string | undefined) => boolean): number =>
     sum('requests_refused_total', ({ code }) => counts(code)) - sum('probes_refused_total', ({ code }) => counts(code))
   return {
-    // Whole milliseconds, as the history keeps them: a rate then gives back the exact count.
+    // Whole milliseconds, as the history stores them, so that a rate converts back to the exact count.
     atMs: Math.round(atMs),
     gets: buckets('request_seconds', ({ operation }) => operation === 'get'),
     writes: buckets('request_seconds', ({ operation }) => operation === 'put'),
@@ -33,7 +33,7 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
     failed: refusals(isFailure),
     // A full mailbox refuses requests before the coordinator sees them.
     refused:
-      refusals(code => !isFailure(code) && code !== passedOn) +
+      refusals(code => !isFailure(code) && code !== retriedOnOtherHost) +
       sum('actor_messages_refused_total', ({ kind }) => kind === 'coordinator') +
       sum('limits_exceeded_total', isSeenByNoCoordinator),
     limited: sum('limits_exceeded_total'),
@@ -48,13 +48,13 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
   }
 }
 
-/** A client that exceeds its limits is refused at the door, and a feed by its server. */
+/** A client that exceeds its limits is refused at the door, and a feed over the limit is refused by its server. */
 function isSeenByNoCoordinator({ scope, limit }: SeriesSnapshot['labels']): boolean {
   return scope === 'client' || limit === 'watchers'
 }
 
-/** Whether the cluster could not do what was asked of it. Otherwise the request was wrong, or there were too many. */
+/** Whether the code means that the cluster failed, rather than that the request was invalid or there were too many. */
 function isFailure(code: string | undefined): boolean {
   const statuses: Readonly<Record<string, number>> = faultStatus
-  return code !== overload && code !== passedOn && (statuses[code ?? ''] ?? 500) >= 500
+  return code !== overload && code !== retriedOnOtherHost && (statuses[code ?? ''] ?? 500) >= 500
 }

@@ -8,16 +8,16 @@ import type { RedisValue } from './redis-value.ts'
 
 export interface RedisEntry {
   readonly database: number
-  /** Undefined if it is too long to be held. */
+  /** Undefined if the key is too long to hold in memory. */
   readonly key: Buffer | undefined
-  /** Milliseconds since 1970; undefined if the key does not expire. */
+  /** Expiry time, in milliseconds since 1970; undefined if the key does not expire. */
   readonly expiresMs: number | undefined
   readonly value: RedisValue
 }
 
 const headerBytes = 9
 const checksumBytes = 8
-/** The first format with a checksum, written by Redis 2.6. */
+/** First RDB version with a checksum, introduced in Redis 2.6. */
 const versionWithChecksum = 5
 const noChecksum = '0'.repeat(16)
 
@@ -75,7 +75,7 @@ async function* entries(reader: RdbReader, isValkey: boolean): AsyncGenerator<Re
         break
       default:
         if (code >= 0xf4) {
-          await skipExtra(reader, code)
+          await skipMetadata(reader, code)
           break
         }
         if (isValkey && code > 21) throw unknownType(code)
@@ -85,8 +85,8 @@ async function* entries(reader: RdbReader, isValkey: boolean): AsyncGenerator<Re
   }
 }
 
-/** Everything that is not a key: settings, sizes, functions, and how often a key was used. */
-async function skipExtra(reader: RdbReader, code: number): Promise<void> {
+/** Skips anything that is not a key: settings, sizes, functions and key usage statistics. */
+async function skipMetadata(reader: RdbReader, code: number): Promise<void> {
   switch (code) {
     case 0xfa:
       await reader.string()

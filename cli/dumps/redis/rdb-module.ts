@@ -4,10 +4,10 @@ import { type RedisValue, tooLarge } from './redis-value.ts'
 
 const nameCharacters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
 const nameLength = 9
-/** RedisJSON wrote JSON as text in these versions of its format. */
+/** Versions of the RedisJSON format that store JSON as text. */
 const jsonVersions: readonly number[] = [2, 3]
 
-/** A value of a module. Only those of RedisJSON are understood; all others are skipped. */
+/** Reads a value written by a Redis module. Only RedisJSON values are supported; all others are skipped. */
 export async function moduleValue(reader: RdbReader): Promise<RedisValue> {
   const { name, version } = await moduleOf(reader)
   const { text, isTooLarge } = await skipModuleData(reader)
@@ -19,16 +19,16 @@ export async function moduleValue(reader: RdbReader): Promise<RedisValue> {
   return isTooLarge || text === undefined ? tooLarge : { kind: 'json', bytes: text }
 }
 
-/** Data that a module stores outside of keys. */
+/** Skips the data that a module stores outside of keys. */
 export async function skipModuleExtra(reader: RdbReader): Promise<void> {
   await reader.length()
-  // When the module loads it: the kind of the number, and the number.
+  // The field that says when the module loads this data: an opcode, then the value.
   await reader.length()
   await reader.length()
   await skipModuleData(reader)
 }
 
-/** The number of a module's type has its name in 6 bits for each character, and a version in the last 10 bits. */
+/** Reads a module type id, which encodes the name at 6 bits per character and the version in the last 10 bits. */
 async function moduleOf(reader: RdbReader): Promise<{ name: string; version: number }> {
   if ((await reader.bytes.byte()) !== 0x81) throw new DamagedDump('the number of a module is not valid: make a new dump')
   const id = (await reader.bytes.take(8)).readBigUInt64BE()
@@ -39,7 +39,7 @@ async function moduleOf(reader: RdbReader): Promise<{ name: string; version: num
   return { name: characters.join(''), version: Number(id & 1023n) }
 }
 
-/** Each part begins with its kind. @returns the first text */
+/** Skips a module's data, in which each item starts with an opcode. @returns the first string in the data */
 async function skipModuleData(reader: RdbReader): Promise<{ text: Buffer | undefined; isTooLarge: boolean }> {
   let text: Buffer | undefined
   let isTooLarge = false

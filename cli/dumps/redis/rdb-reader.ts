@@ -3,10 +3,10 @@ import { type ByteReader, DamagedDump } from '../byte-reader.ts'
 import { unpackedLzf } from './lzf.ts'
 import { digitsOf } from './packed-lists.ts'
 
-/** Size limit of one string in memory. No value that a cluster could store has a longer one. */
+/** Maximum size of a string held in memory. Any value with a longer string is too large for a cluster to store. */
 export const stringBytesMax = 2 * limits.pairBytesCeiling
 
-/** Lengths and strings as Redis writes them to its dumps. */
+/** Reads lengths and strings in the encoding of Redis dumps. */
 export class RdbReader {
   readonly bytes: ByteReader
 
@@ -19,7 +19,7 @@ export class RdbReader {
     return this.#lengthAfter(await this.bytes.byte())
   }
 
-  /** @returns undefined if it is over the limit, and was skipped */
+  /** @returns undefined if the string was skipped because it is over the size limit */
   async string(): Promise<Buffer | undefined> {
     const first = await this.bytes.byte()
     switch (first) {
@@ -32,17 +32,17 @@ export class RdbReader {
       case 0xc3: {
         const packedBytes = await this.length()
         const size = await this.length()
-        const packed = await this.#taken(packedBytes, Math.max(packedBytes, size))
+        const packed = await this.#takeOrSkip(packedBytes, Math.max(packedBytes, size))
         return packed === undefined ? undefined : unpackedLzf(packed, size)
       }
       default: {
         const size = await this.#lengthAfter(first)
-        return this.#taken(size, size)
+        return this.#takeOrSkip(size, size)
       }
     }
   }
 
-  async #taken(count: number, size: number): Promise<Buffer | undefined> {
+  async #takeOrSkip(count: number, size: number): Promise<Buffer | undefined> {
     if (size <= stringBytesMax) return this.bytes.take(count)
     await this.bytes.skip(count)
     return undefined

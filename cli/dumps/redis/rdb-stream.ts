@@ -3,12 +3,12 @@ import { listpackElements } from './packed-lists.ts'
 import type { RdbReader } from './rdb-reader.ts'
 import { Collected, type RedisValue, type StreamEntry, tooLarge } from './redis-value.ts'
 
-const isDeleted = 1
-const hasSameFields = 2
+const deletedFlag = 1
+const sameFieldsFlag = 2
 
 /**
- * The entries of a stream. Its consumer groups are skipped.
- * @param type 15, 19 since Redis 7.0, or 21 since 7.2
+ * Reads the entries of a stream. Its consumer groups are skipped.
+ * @param type RDB type code: 15 before Redis 7.0, 19 in 7.0, 21 since 7.2
  */
 export async function streamValue(reader: RdbReader, type: number): Promise<RedisValue> {
   const entries: StreamEntry[] = []
@@ -35,8 +35,8 @@ export async function streamValue(reader: RdbReader, type: number): Promise<Redi
 }
 
 /**
- * A node begins with how many entries it has and how many are deleted, and with the fields of its first entry. Each entry has
- * flags, its distance from the first id, its fields and values, and the number of these parts.
+ * A node starts with its counts of live and deleted entries, followed by the field names of its first entry. Each entry has
+ * flags, its offset from the first id, its fields and values, and the number of these parts.
  */
 function* entriesOf(first: Buffer, parts: readonly Buffer[]): Generator<StreamEntry> {
   let at = 2
@@ -45,7 +45,7 @@ function* entriesOf(first: Buffer, parts: readonly Buffer[]): Generator<StreamEn
     const text = next().toString('latin1')
     return /^-?[0-9]{1,20}$/.test(text) ? BigInt(text) : fail()
   }
-  /** No node has more parts than these, whatever its numbers say. */
+  /** Reads a count, capped at the number of parts in the node in case the stored count is wrong. */
   const count = (): number => Math.min(Number(integer()), parts.length)
   const fieldNames = Array.from({ length: count() }, next)
   if (integer() !== 0n) throw damaged()
@@ -54,10 +54,10 @@ function* entriesOf(first: Buffer, parts: readonly Buffer[]): Generator<StreamEn
     const milliseconds = first.readBigUInt64BE(0) + integer()
     const number = first.readBigUInt64BE(8) + integer()
     const fields: Buffer[] = []
-    if ((flags & hasSameFields) === 0) for (let left = count() * 2; left > 0; left--) fields.push(next())
+    if ((flags & sameFieldsFlag) === 0) for (let left = count() * 2; left > 0; left--) fields.push(next())
     else for (const name of fieldNames) fields.push(name, next())
     integer()
-    if ((flags & isDeleted) === 0) yield { id: `${milliseconds}-${number}`, fields }
+    if ((flags & deletedFlag) === 0) yield { id: `${milliseconds}-${number}`, fields }
   }
 }
 
@@ -67,13 +67,13 @@ async function skipGroups(reader: RdbReader, type: number): Promise<void> {
     // The last delivered id, and since Redis 7.0 its position.
     await skipLengths(reader, type >= 19 ? 3 : 2)
     for (let pending = await reader.length(); pending > 0; pending--) {
-      // Id, and time of the delivery.
+      // Entry id and delivery time.
       await reader.bytes.skip(16 + 8)
       await reader.length()
     }
     for (let consumers = await reader.length(); consumers > 0; consumers--) {
       await reader.string()
-      // When it was last seen, and since Redis 7.2 when it was last active.
+      // When the consumer was last seen, and since Redis 7.2 when it was last active.
       await reader.bytes.skip(type >= 21 ? 16 : 8)
       for (let pending = await reader.length(); pending > 0; pending--) await reader.bytes.skip(16)
     }

@@ -7,7 +7,7 @@ import { Collected, type RedisValue, tooLarge } from './redis-value.ts'
 
 type ListKind = 'list' | 'set' | 'hash' | 'sorted set'
 
-/** Values that are one packed string, by the number of their type. */
+/** Types that are stored as one packed string, keyed by type code. */
 const packedTypes: Readonly<Record<number, readonly [kind: ListKind, unpack: (bytes: Buffer) => Buffer[]]>> = {
   10: ['list', ziplistElements],
   11: ['set', intsetElements],
@@ -18,7 +18,7 @@ const packedTypes: Readonly<Record<number, readonly [kind: ListKind, unpack: (by
   20: ['set', listpackElements]
 }
 
-/** Values whose parts follow each other, and the number of strings that make an element. */
+/** Types that are stored as a sequence of strings, with the number of strings per element. */
 const plainTypes: Readonly<Record<number, readonly [kind: ListKind, strings: number]>> = {
   1: ['list', 1],
   2: ['set', 1],
@@ -26,8 +26,8 @@ const plainTypes: Readonly<Record<number, readonly [kind: ListKind, strings: num
 }
 
 /**
- * Reads a value. The numbers of the types never change, and each release reads those of all earlier ones.
- * @throws {DamagedDump} also if the type is unknown, since its end is then unknown, too
+ * Reads a value. Type codes never change, and each Redis release reads the types of all earlier releases.
+ * @throws {DamagedDump} the value is damaged, or its type is unknown, so there is no way to find its end
  */
 export async function rdbValue(reader: RdbReader, type: number): Promise<RedisValue> {
   const packed = packedTypes[type]
@@ -83,7 +83,7 @@ async function plainValue(reader: RdbReader, kind: ListKind, strings: number): P
   return valueOf(kind, collected)
 }
 
-/** @param isBinary whether scores are 8 bytes each, as since Redis 4, or text */
+/** @param isBinary whether scores are 8-byte doubles (Redis 4 and later) rather than text */
 async function sortedSet(reader: RdbReader, isBinary: boolean): Promise<RedisValue> {
   const collected = new Collected()
   for (let left = await reader.length(); left > 0; left--) {
@@ -115,9 +115,9 @@ async function quicklist(reader: RdbReader, hasPlainNodes: boolean): Promise<Red
   return valueOf('list', collected)
 }
 
-/** A hash of Redis 7.4 or later, whose fields may expire by themselves. */
+/** A hash of Redis 7.4 or later, whose fields can expire individually. */
 async function hashWithExpiry(reader: RdbReader, type: number): Promise<RedisValue> {
-  // The first expiry of all fields.
+  // The earliest expiry time of any field.
   if (type >= 24) await reader.bytes.skip(8)
   const collected = new Collected()
   let hasExpiry = false

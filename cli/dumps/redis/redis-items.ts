@@ -9,7 +9,7 @@ import { rdbEntries } from './rdb-entries.ts'
 import { jsonOfRedis, NoJsonForm, wholeNumberOf } from './redis-json.ts'
 import type { RedisValue } from './redis-value.ts'
 
-/** Types of buckets that take a kind of Redis value. */
+/** For each data type, the bucket that receives the matching Redis values. */
 export type TypedBuckets = Readonly<Partial<Record<'counter' | 'set' | 'map', string>>>
 
 export interface RedisOptions {
@@ -22,19 +22,19 @@ export interface RedisOptions {
   readonly withNumbers: boolean
 }
 
-/** Kinds that have no type of their own here. */
+/** Kinds of Redis values that have no matching data type in Carillon. */
 const kindsWithoutType = ['list', 'sorted set', 'stream'] as const
 
 /**
  * The keys of a Redis dump as pairs.
- * @param say called with remarks on what was read, at the end
- * @throws {DamagedDump} the rest cannot be read, or keys of other databases were left out
+ * @param report called at the end with remarks about what was read
+ * @throws {DamagedDump} the rest of the dump cannot be read, or keys of other databases were left out
  */
 export async function* redisItems(
   chunks: AsyncIterable<Uint8Array>,
   options: RedisOptions,
   nowMs: () => number,
-  say: (remark: string) => void
+  report: (remark: string) => void
 ): AsyncGenerator<ImportItem> {
   let { database } = options
   let expired = 0
@@ -56,11 +56,12 @@ export async function* redisItems(
   }
   for (const kind of kindsWithoutType) {
     const count = kinds.get(kind) ?? 0
-    if (count > 0) say(`${counted(count, kind)} became JSON arrays, which clients replace as a whole`)
+    if (count > 0) report(`${counted(count, kind)} became JSON arrays, which clients replace as a whole`)
   }
-  if (expired > 0) say(`${counted(expired, 'key')} had expired`)
+  if (expired > 0) report(`${counted(expired, 'key')} had expired`)
   if (options.database === undefined && leftOut.size > 0) throw new DamagedDump(leftOutText(database ?? 0, leftOut))
-  if (options.database !== undefined && kinds.size + expired === 0) say(`database ${options.database} has no keys in this dump`)
+  if (options.database !== undefined && kinds.size + expired === 0)
+    report(`database ${options.database} has no keys in this dump`)
 }
 
 function itemOf(key: Buffer | undefined, value: RedisValue, ttl: number | undefined, options: RedisOptions): ImportItem {
@@ -70,7 +71,7 @@ function itemOf(key: Buffer | undefined, value: RedisValue, ttl: number | undefi
   if (wrong !== undefined) return refused(wrong.detail)
   if (value.kind === 'refused') return refused(value.why)
   try {
-    return { pair: { key, ttl, ...placed(value, options) } }
+    return { pair: { key, ttl, ...bucketAndValueOf(value, options) } }
   } catch (error) {
     if (error instanceof NoJsonForm) return refused(`the ${value.kind} cannot be stored as JSON: ${error.message}`)
     throw error
@@ -78,7 +79,7 @@ function itemOf(key: Buffer | undefined, value: RedisValue, ttl: number | undefi
 }
 
 /** @throws {NoJsonForm} */
-function placed(
+function bucketAndValueOf(
   value: Exclude<RedisValue, { kind: 'refused' }>,
   { bucket, typed, withNumbers }: RedisOptions
 ): Pick<PairLine, 'bucket' | 'value' | 'contentType'> {
@@ -92,8 +93,8 @@ function placed(
     if (parsedJson(value.bytes) === undefined) throw new NoJsonForm('its text is damaged')
     return { bucket, value: value.bytes, contentType: jsonType }
   }
-  const own = value.kind === 'set' ? typed.set : value.kind === 'hash' ? typed.map : undefined
-  return { bucket: own ?? bucket, value: Buffer.from(jsonOfRedis(value, withNumbers)), contentType: jsonType }
+  const typedBucket = value.kind === 'set' ? typed.set : value.kind === 'hash' ? typed.map : undefined
+  return { bucket: typedBucket ?? bucket, value: Buffer.from(jsonOfRedis(value, withNumbers)), contentType: jsonType }
 }
 
 function leftOutText(database: number, leftOut: ReadonlyMap<number, number>): string {

@@ -2,12 +2,12 @@ import { isUtf8 } from 'node:buffer'
 import { textOfBytes } from '../../pair-text.ts'
 import type { RedisValue } from './redis-value.ts'
 
-/** A part of a value has no JSON form. The message says why. */
+/** Part of a value cannot be represented in JSON. The message says why. */
 export class NoJsonForm extends Error {}
 
 const wholeNumber = /^(?:0|-?[1-9][0-9]{0,15})$/
 
-/** The number that a string of Redis holds, as `INCR` takes it; undefined for any other text, and beyond 2^53. */
+/** Parses a Redis string as an integer, as `INCR` does. Returns undefined for other text and for numbers beyond 2^53. */
 export function wholeNumberOf(bytes: Uint8Array): number | undefined {
   if (bytes.length > 17) return undefined
   const text = textOfBytes(bytes)
@@ -16,7 +16,7 @@ export function wholeNumberOf(bytes: Uint8Array): number | undefined {
 }
 
 /**
- * A value with several parts as JSON.
+ * Converts a list, set, hash, sorted set or stream to JSON.
  * @param withNumbers write whole numbers as numbers, rather than as text
  * @throws {NoJsonForm}
  */
@@ -46,7 +46,7 @@ function objectOf(parts: readonly Buffer[], part: (bytes: Buffer) => string | nu
   return Object.fromEntries(fields)
 }
 
-/** In the order of Redis: by score, then by the bytes of the member. */
+/** Sorts members as Redis does: by score, then by the bytes of the member. */
 function byScore(parts: readonly Buffer[]): (readonly [member: Buffer, score: number])[] {
   const pairs: (readonly [Buffer, number])[] = []
   for (let at = 0; at < parts.length; at += 2) pairs.push([parts[at]!, scoreOf(parts[at + 1]!)])

@@ -1,12 +1,12 @@
 import { limits } from '../../../model/limits.ts'
 
-/** A value of Redis, or the reason why it cannot be imported. */
+/** A Redis value, or the reason why it cannot be imported. */
 export type RedisValue =
   | { readonly kind: 'string'; readonly bytes: Buffer }
-  /** A value of the module RedisJSON. */
+  /** A value of the RedisJSON module. */
   | { readonly kind: 'json'; readonly bytes: Buffer }
   | { readonly kind: 'list' | 'set'; readonly elements: readonly Buffer[] }
-  /** Fields and values, or members and scores, in turn. */
+  /** Alternating fields and values, or members and scores. */
   | { readonly kind: 'hash' | 'sorted set'; readonly elements: readonly Buffer[] }
   | { readonly kind: 'stream'; readonly entries: readonly StreamEntry[] }
   | { readonly kind: 'refused'; readonly why: string }
@@ -14,11 +14,11 @@ export type RedisValue =
 export interface StreamEntry {
   /** As in Redis: `milliseconds-number`. */
   readonly id: string
-  /** Fields and values in turn. */
+  /** Alternating fields and values. */
   readonly fields: readonly Buffer[]
 }
 
-/** No cluster can be set to store more in one pair. Larger values are read past, without holding them. */
+/** No cluster can be configured to store a larger pair. Larger values are skipped without being held in memory. */
 const valueBytesMax = limits.pairBytesCeiling
 
 export const tooLarge: RedisValue = Object.freeze({
@@ -26,17 +26,17 @@ export const tooLarge: RedisValue = Object.freeze({
   why: `the value has over ${valueBytesMax} bytes, more than any cluster stores in a pair: split it`
 })
 
-/** Collects the parts of a value, as long as they may fit into a pair. */
+/** Collects the parts of a value, until they are too large to fit in a pair. */
 export class Collected {
   readonly #parts: Buffer[] = []
   #bytes = 0
 
-  /** Undefined if they are too many. */
+  /** Undefined if the parts exceed the size limit. */
   get parts(): readonly Buffer[] | undefined {
     return this.#bytes > valueBytesMax ? undefined : this.#parts
   }
 
-  /** @param part undefined if it was too large by itself */
+  /** @param part undefined if the part alone was over the size limit */
   add(part: Buffer | undefined): void {
     // In JSON, each part takes at least two more bytes.
     this.#bytes += part === undefined ? valueBytesMax + 1 : part.length + 2
