@@ -39,6 +39,9 @@ interface Recording {
   readonly threads: readonly RecordedThread[]
   /** Why the recording ended; '' while it is running. */
   ended: string
+  /** Set when the recording ends; resolves once its file is complete. */
+  finishing?: Promise<void>
+  /** The file; empty until it is complete. */
   parts: readonly Uint8Array[]
 }
 
@@ -62,7 +65,7 @@ export class HostRecorder {
 
   async begin({ seconds, actors, bytesMax }: RecordingRequest): Promise<RecordingState | Fault> {
     const { host, clock, log } = this.#options
-    if (this.#isBeginning || this.#last?.ended === '')
+    if (this.#isBeginning || this.#last?.parts.length === 0)
       return fault('already_running', `${host} is being recorded, and makes one recording at a time: end it, or wait for it`)
     if (!(seconds >= 1 && seconds <= limits.recordingSecondsMax))
       return fault('bad_request', `seconds is ${seconds}: expected 1 to ${limits.recordingSecondsMax}`)
@@ -121,7 +124,7 @@ export class HostRecorder {
   piece(id: string, offset: number): ProfilePiece | Fault {
     const last = this.#last
     if (last === undefined || last.id !== id) return this.#notFound()
-    if (last.ended === '')
+    if (last.parts.length === 0)
       return fault('unavailable', `the recording ${id} is still running: end it, or try again when it is done`)
     let start = 0
     for (const part of last.parts) {
@@ -198,8 +201,13 @@ export class HostRecorder {
     this.#timers = [...this.#timers.slice(0, 1), timer]
   }
 
-  async #end(recording: Recording, why: string): Promise<void> {
-    if (recording.ended !== '') return
+  /** Resolves once the file is complete. Only the reason of the first call counts. */
+  #end(recording: Recording, why: string): Promise<void> {
+    recording.finishing ??= this.#finish(recording, why)
+    return recording.finishing
+  }
+
+  async #finish(recording: Recording, why: string): Promise<void> {
     recording.ended = why
     const { host, release, clock, log } = this.#options
     this.#cancelTimers()
@@ -213,7 +221,7 @@ export class HostRecorder {
     recording.parts = recordingParts({ host, release, began: recording.began, seconds, ended: why }, steps)
     this.#count(why === 'the time was over' ? 'complete' : 'shortened').add()
     log.info({ id: recording.id, seconds, bytes: sizeOf(recording.parts), why }, 'a recording has ended')
-    this.#timers.push(clock.after(limits.recordingKeptMs, () => this.#forget()))
+    if (this.#last === recording) this.#timers.push(clock.after(limits.recordingKeptMs, () => this.#forget()))
   }
 
   #cancelTimers(): void {

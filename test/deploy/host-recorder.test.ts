@@ -18,6 +18,8 @@ function recorderRig() {
   const memories = new Map<string, SharedRecording>()
   /** Answers of the threads to `beat`; undefined: the thread was replaced. */
   let beat: () => Promise<FoundActors | undefined> = async () => ({ recorded: [], refused: [] })
+  /** Threads answer `end` once this has resolved. */
+  let mayEnd = Promise.resolve()
   const recorder = new HostRecorder({
     host: 'a',
     release: '1.2.3',
@@ -26,6 +28,7 @@ function recorderRig() {
       if (order.what !== 'beat') orders.push(`${thread} ${order.what}`)
       if (order.what === 'begin') memories.set(thread, order.memory)
       if (order.what === 'beat') return beat()
+      if (order.what === 'end') await mayEnd
       const actor = thread === 'system' ? 'gossip-agent' : 'coordinator'
       const isThere = order.what === 'find' && (order.names.length === 0 || order.names.includes(actor))
       return order.what === 'find' ? { recorded: isThere ? [actor] : [], refused: [] } : undefined
@@ -53,7 +56,12 @@ function recorderRig() {
     return Buffer.concat(pieces)
   }
   const answer = (next: typeof beat): void => void (beat = next)
-  return { clock, recorder, orders, memories, later, file, answer }
+  const delayEnd = (): (() => void) => {
+    let release = (): void => {}
+    mayEnd = new Promise(resolve => (release = resolve))
+    return release
+  }
+  return { clock, recorder, orders, memories, later, file, answer, delayEnd }
 }
 
 t.test('host recorder: the time is over → the steps of all threads in one file, kept for ten minutes', async t => {
@@ -126,4 +134,18 @@ t.test('host recorder: the memory is full, a thread is behind, dead or replaced 
   await dead.recorder.begin({ seconds: 60, actors: [], bytesMax })
   await dead.later(2)
   t.match(dead.recorder.state(), { state: 'done', ended: /data-0 has ended/ })
+})
+
+t.test('host recorder: threads are slow to end → no new recording and no empty file meanwhile, and `end` waits', async t => {
+  const { recorder, later, delayEnd } = recorderRig()
+  const first = await recorder.begin({ seconds: 1, actors: [], bytesMax })
+  if (isFault(first)) throw new Error(first.detail)
+  const release = delayEnd()
+  await later(1)
+  t.match(await recorder.begin({ seconds: 1, actors: [], bytesMax }), { code: 'already_running' })
+  t.match(recorder.piece(first.id, 0), { code: 'unavailable' })
+  const ended = recorder.end(false)
+  release()
+  t.match(await ended, { id: first.id, state: 'done', ended: 'the time was over' })
+  t.match(await recorder.begin({ seconds: 1, actors: [], bytesMax }), { state: 'running' })
 })
