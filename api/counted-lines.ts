@@ -1,7 +1,7 @@
 import { RepeatedLines, type Repetition } from '../model/log/repeated-lines.ts'
 import type { Cancellable, Clock } from '../runtime/clock.ts'
 
-/** Counts repeated lines, and writes the counts in time. It has a timer only while something is repeated. */
+/** Counts repeated lines, and writes the counts when they are due. The timer runs only while lines are repeating. */
 export class CountedLines<L extends { readonly atMs: number }> {
   readonly #clock: Clock
   readonly #repeated: RepeatedLines<L>
@@ -17,7 +17,7 @@ export class CountedLines<L extends { readonly atMs: number }> {
   /** @returns whether the line is the first of its kind, and has to be written */
   isNew(kind: string, line: L): boolean {
     if (this.#isClosed || this.#repeated.isNew(kind, line, this.#clock.now())) return true
-    this.#countSoon()
+    this.#scheduleCounts()
     return false
   }
 
@@ -29,13 +29,13 @@ export class CountedLines<L extends { readonly atMs: number }> {
     this.#repeated.endIntervals(Number.POSITIVE_INFINITY)
   }
 
-  #countSoon(): void {
+  #scheduleCounts(): void {
     const nextMs = this.#repeated.nextMs
     if (this.#timer !== undefined || nextMs === undefined) return
     this.#timer = this.#clock.after(Math.max(0, nextMs - this.#clock.now()), () => {
       this.#timer = undefined
       this.#repeated.endIntervals(this.#clock.now())
-      this.#countSoon()
+      this.#scheduleCounts()
     })
   }
 }

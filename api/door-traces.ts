@@ -9,7 +9,7 @@ const tracestateCharactersMax = 512
 export interface DoorTracesOptions {
   /** undefined: this host exports no spans, but passes trace contexts on. */
   readonly sink: SpanSink | undefined
-  /** Share of the requests without a trace context that are traced. */
+  /** Fraction of requests to trace, among those that arrive without a trace context. */
   readonly share: number
   readonly random: Random
   /** Monotonic milliseconds, on the clock of the thread. */
@@ -21,14 +21,14 @@ export type DoorOutcome = Pick<FinishedSpan, 'name' | 'attributes' | 'trouble'>
 
 /** The trace context of a request at a door, and the door's own span if it is exported. */
 export interface DoorTrace {
-  /** Id of the trace, which also names the request. */
+  /** Id of the trace, which also identifies the request. */
   readonly id: string
-  /** Goes on with the request. */
+  /** Trace context to forward with the request. */
   readonly traceparent: string
   end(outcome: DoorOutcome): void
 }
 
-/** Takes trace contexts from requests, or begins a trace for a share of those without one. */
+/** Takes trace contexts from requests, or starts a trace for a fraction of the requests that have none. */
 export class DoorTraces {
   readonly #options: DoorTracesOptions
 
@@ -37,7 +37,7 @@ export class DoorTraces {
   }
 
   /**
-   * @param traceparent as the request brought it; an invalid one is ignored, as the standard demands
+   * @param traceparent as received with the request; an invalid one is ignored, as the standard demands
    * @param isRequest false for requests that are not worth a trace of their own, such as probes
    * @returns undefined if the request is not traced
    */

@@ -6,13 +6,13 @@ import { hash32 } from '../model/hash.ts'
 /** What a feed delivers. */
 export type FeedSubject = Pick<PullChanges, 'bucket' | 'prefix' | 'share'>
 
-/** The feed server at a host. All requests of one feed go to the same thread, which remembers what it has delivered. */
+/** The feed server on a host. All requests of one feed go to the same thread, which remembers what it has delivered. */
 export function feedServerAt(host: HostView, { bucket, prefix, share }: FeedSubject): Ref<PullChanges> {
   const number = hash32(Buffer.from(`${bucket}\0${prefix}\0${share?.group ?? ''}`, 'latin1'), 0)
   return refTo(feedServerOf(threadAddressOf(host.name, dataThreadOf(host, number))))
 }
 
-/** The host at which the members of a group meet. Members that see the same hosts choose the same one. */
+/** The host on which the members of a group meet. Members that see the same hosts choose the same one. */
 export function meetingPlace(hosts: readonly HostView[], group: string): HostView | undefined {
   let best: HostView | undefined
   let highest = -1

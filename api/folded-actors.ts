@@ -1,6 +1,6 @@
 import type { ActorDescription } from '../runtime/actor.ts'
 
-/** Most siblings of one kind that are listed; the rest are counted. */
+/** Maximum number of quiet sibling actors of one kind to list. If there are more, one is listed and the rest are counted. */
 const alikeMax = 3
 
 /** Hundreds of quiet vnodes are shown as one line. Actors that restarted or are not running are always shown. */

@@ -1,31 +1,33 @@
 import type { LogLineShown, LogShown } from './admin/admin-log.ts'
 
-/** Questions overlap by this much, because an answer takes a moment to arrive. */
+/** Consecutive queries overlap by this much, because an answer takes a moment to arrive. */
 const overlapMs = 2_000
 
 interface FollowedHost {
-  /** Everything that the host said up to this time is known. */
+  /** All lines that the host logged up to this time have been received. */
   untilMs: number
   isAnswering: boolean
   lastId: number
 }
 
 /**
- * Follows the log with repeated questions, each for the lines since the one before. No line is missed, even those of a host that
- * did not answer for a while, and none is returned twice.
+ * Follows the log by polling for the lines since the previous query. No line is returned twice or missed, even if a host did not
+ * answer for a while.
  */
 export class FollowedLog {
   readonly #hosts = new Map<string, FollowedHost>()
 
-  /** Age of the oldest line to ask for, in milliseconds; undefined before the first answer. @param nowMs of any steady clock */
+  /**
+   * Age of the oldest line to ask for, in milliseconds; undefined before the first answer. @param nowMs from any monotonic clock
+   */
   ageMs(nowMs: number): number | undefined {
     const times = [...this.#hosts.values()].filter(({ isAnswering }) => isAnswering).map(({ untilMs }) => untilMs)
     return this.#hosts.size === 0 ? undefined : nowMs - Math.min(nowMs, ...times) + overlapMs
   }
 
   /**
-   * @param askedMs time of the question
-   * @param ageMs age that it asked for; undefined for the first one
+   * @param askedMs time of the query
+   * @param ageMs age that the query asked for; undefined for the first query
    * @returns the new lines, newest first
    */
   take({ lines, hosts }: LogShown, askedMs: number, ageMs: number | undefined): readonly LogLineShown[] {
@@ -35,7 +37,7 @@ export class FollowedLog {
       const followed = known ?? { untilMs: askedMs, isAnswering: reached, lastId: 0 }
       this.#hosts.set(host, followed)
       followed.isAnswering = reached
-      // A host that was silent for longer is asked for older lines the next time.
+      // If a host was silent for longer than this query covers, the next query asks for older lines.
       if (!reached || (ageMs !== undefined && askedMs - ageMs > followed.untilMs)) continue
       followed.untilMs = askedMs
       complete.set(host, followed.lastId)
@@ -48,7 +50,7 @@ export class FollowedLog {
     return fresh
   }
 
-  /** Hosts that did not answer the last question. */
+  /** Hosts that did not answer the last query. */
   get silent(): readonly string[] {
     return [...this.#hosts].filter(([, { isAnswering }]) => !isAnswering).map(([host]) => host)
   }

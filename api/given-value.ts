@@ -8,15 +8,15 @@ import { jsonType } from './json-value.ts'
 export interface GivenValue {
   readonly bytes: Buffer
   readonly contentType: string
-  /** Members for the reply: `value`, and `encoding` and `content_type` if they were given. */
+  /** JSON members to include in the reply: `value`, and `encoding` and `content_type` if they were given. */
   readonly shown: string
 }
 
 const contentTypePattern = /^[\w!#$%&'*+.^`|~-]+\/[\w!#$%&'*+.^`|~-]+(?:[\t ]*;[\t\x20-\x7e]*)?$/
 
 /**
- * Reads the value of a body. `value` is any JSON, or with `"encoding":"base64"` bytes of type `content_type`. The members that a
- * read returns are accepted unchanged.
+ * Reads the value of a body. `value` is any JSON. With `"encoding":"base64"`, it holds bytes of type `content_type`. The members
+ * that a read returns are accepted unchanged.
  */
 export function valueOf(members: JsonMembers): GivenValue | Fault {
   const raw = members.get('value')

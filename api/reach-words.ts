@@ -1,19 +1,19 @@
 import type { ReachOfHosts, ReachShown } from './admin/admin-reach.ts'
 
-/** Hosts that do not reach others as they should. */
+/** A connectivity problem between hosts. */
 export interface ReachTrouble {
-  /** `problem`: other hosts have to help them. `warning`: their requests take a longer way. */
+  /** `problem`: the hosts reach each other only through other hosts, if at all. `warning`: their requests take a longer path. */
   readonly severity: 'problem' | 'warning'
   /** The subject of `text`. */
   readonly hosts: readonly string[]
   /** What they do not reach, without a full stop. */
   readonly text: string
-  /** null if that is not known. */
+  /** When the trouble began; null if unknown. */
   readonly since: string | null
   readonly remedy: string
 }
 
-/** From this number on, the troubles of one host become one. */
+/** If a host has trouble with at least this many others, it is reported once for all of them. */
 const groupMin = 3
 const namesShown = 4
 
@@ -52,26 +52,28 @@ const kinds: readonly Kind[] = [
   }
 ]
 
-/** The most serious first. Each pair of hosts is named once, whether one direction is broken or both. */
+/**
+ * Lists connectivity problems, the most serious first. Each pair of hosts is named once, whether one direction is broken or both.
+ */
 export function reachTroubles({ hosts, pairs }: Pick<ReachOfHosts, 'hosts' | 'pairs'>): readonly ReachTrouble[] {
   return kinds.flatMap(kind => {
-    let left = pairs.filter(kind.isBroken)
+    let remaining = pairs.filter(kind.isBroken)
     const troubles: ReachTrouble[] = []
     for (;;) {
-      const [host, own] = busiest(left)
+      const [host, own] = mostAffected(remaining)
       if (own.length < groupMin) break
-      left = left.filter(pair => pair.from !== host && pair.to !== host)
+      remaining = remaining.filter(pair => pair.from !== host && pair.to !== host)
       const others = [...new Set(own.map(({ from, to }) => (from === host ? to : from)))]
       troubles.push({ ...kind, hosts: [host], text: kind.each(listed(others)), since: earliest(own.map(kind.since)) })
     }
-    return [...troubles, ...left.flatMap(pair => single(kind, pair, pairs, hosts))].map(
+    return [...troubles, ...remaining.flatMap(pair => pairTroubles(kind, pair, pairs, hosts))].map(
       ({ severity, hosts, text, since, remedy }) => ({ severity, hosts, text, since, remedy })
     )
   })
 }
 
-/** The host that most others have trouble with, and one pair for each of them. */
-function busiest(pairs: readonly ReachShown[]): readonly [string, readonly ReachShown[]] {
+/** The host that has trouble with the most other hosts, and one pair for each of those hosts. */
+function mostAffected(pairs: readonly ReachShown[]): readonly [string, readonly ReachShown[]] {
   const byHost = new Map<string, Map<string, ReachShown>>()
   for (const pair of pairs)
     for (const [host, other] of [
@@ -83,7 +85,7 @@ function busiest(pairs: readonly ReachShown[]): readonly [string, readonly Reach
   return first === undefined ? ['', []] : [first[0], [...first[1].values()]]
 }
 
-function single(kind: Kind, pair: ReachShown, pairs: readonly ReachShown[], answering: readonly string[]): ReachTrouble[] {
+function pairTroubles(kind: Kind, pair: ReachShown, pairs: readonly ReachShown[], answering: readonly string[]): ReachTrouble[] {
   const { from, to } = pair
   const back = pairs.find(each => each.from === to && each.to === from)
   const { severity, remedy } = kind

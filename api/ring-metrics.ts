@@ -4,7 +4,10 @@ import { partitionsAtRisk } from './ring-quorum.ts'
 
 const states: readonly HostView['state'][] = ['joining', 'up', 'leaving', 'suspect', 'down']
 
-/** What this host knows of the hosts in its datacenter. All hosts report nearly the same, so take the largest. */
+/**
+ * What this host knows of the hosts in its datacenter. All hosts report nearly the same values, so aggregate them by taking the
+ * maximum.
+ */
 export function observeRing(metrics: Metrics, view: () => RingView | undefined): void {
   for (const state of states) {
     const count = (): number => view()?.hosts.filter(host => host.state === state).length ?? 0

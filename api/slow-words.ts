@@ -15,7 +15,7 @@ export function stepText({ step, host }: SpanShown): string {
   return steps[step](host)
 }
 
-/** What else there is to say about a step; '' if nothing. */
+/** Additional remarks on a step; '' if there are none. */
 export function noteOf({ role, hedge, trouble, ms }: SpanShown): string {
   const notes = [
     role === 'fallback' ? 'stands in' : role === 'joining' ? 'joining' : '',
@@ -26,8 +26,8 @@ export function noteOf({ role, hedge, trouble, ms }: SpanShown): string {
 }
 
 /**
- * The step that a request waited for: the longest one before the reply. If the request failed, a step that failed or had no answer
- * comes first. @returns undefined if it had no steps
+ * The step that a request waited for: the longest one before the reply. If the request failed, a step that failed or got no
+ * answer takes precedence. @returns undefined if it had no steps
  */
 export function longestStep({ ms, code, spans }: Pick<SlowRequestShown, 'ms' | 'code' | 'spans'>): SpanShown | undefined {
   const endOf = (span: SpanShown): number => (span.ms === null ? Number.POSITIVE_INFINITY : span.start_ms + span.ms)

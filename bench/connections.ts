@@ -1,7 +1,7 @@
 /*
- * How much slower are requests beside thousands of connections that idle or are slow? Starts one host on loopback, and a process
- * that holds the connections, half of them at the HTTP port and half at the NATS port. Slow ones send a byte a second. Rounds with
- * and without them alternate. Everything is closed at the end.
+ * How much do thousands of idle or slow connections slow down requests? Starts one host on loopback, and a process that holds the
+ * connections, half of them at the HTTP port and half at the NATS port. Slow connections send one byte per second. Rounds with
+ * and without the extra connections alternate. Everything is closed at the end.
  *   node build/bench/connections.js [--idle 10000] [--slow 1000] [--rate 400] [--seconds 10] [--rounds 3] [--json]
  */
 import { type ChildProcess, fork } from 'node:child_process'
@@ -79,10 +79,10 @@ await ask('How much slower are requests beside connections that idle or are slow
     host.start()
     await host.ready()
     nats = await connect({ servers: host.nats })
-    const works = { HTTP: overHttp(httpPort, agent), NATS: overNats(nats) }
-    const measured = async (when: string): Promise<Record<string, number>> => {
+    const workloads = { HTTP: overHttp(httpPort, agent), NATS: overNats(nats) }
+    const measure = async (when: string): Promise<Record<string, number>> => {
       await wait(settleMs)
-      const loads = Object.entries(works).map(([door, work]) => [door, new PacedLoad(work, rate / 2)] as const)
+      const loads = Object.entries(workloads).map(([door, work]) => [door, new PacedLoad(work, rate / 2)] as const)
       await wait(seconds * 1_000)
       const p99s: Record<string, number> = {}
       for (const [door, load] of loads) {
@@ -92,14 +92,14 @@ await ask('How much slower are requests beside connections that idle or are slow
       }
       return p99s
     }
-    await measured('warming up')
+    await measure('warming up')
     const ratios: Record<string, number[]> = { HTTP: [], NATS: [] }
     for (let round = 0; round < rounds; round++) {
-      const alone = await measured('no other connections')
+      const alone = await measure('no other connections')
       const { child, opened } = await crowd({ httpPort, natsPort, idle, slow })
       held = child
       bench.row({ what: 'other connections', open: opened.open, closed_by_host: opened.closed, failures: opened.failures })
-      const beside = await measured(`${idle} idle and ${slow} slow connections`)
+      const beside = await measure(`${idle} idle and ${slow} slow connections`)
       for (const [door, ratio] of Object.entries(ratios)) ratio.push(beside[door]! / alone[door]!)
       child.send('report')
       const [left] = (await once(child, 'message')) as [CrowdReport]

@@ -5,14 +5,14 @@ import { monitorPingSubject, monitorSubject } from './subject.ts'
 
 /** How a client is known to the server that it is connected to. */
 export interface ConnectedClient {
-  /** As the application named its connection; '' if it did not. */
+  /** The name that the application gave its connection; '' if none. */
   readonly name: string
   readonly address: string
 }
 
 const nameCharactersMax = 64
 
-/** @param name as the other end of a connection sent it; '' for none */
+/** @param name as sent by the other end of the connection; '' for none */
 export function connectedClient(name: string, address: string): ConnectedClient {
   return { name: name === unnamedClient ? '' : name.slice(0, nameCharactersMax), address: address.replace(/^::ffff:/, '') }
 }
@@ -24,10 +24,10 @@ export function inboxOf(subject: string): string {
 
 const answerMsMax = 1_000
 /** How long to wait for the answers of all servers. */
-const answersMsMax = 500
-/** Closed connections that are searched, the latest first. */
+const allAnswersMsMax = 500
+/** Maximum number of closed connections to search, most recent first. */
 const closedMax = 256
-const isClosed = 1
+const closedState = 1
 
 interface Connection {
   readonly name?: string
@@ -36,9 +36,9 @@ interface Connection {
 }
 
 /**
- * Finds the clients that await replies at these inboxes: those of a nats-server, also if they left it lately, and those that are
- * connected to another one.
- * @param connection to the system account of that server
+ * Finds the clients that await replies at these inboxes. Searches the open connections of one nats-server, then its recently
+ * closed ones, then those of the other servers.
+ * @param connection a connection to the system account of the first server
  * @param inboxes `_INBOX.<token>`, or `_INBOX.<user>.<token>`
  * @returns the clients that were found, by inbox
  * @throws {Error} the server does not answer
@@ -49,8 +49,8 @@ export async function clientsAtServers(
 ): Promise<ReadonlyMap<string, ConnectedClient>> {
   const found = new Map<string, ConnectedClient>()
   const own = monitorSubject(connection.info?.server_id ?? '', 'connz')
-  const ask = async (question: object): Promise<readonly Connection[]> =>
-    connectionsIn(await connection.request(own, textOf(question), { timeout: answerMsMax }))
+  const ask = async (query: object): Promise<readonly Connection[]> =>
+    connectionsIn(await connection.request(own, textOf(query), { timeout: answerMsMax }))
   const note = (inbox: string, connections: readonly Connection[]): void => {
     const [client, ...others] = connections
     // Subscriptions to all inboxes match, too.
@@ -58,7 +58,7 @@ export async function clientsAtServers(
   }
   await Promise.all(inboxes.map(async inbox => note(inbox, await ask(subscribedTo(inbox)))))
   if (found.size === inboxes.length) return found
-  for (const client of await ask({ state: isClosed, subscriptions: true, sort: 'stop', limit: closedMax }))
+  for (const client of await ask({ state: closedState, subscriptions: true, sort: 'stop', limit: closedMax }))
     for (const inbox of inboxes)
       if (!found.has(inbox) && client.subscriptions_list?.some(subject => subject.startsWith(`${inbox}.`)) === true)
         found.set(inbox, clientOf(client))
@@ -67,10 +67,10 @@ export async function clientsAtServers(
   return found
 }
 
-/** What all servers answer in time. */
-async function connectionsAnywhere(connection: NatsConnection, question: object): Promise<readonly Connection[]> {
+/** Asks all servers, and returns the connections from the replies that arrive in time. */
+async function connectionsAnywhere(connection: NatsConnection, query: object): Promise<readonly Connection[]> {
   const found: Connection[] = []
-  const replies = await connection.requestMany(monitorPingSubject('connz'), textOf(question), { maxWait: answersMsMax })
+  const replies = await connection.requestMany(monitorPingSubject('connz'), textOf(query), { maxWait: allAnswersMsMax })
   for await (const reply of replies) found.push(...connectionsIn(reply))
   return found
 }
@@ -79,8 +79,8 @@ function subscribedTo(inbox: string): object {
   return { filter_subject: `${inbox}.>`, limit: 2 }
 }
 
-function textOf(question: object): string {
-  return JSON.stringify({ acc: applicationAccount, ...question })
+function textOf(query: object): string {
+  return JSON.stringify({ acc: applicationAccount, ...query })
 }
 
 function connectionsIn(reply: Msg): readonly Connection[] {

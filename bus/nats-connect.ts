@@ -1,22 +1,23 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { connect, type ConnectionOptions, errors, type NatsConnection } from 'nats'
 
-/** How often a server has to end a connection that has just begun. */
+/** Maximum number of attempts if the server keeps closing the new connection. */
 const endingsMax = 4
 const attemptMsMax = 5_000
 const pausesMs: readonly number[] = [50, 150, 450]
 const endingCodes: readonly unknown[] = ['ECONNRESET', 'EPIPE', 'ERR_SSL_WRONG_VERSION_NUMBER']
 
 /**
- * Connects to a nats-server. One that takes over changed users refuses everybody who is just connecting, or ends the connection,
- * even with plain text in the middle of a TLS handshake. So this counts only if the server repeats it.
- * @param options with `waitOnFirstConnect`, nothing counts: it goes on until a server accepts
- * @throws {Error} no server answers, or it refuses the credentials
+ * Connects to a nats-server. While a server reloads its users, it refuses or closes new connections, and may even send plain text
+ * in the middle of a TLS handshake. Such a failure is therefore reported only if it repeats.
+ * @param options with `waitOnFirstConnect`, retries until a server accepts the connection
+ * @throws {Error} no server answers, or the server refuses the credentials
  */
 export async function connectToNats(options: ConnectionOptions): Promise<NatsConnection> {
   const { reconnect = true, waitOnFirstConnect: waits = false } = options
-  // If the client library is to reconnect, it does not notice when a server ends a connection that has just begun, and waits for
-  // its timeout. So that is switched on once the first connection stands; later ones at least do not take the usual 20 s.
+  // With `reconnect` on, the client library does not notice when a server closes a new connection, and waits for its timeout. So
+  // `reconnect` is turned on only after the first connection is established. The shorter timeout keeps later attempts from taking
+  // the default 20 s.
   const first = { timeout: attemptMsMax, ...options, reconnect: false, waitOnFirstConnect: false }
   for (let failures = 1; ; failures++) {
     try {
@@ -26,7 +27,7 @@ export async function connectToNats(options: ConnectionOptions): Promise<NatsCon
     } catch (error) {
       const isFinal = waits ? error instanceof errors.InvalidArgumentError : failures === endingsMax || !isEnding(error)
       if (isFinal) throw error
-      // The library tries no other server after one that ended the connection.
+      // The library does not try the next server after one has closed the connection.
       if (Array.isArray(first.servers)) first.servers = [...first.servers.slice(1), ...first.servers.slice(0, 1)]
       const pauseMs = pausesMs[Math.min(failures, pausesMs.length) - 1]!
       await wait(pauseMs * (0.5 + Math.random() / 2))
@@ -34,12 +35,12 @@ export async function connectToNats(options: ConnectionOptions): Promise<NatsCon
   }
 }
 
-/** The library reads them again whenever it loses the connection. */
+/** The connection's live options, which the library rereads whenever it loses the connection. */
 function optionsOf(connection: NatsConnection): { reconnect?: boolean } {
   return (connection as NatsConnection & { readonly options: ConnectionOptions }).options
 }
 
-/** Whether the server was reached, but ended the connection. The library names a cause only if it was not reached. */
+/** Whether the server was reached, but closed the connection. The library sets `cause` only if the server was not reached. */
 function isEnding(error: unknown): boolean {
   const { cause, code } = error as NodeJS.ErrnoException
   return isRefusal(error) || endingCodes.includes(code) || (error instanceof errors.ConnectionError && cause === undefined)

@@ -8,13 +8,13 @@ export interface NatsPermissions {
   readonly subscribe: readonly string[]
 }
 
-/** What discovery of services tells: names and subjects. Figures may quote keys. */
+/** Service discovery may reveal names and subjects, but not statistics, which may quote keys. */
 const discovery = ['$SRV.PING', '$SRV.PING.>', '$SRV.INFO', '$SRV.INFO.>', eventCountsSubject]
 
 /**
- * Permissions of a user at a nats-server and at direct links. Subjects with the user's own token are checked by the doors. The
- * plain ones of the key-value door and of events are for grants that a subject can express: whole buckets, and prefixes that end
- * with a dot.
+ * Permissions of a user at a nats-server and at direct links. Subjects with the user's own token are checked by the doors.
+ * Key-value and event subjects without that token are allowed only for grants that a subject can express. These are whole
+ * buckets, and prefixes that end with a dot.
  * @param requestPrefix as for `applicationPermissions` @param host likewise
  */
 export function userPermissions(
@@ -57,12 +57,12 @@ export function guestPermissions(cluster: string, requestPrefix = cluster, host?
   }
 }
 
-/** First tokens of requests. A server also checks the mapped subject of a request. */
+/** The tokens that a request subject may start with. A server also checks the mapped subject of a request. */
 function requestNames(cluster: string, requestPrefix: string, host: string | undefined): readonly string[] {
   return [...new Set([cluster, requestPrefix, ...(host === undefined ? [] : [ownRequests(requestPrefix, host)])])]
 }
 
-/** The prefix of the keys is in the payload, which a server does not read. */
+/** Only a grant for a whole bucket gets this subject: the key prefix is in the payload, which a nats-server does not read. */
 function changesOf(first: string, { bucket, prefix }: Grant): readonly string[] {
   return prefix === '' ? [changesSubject(first, bucket)] : []
 }

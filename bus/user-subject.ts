@@ -1,24 +1,24 @@
 import type { ThreadAddress } from './bus.ts'
 
 /*
- * How subjects name users. Together with `subject.ts`, all NATS subjects that Carillon uses are defined here.
+ * How subjects name users. This file and `subject.ts` define all NATS subjects that Carillon uses.
  */
 
 /**
- * Token by which a subject names the user who publishes to it. A nats-server lets each user publish only with its own, so doors
- * know who asks.
+ * The subject token that identifies the publishing user. A nats-server lets each user publish only with its own token, so doors
+ * know which user sent a request.
  */
 export function userToken(user: string): string {
   return `@${user}`
 }
 
-/** The user whose batch arrived at a thread's inbox; undefined for others. */
+/** The user whose batch arrived at a thread's inbox; undefined if the sender is not a user. */
 export function senderOf(subject: string): string | undefined {
   const at = subject.indexOf('.~.@')
   return at < 0 ? undefined : subject.slice(at + 4)
 }
 
-/** Inboxes of a user's connections begin with this. No other user may subscribe there. */
+/** Prefix of the inboxes of a user's connections. No other user may subscribe to them. */
 export function userInboxes(user: string): string {
   return `_INBOX.${user}`
 }
@@ -34,14 +34,14 @@ export function isGuestInbox(reply: string): boolean {
   return reply.startsWith(`${certificateGuest.inboxPrefix}.`)
 }
 
-/** The name in an inbox if it is a user's; otherwise a part of an unguessable name. */
+/** The user's name if the inbox belongs to a user; otherwise part of an unguessable name. */
 export function nameInInbox(inbox: string): string {
   const start = '_INBOX.'.length
   const end = inbox.indexOf('.', start)
   return inbox.startsWith('_INBOX.') ? inbox.slice(start, end < 0 ? undefined : end) : ''
 }
 
-/** Connection option of the NATS client with which a user awaits replies. */
+/** The NATS client option that sets the inbox prefix for a user's replies. */
 export function inboxPrefixOf(user: string | undefined): { readonly inboxPrefix?: string } {
   return user === undefined ? {} : { inboxPrefix: userInboxes(user) }
 }
@@ -57,23 +57,24 @@ export function userLinkSubject(cluster: string, thread: ThreadAddress | '*.*'):
   return `${cluster}.link.${thread}`
 }
 
-/** The user in the token that begins there; undefined if it names none. */
+/** The user named by the subject token at index `start`; undefined if that token does not name a user. */
 export function userAt(subject: string, start: number): string | undefined {
   if (subject.charCodeAt(start) !== 0x40) return undefined
   const end = subject.indexOf('.', start)
   return subject.slice(start + 1, end < 0 ? undefined : end)
 }
 
-/** @param end of an admin request's subject, after `<cluster>.admin.` */
+/** @param end the part of an admin request's subject after `<cluster>.admin.` */
 export function adminRequestIn(end: string): { readonly user: string | undefined; readonly name: string } {
   const user = userAt(end, 0)
   return { user, name: user === undefined ? end : end.slice(user.length + 2) }
 }
 
 /**
- * The subject for a reply; '' if there is none, or a host must not publish there. Hosts may publish to every subject. If a client
- * could choose one on which they or nats-servers act, it would have a host send messages that it may not send itself.
- * @param cluster its name, with which all subjects of hosts begin
+ * The subject for a reply; '' if there is none, or a host must not publish there. Hosts may publish to every subject. A client
+ * must therefore not choose a reply subject that hosts or nats-servers act on. Otherwise it could make a host send messages that
+ * the client itself may not send.
+ * @param cluster the cluster's name, which starts every subject that hosts use
  */
 export function replySubject(cluster: string, reply: string | undefined): string {
   return reply === undefined || reply.startsWith(cluster) || reply.startsWith('$') ? '' : reply

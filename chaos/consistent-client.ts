@@ -24,9 +24,9 @@ export async function makeConsistent({ http }: ChaosHost): Promise<void> {
   if (response.status !== 200) throw new Error(`the bucket cannot be made consistent: ${await response.text()}`)
 }
 
-/** Reads, writes, creates, replaces and deletes keys of a consistent bucket, and notes what happened. */
+/** Reads, writes, creates, replaces and deletes keys of a consistent bucket, and records what happened. */
 export async function consistentClient(client: Client): Promise<void> {
-  /** What this client has read last: the values and their ETags. */
+  /** What this client last read: the values and their ETags. */
   const seen = new Map<string, { readonly value: string; readonly etag: string }>()
   await forever(client, () => act(client, seen))
 }
@@ -36,25 +36,25 @@ async function act(client: Client, seen: Map<string, { readonly value: string; r
   const bucket = store.bucket<string>(bucketName)
   const key = `k${Math.floor(performance.now() / keySetMs) * keysAtOnce + random.below(keysAtOnce)}`
   const known = seen.get(key)
-  const dice = random.next()
+  const roll = random.next()
   const value = nextId(client)
   const calledMs = performance.now()
   const note = (operation: Omit<KeyOperation, 'calledMs' | 'returnedMs'>, returnedMs = performance.now()): void =>
     histories.add(keyOfText(bucketName, key), { ...operation, calledMs, returnedMs })
   try {
-    if (dice < 0.4) {
+    if (roll < 0.4) {
       const found = await bucket.get(key, { timeoutMs })
       if (found === undefined) seen.delete(key)
       else seen.set(key, { value: found.value, etag: found.etag })
       note({ kind: 'read', value: found?.value ?? null })
-    } else if (dice < 0.6) await changed({ kind: 'write', value }, () => bucket.put(key, value, { timeoutMs }), note)
-    else if (dice < 0.7 || known === undefined)
-      await changed({ kind: 'swap', expected: null, value }, () => bucket.create(key, value, { timeoutMs }), note)
+    } else if (roll < 0.6) await sendChange({ kind: 'write', value }, () => bucket.put(key, value, { timeoutMs }), note)
+    else if (roll < 0.7 || known === undefined)
+      await sendChange({ kind: 'swap', expected: null, value }, () => bucket.create(key, value, { timeoutMs }), note)
     else {
       const options = { ifMatch: known.etag, timeoutMs }
       const swap = { kind: 'swap', expected: known.value } as const
-      if (dice < 0.92) await changed({ ...swap, value }, () => bucket.put(key, value, options), note)
-      else await changed({ ...swap, value: null }, () => bucket.delete(key, options), note)
+      if (roll < 0.92) await sendChange({ ...swap, value }, () => bucket.put(key, value, options), note)
+      else await sendChange({ ...swap, value: null }, () => bucket.delete(key, options), note)
     }
     tally.success(calledMs)
   } catch (error) {
@@ -65,8 +65,8 @@ async function act(client: Client, seen: Map<string, { readonly value: string; r
 
 type Change = Omit<KeyOperation, 'calledMs' | 'returnedMs'>
 
-/** Notes what became of a change. @throws unless it was carried out, or its condition did not hold */
-async function changed(
+/** Sends a change and records its outcome. @throws unless the change was applied or its condition did not hold */
+async function sendChange(
   change: Change,
   send: () => Promise<unknown>,
   note: (operation: Change, returnedMs?: number) => void

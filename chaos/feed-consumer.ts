@@ -5,29 +5,30 @@ import type { StoreChange } from '../api/client/change-feed.ts'
 const writers = 4
 const writePauseMs = 5
 const countedKeys = 20
-/** The consumer fails this often, and continues at the position that it had saved. */
+/** The consumer crashes at about this interval, and resumes from its saved position. */
 const crashMs = 4_000
 const lateMsMax = 60_000
 
 export interface FeedOutcome {
-  /** Writes that were acknowledged, and changes that the consumer got. */
+  /** Number of writes that were acknowledged, and of changes that the consumer received. */
   readonly acknowledged: number
   readonly changes: number
   readonly repeated: number
   readonly gaps: number
-  /** Times that the consumer failed and continued. */
+  /** Number of times that the consumer crashed and resumed. */
   readonly crashes: number
   /** Acknowledged writes that never arrived. */
   readonly missed: readonly string[]
-  /** Keys whose changes went back without a mark. */
+  /** Keys for which an older value arrived after a newer one, without being marked as repeated. */
   readonly disordered: readonly string[]
   /** Time from the last write until everything had arrived. */
   readonly lateMs: number
 }
 
 /**
- * Writes new keys, and counts some others up, while a consumer of the changes fails again and again.
- * @param connect opens a client @param faults runs until the writes are to end
+ * Writes new keys and increments others, while a consumer of the changes crashes repeatedly.
+ * @param connect opens a client
+ * @param faults injects faults; the writes stop when it resolves
  */
 export async function followThroughFaults(connect: () => Promise<Store>, faults: () => Promise<void>): Promise<FeedOutcome> {
   const bucket = 'followed'

@@ -8,7 +8,7 @@ import { connect } from '../api/client/client.ts'
 import { DevCluster } from '../deploy/dev.ts'
 import { followThroughFaults } from './feed-consumer.ts'
 
-/** Time between two kills, in which the host comes back. */
+/** Time between two kills, during which the killed host restarts. */
 const killMs = 8_000
 
 const { values } = parseArgs({

@@ -10,15 +10,15 @@ const sampleMs = 20_000
 const warmUpMs = 15 * 60_000
 /** The rest of a run is divided into parts, whose medians show a trend. */
 const parts = 6
-/** Median of the last part, compared with the first. */
+/** Maximum ratio of the last part's median to the first part's. */
 const growthMax = 1.25
 
-/** `memory_mb` has garbage in it, of which V8 keeps more or less; `heap_mb` is what collections leave. */
+/** `memory_mb` includes a varying amount of V8 garbage; `heap_mb` is what remains after garbage collection. */
 const needKinds = ['memory_mb', 'heap_mb', 'descriptors', 'disk_mb'] as const
 type NeedKind = (typeof needKinds)[number]
 type Needs = Readonly<Record<NeedKind, number>>
 
-/** Watches what hosts need of the machine while clients and faults keep them busy. In a long run, nothing may grow. */
+/** Watches the resource use of hosts while clients and faults keep them busy. In a long run, nothing may grow. */
 export class HostNeeds {
   readonly #startMs = performance.now()
   readonly #cpuAtStart = cpuTimes()
@@ -70,7 +70,7 @@ async function needsOf(host: ChaosHost): Promise<Needs | undefined> {
     const heap = (await host.metrics())('heap_bytes')
     return { memory_mb: memory, heap_mb: heap / 2 ** 20, descriptors, disk_mb: disk / 2 ** 20 }
   } catch {
-    // One of its processes ended meanwhile, or a file was removed.
+    // One of the host's processes has just exited, or a file was removed.
     return undefined
   }
 }

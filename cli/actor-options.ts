@@ -9,7 +9,7 @@ export interface ActorFlags extends ConnectionFlags {
 
 /**
  * The argument and the options of all commands for a single actor.
- * @param isChange the host has to be named, since any host might answer
+ * @param isChange whether the command changes the actor. If so, `--host` is required, since otherwise any host might answer
  */
 export function addActorOptions(command: Command, isChange = false): Command {
   const host = new Option('--host <NAME>', `the host of the actor${isChange ? '' : ' (default: the first that answers)'}`)

@@ -39,7 +39,7 @@ export function defineWatch(command: Command, terminal: Terminal): void {
     )
   addActorOptions(watch).action((actor: string, flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
-      const watched = await watchedFor(terminal, cluster, actor, flags)
+      const watched = await runWatch(terminal, cluster, actor, flags)
       if (flags.json === true) await terminal.output.write(jsonLine(cluster, watched))
       else await terminal.output.write(await textOf(terminal, watched))
     })
@@ -47,16 +47,16 @@ export function defineWatch(command: Command, terminal: Terminal): void {
 }
 
 /** Waits until the watch has ended, or the command is interrupted. */
-async function watchedFor(terminal: Terminal, cluster: Cluster, actor: string, flags: Flags): Promise<Watched> {
+async function runWatch(terminal: Terminal, cluster: Cluster, actor: string, flags: Flags): Promise<Watched> {
   const { seconds, messages, timeout } = flags
   const begun = await cluster.admin('actor-watch', { ...placeOf(actor, flags), seconds, messages }, timeout)
-  const { host, actor: named, left_ms: leftMs } = shaped<Watched>(begun, 'handled', 'actor-watch')
-  await terminal.errors.write(`${printable(named)} of ${host} for ${seconds} s …\n`)
+  const { host, actor: actorName, left_ms: leftMs } = shaped<Watched>(begun, 'handled', 'actor-watch')
+  await terminal.errors.write(`${printable(actorName)} of ${host} for ${seconds} s …\n`)
   await interruptible(terminal, signal => pause(terminal.clock, leftMs, signal))
   const listed: WatchedMessage[] = []
   for (;;) {
     const after = listed.at(-1)?.number ?? 0
-    const reply = await cluster.admin('actor-watched', { host, actor: named, after }, timeout)
+    const reply = await cluster.admin('actor-watched', { host, actor: actorName, after }, timeout)
     const page = shaped<Watched>(reply, 'handled', 'actor-watched')
     listed.push(...page.messages)
     if (page.messages.length === 0 || listed.length >= messages) return { ...page, messages: listed }

@@ -2,7 +2,7 @@ import { ageOf } from '../api/age-text.ts'
 import { isFault } from '../model/fault.ts'
 import { type Terminal, UsageError } from './terminal.ts'
 
-/** @throws {UsageError} `--since` or `--until` is no age */
+/** @throws {UsageError} `--since` or `--until` is not a valid age */
 export function checkAges(
   { clock }: Terminal,
   { since, until }: { readonly since?: string | undefined; readonly until?: string | undefined }

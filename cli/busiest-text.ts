@@ -5,7 +5,7 @@ import { cut, rateText } from './figure-text.ts'
 import { tableOf } from './table.ts'
 import type { TextSink } from './terminal.ts'
 
-/** Columns that the figures take, with the gaps between them. */
+/** Width of the numeric columns, including the gaps between them. */
 const figuresWidth = 46
 const nameWidthMin = 16
 
@@ -50,7 +50,7 @@ async function sectionLines(sink: TextSink, { title, headings, rows }: Section, 
 function clientRow({ client, addresses, minute, hour }: BusyClient, width: number): readonly string[] {
   const name = addresses.length === 0 ? client : `${client} (${addresses.join(', ')})`
   return [
-    ...startOf(name, minute, width),
+    ...leadingCells(name, minute, width),
     bytesText(Math.round(minute.bytes / 60)).padStart(10),
     rateText(minute.errors / 60).padStart(5),
     rateText(hour.requests).padStart(9)
@@ -58,11 +58,11 @@ function clientRow({ client, addresses, minute, hour }: BusyClient, width: numbe
 }
 
 function requestsRow({ minute, hour }: BusyBucket, name: string, width: number): readonly string[] {
-  return [...startOf(name, minute, width), rateText(hour.requests).padStart(9)]
+  return [...leadingCells(name, minute, width), rateText(hour.requests).padStart(9)]
 }
 
-function startOf(name: string, { requests, share }: BusyBucket['minute'], width: number): readonly string[] {
-  // The tables below each other have equal first columns.
+function leadingCells(name: string, { requests, share }: BusyBucket['minute'], width: number): readonly string[] {
+  // The tables are stacked, so their first columns have the same widths.
   return [
     cut(printable(name), width).padEnd(width),
     rateText(requests / 60).padStart(5),

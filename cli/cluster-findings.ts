@@ -8,9 +8,11 @@ import { counted, durationText } from './quantity.ts'
 import { bucketFindings, isAway, lostFindings, riskFindings } from './quorum-findings.ts'
 import type { SilentHost } from './silent-host.ts'
 
-/** Age from which hints for a host that is up are a problem, in milliseconds. They are usually delivered within seconds. */
+/**
+ * Hints for a host that is up are a problem once they are this old, in milliseconds. They are usually delivered within seconds.
+ */
 const hintAgeMsMax = 10 * 60_000
-/** Restarts of an actor, the last one within `restartRecentMs`, from which they are named. */
+/** An actor is reported if it has restarted at least this many times, most recently within `restartRecentMs`. */
 const restartsMin = 3
 const restartRecentMs = 3_600_000
 const errorCharactersMax = 120
@@ -18,12 +20,12 @@ const errorCharactersMax = 120
 export interface ClusterFacts {
   readonly about: ClusterShown
   readonly ring: RingShown
-  /** Undefined if the cluster is of an earlier release. */
+  /** Undefined if the cluster runs an earlier release. */
   readonly checkup: CheckupShown | undefined
   readonly reach: ReachOfHosts | undefined
 }
 
-/** What is wrong with the cluster, except with its machines. What affects most requests comes first. */
+/** Problems of the cluster, excluding those of its machines. Those that affect the most requests come first. */
 export function clusterFindings(
   { about, ring, checkup, reach }: ClusterFacts,
   silent: readonly SilentHost[],
@@ -52,14 +54,14 @@ const uncheckedFinding: Finding = Object.freeze({
   remedy: 'upgrade the hosts'
 })
 
-/** A silent host that the cluster considers down is named once, with the more precise reason. */
+/** A silent host that the cluster considers down is reported once, with the more precise reason. */
 function awayFindings(hosts: readonly HostShown[], silent: readonly SilentHost[]): Finding[] {
-  const whys = new Map(silent.map(({ server, why }) => [addressIn(server), why]))
-  const away = hosts.filter(host => isAway(host) || whys.has(addressIn(host.nats)))
+  const reasonByAddress = new Map(silent.map(({ server, why }) => [addressIn(server), why]))
+  const away = hosts.filter(host => isAway(host) || reasonByAddress.has(addressIn(host.nats)))
   const known = new Set(hosts.map(({ nats }) => addressIn(nats)))
   return [
     ...away.map((host): Finding => {
-      const why = whys.get(addressIn(host.nats))
+      const why = reasonByAddress.get(addressIn(host.nats))
       return {
         severity: 'problem',
         code: 'host_away',
@@ -88,7 +90,7 @@ function addressIn(url: string): string {
 }
 
 function readyFindings({ health, hosts }: ClusterShown): Finding[] {
-  // Hosts of an earlier release do not report their health.
+  // Hosts on an earlier release do not report their health.
   const reasons = (health as ClusterShown['health'] | undefined)?.reasons ?? []
   return reasons.flatMap(({ code, host, detail }): Finding[] => {
     const named = host === null ? [] : [host]
@@ -123,7 +125,7 @@ function reachFindings(reach: ReachOfHosts | undefined, checkups: readonly HostC
       detail: since === null ? text : `${text}; for ${durationText(Math.max(0, nowMs - Date.parse(since)) / 1_000)}`,
       remedy
     })),
-    // Hosts of earlier releases only say whom they do not reach.
+    // Hosts on earlier releases only report which hosts they cannot reach.
     ...checkups
       .filter(({ host, unreachable }) => unreachable.length > 0 && reach?.hosts.includes(host) !== true)
       .map(
@@ -183,7 +185,7 @@ function hintFindings({ host, hints }: HostCheckup, hosts: readonly HostShown[])
   })
 }
 
-/** @param limited missing if the asked host is of an earlier release */
+/** @param limited missing if the queried host runs an earlier release */
 function limitFindings({ host, limited }: Pick<HostCheckup, 'host'> & Partial<HostCheckup>): Finding[] {
   if ((limited ?? 0) === 0) return []
   return [

@@ -6,7 +6,7 @@ import type { Cancellable, Clock } from '../runtime/clock.ts'
 import type { Cluster } from './cluster.ts'
 import { type ClusterShown, describeCluster, type HostShown } from './cluster-shapes.ts'
 
-/** Without an answer for this long, a host counts as silent, and its figures as outdated. */
+/** If a host has not answered for this long, it counts as silent and its figures as outdated. */
 const silentMs = 5_000
 /** A refresh waits this long for slow hosts; then the last figures are shown. */
 const refreshMsMax = 1_000
@@ -17,32 +17,32 @@ export type HostFigures = Readonly<Record<HistoryFigure, number | null>> & { rea
 
 export interface HostNow {
   readonly about: HostShown
-  /** Undefined if the host is down, silent, or of a release without a history. */
+  /** Undefined if the host is down, silent, or runs a release that keeps no history. */
   readonly figures: HostFigures | undefined
-  /** Whether the host is considered up, but answers nothing. */
+  /** Whether the host is considered up, but does not answer. */
   readonly isSilent: boolean
 }
 
 export interface ClusterNow {
   readonly about: ClusterShown
   readonly hosts: readonly HostNow[]
-  /** What causes most of the load; undefined unless it is wanted. */
+  /** What causes most of the load; undefined unless requested. */
   readonly busiest: BusiestOfHosts | undefined
 }
 
-/** The last answer to a question that is repeated. */
+/** The latest answer to a repeated query. */
 class Polled<T> {
   value: T | undefined
   /** Time of the last answer. */
   heardMs: number | undefined
-  /** Resolves when the question in flight has ended, with an answer or without. */
+  /** Resolves when the query in flight has succeeded or failed. */
   ended: Promise<void> | undefined
   hasFailed = false
   error: unknown
 
-  /** Asks again, unless the last question is still in flight. */
-  ask(clock: Clock, question: () => Promise<T>): void {
-    this.ended ??= question()
+  /** Asks again, unless the previous query is still in flight. */
+  ask(clock: Clock, query: () => Promise<T>): void {
+    this.ended ??= query()
       .then(
         value => {
           this.value = value
@@ -60,7 +60,7 @@ class Polled<T> {
   }
 }
 
-/** Asks all hosts for their figures, again and again. A host that hangs never delays the others. */
+/** Polls all hosts for their figures. A host that hangs never delays the others. */
 export class ClusterWatch {
   readonly #cluster: Cluster
   readonly #clock: Clock
@@ -76,25 +76,25 @@ export class ClusterWatch {
   }
 
   /**
-   * The present figures.
+   * Fetches the current figures.
    * @param isPatient waits for every host until its timeout
    * @param wantsBusiest also asks what causes most of the load
    * @throws {StoreError} no host describes the cluster any more
    */
   async refresh(isPatient: boolean, wantsBusiest = false): Promise<ClusterNow> {
     this.#about.ask(this.#clock, () => describeCluster(this.#cluster, this.#timeoutMs))
-    // Describing the cluster takes longer if a host hangs, and changes rarely.
+    // The cluster description rarely changes, and takes longer to fetch if a host hangs.
     if (this.#about.value === undefined || isPatient) await this.#about.ended
     const about = this.#about.value
-    if (about === undefined || (this.#about.hasFailed && this.#isOld(this.#about))) throw this.#about.error
+    if (about === undefined || (this.#about.hasFailed && this.#isStale(this.#about))) throw this.#about.error
     const asked = about.hosts.filter(({ state }) => state !== 'down' && state !== 'removed' && state !== 'left')
     const answers = asked.map(({ name }) => this.#ask(name, isPatient))
-    await (isPatient ? Promise.all(answers) : this.#atMost(refreshMsMax, Promise.all(answers)))
+    await (isPatient ? Promise.all(answers) : this.#waitAtMost(refreshMsMax, Promise.all(answers)))
     const busiest = wantsBusiest ? await this.#askBusiest() : undefined
-    return { about, hosts: about.hosts.map(host => this.#now(host, asked.includes(host))), busiest }
+    return { about, hosts: about.hosts.map(host => this.#currentState(host, asked.includes(host))), busiest }
   }
 
-  /** @throws {StoreError} the first question failed, for example because the hosts are of an earlier release */
+  /** @throws {StoreError} the first query failed, for example because the hosts run an earlier release */
   async #askBusiest(): Promise<BusiestOfHosts> {
     const polled = this.#busiest
     if (polled.heardMs === undefined || this.#clock.now() - polled.heardMs >= busiestEveryMs)
@@ -106,7 +106,7 @@ export class ClusterWatch {
     return polled.value
   }
 
-  /** @returns resolves at once for a host that did not answer the last time */
+  /** Resolves immediately if the host did not answer the previous query, unless `isPatient` is set. */
   async #ask(host: string, isPatient: boolean): Promise<void> {
     let polled = this.#hosts.get(host)
     if (polled === undefined) this.#hosts.set(host, (polled = new Polled()))
@@ -118,20 +118,21 @@ export class ClusterWatch {
     if (isWaitedFor) await polled.ended
   }
 
-  #now(about: HostShown, isAsked: boolean): HostNow {
+  #currentState(about: HostShown, isAsked: boolean): HostNow {
     const polled = this.#hosts.get(about.name)
     if (!isAsked || polled === undefined) return { about, figures: undefined, isSilent: false }
-    const isOld = this.#isOld(polled)
-    // Hosts of an earlier release have no history, but say that they are ready. At the first refresh, a slow host may still answer.
-    const isSilent = isOld && about.ready !== true && (polled.heardMs !== undefined || polled.hasFailed)
-    return { about, figures: isOld ? undefined : polled.value, isSilent }
+    const isStale = this.#isStale(polled)
+    // Hosts on an earlier release have no history, but report that they are ready. At the first refresh, a slow host may still
+    // answer.
+    const isSilent = isStale && about.ready !== true && (polled.heardMs !== undefined || polled.hasFailed)
+    return { about, figures: isStale ? undefined : polled.value, isSilent }
   }
 
-  #isOld({ heardMs }: Polled<unknown>): boolean {
+  #isStale({ heardMs }: Polled<unknown>): boolean {
     return heardMs === undefined || this.#clock.now() - heardMs > silentMs
   }
 
-  async #atMost(ms: number, work: Promise<unknown>): Promise<void> {
+  async #waitAtMost(ms: number, work: Promise<unknown>): Promise<void> {
     let timer: Cancellable | undefined
     const pause = new Promise<void>(resolve => {
       timer = this.#clock.after(ms, resolve)

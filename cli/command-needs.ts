@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import type { Need } from '../model/access/need.ts'
 
-/** `nothing`: the command does not ask a cluster. */
+/** `nothing`: the command does not contact a cluster. */
 export type CommandNeed = Need | 'nothing'
 
-/** What a command needs of its user, if the cluster has users; by subcommand if they differ. */
+/** The permission that a command requires if the cluster has users. It is given per subcommand if the subcommands differ. */
 export type CommandNeeds = CommandNeed | Readonly<Record<string, CommandNeed>>
 
 const words: Readonly<Record<Exclude<CommandNeed, 'nothing'>, string>> = Object.freeze({
@@ -18,12 +18,12 @@ const words: Readonly<Record<Exclude<CommandNeed, 'nothing'>, string>> = Object.
   data: 'the role admin, or operator with a grant for every bucket'
 })
 
-/** @returns undefined if the command or subcommand says nothing about it */
+/** @returns undefined if the command or subcommand declares no requirement */
 export function needOf(needs: CommandNeeds | undefined, subcommand: string): CommandNeed | undefined {
   return typeof needs === 'object' ? needs[subcommand] : needs
 }
 
-/** Ends the help of a command, and of its subcommands, with what they need. */
+/** Appends the required permission to the help of a command, or to that of each subcommand. */
 export function explainNeeds(command: Command, needs: CommandNeeds | undefined): void {
   const explain = (each: Command, need: CommandNeed | undefined): void => {
     if (need !== undefined && need !== 'nothing') each.addHelpText('after', `\nIn a cluster with users, it needs ${words[need]}.`)

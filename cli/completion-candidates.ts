@@ -8,14 +8,14 @@ export interface Candidate {
   readonly description: string
 }
 
-/** What may stand where the cursor is. */
+/** The possible completions at the cursor. */
 export interface Completion {
   readonly candidates: readonly Candidate[]
-  /** Further names that are allowed there. */
+  /** The kind of names that are also allowed at the cursor. */
   readonly names: NameKind | undefined
   /** The word up to the cursor, without `--option=`. */
   readonly typed: string
-  /** `--option=` if the word begins so. */
+  /** `--option=` if the word starts with it; otherwise ''. */
   readonly before: string
 }
 
@@ -34,26 +34,26 @@ const kindByOption: Readonly<Record<string, NameKind>> = Object.freeze({
   '--bucket': 'buckets',
   '--datacenter': 'datacenters'
 })
-/** Settings of a host that are paths. */
+/** Matches the host settings that take a path. */
 const isPath = /^--(data|nats-server|tls-(ca|cert|key)|.*-file)$/
 
 /**
  * Completes a command line from the definitions of the commands.
- * @param program with the options of the command that the words call
- * @param words after `carillon`, up to the cursor; the last one is incomplete, and may be empty
+ * @param program must include the options of the command being typed
+ * @param words the words after `carillon`, up to the cursor; the last one is incomplete, and may be empty
  */
 export function completionOf(program: Command, words: readonly string[]): Completion {
   const last = words.at(-1) ?? ''
   const { command, used, places, open, isPlain } = walk(program, words.slice(0, -1))
   const [, before = '', typed = last] = (isPlain ? null : /^(--[a-z-]+=)(.*)$/s.exec(last)) ?? []
-  const valued = open ?? (before === '' ? undefined : optionNamed(command, before.slice(0, -1)))
-  if (valued !== undefined) return { ...valuesOf(valued), typed, before }
+  const optionWithValue = open ?? (before === '' ? undefined : optionNamed(command, before.slice(0, -1)))
+  if (optionWithValue !== undefined) return { ...valuesOf(optionWithValue), typed, before }
   if (before !== '') return { candidates: [], names: undefined, typed, before }
   if (last.startsWith('-') && !isPlain) return { candidates: optionsOf(command, used), names: undefined, typed: last, before: '' }
-  return { ...placesOf(command, places), typed: last, before: '' }
+  return { ...positionalsOf(command, places), typed: last, before: '' }
 }
 
-interface Walked {
+interface ParsedWords {
   readonly command: Command
   readonly used: ReadonlySet<Option>
   /** Number of arguments so far. */
@@ -64,7 +64,7 @@ interface Walked {
   readonly isPlain: boolean
 }
 
-function walk(program: Command, words: readonly string[]): Walked {
+function walk(program: Command, words: readonly string[]): ParsedWords {
   let command = program
   let open: Option | undefined
   let places = 0
@@ -92,14 +92,14 @@ function optionNamed(command: Command, name: string): Option | undefined {
 
 /** Options of a command and of its default subcommand, for which Commander has no public property. */
 function allOptions(command: Command): readonly Option[] {
-  const usual: unknown = Reflect.get(command, '_defaultCommandName')
-  return [...command.options, ...(command.commands.find(each => each.name() === usual)?.options ?? [])]
+  const defaultName: unknown = Reflect.get(command, '_defaultCommandName')
+  return [...command.options, ...(command.commands.find(each => each.name() === defaultName)?.options ?? [])]
 }
 
 function optionsOf(command: Command, used: ReadonlySet<Option>): Candidate[] {
-  const left = allOptions(command).filter(option => !option.hidden && (!used.has(option) || option.variadic))
+  const unused = allOptions(command).filter(option => !option.hidden && (!used.has(option) || option.variadic))
   const help = { value: '--help', description: 'print help' }
-  return [...left.map(({ long, short, description }) => ({ value: long ?? short ?? '', description })), help]
+  return [...unused.map(({ long, short, description }) => ({ value: long ?? short ?? '', description })), help]
 }
 
 function valuesOf(option: Option): Pick<Completion, 'candidates' | 'names'> {
@@ -109,7 +109,7 @@ function valuesOf(option: Option): Pick<Completion, 'candidates' | 'names'> {
   return { candidates, names: kindByPlaceholder[placeholder] ?? kindByOption[long] ?? (isPath.test(long) ? 'files' : undefined) }
 }
 
-function placesOf(command: Command, places: number): Pick<Completion, 'candidates' | 'names'> {
+function positionalsOf(command: Command, places: number): Pick<Completion, 'candidates' | 'names'> {
   if (command.commands.length > 0) {
     const candidates = command.commands.map(each => ({ value: each.name(), description: each.summary() }))
     return { candidates: places === 0 ? candidates : [], names: undefined }

@@ -1,7 +1,7 @@
 export const shells = ['bash', 'zsh', 'fish'] as const
 export type Shell = (typeof shells)[number]
 
-/** Printed instead of candidates where the shell completes names of files itself. No candidate begins with a colon. */
+/** Printed instead of candidates when the shell should complete file names itself. No candidate begins with a colon. */
 export const filesMark = ':files'
 
 /**
@@ -53,8 +53,8 @@ complete -c carillon -f -a '(__carillon_complete)'
 })
 
 /**
- * The words of a command line. Bash also splits at `=` and `:`, which then are words of their own. The value after `--option=` stays
- * a word of its own, since bash replaces only that part.
+ * The words of a command line. Bash also splits at `=` and `:`, and passes these as separate words. The value after `--option=`
+ * stays a separate word, since bash replaces only that part.
  */
 export function wordsOf(shell: Shell, split: readonly string[]): string[] {
   if (shell !== 'bash') return [...split]

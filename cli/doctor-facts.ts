@@ -16,7 +16,7 @@ export interface DoctorFlags extends ConnectionFlags {
   readonly config?: string
 }
 
-/** Asks the cluster and this machine. A cluster that does not answer is a finding, too. */
+/** Collects facts from the cluster and this machine. A cluster that does not answer is a finding, too. */
 export async function doctorFacts(terminal: Terminal, flags: DoctorFlags): Promise<DoctorFacts> {
   let silent: readonly SilentHost[] = []
   let cluster: ClusterFacts | Unanswered
@@ -54,7 +54,7 @@ async function clusterFacts(cluster: Cluster, timeoutMs: number): Promise<Cluste
   return { about, ring, checkup, reach }
 }
 
-/** @returns undefined if the host is of an earlier release */
+/** @returns undefined if the host runs an earlier release */
 async function describe<T>(cluster: Cluster, name: string, timeoutMs: number): Promise<T | undefined> {
   try {
     return shaped(await cluster.admin(name, {}, timeoutMs), 'hosts', name)

@@ -4,22 +4,22 @@ import type { Cluster } from './cluster.ts'
 import { CommandFailure } from './terminal.ts'
 
 interface Download {
-  /** Name of the admin request for a piece. */
+  /** Name of the admin request that fetches one piece of the file. */
   readonly request: string
   readonly host: string
   readonly id: string
   readonly path: string
-  /** Whether other users of the machine may not read it. */
+  /** Whether only the owner may read the file. */
   readonly isPrivate?: boolean
   readonly timeoutMs: number
 }
 
-/** Writes a file of a host, piece by piece. @returns its size in bytes */
+/** Downloads a file from a host, piece by piece. @returns its size in bytes */
 export async function downloadFile(cluster: Cluster, download: Download): Promise<number> {
   const { request, host, id, path, isPrivate = false, timeoutMs } = download
   const file = await open(path, 'w', isPrivate ? 0o600 : 0o666)
   try {
-    // The file may have been there before.
+    // The file may already exist, with other permissions.
     if (isPrivate) await file.chmod(0o600)
     for (let offset = 0; ; ) {
       const reply = await cluster.admin(request, { host, id, offset }, timeoutMs)

@@ -23,7 +23,7 @@ export interface KeysOptions {
 /** Dependencies of a bucket, provided by the store. */
 export interface BucketPorts {
   readonly core: KeyStore
-  /** Reaches the hosts that serve changes. */
+  /** Connection to the hosts that serve change feeds. */
   readonly feeds: FeedCore
   wallMs(): number
   nowMs(): number

@@ -10,14 +10,14 @@ import type { ClientSettings } from './client-options.ts'
 import { connectError } from './cluster-connection.ts'
 import { errorOf, type StoreError } from './errors.ts'
 
-/** Each server and host has this time to answer, even if the others then have less than their share of `connectTimeoutMs`. */
+/** Minimum time that each server or host gets to answer, even if that is more than its share of `connectTimeoutMs`. */
 const answerMsMin = 5_000
 const replyBytesMax = 16 * 1024
-/** How often a nats-server is asked. When it takes over changed users, it may end connections that have just begun. */
-const questionsMax = 3
+/** Maximum number of attempts per nats-server. While a server reloads its users, it may close newly opened connections. */
+const attemptsMax = 3
 
 /**
- * Logs in with the client certificate, if it is for a user and there are no other credentials. A nats-server does not compare
+ * Logs in with the client certificate, if it belongs to a user and no other credentials are given. A nats-server does not compare
  * certificates with users, so the certificate is exchanged for a token at the HTTP port of a host.
  * @returns the settings with the user's credentials
  * @throws {StoreError} no server answers, or the cluster does not accept the certificate
@@ -26,14 +26,14 @@ export async function withCertificate(settings: ClientSettings): Promise<ClientS
   const { servers, user, tls, cluster, connectTimeoutMs } = settings
   const answerMsOf = ({ length }: readonly string[]): number =>
     Math.min(connectTimeoutMs, Math.max(answerMsMin, Math.ceil(connectTimeoutMs / length)))
-  const named = user === undefined && tls?.cert !== undefined ? userInPem(tls.cert, cluster) : undefined
-  if (tls === undefined || named === undefined) return settings
+  const certificateUser = user === undefined && tls?.cert !== undefined ? userInPem(tls.cert, cluster) : undefined
+  if (tls === undefined || certificateUser === undefined) return settings
   let failure: StoreError | undefined
   for (const server of servers) {
     try {
-      const places = await placesOf(server, settings, answerMsOf(servers))
-      for (const place of places) {
-        const token = await tokenAt(place, tls, named.user, answerMsOf(places)).catch(error => {
+      const hostUrls = await httpsUrlsOf(server, settings, answerMsOf(servers))
+      for (const hostUrl of hostUrls) {
+        const token = await tokenAt(hostUrl, tls, certificateUser.user, answerMsOf(hostUrls)).catch(error => {
           failure = error as StoreError
         })
         if (token !== undefined) return { ...settings, user: loginOf(token), password: token }
@@ -45,30 +45,30 @@ export async function withCertificate(settings: ClientSettings): Promise<ClientS
   throw failure ?? errorOf(fault('unavailable', `no host that ${servers.join(', ')} names takes certificates: try again`))
 }
 
-/** HTTP addresses of the hosts. */
-async function placesOf(server: string, { tls, cluster }: ClientSettings, timeout: number): Promise<readonly string[]> {
+/** Asks a nats-server for the HTTPS URLs of the hosts. */
+async function httpsUrlsOf(server: string, { tls, cluster }: ClientSettings, timeout: number): Promise<readonly string[]> {
   const options = { ...certificateGuest, timeout, reconnect: false, ignoreClusterUpdates: true, noAsyncTraces: true }
-  for (let question = 1; ; question++) {
+  for (let attempt = 1; ; attempt++) {
     const connection = await connectToNats({ servers: server, ...options, ...natsTls(tls ?? {}, server) })
     try {
       const reply = await connection.request(ringSubject(cluster), '', { timeout })
       const { http } = reply.json<{ readonly http?: readonly string[] }>()
       return (http ?? []).filter(url => url.startsWith('https://'))
     } catch (error) {
-      if (!connection.isClosed() || question === questionsMax) throw error
+      if (!connection.isClosed() || attempt === attemptsMax) throw error
     } finally {
       await connection.close()
     }
   }
 }
 
-function tokenAt(place: string, { ca, cert, key }: TlsMaterial, user: string, timeout: number): Promise<string> {
+function tokenAt(hostUrl: string, { ca, cert, key }: TlsMaterial, user: string, timeout: number): Promise<string> {
   const outdated = `there is no user ${user}, or its token was replaced after the certificate was issued: ask an admin for a new one`
   return new Promise((resolve, reject) => {
     const fail = (code: 'unauthorized' | 'unavailable', why: string): void =>
-      reject(errorOf(fault(code, `${place} did not accept the certificate: ${why}`)))
+      reject(errorOf(fault(code, `${hostUrl} did not accept the certificate: ${why}`)))
     const options = { ca, cert, key, agent: false, timeout, minVersion: 'TLSv1.2' } as const
-    const sent = request(`${place}/api/v1/access/token`, options, response => {
+    const sent = request(`${hostUrl}/api/v1/access/token`, options, response => {
       let text = ''
       response.setEncoding('utf8').on('data', (chunk: string) => {
         text += chunk

@@ -19,16 +19,16 @@ export interface ChangesOptions {
   /** Only keys with this prefix, as text. */
   readonly prefix?: string | undefined
   /**
-   * Name of a group of consumers that share the changes: each goes to one of them. Asking for the next changes confirms the ones
-   * before. If a consumer does not ask for 10 seconds, others get its changes.
+   * Name of a group of consumers that share the changes: each change goes to one member. Asking for the next changes acknowledges
+   * the previous ones. If a consumer does not ask for 10 seconds, its changes go to the others.
    */
   readonly group?: string | undefined
   /**
-   * Called if changes cannot be replayed. All present keys follow as changes, and then `onCurrent` is called: keys that did not
-   * come are gone.
+   * Called if changes cannot be replayed. All existing keys are then delivered as changes, and `onCurrent` is called. Any key
+   * that was not delivered by then no longer exists.
    */
   readonly onGap?: ((gap: ChangesGap) => void) | undefined
-  /** Called once all present keys have come, after a gap or with `since: 'first'`. */
+  /** Called once all existing keys have been delivered, after a gap or with `since: 'first'`. */
   readonly onCurrent?: (() => void) | undefined
 }
 
@@ -49,15 +49,15 @@ export interface StoreChange<T> {
   readonly context: string
   /** Whether this change may have been delivered before. */
   readonly repeated: boolean
-  /** Continue here to get everything after this change. */
+  /** Pass it as `since` to get everything after this change. */
   readonly position: string
 }
 
 const waitMs = 5_000
-/** A member of a group shows in this time that it is still there. */
+/** Members of a group poll at least this often, to show that they are still alive. */
 const waitMsOfMember = 3_000
-/** The first request fails once this many hosts have failed. Later ones are repeated until the loop is left. */
-const failuresMaxFirst = 4
+/** The first request fails once this many hosts have failed. Later requests are retried until the caller exits the loop. */
+const initialFailuresMax = 4
 
 /** The changes of a bucket, for one loop. Created by `Bucket.changes`. */
 export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
@@ -68,10 +68,10 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
   readonly #waitMs: number
   readonly #ended = new AbortController()
   #pulled: ChangesPulled | undefined = undefined
-  #at = 0
+  #index = 0
   #position: string
-  #hasBegun = false
-  #next: Promise<unknown> = Promise.resolve()
+  #hasStarted = false
+  #queueTail: Promise<unknown> = Promise.resolve()
 
   /** @internal */
   constructor(core: FeedCore, bucket: string, options: ChangesOptions, codec: ValueCodec<T>) {
@@ -93,18 +93,21 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
     this.#position = since === sinceFirst ? '' : since
   }
 
-  /** Continue here to get everything that the loop has not got yet; '' until the feed has begun. It also rises without changes. */
+  /**
+   * Pass it as `since` to get everything that the loop has not received yet; '' until the feed has started. It advances even if
+   * there are no changes.
+   */
   get position(): string {
     return this.#position
   }
 
   /** Resolves once the feed has begun: every later write will be delivered. @throws {StoreError} */
   async ready(): Promise<void> {
-    while (!this.#hasBegun && !this.#ended.signal.aborted) await this.#queued(() => this.#fill())
+    while (!this.#hasStarted && !this.#ended.signal.aborted) await this.#enqueue(() => this.#fill())
   }
 
   next(): Promise<IteratorResult<StoreChange<T>, undefined>> {
-    return this.#queued(async () => {
+    return this.#enqueue(async () => {
       while (!this.#ended.signal.aborted) {
         const change = this.#take()
         if (change !== undefined) return { value: change, done: false }
@@ -123,40 +126,40 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
     return this
   }
 
-  #queued<R>(run: () => Promise<R>): Promise<R> {
-    const result = this.#next.then(run)
-    this.#next = result.catch(() => {})
+  #enqueue<R>(run: () => Promise<R>): Promise<R> {
+    const result = this.#queueTail.then(run)
+    this.#queueTail = result.catch(() => {})
     return result
   }
 
   #take(): StoreChange<T> | undefined {
     const pulled = this.#pulled
     if (pulled === undefined) return undefined
-    const change = pulled.changes[this.#at]
+    const change = pulled.changes[this.#index]
     if (change === undefined) {
       this.#pulled = undefined
       this.#position = pulled.position
       if (pulled.isCurrent) this.#options.onCurrent?.()
       return undefined
     }
-    this.#at++
-    this.#position = this.#at === pulled.changes.length ? pulled.position : pulled.positionWithin
-    return this.#shown(change)
+    this.#index++
+    this.#position = this.#index === pulled.changes.length ? pulled.position : pulled.positionWithin
+    return this.#toStoreChange(change)
   }
 
   async #fill(): Promise<void> {
     if (this.#pulled !== undefined) return
-    const pulled = await this.#reader.next(this.#waitMs, this.#hasBegun ? Infinity : failuresMaxFirst, this.#ended.signal)
-    // The loop was left, or the store closed.
+    const pulled = await this.#reader.next(this.#waitMs, this.#hasStarted ? Infinity : initialFailuresMax, this.#ended.signal)
+    // The caller exited the loop, or the store was closed.
     if (pulled === undefined) return this.#ended.abort()
-    this.#hasBegun = true
+    this.#hasStarted = true
     this.#pulled = pulled
-    this.#at = 0
+    this.#index = 0
     if (pulled.changes.length === 0) this.#position = pulled.position
     if (pulled.gap !== undefined) this.#options.onGap?.({ bucket: this.#bucket, why: pulled.gap })
   }
 
-  #shown({ key, op, siblings, isRepeated }: Change): StoreChange<T> {
+  #toStoreChange({ key, op, siblings, isRepeated }: Change): StoreChange<T> {
     const bytes = keyBytesOf(key)
     const got = { siblings, kind: 'got', strength: 'weak', answered: 0, epoch: '', receipt: undefined } as const
     const { versions } = op === 'put' ? readingOf(got, 0) : { versions: [] }

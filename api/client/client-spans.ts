@@ -6,17 +6,17 @@ import { StoreError } from './errors.ts'
 
 /** The client's span for a request. */
 export interface ClientSpan {
-  /** Goes with the request; undefined if the span is not recorded. */
+  /** Trace context to send with the request; undefined if the span is not recorded. */
   readonly traceparent: string | undefined
   end(error?: unknown): void
 }
 
 /**
- * Begins a span with the OpenTelemetry SDK that the program has registered, below its active span.
- * @param above trace context of another span that it belongs under
+ * Starts a child of the active span, using the OpenTelemetry SDK that the program has registered.
+ * @param parentTraceparent trace context of a span to use as the parent instead
  */
-export function beginClientSpan({ kind, key }: StoreRequest, above: string | undefined): ClientSpan {
-  const parent = above === undefined ? undefined : parseTraceparent(above)
+export function beginClientSpan({ kind, key }: StoreRequest, parentTraceparent: string | undefined): ClientSpan {
+  const parent = parentTraceparent === undefined ? undefined : parseTraceparent(parentTraceparent)
   const bucket = bucketOf(key)
   const attributes = { 'db.system.name': 'carillon', 'db.operation.name': kind, 'db.namespace': bucket }
   const span = trace
@@ -28,7 +28,7 @@ export function beginClientSpan({ kind, key }: StoreRequest, above: string | und
     )
   const own = span.spanContext()
   return {
-    // Requests without a trace context take the shortest way.
+    // Requests without a trace context take the fast path.
     traceparent: trace.isSpanContextValid(own) && isSampled(own) ? traceparentOf(own) : undefined,
     end(error) {
       if (error !== undefined) {

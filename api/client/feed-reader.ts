@@ -5,7 +5,7 @@ import { feedServerAt, meetingPlace } from '../feed-place.ts'
 import { errorOf, StoreError } from './errors.ts'
 import type { StoreCore } from './store-core.ts'
 
-/** What a reader uses of a client's connection to the cluster. */
+/** The part of a client's cluster connection that a feed reader needs. */
 export type FeedCore = Pick<StoreCore, 'ask' | 'isClosed' | 'view'>
 
 export interface FeedTerms {
@@ -16,50 +16,53 @@ export interface FeedTerms {
   readonly since: string
   /** Host that is asked first. */
   readonly preferredHost?: string | undefined
-  /** Name of the group with which this consumer shares the changes, and its own name there. */
+  /** The group with which this consumer shares the changes, and the consumer's name in that group. */
   readonly share?: Pick<FeedShare, 'group' | 'member'> | undefined
 }
 
-/** Time for an answer. The first one takes longer if a host waits for others before it begins the feed. */
+/**
+ * Extra time allowed for an answer. The first answer takes longer if the host waits for other hosts before it starts the feed.
+ */
 const graceMs = 2_000
 const firstGraceMs = 6_000
-const againMsMin = 50
-const againMsMax = 1_000
-const avoidedMs = 5_000
+const retryMsMin = 50
+const retryMsMax = 1_000
+const avoidHostMs = 5_000
 
-/** Follows the changes of a bucket. It continues at another host, from the same position, whenever one does not answer. */
+/** Follows the changes of a bucket. If a host does not answer, the reader continues from the same position on another host. */
 export class FeedReader {
   readonly #core: FeedCore
-  readonly #terms: FeedTerms
+  readonly #options: FeedTerms
   #since: string
   #host: string | undefined
   /** Requests that failed since the last answer. */
   #failures = 0
   /** Whether the host has begun the feed. */
   #isFollowing = false
-  /** Number of the last reply to a member of a group. */
+  /** Sequence number of the last reply, if this consumer is a member of a group. */
   #seen = 0
-  /** Hosts that did not answer, and until when a group does without them. */
+  /** Hosts that did not answer, each with the time until which a group avoids it. */
   readonly #avoided = new Map<string, number>()
 
-  constructor(core: FeedCore, terms: FeedTerms) {
+  constructor(core: FeedCore, options: FeedTerms) {
     this.#core = core
-    this.#terms = terms
-    this.#since = terms.since
-    this.#host = terms.preferredHost
+    this.#options = options
+    this.#since = options.since
+    this.#host = options.preferredHost
   }
 
   /**
-   * The next changes; none if there are none within `waitMs`. Undefined once the signal is aborted or the core is closed.
-   * @param failuresMax throws once this many hosts in a row have failed
-   * @throws {StoreError} `bad_request` for a wrong position, or that of the last failure
+   * Returns the next changes, or an empty list if none arrive within `waitMs`. Returns undefined once the signal is aborted or
+   * the core is closed.
+   * @param failuresMax number of consecutive host failures after which the call throws
+   * @throws {StoreError} `bad_request` for an invalid position; otherwise the error of the last failure
    */
   async next(waitMs: number, failuresMax: number, signal?: AbortSignal): Promise<ChangesPulled | undefined> {
-    const { bucket, prefix, share } = this.#terms
+    const { bucket, prefix, share } = this.#options
     const isOver = (): boolean => signal?.aborted === true || this.#core.isClosed
     while (!isOver()) {
-      const host = this.#choose()
-      const patienceMs = this.#isFollowing ? graceMs : firstGraceMs
+      const host = this.#chooseHost()
+      const extraMs = this.#isFollowing ? graceMs : firstGraceMs
       const shared = share === undefined ? {} : { share: { ...share, seen: this.#seen } }
       const message: Omit<PullChanges, 'replyTo'> = {
         kind: 'pull-changes',
@@ -71,7 +74,7 @@ export class FeedReader {
       }
       try {
         if (host === undefined) throw errorOf(fault('unavailable', 'no host of the ring can be reached: try again in a moment'))
-        const pulled = await this.#core.ask<ChangesPulled>(feedServerAt(host, message), message, waitMs + patienceMs)
+        const pulled = await this.#core.ask<ChangesPulled>(feedServerAt(host, message), message, waitMs + extraMs)
         this.#since = pulled.position
         this.#seen = pulled.number ?? 0
         this.#failures = 0
@@ -81,24 +84,24 @@ export class FeedReader {
         if (!(error instanceof StoreError) || error.code === 'bad_request' || ++this.#failures >= failuresMax) throw error
         this.#host = undefined
         this.#isFollowing = false
-        if (host !== undefined) this.#avoided.set(host.name, performance.now() + avoidedMs)
-        await paused(Math.min(againMsMax, againMsMin * 2 ** this.#failures), signal)
+        if (host !== undefined) this.#avoided.set(host.name, performance.now() + avoidHostMs)
+        await sleep(Math.min(retryMsMax, retryMsMin * 2 ** this.#failures), signal)
       }
     }
     return undefined
   }
 
-  /** Stays with a host while it answers, because it remembers what it has delivered. */
-  #choose(): HostView | undefined {
+  /** Stays with a host as long as it answers, because that host remembers what it has delivered. */
+  #chooseHost(): HostView | undefined {
     const reachable = (this.#core.view?.hosts ?? []).filter(isReachable)
-    if (this.#terms.share !== undefined) return this.#meetingPlace(reachable, this.#terms.share.group)
+    if (this.#options.share !== undefined) return this.#meetingPlace(reachable, this.#options.share.group)
     const same = reachable.find(({ name }) => name === this.#host)
     const host = same ?? reachable[Math.floor(Math.random() * reachable.length)]
     this.#host = host?.name
     return host
   }
 
-  /** All members of a group choose the same host, as far as they see the same ones. */
+  /** All members of a group choose the same host, provided that they see the same hosts. */
   #meetingPlace(reachable: readonly HostView[], group: string): HostView | undefined {
     const nowMs = performance.now()
     const answering = reachable.filter(({ name }) => (this.#avoided.get(name) ?? 0) < nowMs)
@@ -106,7 +109,7 @@ export class FeedReader {
   }
 }
 
-function paused(ms: number, signal: AbortSignal | undefined): Promise<void> {
+function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise(resolve => {
     const done = (): void => {
       clearTimeout(timer)

@@ -10,7 +10,7 @@ const timeoutMsMin = 10_000
 
 type Ask = (name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number) => Promise<unknown>
 
-/** The keys of a bucket, page by page. @param timeoutMs of the client, unless the options have one */
+/** Lists the keys of a bucket, page by page. @param timeoutMs the client's timeout, used unless the options set one */
 export async function* listedKeys(
   admin: Ask,
   bucket: string,
@@ -31,7 +31,7 @@ export async function* listedKeys(
   }
 }
 
-/** @throws {StoreError} it is not a key */
+/** @throws {StoreError} the bound is not a valid key */
 function boundOf(bucket: string, name: 'from' | 'to', key: StoreKey | undefined): Readonly<Record<string, string>> {
   if (key === undefined) return {}
   keyIn(bucket, key)

@@ -13,8 +13,8 @@ const waitingMax = 1_024
 const heapMbMax = 256
 
 /**
- * Calls merge functions, with a time limit. Those of a module run in a thread of their own, which is ended if they take too long. A
- * function of this program runs here, so the limit only applies while it waits for something.
+ * Calls merge functions with a time limit. A function from a module runs in a separate thread, which is terminated if the call
+ * takes too long. A function passed directly runs in this thread, so the limit only applies while it awaits something.
  */
 export class MergeCalls {
   #pool: Promise<JobPool> | undefined = undefined
@@ -23,7 +23,7 @@ export class MergeCalls {
   async call(source: MergeSource<never>, values: readonly unknown[], timeoutMs: number): Promise<unknown> {
     const merged = await (source instanceof URL
       ? this.#callModule(source, values, timeoutMs)
-      : inTime(source as unknown as MergeFunction<unknown>, values, timeoutMs))
+      : callWithTimeout(source as unknown as MergeFunction<unknown>, values, timeoutMs))
     if (merged === undefined) throw new Error('it returned undefined: return the merged value, or null')
     return merged
   }
@@ -48,13 +48,13 @@ export function checkSource(source: unknown): void {
     throw badRequest('merge is neither a function nor the URL of a module whose default export is one')
 }
 
-async function inTime(merge: MergeFunction<unknown>, values: readonly unknown[], timeoutMs: number): Promise<unknown> {
+async function callWithTimeout(merge: MergeFunction<unknown>, values: readonly unknown[], timeoutMs: number): Promise<unknown> {
   let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
+  const timedOut = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(tookTooLong(timeoutMs)), timeoutMs)
   })
   try {
-    return await Promise.race([merge(values), late])
+    return await Promise.race([merge(values), timedOut])
   } finally {
     clearTimeout(timer)
   }

@@ -1,7 +1,7 @@
 import type { MergeCalls, MergeSource } from './merge-function.ts'
 import type { StoreKey } from './store-key.ts'
 
-/** What a merge function makes of the concurrent values of one key. */
+/** The result of trying a merge function on the concurrent values of one key. */
 export interface MergeTrial<T> {
   readonly key: StoreKey
   /** Newest first. */
@@ -15,11 +15,11 @@ export interface MergeTrial<T> {
 export interface TrialOptions {
   /** Only keys that begin with this text. */
   readonly prefix?: string | undefined
-  /** Longest time for one call, in milliseconds; default 1,000. */
+  /** Time limit for one call, in milliseconds; default 1,000. */
   readonly timeoutMs?: number | undefined
 }
 
-/** Keys that a trial reads at once. */
+/** Number of keys that a trial reads at once. */
 export const trialPageKeys = 128
 
 export async function* pagesOf<I>(items: AsyncIterable<I>, pageMax: number): AsyncGenerator<readonly I[]> {
@@ -35,7 +35,7 @@ export async function* pagesOf<I>(items: AsyncIterable<I>, pageMax: number): Asy
 
 /**
  * Calls a merge function several times for one key, and writes nothing.
- * @param bytesOf the value as it would be stored; throws if that is not possible
+ * @param bytesOf encodes a value as it would be stored; throws if it cannot be encoded
  */
 export async function trialOf<T>(
   calls: MergeCalls,
@@ -49,10 +49,10 @@ export async function trialOf<T>(
   try {
     const merged = await run(values)
     const bytes = Buffer.from(bytesOf(merged))
-    const is = async (given: readonly T[]) => bytes.equals(bytesOf(await run(given)))
-    // Clients would overwrite each other's result again and again.
-    if (!(await is(values))) return { key, values, merged, problem: 'it returns another value each time' }
-    if (!(await is(values.toReversed())))
+    const givesSameResult = async (given: readonly T[]) => bytes.equals(bytesOf(await run(given)))
+    // If the result varied, clients would keep overwriting each other's results.
+    if (!(await givesSameResult(values))) return { key, values, merged, problem: 'it returns another value each time' }
+    if (!(await givesSameResult(values.toReversed())))
       return { key, values, merged, problem: 'it returns another value if the values come in another order' }
     return { key, values, merged }
   } catch (error) {

@@ -6,7 +6,7 @@ import { bad, checkNames, wholeNumber } from './operation-options.ts'
 import type { StoreKey } from './store-key.ts'
 
 export interface ResolverOptions {
-  /** Longest time for one call, in milliseconds; default 1,000. */
+  /** Time limit for one call, in milliseconds; default 1,000. */
   readonly timeoutMs?: number | undefined
   /** Called if the function failed, or its result cannot be stored. The read then returns the concurrent values. */
   readonly onFailure?: ((failure: MergeFailure) => void) | undefined
@@ -19,10 +19,10 @@ export interface MergeFailure {
   readonly error: Error
 }
 
-/** How long a client relies on what it knows of a bucket. */
+/** How long a client caches the `merge` property of a bucket. */
 const keptMs = 10_000
 const bucketsMax = 1_024
-/** Rounds of merging and writing for one read, while other clients keep writing. */
+/** Maximum number of merge-and-write rounds for one read, if other clients keep writing. */
 const roundsMax = 3
 
 /** A registered merge function. */
@@ -33,7 +33,7 @@ export interface Resolver {
   readonly onFailure: ResolverOptions['onFailure']
 }
 
-/** What merging a key needs from its bucket. */
+/** A key to merge, with the bucket operations that the merge needs. */
 export interface MergedKey<T> {
   readonly bucket: string
   readonly key: StoreKey
@@ -42,25 +42,25 @@ export interface MergedKey<T> {
   read(): Promise<Found<T> | undefined>
 }
 
-/** The merge functions of a program, by name. A bucket names its own in the property `merge`. */
+/** The merge functions of a program, by name. A bucket selects one with its `merge` property. */
 export class Resolvers {
   readonly calls = new MergeCalls()
   merged = 0
   failed = 0
-  readonly #named = new Map<string, Resolver>()
+  readonly #byName = new Map<string, Resolver>()
   readonly #ofBuckets = new Map<string, { readonly name: Promise<string>; readonly untilMs: number }>()
   readonly #mergeOf: (bucket: string) => Promise<string>
   readonly #nowMs: () => number
 
-  /** @param mergeOf asks the cluster for the property of a bucket; '' if it has none */
+  /** @param mergeOf asks the cluster for a bucket's `merge` property; returns '' if it is not set */
   constructor(mergeOf: (bucket: string) => Promise<string>, nowMs: () => number) {
     this.#mergeOf = mergeOf
     this.#nowMs = nowMs
   }
 
-  /** Without one, reads need not ask for the properties of their bucket. */
+  /** Whether any merge function is registered. If none is, reads need not fetch the properties of their bucket. */
   get isAny(): boolean {
-    return this.#named.size > 0
+    return this.#byName.size > 0
   }
 
   /** @throws {BadRequest} */
@@ -71,48 +71,48 @@ export class Resolvers {
     checkNames(options, ['timeoutMs', 'onFailure'])
     const { timeoutMs = mergeTimeoutMsDefault, onFailure } = options
     if (onFailure !== undefined && typeof onFailure !== 'function') throw bad('onFailure', onFailure, 'a function')
-    this.#named.set(name, { name, source, timeoutMs: wholeNumber('timeoutMs', timeoutMs, 1, mergeTimeoutMsMax), onFailure })
+    this.#byName.set(name, { name, source, timeoutMs: wholeNumber('timeoutMs', timeoutMs, 1, mergeTimeoutMsMax), onFailure })
   }
 
-  /** The function for a bucket; undefined if it names none, or one that this program does not have. */
+  /** The merge function for a bucket; undefined if the bucket names none, or names one that this program has not registered. */
   async of(bucket: string): Promise<Resolver | undefined> {
     if (!this.isAny) return undefined
     let known = this.#ofBuckets.get(bucket)
     if (known === undefined || known.untilMs <= this.#nowMs()) {
       if (this.#ofBuckets.size >= bucketsMax) this.#ofBuckets.clear()
-      // A program without the right to ask gets the concurrent values.
+      // If the program may not read the bucket's properties, it gets the concurrent values.
       known = { name: this.#mergeOf(bucket).catch(() => ''), untilMs: this.#nowMs() + keptMs }
       this.#ofBuckets.set(bucket, known)
     }
-    return this.#named.get(await known.name)
+    return this.#byName.get(await known.name)
   }
 
-  /** Merges concurrent values and writes the result back. @returns what the key holds then */
-  async merge<T>(at: MergedKey<T>, first: Found<T>): Promise<Found<T> | undefined> {
-    const resolver = await this.of(at.bucket)
+  /** Merges concurrent values and writes the result back. @returns what the key holds afterwards */
+  async merge<T>(target: MergedKey<T>, first: Found<T>): Promise<Found<T> | undefined> {
+    const resolver = await this.of(target.bucket)
     if (resolver === undefined) return first
     let found: Found<T> | undefined = first
     for (let round = 0; found !== undefined && found.siblings.length > 1 && round < roundsMax; round++) {
       const values = found.siblings.map(({ value }) => value)
       try {
         const value = (await this.calls.call(resolver.source, values, resolver.timeoutMs)) as T
-        const isWritten = await this.#write(at, value, found)
+        const isWritten = await this.#write(target, value, found)
         // Too few hosts can take the write: the next read merges again.
         if (!isWritten) return { ...found, value, siblings: [{ ...found.siblings[0]!, value }] }
       } catch (error) {
         this.failed++
-        resolver.onFailure?.({ resolver: resolver.name, bucket: at.bucket, key: at.key, error: error as Error })
+        resolver.onFailure?.({ resolver: resolver.name, bucket: target.bucket, key: target.key, error: error as Error })
         return found
       }
-      found = await at.read()
+      found = await target.read()
     }
     return found
   }
 
   /** @returns false if the cluster could not store it now @throws {StoreError} the value cannot be stored */
-  async #write<T>(at: MergedKey<T>, value: T, found: Found<T>): Promise<boolean> {
+  async #write<T>(target: MergedKey<T>, value: T, found: Found<T>): Promise<boolean> {
     try {
-      await at.write(value, found)
+      await target.write(value, found)
       this.merged++
       return true
     } catch (error) {

@@ -3,12 +3,12 @@ import { stampsId } from '../../model/consistent/shown-value.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import type { Request } from './request.ts'
 
-/** Number of buckets that are remembered. */
+/** Maximum number of buckets to remember. */
 const bucketsMax = 1024
 
 /**
- * Consistent buckets, as far as replies have shown. The first owner of a key decides there, so requests go to it directly, and no
- * other owner is asked what it holds.
+ * The buckets that replies have shown to be consistent. In such a bucket the first owner of a key decides, so requests go
+ * directly to it and no other owner is queried.
  */
 export class VotedBuckets {
   readonly #names = new Set<string>()
@@ -17,7 +17,7 @@ export class VotedBuckets {
     return this.#names.size > 0 && to === undefined && this.#names.has(bucketOf((message as StoreRequest).key))
   }
 
-  /** A write was acknowledged. Contexts of consistent buckets have an id of their own. */
+  /** Called when a write is acknowledged. A special vnode id in its context shows that the bucket is consistent. */
   written({ message }: Request, { context }: Written): void {
     if (context.vector[0] === stampsId) this.add((message as StoreRequest).key)
   }

@@ -13,7 +13,7 @@ const text = { type: 'string' }
 const whole = { type: 'integer' }
 const number = { type: 'number' }
 const host = { type: 'string', description: 'Default: this host' }
-const named = {
+const actorRoute = {
   tags: ['cluster'],
   params: {
     type: 'object',
@@ -66,7 +66,7 @@ const changed = jsonReply('The actor after the change', {
 
 const describe = {
   show: {
-    ...named,
+    ...actorRoute,
     summary: 'One actor: its state, mailbox and last crashes',
     querystring: { type: 'object', properties: { host } },
     response: {
@@ -84,7 +84,7 @@ const describe = {
     }
   },
   watch: {
-    ...named,
+    ...actorRoute,
     summary: 'Watch the messages that an actor handles, for a limited time',
     querystring: {
       type: 'object',
@@ -103,7 +103,7 @@ const describe = {
     response: { 202: watched, 400: problem, 404: problem, 409: problem }
   },
   watched: {
-    ...named,
+    ...actorRoute,
     summary: 'What the last watch of an actor has seen; kept for a minute',
     querystring: {
       type: 'object',
@@ -112,13 +112,13 @@ const describe = {
     response: { 200: watched, 400: problem, 404: problem }
   },
   restart: {
-    ...named,
+    ...actorRoute,
     summary: 'Restart an actor, with those that depend on it',
     querystring: { type: 'object', properties: { host } },
     response: { 200: changed, 400: problem, 404: problem, 503: problem }
   },
   suspend: {
-    ...named,
+    ...actorRoute,
     summary: 'Suspend an actor for a limited time: its messages wait, up to the limit of its mailbox',
     querystring: {
       type: 'object',
@@ -131,7 +131,7 @@ const describe = {
     response: { 200: changed, 400: problem, 404: problem, 503: problem }
   },
   resume: {
-    ...named,
+    ...actorRoute,
     summary: 'End the suspension of an actor',
     querystring: { type: 'object', properties: { host } },
     response: { 200: changed, 400: problem, 404: problem }
@@ -145,7 +145,7 @@ interface Asked {
 
 const path = '/api/v1/actors/:actor'
 
-/** `/api/v1/actors/{actor}`: single actors of any host. */
+/** `/api/v1/actors/{actor}`: inspects and controls a single actor on any host. */
 export function actorRoutes(app: FastifyInstance, door: Door): void {
   viewRoutes(app, door)
   changeRoutes(app, door)
@@ -160,8 +160,8 @@ function viewRoutes(app: FastifyInstance, { admin }: Door): void {
 
   app.post<Asked>(`${path}/watch`, { schema: describe.watch }, async ({ params, query }, reply) => {
     const asked = textsOf(query, ['host', 'seconds', 'messages'])
-    const begun = await admin.actor.watch(admin.hostNamed(asked['host']), params.actor, asked['seconds'], asked['messages'])
-    return reply.code(202).header('content-type', json).send(JSON.stringify(begun))
+    const started = await admin.actor.watch(admin.hostNamed(asked['host']), params.actor, asked['seconds'], asked['messages'])
+    return reply.code(202).header('content-type', json).send(JSON.stringify(started))
   })
 
   app.get<Asked>(`${path}/watch`, { schema: describe.watched }, async ({ params, query }, reply) => {

@@ -5,7 +5,10 @@ import { type Fault, fault } from '../../model/fault.ts'
 /** The client behind a request. */
 export interface Caller {
   readonly access: Access
-  /** @param keys a key, or the beginning of several, as `keyOf` returns them @returns the reason for a refusal, which is noted */
+  /**
+   * @param keys a key or a key prefix, as `keyOf` returns it
+   * @returns why access is refused, or undefined if it is allowed. A refusal is recorded in the audit
+   */
   refusal(use: KeyUse, keys: string): Fault | undefined
 }
 
@@ -15,10 +18,10 @@ declare module 'fastify' {
   }
 }
 
-/** Holds the cluster's token, or needs none. */
+/** A caller that holds the cluster's token, or needs none. */
 export const trustedCaller: Caller = Object.freeze({ access: fullAccess, refusal: () => undefined })
 
-/** @param refused is called for each request with keys that the user may not use */
+/** @param refused is called once for each request that names keys that the user may not use */
 export function userCaller(access: Access, refused: () => void): Caller {
   let isNoted = false
   return {

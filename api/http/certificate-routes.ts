@@ -21,7 +21,7 @@ const describe = {
   }
 }
 
-const none = fault(
+const noCertificate = fault(
   'bad_request',
   'this connection has shown no certificate of a user: create one with carillon certificates DIR --user NAME'
 )
@@ -31,7 +31,7 @@ export function certificateRoutes(app: FastifyInstance, gate: Gate, cluster: str
   app.get('/api/v1/access/token', { schema: describe }, (request, reply) => {
     const certificate = certificateIn(request.raw, cluster)
     const token = certificate === undefined ? undefined : gate.tokenFor(certificate)
-    if (certificate === undefined || token === undefined) return sendFault(reply, none)
+    if (certificate === undefined || token === undefined) return sendFault(reply, noCertificate)
     const { user } = certificate
     const body = JSON.stringify({ user, login: certificateLogin(user), token })
     return reply.header('content-type', 'application/json; charset=utf-8').send(body)

@@ -12,14 +12,16 @@ import { describeChanges } from './bucket-schemas.ts'
 import type { Door } from './door.ts'
 import { sendFault } from './problem.ts'
 
-/** A quiet stream gets its position this often, which also keeps proxies from closing it. */
+/** How often an idle stream is sent its position. This also keeps proxies from closing it. */
 const quietMs = 15_000
-/** A reader that takes nothing for this long is disconnected. It can continue from the last id that it saw. */
+/** A reader that reads nothing for this long is disconnected. It can continue from the last id that it saw. */
 const stuckMs = 30_000
-/** Hosts that may fail in a row before the stream ends, and before it begins. */
+/** Maximum number of consecutive host failures: for a running stream, and for one that is starting. */
 const failuresMax = 20
-const failuresMaxFirst = 4
-/** With longer positions, only the last change of a reply has one. Those before it keep the id of the reply before. */
+const initialFailuresMax = 4
+/**
+ * If a position is longer than this, only the last change of a reply gets an id. The others keep the id of the previous reply.
+ */
 const idCharactersMax = 2_000
 
 type InBucket = { Params: { bucket: string } }
@@ -35,8 +37,8 @@ export function changeRoutes(app: FastifyInstance, { admin, core, settings, log 
     '/api/v1/buckets/:bucket/changes',
     { schema: describeChanges, exposeHeadRoute: false },
     async (request, reply) => {
-      const terms = termsOf(request)
-      if (isFault(terms)) return sendFault(reply, terms)
+      const feedOptions = feedOptionsOf(request)
+      if (isFault(feedOptions)) return sendFault(reply, feedOptions)
       if (streams.size >= settings.eventStreamsMax) {
         const detail = `${streams.size} change streams are open, which is the limit: close one, or use another host`
         return sendFault(reply, fault('overloaded', detail, { limit: settings.eventStreamsMax, size: streams.size }))
@@ -45,10 +47,10 @@ export function changeRoutes(app: FastifyInstance, { admin, core, settings, log 
       streams.add(ended)
       reply.raw.once('close', () => ended.abort())
       try {
-        const reader = new FeedReader(core, { ...terms, preferredHost: admin.hostNamed() })
-        const first = await reader.next(0, failuresMaxFirst, ended.signal)
+        const reader = new FeedReader(core, { ...feedOptions, preferredHost: admin.hostNamed() })
+        const first = await reader.next(0, initialFailuresMax, ended.signal)
         if (first === undefined) return reply.hijack()
-        await send(begin(reply), reader, first, ended)
+        await send(openStream(reply), reader, first, ended)
       } catch (error) {
         if (!reply.sent) throw error
         // The reader continues from its last id, at this host or another one.
@@ -81,7 +83,7 @@ async function send(stream: ServerResponse, reader: FeedReader, first: ChangesPu
   }
 }
 
-function begin(reply: FastifyReply): ServerResponse {
+function openStream(reply: FastifyReply): ServerResponse {
   reply.hijack()
   const stream = reply.raw
   for (const [name, value] of Object.entries(reply.getHeaders())) if (value !== undefined) stream.setHeader(name, value)
@@ -92,7 +94,7 @@ function begin(reply: FastifyReply): ServerResponse {
 
 function framesOf({ gap, changes, isCurrent, position, positionWithin }: ChangesPulled): string {
   const frames: string[] = []
-  // Without an id, so that a reader that reconnects before the next change gets the notice of the gap again.
+  // The gap event has no id, so a reader that reconnects before the next change receives it again.
   if (gap !== undefined) frames.push(`event: gap\ndata: ${JSON.stringify({ why: gap })}\n\n`)
   for (const [at, change] of changes.entries()) {
     const isLast = at === changes.length - 1
@@ -100,12 +102,12 @@ function framesOf({ gap, changes, isCurrent, position, positionWithin }: Changes
     frames.push(`${isLast || id.length <= idCharactersMax ? `id: ${id}\n` : ''}data: ${changeText(change)}\n\n`)
   }
   if (isCurrent) frames.push(`event: current\nid: ${position}\ndata: {}\n\n`)
-  // An id without data is no event, but the reader remembers it.
+  // An id without data is not an event, but the reader remembers it.
   else if (changes.length === 0) frames.push(`id: ${position}\n\n`)
   return frames.join('')
 }
 
-function termsOf(request: FastifyRequest<InBucket>): { bucket: string; prefix: string; since: string } | Fault {
+function feedOptionsOf(request: FastifyRequest<InBucket>): { bucket: string; prefix: string; since: string } | Fault {
   const { bucket } = request.params
   const wrong = bucketFault(bucket)
   if (wrong !== undefined) return wrong
@@ -122,7 +124,7 @@ function termsOf(request: FastifyRequest<InBucket>): { bucket: string; prefix: s
   const [size, limit] = [prefix.length, limits.keyBytesMax]
   if (size > limit)
     return fault('too_large', `prefix has ${size} bytes, over the limit of ${limit} for a key: shorten it`, { limit, size })
-  // A browser that reconnects sends the last id that it saw, and the same address as before.
+  // A browser that reconnects sends the last id that it saw, and the same URL as before.
   const last = request.headers['last-event-id']
   const since = typeof last === 'string' && last !== '' ? last : String(given['since'] ?? '')
   return { bucket, prefix: prefix.latin1Slice(), since }

@@ -11,7 +11,7 @@ declare module 'fastify' {
 const nameHeader = 'carillon-client'
 const nameCharactersMax = 64
 
-/** Counts the load of each client: by the name in its header `Carillon-Client`, otherwise by its address. */
+/** Counts the load of each client. A client is identified by its `Carillon-Client` header, or else by its address. */
 export function countClients(app: FastifyInstance, clients: LoadCounts): void {
   app.decorateRequest('operations', 1)
   app.addHook('onResponse', (request, reply, done) => {
@@ -31,7 +31,7 @@ function count(clients: LoadCounts, request: FastifyRequest, reply: FastifyReply
   if (reply.statusCode >= 400 && reply.statusCode !== 404) load.errors++
 }
 
-/** Questions about the cluster itself do not count. */
+/** Requests about the cluster itself do not count. */
 function isAboutKeys(route: string | undefined): boolean {
   return route !== undefined && (route.startsWith('/api/v1/store') || route.startsWith('/api/v1/buckets/:bucket/'))
 }

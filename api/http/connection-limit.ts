@@ -3,26 +3,26 @@ import type { Socket } from 'node:net'
 import type { Log } from '../../runtime/log.ts'
 import type { Counter, Metrics } from '../../runtime/metrics.ts'
 
-/** How often connections are searched for idle ones, at most. */
-const searchMs = 1_000
+/** Minimum interval between two searches for idle connections. */
+const idleSearchIntervalMs = 1_000
 
 /**
- * Limits the open connections of the HTTP door. At the limit, a new connection takes the place of another one, so that connections
- * that only wait cannot keep others out: first of those that have not sent a whole request yet, the oldest first, then of all that
- * are idle between two requests. If every connection is busy, the new one is closed.
+ * Limits the open connections of the HTTP door. At the limit, a new connection replaces another one, so that waiting connections
+ * cannot lock clients out. The first to be closed is the oldest connection that has not yet sent a complete request. If there is
+ * none, all connections that are idle between requests are closed. If every connection is busy, the new one is closed.
  */
 export class ConnectionLimit {
-  readonly #most: number
+  readonly #limit: number
   readonly #log: Log
   readonly #closed: Readonly<Record<'waiting' | 'idle' | 'new', Counter>>
   readonly #servers = new Set<Server>()
   readonly #open = new Set<Socket>()
-  /** Connections without a whole request so far, by the address of the client. With TLS, two sockets share one. */
+  /** Connections that have not yet sent a complete request, by client address. With TLS, two sockets share one address. */
   readonly #newcomers = new Map<string, Socket>()
   #searchedAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(most: number, log: Log, metrics: Metrics) {
-    this.#most = most
+  constructor(limit: number, log: Log, metrics: Metrics) {
+    this.#limit = limit
     this.#log = log
     const counter = (what: string): Counter =>
       metrics.counter('http_connections_closed_total', 'HTTP connections that were closed because too many were open', { what })
@@ -34,11 +34,11 @@ export class ConnectionLimit {
     if (this.#servers.has(server)) return
     this.#servers.add(server)
     server.on('connection', (socket: Socket) => this.#accept(socket))
-    server.on('request', (request: IncomingMessage) => this.#heard(request))
+    server.on('request', (request: IncomingMessage) => this.#onRequest(request))
   }
 
   #accept(socket: Socket): void {
-    if (this.#open.size >= this.#most && !this.#makeRoom()) {
+    if (this.#open.size >= this.#limit && !this.#makeRoom()) {
       this.#closed.new.add()
       socket.destroy()
       return
@@ -52,8 +52,8 @@ export class ConnectionLimit {
     })
   }
 
-  /** A client that sends its body slowly stays a newcomer until the end of it. */
-  #heard(request: IncomingMessage): void {
+  /** A client that sends its body slowly stays a newcomer until the body is complete. */
+  #onRequest(request: IncomingMessage): void {
     if (this.#newcomers.size === 0) return
     const client = clientOf(request.socket)
     if (!this.#newcomers.has(client)) return
@@ -63,7 +63,7 @@ export class ConnectionLimit {
   }
 
   #makeRoom(): boolean {
-    this.#log.warn({ limit: this.#most }, 'too many HTTP connections are open: some are closed to make room for new ones')
+    this.#log.warn({ limit: this.#limit }, 'too many HTTP connections are open: some are closed to make room for new ones')
     const [oldest] = this.#newcomers
     if (oldest !== undefined) {
       this.#newcomers.delete(oldest[0])
@@ -73,13 +73,13 @@ export class ConnectionLimit {
       return true
     }
     const nowMs = performance.now()
-    if (nowMs - this.#searchedAtMs < searchMs) return false
+    if (nowMs - this.#searchedAtMs < idleSearchIntervalMs) return false
     this.#searchedAtMs = nowMs
     for (const server of this.#servers) server.closeIdleConnections()
     const before = this.#open.size
     for (const socket of this.#open) if (socket.destroyed) this.#open.delete(socket)
     this.#closed.idle.add(before - this.#open.size)
-    return this.#open.size < this.#most
+    return this.#open.size < this.#limit
   }
 }
 

@@ -7,7 +7,9 @@ import { fault } from '../../model/fault.ts'
 import { revalidated } from './cache-control.ts'
 import { sendFault } from './problem.ts'
 
-/** The same folder seen from this module in `build/api/http/`, and from the bundles in `build/deploy/bundles/`. */
+/**
+ * This path resolves to the same folder from this module in `build/api/http/` and from the bundles in `build/deploy/bundles/`.
+ */
 const folder = new URL('../../console/site/', import.meta.url)
 const pageName = 'index.html'
 
@@ -18,7 +20,7 @@ const types: Readonly<Record<string, string>> = Object.freeze({
   '.txt': 'text/plain; charset=utf-8'
 })
 
-/** The page loads only its own files, asks only its own host, and cannot be framed. */
+/** The page loads only its own files, connects only to its own host, and cannot be framed. */
 const securityPolicy = [
   "default-src 'none'",
   "script-src 'self'",
@@ -38,11 +40,11 @@ interface SiteFile {
 }
 
 /**
- * The ops console: static files, which contain no data of the cluster and so need no credentials. The page asks the other routes,
- * which do.
+ * Serves the ops console. Its static files contain no cluster data, so they need no credentials. The page gets its data from the
+ * other routes, which do need credentials.
  */
 export function consoleRoutes(app: FastifyInstance): void {
-  // Read at the first request, because most hosts never get one.
+  // The files are read on the first request, because most hosts never get one.
   let site: Promise<ReadonlyMap<string, SiteFile>> | undefined
   const send = async (request: FastifyRequest, reply: FastifyReply, name: string): Promise<FastifyReply> => {
     const file = (await (site ??= readSite())).get(name)
@@ -56,7 +58,7 @@ export function consoleRoutes(app: FastifyInstance): void {
       // All names except the page's contain a hash of the content.
       .header('cache-control', name === pageName ? revalidated : 'public, max-age=31536000, immutable')
     if (request.headers['if-none-match'] === etag) return reply.code(304).send()
-    return takesGzip(request) ? reply.header('content-encoding', 'gzip').send(zipped) : reply.send(bytes)
+    return acceptsGzip(request) ? reply.header('content-encoding', 'gzip').send(zipped) : reply.send(bytes)
   }
   const hidden = { schema: { hide: true } }
   app.get('/console', hidden, (request, reply) => send(request, reply, pageName))
@@ -82,6 +84,6 @@ function fileOf(name: string, bytes: Buffer): SiteFile {
   return { type: types[extname(name)] ?? 'application/octet-stream', bytes, zipped: gzipSync(bytes, { level: 9 }), etag }
 }
 
-function takesGzip(request: FastifyRequest): boolean {
+function acceptsGzip(request: FastifyRequest): boolean {
   return /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/.test(request.headers['accept-encoding'] ?? '')
 }

@@ -2,7 +2,7 @@ import { isFault } from '../../model/fault.ts'
 import { badRequest, errorOf } from '../client/errors.ts'
 import { jsonTextOf } from '../json-text.ts'
 
-/** @param body as Fastify has read it: bytes @throws {StoreError} it is not a JSON object */
+/** @param body the raw bytes, as read by Fastify @throws {StoreError} the body is not a JSON object */
 export function jsonOf(body: unknown): Readonly<Record<string, unknown>> {
   if (!Buffer.isBuffer(body) || body.length === 0) throw badRequest('the body is missing: send a JSON object')
   const text = jsonTextOf(body)

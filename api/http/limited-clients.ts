@@ -12,13 +12,13 @@ import type { HttpSettings } from './settings.ts'
 
 /** Probes and monitoring have to work under overload, too. */
 const unlimited = new Set(['/healthz', '/readyz', '/metrics'])
-/** They stay open until the client leaves. */
+/** Routes that stay open until the client disconnects. */
 const streams: ReadonlySet<string | undefined> = new Set(['/api/v1/events', '/api/v1/buckets/:bucket/changes'])
 const place = 'one address'
 /** A stream may end at any time. */
 const streamRetryMs = 1_000
 
-/** Limits what one user, or one address without a user, may use of this door. Does nothing without limits. */
+/** Limits each user's use of this door. Clients without a user are limited by address. Does nothing if no limits are set. */
 export function limitClients(app: FastifyInstance, settings: HttpSettings, metrics: Metrics, log: Log): void {
   const { rateLimitPerSecond: requestsPerSecond, bytesPerSecond, requestsInFlight, watchers } = settings
   const clients = new ClientLimits({
@@ -39,10 +39,10 @@ export function limitClients(app: FastifyInstance, settings: HttpSettings, metri
     const { user } = caller.access
     const isStream = streams.has(request.routeOptions.url)
     const about = { id, bytes: lengthOf(request.headers['content-length']), deadlineMs: Number.POSITIVE_INFINITY }
-    const why = clients.excess(user, ip, about, nowMs) ?? (isStream ? streamFault(request, nowMs) : undefined)
-    if (why !== undefined) {
+    const refusal = clients.excess(user, ip, about, nowMs) ?? (isStream ? streamFault(request, nowMs) : undefined)
+    if (refusal !== undefined) {
       clients.end(id, 0)
-      return sendFault(reply, why)
+      return sendFault(reply, refusal)
     }
     // A stream counts as a watcher instead.
     if (isStream) clients.end(id, 0)

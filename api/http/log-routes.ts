@@ -114,7 +114,7 @@ const describeLevels = {
   }
 }
 
-/** `/api/v1/log`: what the hosts said, and at which levels. */
+/** `/api/v1/log`: the log lines and log levels of the hosts. */
 export function logRoutes(app: FastifyInstance, { admin }: Door): void {
   app.get<{ Querystring: Query }>('/api/v1/log', { schema: describe }, async ({ query }, reply) =>
     reply.header('content-type', json).send(JSON.stringify(await admin.log.search(textsOf(query, logSearchMembers))))

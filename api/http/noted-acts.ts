@@ -5,8 +5,8 @@ import type { Audit } from '../audit/audit-trail.ts'
 import { tokenIn } from './caller.ts'
 import { pathOf } from './failures.ts'
 
-const changing: ReadonlySet<string> = new Set(['POST', 'PUT', 'PATCH', 'DELETE'])
-/** Routes that read and write keys. Everything else that changes something is an act of an operator. */
+const mutatingMethods: ReadonlySet<string> = new Set(['POST', 'PUT', 'PATCH', 'DELETE'])
+/** Routes that read and write keys. Any other request that changes something is an operator action. */
 const dataRoute = /^\/api\/v1\/(?:store|buckets\/:bucket\/(?:keys|batch))(?:\/|$)/
 const pathMax = 120
 const bodyBytesMax = 16 * 1024
@@ -14,16 +14,17 @@ const bodyBytesMax = 16 * 1024
 type Send = NonNullable<Exclude<RouteOptions['onSend'], readonly unknown[]>>
 
 /**
- * Notes each request to the routes that are added afterwards, if they change anything but data. Other routes cost nothing.
- * @param identity whether clients prove that they may ask
+ * Audits requests to routes that change anything other than data. Applies to routes added after this call. Other routes have no
+ * overhead.
+ * @param identity `token` if clients have to authenticate, `none` if the cluster is open
  */
 export function noteActs(app: FastifyInstance, audit: Audit, identity: 'token' | 'none'): void {
   app.addHook('onRoute', route => {
-    const isAct = [route.method].flat().some(method => changing.has(method)) && !dataRoute.test(route.url)
+    const isAct = [route.method].flat().some(method => mutatingMethods.has(method)) && !dataRoute.test(route.url)
     if (!isAct) return
     const note: Send = (request, reply, payload, done) => {
-      // Refusals were noted as such. Preflight requests and other methods of a known path are no acts.
-      if (changing.has(request.method) && ![401, 403, 405].includes(reply.statusCode)) {
+      // Refusals are audited separately. Preflight requests and unsupported methods on a known path are not operator actions.
+      if (mutatingMethods.has(request.method) && ![401, 403, 405].includes(reply.statusCode)) {
         const user = request.caller.access.user ?? null
         const shown = identity === 'token' && tokenIn(request.raw) === undefined ? 'certificate' : identity
         audit.act({ ...actOf(request, reply, payload), identity: shown, user })
@@ -34,7 +35,7 @@ export function noteActs(app: FastifyInstance, audit: Audit, identity: 'token' |
   })
 }
 
-/** Notes a request whose credentials are missing or wrong, or whose user may not send it. */
+/** Audits a request whose credentials are missing or wrong, or whose user may not send it. */
 export function noteRefusal(
   audit: Audit,
   { method, url, ip }: Pick<FastifyRequest, 'method' | 'url' | 'ip'>,

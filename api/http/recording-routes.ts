@@ -76,14 +76,14 @@ const describe = {
   }
 }
 
-/** `/api/v1/recording`: what actors of a host receive. */
+/** `/api/v1/recording`: records what the actors of a host receive. */
 export function recordingRoutes(app: FastifyInstance, { admin }: Door): void {
   const path = '/api/v1/recording'
 
   app.post<{ Querystring: Query }>(path, { schema: describe.begin }, async ({ query }, reply) => {
     const asked = textsOf(query, ['host', 'seconds', 'megabytes', 'actors'])
-    const begun = await admin.recordings.begin(admin.hostNamed(asked['host']), asked)
-    return reply.code(202).header('content-type', json).send(JSON.stringify(begun))
+    const started = await admin.recordings.begin(admin.hostNamed(asked['host']), asked)
+    return reply.code(202).header('content-type', json).send(JSON.stringify(started))
   })
 
   app.get<{ Querystring: Query }>(path, { schema: describe.state }, async ({ query }, reply) => {

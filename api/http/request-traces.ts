@@ -8,10 +8,10 @@ declare module 'fastify' {
   }
 }
 
-/** Reads and writes of keys. Others, such as probes, begin no trace of their own. */
+/** Routes that read and write keys. Other routes, such as probes, do not start a trace. */
 const operations = /^\/api\/v1\/(?:store|buckets)\b/
 
-/** Follows the trace of each request that has one, by `traceparent`. */
+/** Continues the trace of each request that has a `traceparent` header. */
 export function traceRequests(app: FastifyInstance, traces: DoorTraces): void {
   app.decorateRequest('trace', undefined)
   app.addHook('onRequest', (request, reply, done) => {

@@ -4,8 +4,8 @@ import type { Need } from '../../model/access/need.ts'
 export type RouteNeed = Need | 'open'
 
 /**
- * What each route needs. A route that is not listed here does not start. Routes with `keys` must get their keys from `keyIn`,
- * which checks them. HEAD needs the same as GET.
+ * The access that each route requires. A route that is not listed here fails at startup. Routes with `keys` must get their keys
+ * from `keyIn`, which checks them. HEAD needs the same as GET.
  */
 export const routeNeeds: Readonly<Record<string, RouteNeed>> = Object.freeze({
   'GET /healthz': 'open',

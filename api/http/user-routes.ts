@@ -83,7 +83,7 @@ const describe = {
   }
 }
 
-/** `/api/v1/users`: who may use the cluster, and for what. */
+/** `/api/v1/users`: manages the users of the cluster and their permissions. */
 export function userRoutes(app: FastifyInstance, { admin: { users } }: Door): void {
   const path = '/api/v1/users/:user'
 

@@ -37,8 +37,8 @@ export function isBatch({ args }: State, { subject }: Incoming): boolean {
 }
 
 /**
- * Many operations in one message, with one result each. They are sent in one turn, so that each host gets those for its keys
- * together.
+ * Serves a message with many operations, and replies with one result for each. All operations are sent in the same turn, so each
+ * host receives its share of them together.
  */
 export function serveBatch(state: State, incoming: Incoming, startedMs: number, context: DoorContext): void {
   const { subject, reply } = incoming
@@ -52,14 +52,14 @@ export function serveBatch(state: State, incoming: Incoming, startedMs: number, 
   const from = { reply, endpoint, startedMs }
   clientOf(state, reply).add(texts.length - 1, 0)
   for (const [index, text] of texts.entries()) {
-    // The first one was counted with the message.
+    // The first operation was counted with the message.
     const operation = (index === 0 ? undefined : excessOf(state, incoming, nowMs)) ?? batchOperationOf(text, terms)
     const take = (outcome: StoreReply, now: DoorContext): void => {
       addOutcome(results, index, operation as BatchOperation, outcome, now)
       if (results.isComplete) answer(state, from, results, batch, now)
     }
-    const why = isFault(operation) ? operation : begin(state, requestOf(batch, operation), { ...from, take }, context)
-    if (why !== undefined) addFault(results, index, why)
+    const refusal = isFault(operation) ? operation : begin(state, requestOf(batch, operation), { ...from, take }, context)
+    if (refusal !== undefined) addFault(results, index, refusal)
   }
   if (results.isComplete) answer(state, from, results, batch, context)
 }
@@ -77,7 +77,7 @@ function addOutcome(
 ): void {
   if (outcome.kind === 'refused') return addFault(results, index, outcome.fault)
   try {
-    // The client knows the values that it has sent, and the reply has little room.
+    // The client knows the values that it has sent, and space in the reply is limited.
     addReply(results, index, { ...operation, shownValue: '' }, outcome, context.wallMs())
   } catch (error) {
     if (!(error instanceof StoreError)) throw error
@@ -128,6 +128,6 @@ function batchOf({ args }: State, { subject, headers: sent, data }: Incoming): B
 
 /** Each operation counts towards the rate limit of its client. */
 function excessOf(state: State, { subject, reply }: Incoming, nowMs: number): Fault | undefined {
-  const { limits: ofClients } = state.args
-  return ofClients.isAny ? ofClients.excessOfMore(userBehind(state, subject, reply), processInbox(reply), nowMs) : undefined
+  const { limits: clientLimits } = state.args
+  return clientLimits.isAny ? clientLimits.excessOfMore(userBehind(state, subject, reply), processInbox(reply), nowMs) : undefined
 }

@@ -20,12 +20,12 @@ import type { DoorContext, State } from './nats-door-state.ts'
  */
 
 const waitMsDefault = 1_000
-/** How long a request is kept after its time, in case that its feed server has crashed. */
-const lateMs = 10_000
+/** How long a request is kept after its wait time has passed, in case its feed server has crashed. */
+const graceMs = 10_000
 const valueCharactersMax = limits.busMessageBytesMax - 64 * 1024
 const textEncoder = new TextEncoder()
 
-/** @returns whether the message asks for changes; it has been taken then */
+/** @returns whether the message asks for changes; if so, it has been handled */
 export function takePull(state: State, { subject, data, reply }: Incoming, context: DoorContext): boolean {
   const about = parseChangesSubject(state.args.cluster, subject)
   if (about === undefined) return false
@@ -39,12 +39,12 @@ export function takePull(state: State, { subject, data, reply }: Incoming, conte
     publish(state, reply, faultReply(asked), context)
     return true
   }
-  // It may wait for long, and counts as a watcher instead.
+  // The request may wait for a long time, so it counts as a watcher, not as a request in flight.
   state.args.limits.end(reply, 0)
   const nowMs = context.now()
   for (const [id, pull] of state.pulls) if (pull.untilMs < nowMs) state.pulls.delete(id)
   state.correlation = state.correlation >= 0xffff_ffff ? 1 : state.correlation + 1
-  state.pulls.set(state.correlation, { reply, untilMs: nowMs + asked.waitMs + lateMs })
+  state.pulls.set(state.correlation, { reply, untilMs: nowMs + asked.waitMs + graceMs })
   const hosts = state.routes?.view.hosts.filter(isReachable) ?? []
   const { share } = asked
   const host = share === undefined ? hosts.find(({ name }) => name === context.host) : meetingPlace(hosts, share.group)
@@ -52,7 +52,7 @@ export function takePull(state: State, { subject, data, reply }: Incoming, conte
   const client = clientNameOf(user ?? userBehind(state, subject, reply), processInbox(reply))
   const message: PullChanges = { kind: 'pull-changes', bucket, ...asked, client, replyTo }
   if (host === undefined) pullMissed(state, state.correlation, context)
-  else context.send(feedServerAt(host, message), message, asked.waitMs + lateMs)
+  else context.send(feedServerAt(host, message), message, asked.waitMs + graceMs)
   return true
 }
 
@@ -66,7 +66,7 @@ export function pullReplied(state: State, id: number, message: ChangesPulled | R
   return true
 }
 
-/** No feed server has got the request. */
+/** Called if the request did not reach any feed server. */
 export function pullMissed(state: State, id: number, context: DoorContext): boolean {
   const why = fault('unavailable', 'the feed of this host does not answer: try again, or use another host')
   return pullReplied(state, id, { kind: 'refused', fault: why, epoch: '' }, context)
@@ -89,16 +89,16 @@ function termsOf(data: Uint8Array): Pick<PullChanges, 'since' | 'prefix' | 'wait
   if (typeof given !== 'object' || given === null || Array.isArray(given)) return malformed
   const { since = '', prefix = '', wait_ms: waitMs = waitMsDefault, ...more } = given as Readonly<Record<string, unknown>>
   const { group, member, seen = 0, ...others } = more
-  const isWait = isWhole(waitMs, 0, limits.feedWaitMsMax)
-  if (typeof since !== 'string' || typeof prefix !== 'string' || !isWait || Object.keys(others).length > 0) return malformed
+  const isValidWait = isWhole(waitMs, 0, limits.feedWaitMsMax)
+  if (typeof since !== 'string' || typeof prefix !== 'string' || !isValidWait || Object.keys(others).length > 0) return malformed
   const terms = { since, prefix: Buffer.from(prefix, 'utf8').latin1Slice(), waitMs }
   if (group === undefined && member === undefined && seen === 0) return terms
   if (typeof group !== 'string' || typeof member !== 'string' || !Number.isSafeInteger(seen) || (seen as number) < 0)
-    return notShared
+    return malformedShare
   return { ...terms, share: { group, member, seen: seen as number } }
 }
 
-const notShared = fault(
+const malformedShare = fault(
   'bad_request',
   'a member of a group sends {"group":"…","member":"…","seen":N}: its own name, and the number of the last reply'
 )

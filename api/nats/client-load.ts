@@ -9,7 +9,7 @@ import type { PeekedList, PeekReply } from '../../actors/vnode/peek-protocol.ts'
 import type { Message } from '../../bus/bus.ts'
 import type { LoadCount } from '../../model/busiest/load-counts.ts'
 
-/** Counts the requests in a message of a TypeScript client. Owners that only confirm a record do not count the get again. */
+/** Counts the requests in a message from a TypeScript client. Owners that only confirm a record do not count the get again. */
 export function countRequest(request: StoreRequest | PeekRequest | PeekListRequest | RecallRequest, load: LoadCount): void {
   switch (request.kind) {
     case 'put':
@@ -33,7 +33,7 @@ export function valueBytesOf(message: Message): number {
   return reply.kind === 'got' || reply.kind === 'peeked' ? reply.siblings.length : 0
 }
 
-/** Whether a reply ends a request without success. After `unavailable`, the client asks another host. */
+/** Whether a reply means that the request failed. `unavailable` does not count, because the client then asks another host. */
 export function isError(message: Message): boolean {
   return message.kind === 'refused' && (message as Extract<StoreReply, { kind: 'refused' }>).fault.code !== 'unavailable'
 }

@@ -17,7 +17,7 @@ export function keysRefusal(access: Access, request: ClientRequest): Fault | und
     case 'put':
     case 'delete':
       return refusalOf(access, 'write', request.key)
-    // Names a request of the same client, without its key.
+    // A recall refers to another request from the same client, and contains no key.
     case 'recall':
       return undefined
     default:

@@ -11,12 +11,12 @@ import type { Pending, State } from './nats-door-state.ts'
  * What a session adds to a request at a NATS door.
  */
 
-/** Set for a get of a session. */
+/** Returns undefined unless the request is a get within a session. */
 export function sessionReadOf({ action, options, session }: KvRequest, view: RingView): SessionRead | undefined {
   return session === undefined || action.kind !== 'get' ? undefined : new SessionRead(session, action.key, options, view, true)
 }
 
-/** Options of the next attempt. */
+/** Options for the next attempt. */
 export function optionsOf({ read, request: { action, options, session } }: Omit<Pending, 'correlation'>): QuorumOptions {
   if (read !== undefined) return read.options
   return session === undefined || action.kind === 'get' ? options : writeOptionsOf(options)

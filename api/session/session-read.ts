@@ -9,9 +9,9 @@ import { emptySiblings, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { epochOf, standInEpochs, uidOf } from '../../model/version-vector.ts'
 
-/** Pause before the owners are asked once more, in milliseconds. It doubles each time. */
+/** Pause before the owners are asked again, in milliseconds. It doubles each time. */
 const pauseMsMin = 50
-/** Reads of a key for one request, with pauses of 750 ms in all. */
+/** Maximum number of reads for one request. The pauses between them add up to 750 ms. */
 const readsMax = 11
 
 interface Owner {
@@ -19,7 +19,7 @@ interface Owner {
   readonly uid: number
 }
 
-/** The number by which sessions know a datacenter. */
+/** The number that identifies a datacenter in sessions. */
 export function datacenterOf({ hosts }: RingView): number {
   return 1 + (hash32(Buffer.from(hosts[0]?.dc ?? '', 'utf8'), 0) % 0xfffe)
 }
@@ -29,9 +29,9 @@ function ownersOf({ hosts, owners, partitions }: RingView, key: Key): readonly O
 }
 
 /**
- * One read of a session. It goes on until a reply covers what the session has seen of the key: first as the client asked for it, then
- * with the bucket's own R, then with all owners, and then both again after a pause, because a host may be delivering what it kept for
- * others. If the first reply is sufficient, as with strict quorums, nothing else is asked.
+ * One read within a session. It is retried until a reply covers what the session has seen of the key. The first attempt uses the
+ * client's options, the next the bucket's own R, and the next all owners. The last two are then repeated after a pause, because a
+ * host may still be delivering hints. If the first reply is sufficient, as with strict quorums, no further read is made.
  */
 export class SessionRead {
   readonly #session: Session
@@ -40,15 +40,15 @@ export class SessionRead {
   readonly #owners: readonly Owner[]
   readonly #datacenter: number
   readonly #replicas: number
-  readonly #asked: QuorumOptions
-  readonly #first: QuorumOptions
-  /** Owners that have to be among those that answer. */
-  readonly #hosts: readonly Owner[]
+  readonly #clientOptions: QuorumOptions
+  readonly #firstOptions: QuorumOptions
+  /** Owners whose answers are required. */
+  readonly #requiredOwners: readonly Owner[]
   #reads = 0
 
   /**
-   * @param isCoordinated whether a coordinator serves the first read anyway; then it also says who answered. A client that asks the
-   * owners itself only needs to know that in rare cases
+   * @param isCoordinated whether a coordinator serves the first read anyway. If so, it also reports which hosts answered. A
+   * client that asks the owners directly rarely needs to know that
    */
   constructor(session: Session, key: Key, asked: QuorumOptions, view: RingView, isCoordinated: boolean) {
     this.#session = session
@@ -57,28 +57,32 @@ export class SessionRead {
     this.#owners = ownersOf(view, key)
     this.#datacenter = datacenterOf(view)
     this.#replicas = view.replicas
-    this.#asked = asked
-    this.#hosts = this.#isWhole || this.#isAbroad ? [] : this.#owners.filter(owner => this.#mayKeep(owner))
-    this.#first = isCoordinated || this.#hosts.length > 0 ? { ...asked, receipt: true } : asked
+    this.#clientOptions = asked
+    this.#requiredOwners =
+      this.#isWhole || this.#spansDatacenters ? [] : this.#owners.filter(owner => this.#mayBeSoleHolder(owner))
+    this.#firstOptions = isCoordinated || this.#requiredOwners.length > 0 ? { ...asked, receipt: true } : asked
   }
 
-  /** Options of the next read. */
+  /** Options for the next read. */
   get options(): QuorumOptions {
-    if (this.#reads === 0) return this.#first
-    const { sloppy } = this.#asked
+    if (this.#reads === 0) return this.#firstOptions
+    const { sloppy } = this.#clientOptions
     // If certain owners have to answer, ask all of them first.
-    const asksAll = (this.#reads % 2 === 1) === this.#hosts.length > 0
+    const asksAll = (this.#reads % 2 === 1) === this.#requiredOwners.length > 0
     if (asksAll) return { level: 'all', sloppy, receipt: true }
-    return { level: this.#isAbroad ? 'each_quorum' : undefined, sloppy, receipt: true }
+    return { level: this.#spansDatacenters ? 'each_quorum' : undefined, sloppy, receipt: true }
   }
 
-  /** Notes the reply in the session if it covers it. @returns the reply for the client; undefined if it has to read again */
+  /**
+   * Records the reply in the session if it covers what the session has seen.
+   * @returns the reply for the client; undefined if another read is needed
+   */
   take(got: Got): Got | undefined {
     const siblings = got.siblings.length === 0 ? emptySiblings : decodeSiblings(got.siblings)
     if (!this.#covers(got, siblings)) return undefined
     const isHeld = this.#isQuorum(got) && got.differed !== true
     this.#session.read(this.#mark, siblings, isHeld ? undefined : this.#keeperOf(got, siblings), this.#datacenter)
-    return this.#asked.receipt === true || got.receipt === undefined ? got : { ...got, receipt: undefined }
+    return this.#clientOptions.receipt === true || got.receipt === undefined ? got : { ...got, receipt: undefined }
   }
 
   /** @returns milliseconds to wait before the next read; undefined if there should be none */
@@ -88,7 +92,7 @@ export class SessionRead {
     return this.#reads > 2 && this.#reads % 2 === 1 ? pauseMsMin * 2 ** ((this.#reads - 3) / 2) : 0
   }
 
-  /** Whether a refusal ends the read. Those of further reads may only mean that fewer owners can be reached. */
+  /** Whether a refusal ends the read. On a retry, a refusal may only mean that fewer owners can be reached. */
   isFinal({ code }: Fault): boolean {
     return this.#reads === 0 || (code !== 'quorum_unavailable' && code !== 'timeout')
   }
@@ -103,11 +107,11 @@ export class SessionRead {
   #covers(got: Got, { context, versions }: Siblings): boolean {
     const { receipt, strength } = got
     const hasAnswered = ({ name }: Owner): boolean => receipt?.acks.some(({ host }) => host === name) === true
-    if (this.#isOutOfReach || !this.#hosts.every(hasAnswered)) return false
+    if (this.#isOutOfReach || !this.#requiredOwners.every(hasAnswered)) return false
     const needsQuorum = !this.#isWhole && this.#session.forgotten.isOnQuorum
     if (needsQuorum && !this.#isQuorum(got) && !this.#isWeakBucket(got)) return false
-    // Only who answered tells whether an owner has such a version.
-    if (strength !== 'strong' && receipt === undefined && versions.some(isOfStandIn)) return false
+    // Only the receipt, which lists the hosts that answered, shows whether an owner has a version written by a stand-in.
+    if (strength !== 'strong' && receipt === undefined && versions.some(isFromStandIn)) return false
     const dots = this.#seen?.dots ?? []
     if (dots.every(({ vnode, counter }) => covers(context, vnode, counter))) return true
     // Deletes are forgotten once all owners have seen them.
@@ -118,52 +122,52 @@ export class SessionRead {
     return this.#seen?.isWhole === true
   }
 
-  /** Whether every write that a quorum of owners has is covered. */
+  /** Whether the reply covers every write that a quorum of owners holds. */
   #isQuorum({ strength }: Got): boolean {
     const { level, replicas } = this.options
-    if (strength !== 'strong' || (this.#isAbroad && level !== 'each_quorum')) return false
+    if (strength !== 'strong' || (this.#spansDatacenters && level !== 'each_quorum')) return false
     return replicas === undefined ? level !== 'one' : replicas > this.#replicas / 2
   }
 
   /** In a bucket with R + W ≤ N, replies never promise that a quorum has the write. */
   #isWeakBucket({ strength, receipt }: Got): boolean {
     const { level, replicas } = this.options
-    const isUsual = level === undefined && replicas === undefined && !this.#isAbroad
-    return strength === 'weak' && isUsual && receipt?.acks.every(isOwner) === true
+    const usesBucketDefaults = level === undefined && replicas === undefined && !this.#spansDatacenters
+    return strength === 'weak' && usesBucketDefaults && receipt?.acks.every(isOwner) === true
   }
 
-  /** Whether no read here can show that it covers what the session has forgotten. */
+  /** Whether it is impossible for a read in this datacenter to prove that it covers what the session has forgotten. */
   get #isOutOfReach(): boolean {
     const { isAway, hosts, isAnywhere } = this.#session.forgotten
-    return !this.#isWhole && (isAway || (this.#isAbroad && (hosts !== 0 || isAnywhere)))
+    return !this.#isWhole && (isAway || (this.#spansDatacenters && (hosts !== 0 || isAnywhere)))
   }
 
   /** Whether the session has seen something in another datacenter. */
-  get #isAbroad(): boolean {
+  get #spansDatacenters(): boolean {
     const { datacenter } = this.#session.forgotten
     return datacenter !== 0 && datacenter !== this.#datacenter
   }
 
   /** Whether this owner may be the only one with something that the session has forgotten. */
-  #mayKeep({ uid }: Owner): boolean {
+  #mayBeSoleHolder({ uid }: Owner): boolean {
     const { hosts, isAnywhere } = this.#session.forgotten
     return isAnywhere || (hosts & (1 << hostNumber(uid))) !== 0
   }
 
   #keeperOf({ receipt, differed }: Got, { versions }: Siblings): Keeper {
-    const isAway = receipt?.acks.every(isOwner) !== true && versions.some(isOfStandIn)
-    if (differed === true || receipt === undefined) return { host: minterOf(versions, this.#owners), isAway }
+    const isAway = receipt?.acks.every(isOwner) !== true && versions.some(isFromStandIn)
+    if (differed === true || receipt === undefined) return { host: writerOf(versions, this.#owners), isAway }
     const first = this.#owners.find(({ name }) => receipt.acks.some(({ host }) => host === name))
     return { host: first === undefined ? anyOwner : hostNumber(first.uid), isAway }
   }
 }
 
-/** Options for a write of a session: the receipt tells which host has it for certain. */
+/** Options for a write of a session: the receipt shows which host is certain to have the write. */
 export function writeOptionsOf(asked: QuorumOptions): QuorumOptions {
   return asked.receipt === true ? asked : { ...asked, receipt: true }
 }
 
-/** Notes a write of the session. @param asked as the client asked for it @returns the reply for the client */
+/** Records a write in the session. @param asked the client's options @returns the reply for the client */
 export function noteWrite(
   session: Session,
   write: { readonly key: Key; readonly context: Written['context'] | undefined },
@@ -188,15 +192,15 @@ function isOwner({ role }: Receipt['acks'][number]): boolean {
   return role === 'primary'
 }
 
-/** The owner that wrote all of these versions, and so has them. */
-function minterOf(versions: Siblings['versions'], owners: readonly Owner[]): number {
+/** The owner that wrote all of these versions, and therefore has them; `anyOwner` if there is no such owner. */
+function writerOf(versions: Siblings['versions'], owners: readonly Owner[]): number {
   const uids = new Set(versions.map(({ vnode }) => uidOf(vnode)))
   const [uid] = uids
-  const isKnown = uids.size === 1 && !versions.some(isOfStandIn) && owners.some(owner => owner.uid === uid)
+  const isKnown = uids.size === 1 && !versions.some(isFromStandIn) && owners.some(owner => owner.uid === uid)
   return isKnown && uid !== undefined ? hostNumber(uid) : anyOwner
 }
 
 /** Whether the version was written by a host that stood in for all owners. */
-function isOfStandIn({ vnode }: { readonly vnode: number }): boolean {
+function isFromStandIn({ vnode }: { readonly vnode: number }): boolean {
   return epochOf(vnode) >= standInEpochs
 }

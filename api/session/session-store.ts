@@ -9,7 +9,7 @@ import { datacenterOf, noteWrite, SessionRead, writeOptionsOf } from './session-
 export interface SessionTerms {
   /** Whether a coordinator serves all reads: see `SessionRead`. */
   readonly isCoordinated: boolean
-  /** Keys that the session lists; beyond them the oldest are forgotten. */
+  /** Maximum number of keys that the session tracks. Beyond that, the oldest are forgotten. */
   readonly keysMax: number
   nowMs(): number
   pause(ms: number): Promise<void>
@@ -19,19 +19,19 @@ export interface SessionTerms {
 export class SessionStore implements KeyStore {
   readonly #store: KeyStore
   readonly #session: Session
-  readonly #terms: SessionTerms
+  readonly #settings: SessionTerms
 
-  constructor(store: KeyStore, session: Session, terms: SessionTerms) {
+  constructor(store: KeyStore, session: Session, settings: SessionTerms) {
     this.#store = store
     this.#session = session
-    this.#terms = terms
+    this.#settings = settings
   }
 
   get view() {
     return this.#store.view
   }
 
-  /** Stands for everything that the session has seen. */
+  /** A token that represents everything that the session has seen. */
   get token(): string {
     const session = new Session()
     session.join(this.#session)
@@ -42,13 +42,13 @@ export class SessionStore implements KeyStore {
   async get(key: Key, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Got> {
     const { view } = this
     if (view === undefined) return this.#store.get(key, options, timeoutMs, traceparent)
-    const { nowMs, pause, isCoordinated } = this.#terms
+    const { nowMs, pause, isCoordinated } = this.#settings
     const read = new SessionRead(this.#session, key, options, view, isCoordinated)
     const endMs = nowMs() + timeoutMs
     for (let leftMs = timeoutMs; ; leftMs = Math.max(1, Math.round(endMs - nowMs()))) {
       try {
         const got = read.take(await this.#store.get(key, read.options, leftMs, traceparent))
-        if (got !== undefined) return this.#noted(got)
+        if (got !== undefined) return this.#trimSession(got)
       } catch (error) {
         if (!(error instanceof StoreError) || read.isFinal(error.fault)) throw error
       }
@@ -59,20 +59,20 @@ export class SessionStore implements KeyStore {
   }
 
   async put(put: PutOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
-    return this.#wrote(put, await this.#store.put(put, writeOptionsOf(options), timeoutMs, traceparent), options)
+    return this.#recordWrite(put, await this.#store.put(put, writeOptionsOf(options), timeoutMs, traceparent), options)
   }
 
   async delete(del: DeleteOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
-    return this.#wrote(del, await this.#store.delete(del, writeOptionsOf(options), timeoutMs, traceparent), options)
+    return this.#recordWrite(del, await this.#store.delete(del, writeOptionsOf(options), timeoutMs, traceparent), options)
   }
 
-  #wrote(write: PutOf | DeleteOf, written: Written, options: QuorumOptions): Written {
-    return this.#noted(this.view === undefined ? written : noteWrite(this.#session, write, written, options, this.view))
+  #recordWrite(write: PutOf | DeleteOf, written: Written, options: QuorumOptions): Written {
+    return this.#trimSession(this.view === undefined ? written : noteWrite(this.#session, write, written, options, this.view))
   }
 
-  #noted<R>(reply: R): R {
+  #trimSession<R>(reply: R): R {
     const { keys } = this.#session
-    if (keys.size > this.#terms.keysMax && this.view !== undefined) this.#session.forgetOne(datacenterOf(this.view))
+    if (keys.size > this.#settings.keysMax && this.view !== undefined) this.#session.forgetOne(datacenterOf(this.view))
     return reply
   }
 }

@@ -1,6 +1,6 @@
 /*
- * A process of `bench/connections.ts`: opens connections that idle or are slow, and opens others for those that the host closes. It ends
- * with its parent.
+ * Child process of `bench/connections.ts`. It opens idle and slow connections, and replaces those that the host closes. It exits
+ * when its parent does.
  */
 import { connect, type Socket } from 'node:net'
 
@@ -20,16 +20,16 @@ export interface CrowdReport {
   readonly failures: string
 }
 
-/** Connections that are opened at the same time. */
+/** Maximum number of connections being opened at the same time. */
 const openingMax = 200
-const byteMs = 1_000
-const againMs = 100
+const byteIntervalMs = 1_000
+const reconnectMs = 100
 
 interface Kind {
   readonly port: 'httpPort' | 'natsPort'
-  /** Sent at once. */
+  /** Text to send immediately. */
   readonly first: string
-  /** Sent after it, a byte a second; '' for connections that idle. */
+  /** Text to send afterwards, at one byte per second; '' for idle connections. */
   readonly slowly: string
 }
 
@@ -68,7 +68,7 @@ function open(order: CrowdOrder, kind: Kind): Promise<void> {
       slow.delete(socket)
       if (sockets.delete(socket)) closed++
       resolve()
-      setTimeout(() => void open(order, kind), againMs)
+      setTimeout(() => void open(order, kind), reconnectMs)
     })
   })
 }
@@ -92,10 +92,10 @@ function report(): void {
 
 setInterval(() => {
   for (const [socket, sent] of slow) if (socket.writable) socket.write(sent.text[sent.at++ % sent.text.length]!)
-}, byteMs)
+}, byteIntervalMs)
 process.on('message', (order: CrowdOrder | 'report') => {
   if (order === 'report') report()
   else void openAll(order).then(report)
 })
-// Its connections close with it.
+// Exiting closes all connections.
 process.on('disconnect', () => process.exit(0))

@@ -7,13 +7,13 @@ const firstPort = 10_000
 const portSpan = 20_000
 /** Offsets of the ports that `devHosts` assigns to the hosts, numbered from 1. */
 const offsets = [0, 350, 550, 750, 850]
-/** Base ports are this far apart. So clusters of up to nine hosts share either all ports of an offset, or none. */
+/** Base ports are this far apart, so two clusters of up to nine hosts share either all ports at an offset or none. */
 const step = 10
 
 /**
- * Finds a base port from which all ports of a cluster are free. They belong to this process until it ends, also while no host
- * listens: it holds port 0 of each offset, which hosts do not use.
- * @throws {CommandFailure} there is none
+ * Finds a base port for which all ports of a cluster are free. They stay reserved until this process exits, even while no host is
+ * listening. To reserve them, the process listens on the first port at each offset, which hosts do not use.
+ * @throws {CommandFailure} no such base port was found
  */
 export async function claimBasePort(hosts: number): Promise<number> {
   for (let attempt = 0; attempt < attemptsMax; attempt++) {

@@ -7,7 +7,7 @@ import { askTargets, say } from './setting.ts'
 
 /*
  * `node build/bench/targets/listing.js [--quick] [--pairs 1000000] [--data DIR] [--json]`
- * One client lists all keys in order: without any load, then beside gets at a quarter of peak throughput.
+ * One client lists all keys in order: first without any load, then while gets run at a quarter of peak throughput.
  */
 const peakInFlight = 256
 const shareOfPeak = 0.25

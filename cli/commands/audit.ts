@@ -31,10 +31,10 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
 }
 
-/** Checking reads files. */
+/** Minimum timeout for `--verify`, which has to read files. */
 const verifyMs = 15_000
 
-/** What operators did, and who was refused. */
+/** Shows operator actions and refused requests. */
 export function define(command: Command, terminal: Terminal): void {
   command
     .description('Show what operators did, and whose credentials were refused, on all hosts. Each host keeps its own on disk.')

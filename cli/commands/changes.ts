@@ -16,7 +16,7 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
 }
 
-/** Prints changes with their values, and in the end the position at which another run can continue. */
+/** Prints changes with their values, and finally the position from which another run can continue. */
 export function define(command: Command, terminal: Terminal): void {
   command
     .addOption(bucketOption())

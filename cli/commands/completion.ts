@@ -11,7 +11,7 @@ import { type Terminal, UsageError } from '../terminal.ts'
 const connectTimeoutMs = 500
 const answerTimeoutMs = 700
 
-/** `completion`: prints the script of a shell, or answers it. @param entries all commands */
+/** `completion`: prints a shell's completion script, or answers a query from that script. @param entries all commands */
 export function completionCommand(entries: () => readonly CommandEntry[]): CommandModule {
   return {
     define(command, terminal) {
@@ -47,7 +47,7 @@ async function inputOf({ input }: Terminal): Promise<string> {
   return Buffer.concat(chunks).toString('utf8')
 }
 
-/** All commands, with the options of the one that is called: loading all of them would take too long. */
+/** Builds a program with all commands, but loads options only for the command being typed. Loading all would take too long. */
 async function programFor(words: readonly string[], entries: readonly CommandEntry[], terminal: Terminal): Promise<Command> {
   const program = new Command('carillon').option('-V, --version', 'print the version')
   const called = words.slice(0, -1).find(word => !word.startsWith('-'))
@@ -60,7 +60,10 @@ async function programFor(words: readonly string[], entries: readonly CommandEnt
   return program
 }
 
-/** Names from the cluster that the words or the environment name. No cluster, no names: the shell shows no errors. */
+/**
+ * Fetches names from the cluster that the command line or the environment specifies. Returns no names if that fails, so that the
+ * shell shows no errors.
+ */
 async function namesIn(terminal: Terminal, kind: Exclude<NameKind, 'files'>, words: readonly string[]): Promise<string[]> {
   try {
     const flags = { ...connectionIn(words), connectTimeout: connectTimeoutMs }
@@ -81,7 +84,7 @@ async function namesOf(cluster: Cluster, kind: Exclude<NameKind, 'files'>): Prom
     const { buckets } = (await cluster.admin('buckets', {}, answerTimeoutMs)) as { readonly buckets: readonly string[] }
     return [...new Set(['default', ...buckets])]
   }
-  // The ring answers at once, the list of hosts only after all of them were asked.
+  // The ring is returned immediately, but the list of hosts only after all hosts have been asked.
   const [ring, about] = await Promise.all([
     describeRing(cluster, answerTimeoutMs).catch(() => undefined),
     describeCluster(cluster, answerTimeoutMs).catch(() => undefined)

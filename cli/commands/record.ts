@@ -55,11 +55,11 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(timeoutOption())
   addConnectionOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
-      const recording = await recorded(terminal, cluster, flags)
+      const recording = await runRecording(terminal, cluster, flags)
       const { host, id, actors, ended } = recording
       const { output: path, timeout: timeoutMs } = flags
       const bytes = await downloadFile(cluster, { request: 'recording-piece', host, id, path, isPrivate: true, timeoutMs })
-      // It would stay in the host's memory for some minutes.
+      // Otherwise the recording would stay in the host's memory for several minutes.
       await cluster.admin('recording-end', { host, discard: true }, flags.timeout)
       if (flags.json === true) return terminal.output.write(jsonLine(cluster, { host, file: path, bytes, actors, ended }))
       const text = `${counted(bytes, 'byte')} of ${counted(actors.length, 'actor')} in ${path}: ${printable(ended)}. Replay it with: carillon simulate --replay ${path}`
@@ -68,8 +68,8 @@ export function define(command: Command, terminal: Terminal): void {
   )
 }
 
-/** Records until the time is over, or the command is interrupted. */
-async function recorded(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<RecordingShown> {
+/** Records until the time is up, or the command is interrupted. */
+async function runRecording(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<RecordingShown> {
   const { host, minutes: seconds, megabytes, actors, timeout } = flags
   const order = { host, seconds, megabytes, ...(actors === undefined ? {} : { actors }) }
   const shownOf = (reply: unknown): RecordingShown => shaped<RecordingShown>(reply, 'file_bytes', 'recording')

@@ -27,7 +27,7 @@ const refreshMs = 2_000
 const columnsDefault = 80
 const busiestKey = 'b'
 /** Keys that end the command. In raw mode, Ctrl-C and Ctrl-D arrive as characters. */
-const endKeys: readonly string[] = ['q', 'Q', '\u0003', '\u0004']
+const quitKeys: readonly string[] = ['q', 'Q', '\u0003', '\u0004']
 
 /** The load of all hosts, live. */
 export function define(command: Command, terminal: Terminal): void {
@@ -51,7 +51,7 @@ export function define(command: Command, terminal: Terminal): void {
           await terminal.output.write(`${lines.join('\n')}\n`)
         })
       },
-      // The screen shows them.
+      // Report silent hosts on standard error only if there is no screen to show them.
       screen === undefined
     )
   })
@@ -98,7 +98,7 @@ async function showLive(terminal: Terminal, screen: Screen, watch: ClusterWatch,
     if (!ending.signal.aborted) screen.draw(lines)
   }
   const close = screen.open(key => {
-    if (endKeys.includes(key)) end()
+    if (quitKeys.includes(key)) end()
     else if (key === busiestKey) {
       view.isBusiest = !view.isBusiest
       view.wake()
@@ -112,15 +112,15 @@ async function showLive(terminal: Terminal, screen: Screen, watch: ClusterWatch,
   }
 }
 
-/** The present figures every two seconds. @param isWhole waits for all hosts the first time */
+/** Yields the current figures every two seconds. @param waitsForAll whether the first refresh waits for all hosts */
 async function* refreshes(
   watch: ClusterWatch,
   clock: Clock,
   view: View,
   signal: AbortSignal,
-  isWhole: boolean
+  waitsForAll: boolean
 ): AsyncGenerator<ClusterNow> {
-  for (let isPatient = isWhole; !signal.aborted; isPatient = false) {
+  for (let isPatient = waitsForAll; !signal.aborted; isPatient = false) {
     const startedMs = clock.now()
     yield await watch.refresh(isPatient, view.isBusiest)
     const woken = new Promise<void>(resolve => {

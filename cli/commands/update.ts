@@ -56,7 +56,7 @@ function operationOf(text: string): ValueOperation {
     const operation = JSON.parse(text) as unknown
     if (typeof operation === 'object' && operation !== null) return operation
   } catch {
-    // Reported below, like any other text that is no object.
+    // Reported below, like any other text that is not a JSON object.
   }
   throw new UsageError(`OPERATION is ${JSON.stringify(text.slice(0, 80))}: give a JSON object, such as '{"increment": 1}'`)
 }

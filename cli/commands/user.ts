@@ -21,10 +21,10 @@ export interface UserFlags extends ConnectionFlags {
 const timeoutMsDefault = 10_000
 const expiresText = 'when access ends: a duration such as 12h or 90d, a time in ISO 8601, or never'
 
-/** `user add|list|change|rotate|remove`: who may use the cluster. `grant` says for which keys. */
+/** `user add|list|change|rotate|remove`: manages the users of the cluster. The `grant` command sets which keys they may use. */
 export function define(command: Command, terminal: Terminal): void {
   command.description('Add, list, change and remove the users of the cluster. All of it needs the role admin.')
-  const add = part(command, 'add', 'add a user and print its token')
+  const add = subcommand(command, 'add', 'add a user and print its token')
     .description(
       'Add a user and print its token, once: hosts keep only a hash of it. Without a grant, the user can read no keys.'
     )
@@ -41,25 +41,25 @@ export function define(command: Command, terminal: Terminal): void {
     const grants = [...(grant ?? []), ...(readOnly ?? []).map(readOnlyGrant)]
     return change(terminal, flags, 'user-add', { user, role, grants, ...(expires === undefined ? {} : { expires }) })
   })
-  addConnectionOptions(part(command, 'list', 'list the users with their roles and grants')).action((flags: UserFlags) =>
+  addConnectionOptions(subcommand(command, 'list', 'list the users with their roles and grants')).action((flags: UserFlags) =>
     withCluster(terminal, flags, cluster => list(terminal, cluster, flags))
   )
-  const other = part(command, 'change', 'change a user’s role, or when its access expires')
+  const changeUser = subcommand(command, 'change', 'change a user’s role, or when its access expires')
     .argument('NAME', 'the user')
     .addOption(roleOption())
     .option('--expires <WHEN>', expiresText)
-  addConnectionOptions(other).action((user: string, { role, expires, ...flags }: UserFlags) =>
+  addConnectionOptions(changeUser).action((user: string, { role, expires, ...flags }: UserFlags) =>
     change(terminal, flags, 'user-change', { user, ...(role && { role }), ...(expires === undefined ? {} : { expires }) })
   )
-  const rotate = part(command, 'rotate', 'replace a user’s token and print the new one').argument('NAME', 'the user')
+  const rotate = subcommand(command, 'rotate', 'replace a user’s token and print the new one').argument('NAME', 'the user')
   rotate.description('Replace a user’s token and print the new one, once. The old one ends at once, at every host that is up.')
   addConnectionOptions(rotate).action((user: string, flags: UserFlags) => change(terminal, flags, 'user-rotate', { user }))
-  const remove = part(command, 'remove', 'remove a user').argument('NAME', 'the user')
+  const remove = subcommand(command, 'remove', 'remove a user').argument('NAME', 'the user')
   remove.description('Remove a user. Its token ends at once, and its connections are closed, at every host that is up.')
   addConnectionOptions(remove).action((user: string, flags: UserFlags) => change(terminal, flags, 'user-remove', { user }))
 }
 
-function part(command: Command, name: string, summary: string): Command {
+function subcommand(command: Command, name: string, summary: string): Command {
   return command.command(name).summary(summary).addOption(timeoutOption().default(timeoutMsDefault))
 }
 
@@ -67,7 +67,7 @@ function roleOption(): Option {
   return new Option('--role <ROLE>', 'what the user may do besides using keys').choices(roles)
 }
 
-/** The cluster checks the parts. */
+/** Parses `BUCKET` or `BUCKET:PREFIX` into a read-only grant. The cluster validates the bucket and the prefix. */
 export function readOnlyGrant(text: string): Readonly<Record<string, unknown>> {
   const end = text.indexOf(':')
   return { bucket: end < 0 ? text : text.slice(0, end), prefix: end < 0 ? '' : text.slice(end + 1), read_only: true }
@@ -86,8 +86,8 @@ export function change(
     if (flags.json === true) return terminal.output.write(jsonLine(cluster, changed))
     const { user, token, unconfirmed } = changed
     if (token !== undefined) await terminal.output.write(`${token}\n`)
-    const said = request === 'user-remove' ? `${user} was removed` : `${user}: ${rightsText(changed)}`
-    await terminal.errors.write(`${said}\n`)
+    const summary = request === 'user-remove' ? `${user} was removed` : `${user}: ${rightsText(changed)}`
+    await terminal.errors.write(`${summary}\n`)
     if (unconfirmed.length > 0)
       await terminal.errors.write(`not confirmed by ${unconfirmed.join(', ')}: they learn of it when they are reached\n`)
   })

@@ -8,13 +8,16 @@ export class DamagedDump extends Error {
 
 const none = Buffer.alloc(0)
 
-/** Reads a stream of bytes by length, regardless of its chunks. It holds one chunk, and what is asked for. */
+/**
+ * Reads a given number of bytes at a time from a stream, across chunk boundaries. Only the current chunk and the requested bytes
+ * are held in memory.
+ */
 export class ByteReader {
   readonly #chunks: AsyncIterator<Uint8Array>
   readonly #onBytes: (bytes: Uint8Array) => void
   #chunk: Buffer = none
   #at = 0
-  #before = 0
+  #chunkOffset = 0
 
   /** @param onBytes called with all bytes that were read or skipped, in order */
   constructor(chunks: AsyncIterable<Uint8Array>, onBytes: (bytes: Uint8Array) => void = () => {}) {
@@ -24,14 +27,14 @@ export class ByteReader {
 
   /** Bytes read so far. */
   get position(): number {
-    return this.#before + this.#at
+    return this.#chunkOffset + this.#at
   }
 
   async isAtEnd(): Promise<boolean> {
     while (this.#at === this.#chunk.length) {
       const next = await this.#chunks.next()
       if (next.done === true) return true
-      this.#before += this.#chunk.length
+      this.#chunkOffset += this.#chunk.length
       this.#chunk = Buffer.from(next.value.buffer, next.value.byteOffset, next.value.byteLength)
       this.#at = 0
     }
@@ -43,12 +46,12 @@ export class ByteReader {
   }
 
   /**
-   * @param count the caller limits it, since all these bytes are held in memory
+   * @param count must be limited by the caller, since all these bytes are held in memory
    * @returns a view that stays valid
-   * @throws {DamagedDump} the stream ends before
+   * @throws {DamagedDump} the stream ends too early
    */
   async take(count: number): Promise<Buffer> {
-    if (this.#chunk.length - this.#at >= count) return this.#cut(count)
+    if (this.#chunk.length - this.#at >= count) return this.#consume(count)
     const parts: Buffer[] = []
     for (let missing = count; missing > 0; ) {
       const part = await this.#next(missing)
@@ -58,7 +61,7 @@ export class ByteReader {
     return Buffer.concat(parts, count)
   }
 
-  /** @throws {DamagedDump} the stream ends before */
+  /** @throws {DamagedDump} the stream ends too early */
   async skip(count: number): Promise<void> {
     for (let left = count; left > 0; ) left -= (await this.#next(left)).length
   }
@@ -68,15 +71,15 @@ export class ByteReader {
     await this.#chunks.return?.()
   }
 
-  async #next(most: number): Promise<Buffer> {
+  async #next(countMax: number): Promise<Buffer> {
     if (await this.isAtEnd())
       throw new DamagedDump(
         `it ends in the middle of a value, after ${this.position} bytes: the file is incomplete, fetch it again`
       )
-    return this.#cut(Math.min(most, this.#chunk.length - this.#at))
+    return this.#consume(Math.min(countMax, this.#chunk.length - this.#at))
   }
 
-  #cut(count: number): Buffer {
+  #consume(count: number): Buffer {
     const bytes = this.#chunk.subarray(this.#at, this.#at + count)
     this.#at += count
     this.#onBytes(bytes)

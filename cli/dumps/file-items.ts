@@ -15,9 +15,9 @@ export const importFormats = ['ndjson', 'redis', 'etcd', 'nats'] as const
 export type ImportFormat = (typeof importFormats)[number]
 
 export interface FormatOptions {
-  /** Undefined: what the first bytes say. */
+  /** If undefined, the format is detected from the first bytes. */
   readonly from: ImportFormat | undefined
-  /** Undefined: `default`, or the bucket's name in NATS. */
+  /** If undefined, `default` is used, or the bucket's original name for a NATS backup. */
   readonly bucket: string | undefined
   readonly typed: TypedBuckets
   readonly database: number | undefined
@@ -27,29 +27,29 @@ export interface FormatOptions {
 
 const bucketDefault = 'default'
 const headBytes = 20
-/** Characters in which the format is looked for, if there are more. */
+/** Maximum number of characters examined to detect the format. */
 const headCharactersMax = 256
 
-/** Also with sorted members, as “jq -S” writes them. */
+/** Matches the start of etcd's JSON output, even if “jq -S” has sorted its members. */
 const etcdHead = /^\s*\{\s*(?:"count"\s*:\s*\d+\s*,\s*"header"|(?:"header"\s*:\s*\{\s*)?"cluster_)/
 const onlyForEtcd = '--lease-ttl is only for exports of etcd'
 const readTwice =
   'a backup of NATS is read twice, which works only for a file: name the directory that “nats stream backup” wrote'
 
-/** Formats that are recognised only to say what to do instead. */
+/** Formats that are recognised only to tell the user what to do instead. */
 const otherDumps: readonly (readonly [head: RegExp, text: string])[] = [
   [/^\*\d+\r\n\$/, 'it is a file of Redis commands: make a dump with “redis-cli --rdb dump.rdb”, and import that'],
   [
     /^file \S+ seq \d+ type /,
     'it lists the append-only files of Redis: make a dump with “redis-cli --rdb dump.rdb”, and import that'
   ],
-  // A page of a bbolt file has its mark after 16 bytes.
+  // A page of a bbolt file has its magic number after 16 bytes.
   [/^[^]{16}\xed\xda\x0c\xed/, 'it is a snapshot of etcd: restore it, and import the output of “etcdctl get "" --prefix -w json”']
 ]
 
 /**
  * The pairs of a file, in any format.
- * @param say called with remarks on what was read, at the end
+ * @param say called at the end with remarks on what was read
  * @throws {UnreadableForm} the file has another format, or is damaged
  * @throws {DamagedDump} only a part of it could be read
  */

@@ -10,14 +10,14 @@ import { etcdParts } from './etcd-replies.ts'
 
 export interface EtcdOptions {
   readonly bucket: string
-  /** Seconds to live for keys with a lease that the file does not describe, 0 for ever; undefined: such keys are refused. */
+  /** Time to live in seconds for keys whose lease is not in the file; 0 means forever. If undefined, such keys are refused. */
   readonly leaseTtl: number | undefined
 }
 
 /**
- * The keys in the output of `etcdctl get -w json`, or of etcd's HTTP interface, as pairs. Keys with a lease expire if the output of
- * `etcdctl lease timetolive -w json` comes before them.
- * @param say called with remarks on what was read, at the end
+ * The keys in the output of `etcdctl get -w json`, or of etcd's HTTP interface, as pairs. Keys with a lease expire if the output
+ * of `etcdctl lease timetolive -w json` comes before them.
+ * @param say called at the end with remarks on what was read
  * @throws {DamagedDump} the export is incomplete
  * @throws {UnreadableForm} the file has another format
  */
@@ -26,7 +26,7 @@ export async function* etcdItems(
   { bucket, leaseTtl }: EtcdOptions,
   say: (remark: string) => void
 ): AsyncGenerator<ImportItem> {
-  /** Seconds to live by lease. */
+  /** Time to live in seconds, by lease id. */
   const leases = new Map<string, number>()
   let expired = 0
   let isPartial = false
@@ -59,7 +59,7 @@ export async function* etcdItems(
 function noteLease(leases: Map<string, number>, reply: JsonMembers): void {
   const id = numberIn(reply, 'id') ?? numberIn(reply, 'ID')
   const ttl = Number(numberIn(reply, 'ttl') ?? numberIn(reply, 'TTL'))
-  // A lease with less than a second left has 0, which would mean for ever here.
+  // A lease with less than a second left reports 0, which would mean forever in Carillon.
   if (id !== undefined && Number.isSafeInteger(ttl)) leases.set(id, ttl < 0 ? -1 : Math.max(1, ttl))
 }
 
@@ -74,15 +74,15 @@ function membersIn(text: string): JsonMembers | undefined {
   return isFault(members) ? undefined : members
 }
 
-/** etcd leaves out what is empty. */
+/** etcd omits empty fields. */
 function bytesIn(members: JsonMembers | undefined, name: string): Buffer | undefined {
   const raw = members?.get(name) ?? '""'
   return /^"[^"\\]*"$/.test(raw) ? bytesOfBase64(raw.slice(1, -1)) : undefined
 }
 
 /**
- * A number as its text, since it has 64 bits. The HTTP interface writes it as a string, and other programs may have added a decimal
- * point.
+ * Returns a number as text, since it may need 64 bits. The HTTP interface writes it as a string, and other programs may have
+ * added a decimal point.
  */
 function numberIn(members: JsonMembers, name: string): string | undefined {
   return members.get(name)?.replace(/^"?(.*?)(?:\.0*)?"?$/s, '$1')

@@ -6,7 +6,7 @@ import { PartText } from './part-text.ts'
 export interface EtcdPart {
   /** `pair`: an element of `kvs`. `reply`: a whole reply, with its `kvs` empty, after its pairs. */
   readonly kind: 'pair' | 'reply'
-  /** Undefined if it is over the limit. */
+  /** Undefined if the part is over the size limit. */
   readonly text: string | undefined
 }
 
@@ -19,9 +19,9 @@ const closeBracket = 0x5d
 const pairsName = /"kvs"\s*:\s*$/
 
 /**
- * Splits replies of etcd, written as JSON one after the other, into their pairs. A reply may be larger than the memory.
+ * Splits a sequence of etcd JSON replies into their pairs. A reply may be too large to fit in memory.
  * @param partBytesMax a larger pair is yielded without its text
- * @throws {UnreadableForm} the file has other text, or ends within a reply
+ * @throws {UnreadableForm} the file contains other text, or ends in the middle of a reply
  */
 export async function* etcdParts(chunks: AsyncIterable<Uint8Array>, partBytesMax: number): AsyncGenerator<EtcdPart> {
   const splitter = new Splitter(partBytesMax)
@@ -36,7 +36,7 @@ class Splitter {
   readonly #reply: PartText
   readonly #pair: PartText
   #place: Place = 'outside'
-  /** Open braces and brackets of the reply, or of the pair. */
+  /** Nesting depth of braces and brackets within the current reply or pair. */
   #depth = 0
   #isInString = false
   #isEscaped = false

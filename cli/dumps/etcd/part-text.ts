@@ -16,15 +16,18 @@ export class PartText {
     else if (bytes.length > 0) this.#parts.push(bytes)
   }
 
-  /** Whether the text ends with `pattern`, which matches less than 64 characters. @param beside characters after it */
-  endsWith(pattern: RegExp, beside: number): boolean {
+  /**
+   * Whether the text ends with `pattern`, which must match fewer than 64 characters.
+   * @param ignored number of trailing characters to ignore
+   */
+  endsWith(pattern: RegExp, ignored: number): boolean {
     let end = Buffer.alloc(0)
     for (let at = this.#parts.length - 1; at >= 0 && end.length < endBytes; at--)
       end = Buffer.concat([this.#parts[at]!.subarray(-endBytes), end])
-    return pattern.test(end.toString('latin1', 0, end.length - beside))
+    return pattern.test(end.toString('latin1', 0, end.length - ignored))
   }
 
-  /** @returns the text, to start over; undefined if it was over the limit */
+  /** Returns the text and starts over. Returns undefined if the text was over the limit. */
   taken(): string | undefined {
     const text = this.#bytes > this.#bytesMax ? undefined : Buffer.concat(this.#parts).toString('utf8')
     this.#parts = []

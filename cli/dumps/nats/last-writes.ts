@@ -1,18 +1,18 @@
 import { hash32 } from '../../../model/hash.ts'
 import { DamagedDump } from '../byte-reader.ts'
 
-const slotsAtFirst = 1_024
-/** 16 bytes each: 2 GB at most, enough for 90 million keys. */
+const initialSlots = 1_024
+/** A slot takes 16 bytes, so this is at most 2 GB, enough for 90 million keys. */
 const slotsMax = 2 ** 27
-const shareMax = 0.7
+const loadFactorMax = 0.7
 const secondSeed = 0x51ed270b
 
 /**
- * The last message of each key. Keys are told apart by 64 bits of hashes, so that names take no memory: with 10 million keys, the
- * chance that any two are confused is below 1 in 100,000.
+ * The sequence number of each key's last message. Keys are identified by 64 bits of hash, so their names take no memory. With 10
+ * million keys, the chance of any collision is below 1 in 100,000.
  */
 export class LastWrites {
-  #size = slotsAtFirst
+  #size = initialSlots
   #first = new Uint32Array(this.#size)
   #second = new Uint32Array(this.#size)
   /** 0 in empty slots. */
@@ -21,7 +21,7 @@ export class LastWrites {
 
   /** @param sequence ≥ 1 @throws {DamagedDump} there are too many keys */
   set(key: Uint8Array, sequence: number): void {
-    if (this.#count >= this.#size * shareMax) this.#grow()
+    if (this.#count >= this.#size * loadFactorMax) this.#grow()
     this.#put(hash32(key, 0), hash32(key, secondSeed), sequence)
   }
 
@@ -38,7 +38,7 @@ export class LastWrites {
     this.#sequences[slot] = sequence
   }
 
-  /** The slot that has the key, or the empty one for it. */
+  /** The slot that has the key, or the empty slot where it belongs. */
   #slotOf(first: number, second: number): number {
     let slot = first % this.#size
     while (this.#sequences[slot] !== 0 && (this.#first[slot] !== first || this.#second[slot] !== second))

@@ -1,7 +1,7 @@
 import { limits } from '../../../model/limits.ts'
 import { type ByteReader, DamagedDump } from '../byte-reader.ts'
 
-/** A message of a stream, or the note that one was deleted. */
+/** A message of a stream, or a marker that one was deleted. */
 export type BlockRecord =
   | { readonly kind: 'deleted'; readonly sequence: number }
   | {
@@ -12,7 +12,7 @@ export type BlockRecord =
       readonly subject: string
       /** As sent: lines of `Name: value`. */
       readonly headers: string
-      /** Undefined if it is larger than any value here. */
+      /** Undefined if the value is larger than Carillon can store. */
       readonly value: Buffer | undefined
     }
 
@@ -25,7 +25,7 @@ const headersBytesMax = 64 * 1024
 
 /**
  * Reads the messages of one block file.
- * @param size of the file
+ * @param size length of the file, in bytes
  * @throws {DamagedDump}
  */
 export async function* blockRecords(reader: ByteReader, size: number): AsyncGenerator<BlockRecord> {
@@ -37,12 +37,12 @@ export async function* blockRecords(reader: ByteReader, size: number): AsyncGene
     let rest = length - headBytes - checksumBytes - subjectBytes
     if (rest < 0 || length > left) throw damaged()
     left -= length
-    // The two highest bits of the sequence number are marks.
-    const marks = head.readUInt32LE(8)
-    const sequence = (marks % isDeletionBit) * 2 ** 32 + head.readUInt32LE(4)
-    if (marks >= isDeletionBit || sequence === 0) {
+    // The two highest bits of the sequence number are flags.
+    const highWord = head.readUInt32LE(8)
+    const sequence = (highWord % isDeletionBit) * 2 ** 32 + head.readUInt32LE(4)
+    if (highWord >= isDeletionBit || sequence === 0) {
       await reader.skip(length - headBytes)
-      if (marks < isErasedBit && sequence > 0) yield { kind: 'deleted', sequence }
+      if (highWord < isErasedBit && sequence > 0) yield { kind: 'deleted', sequence }
       continue
     }
     const subject = (await reader.take(subjectBytes)).toString('utf8')
@@ -59,7 +59,10 @@ export async function* blockRecords(reader: ByteReader, size: number): AsyncGene
   }
 }
 
-/** What nats-server up to 2.9 keeps beside a block: the first message that still exists, and which later ones do not. */
+/**
+ * Parses the index file that nats-server up to 2.9 keeps next to a block. It gives the first message that still exists, and the
+ * later ones that were deleted.
+ */
 export function blockIndex(bytes: Buffer): { readonly first: number; readonly deleted: readonly number[] } {
   let at = 2
   const next = (): number => {
@@ -71,7 +74,7 @@ export function blockIndex(bytes: Buffer): { readonly first: number; readonly de
       if (byte < 0x80) return value
     }
   }
-  // Number of messages, and their size. Of the first and the last: number, and time.
+  // The fields are: message count, total size, then sequence number and time of the first and of the last message.
   const [, , first = 0] = Array.from({ length: 6 }, next)
   const count = next()
   at += checksumBytes

@@ -7,13 +7,13 @@ const unitsMs: Readonly<Record<string, number>> = {
   µs: 0.001,
   ns: 0.000_001
 }
-/** No duration is longer. Without a limit, the search for its parts could take minutes. */
+/** No valid duration exceeds 64 characters. Without this limit, matching its parts could take minutes. */
 const ttlHeader = /^Nats-TTL: *(\S{1,64})(?!\S)/im
 const part = /(\d+(?:\.\d*)?|\.\d+)(ms|us|µs|ns|h|m|s)/g
 
 /**
- * Time to live in the headers of a message, in milliseconds: seconds, or a duration such as `1h30m`.
- * @returns Infinity for `never`; undefined if it has none of its own
+ * Time to live in the headers of a message, in milliseconds. The header holds seconds, or a duration such as `1h30m`.
+ * @returns Infinity for `never`; undefined if the message has no time to live of its own
  */
 export function messageTtlMs(headers: string): number | undefined {
   const text = ttlHeader.exec(headers)?.[1]

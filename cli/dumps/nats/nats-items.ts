@@ -12,7 +12,7 @@ import { backupRecords } from './stream-backup.ts'
 
 type Message = Extract<BlockRecord, { kind: 'message' }>
 
-/** What a first reading finds out: a stream's files also have values that were replaced or deleted. */
+/** The result of the first pass. It is needed because a stream's files also contain values that were replaced or deleted. */
 interface Overview {
   readonly last: LastWrites
   readonly deleted: SequenceSet
@@ -22,10 +22,10 @@ interface Overview {
  * The values of a NATS key-value bucket as pairs. Its backup is read twice, because a message comes before those that replace or
  * delete it.
  * @param notes `backup.json`, if there is one
- * @param bucket undefined: the bucket of the same name
- * @param say called with remarks on what was read, at the end
+ * @param bucket the destination; if undefined, the bucket with the same name as in NATS
+ * @param say called at the end with remarks on what was read
  * @throws {DamagedDump}
- * @throws {UnreadableForm} it is the backup of another stream
+ * @throws {UnreadableForm} the backup is not of a key-value bucket
  */
 export async function* natsItems(
   open: () => AsyncIterable<Uint8Array>,
@@ -56,7 +56,7 @@ async function overviewOf(chunks: AsyncIterable<Uint8Array>): Promise<Overview> 
   const last = new LastWrites()
   const deleted = new SequenceSet()
   for await (const record of backupRecords(chunks)) {
-    // Refuses other streams before all of it was read.
+    // Rejects other kinds of stream early, before the whole backup is read.
     if (record.kind === 'settings') settingsOf(record.text)
     else if (record.kind === 'deleted') deleted.add(record.sequence)
     else if (record.kind === 'message') {
@@ -84,7 +84,7 @@ function keyOf({ subject }: Message): Buffer | undefined {
   return key === undefined ? undefined : Buffer.from(key)
 }
 
-/** @throws {UnreadableForm} it is no key-value bucket */
+/** @throws {UnreadableForm} the stream is not a key-value bucket */
 function settingsOf(text: string): { name: string; ageMsMax: number } {
   const { name, max_age: age } = membersIn(text)
   const stream = typeof name === 'string' ? name : ''

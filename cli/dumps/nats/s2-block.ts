@@ -1,8 +1,8 @@
 import { DamagedDump } from '../byte-reader.ts'
 
 /**
- * Unpacks one block of S2, an extension of Snappy: literals, and copies of what came before.
- * @param sizeMax a block that says it is larger is refused
+ * Unpacks one block of S2, an extension of Snappy: literals, and copies of earlier output.
+ * @param sizeMax a block that declares a larger size is refused
  * @throws {DamagedDump}
  */
 export function unpackedBlock(packed: Buffer, sizeMax: number): Buffer {
@@ -32,7 +32,7 @@ export function unpackedBlock(packed: Buffer, sizeMax: number): Buffer {
         length = code + 4
         if (distance > 0) offset = distance
         else if (code > 4) {
-          // The last distance again, and a length of 1 to 3 bytes.
+          // Reuses the previous distance. The length follows in 1 to 3 bytes.
           const lengthBytes = code - 4
           length = packed.readUIntLE(at, lengthBytes) + 4 + [4, 2 ** 8, 2 ** 16][lengthBytes - 1]!
           at += lengthBytes

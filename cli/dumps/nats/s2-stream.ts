@@ -6,7 +6,7 @@ import { unpackedBlock } from './s2-block.ts'
 export const s2Head: readonly number[] = [0xff, 6, 0, 0, ...Buffer.from('S2sTwO')]
 
 const checksumBytes = 4
-/** Largest block, unpacked. */
+/** Maximum size of an unpacked block. */
 const blockBytesMax = 4 * 1024 * 1024
 
 /**
@@ -21,7 +21,7 @@ export async function* unpackedS2(chunks: AsyncIterable<Uint8Array>): AsyncGener
       const kind = header[0]!
       const length = header.readUIntLE(1, 3)
       if (kind > 1) {
-        // A head, padding or an index. Kinds below 0x80 must not be skipped.
+        // A stream header, padding or an index. Kinds below 0x80 must not be skipped.
         if (kind < 0x80) throw new DamagedDump(`its compressed data has a part of the unknown kind ${kind}: make a new backup`)
         await reader.skip(length)
         continue

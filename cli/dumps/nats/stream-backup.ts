@@ -13,7 +13,7 @@ export type BackupRecord =
 const noteBytesMax = 16 * 1024 * 1024
 
 /**
- * Reads `stream.tar.s2`, which `nats stream backup` writes, with the messages in their order.
+ * Reads `stream.tar.s2`, which `nats stream backup` writes, and yields its messages in order.
  * @throws {DamagedDump}
  */
 export async function* backupRecords(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<BackupRecord> {

@@ -27,7 +27,7 @@ export async function nextTarFile(reader: ByteReader): Promise<TarFile | undefin
   }
 }
 
-/** Files fill whole blocks. */
+/** Number of padding bytes after a file, since files fill whole blocks. */
 export function paddingOf(size: number): number {
   return (blockBytes - (size % blockBytes)) % blockBytes
 }

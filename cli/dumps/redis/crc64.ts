@@ -1,6 +1,6 @@
 import { hexWord } from '../../../model/hex-word.ts'
 
-/** CRC-64 of Redis (Jones, reflected): the upper and lower halves of its table, since numbers have no 64 bits. */
+/** Redis's CRC-64 (Jones, reflected). The table is split into upper and lower halves, since a number cannot hold 64 bits. */
 const polynomial = 0x95ac9329ac4bc9b5n
 const upper = new Uint32Array(256)
 const lower = new Uint32Array(256)
@@ -28,7 +28,7 @@ export class Crc64 {
     this.#lower = low
   }
 
-  /** As 16 hexadecimal digits. */
+  /** The checksum as 16 hexadecimal digits. */
   get text(): string {
     return hexWord(this.#upper) + hexWord(this.#lower)
   }

@@ -1,8 +1,8 @@
 import { DamagedDump } from '../byte-reader.ts'
 
 /**
- * Unpacks a string that Redis compressed with LZF: literal runs, and copies of what came up to 8 KB before.
- * @param size of the result; the caller limits it
+ * Unpacks a string that Redis compressed with LZF: literal runs, and copies of output from up to 8 KB earlier.
+ * @param size length of the result, which the caller must limit
  * @throws {DamagedDump}
  */
 export function unpackedLzf(packed: Uint8Array, size: number): Buffer {

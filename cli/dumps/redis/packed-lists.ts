@@ -77,7 +77,7 @@ function elementsOf(
   throw damaged(kind)
 }
 
-/** @returns its size in bytes, without the length at its end, and the element */
+/** @returns the entry's size in bytes, excluding its trailing length field, and the element */
 function listpackElement(bytes: Buffer, at: number): readonly [size: number, element: Buffer] {
   const first = bytes.readUInt8(at)
   const string = (header: number, length: number) => [header + length, cut(bytes, at + header, length)] as const
