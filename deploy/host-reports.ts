@@ -35,11 +35,11 @@ export interface ReportedParts {
   routes(): HostRoutes | undefined
   disk(): DiskWatch | undefined
   certificateExpiresMs(): number | null
-  /** The host has left its cluster. */
+  /** Called when the host has left its cluster. */
   leave(): void
 }
 
-/** What a host observes of itself, and tells the actors of its main thread: load, history, profiles, connections. */
+/** What a host measures about itself and offers to the actors of its main thread: load, history, profiles, connections. */
 export class HostReports {
   readonly inspection: HostInspection
   readonly #parts: ReportedParts
@@ -88,15 +88,15 @@ export class HostReports {
       logLevels: ({ levels, forMs }) => log.changeLevels({ levels, forMs }),
       actors: this.#operations.actors,
       recorder: this.#operations.recorder,
-      describe: told => void threads.describe(describeMain()).then(told),
-      metrics: told => void this.#metrics().then(prometheusText).then(told),
-      history: (samplesMax, isLive, told) => void history.read(samplesMax, isLive, disk()?.isOver).then(told),
+      describe: reply => void threads.describe(describeMain()).then(reply),
+      metrics: reply => void this.#metrics().then(prometheusText).then(reply),
+      history: (samplesMax, isLive, reply) => void history.read(samplesMax, isLive, disk()?.isOver).then(reply),
       busiest: () => this.#busiest.shown(),
-      connections: (isWhole, told) => void connectionsOf(threads, routes(), isWhole).then(told),
-      readiness: told => void threads.readiness().then(told),
+      connections: (includesAll, reply) => void connectionsOf(threads, routes(), includesAll).then(reply),
+      readiness: reply => void threads.readiness().then(reply),
       machine: () => machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver),
-      load: told => void threads.metrics().then(snapshots => told(loadSampleOf(snapshots, data, systemClock.now()))),
-      scale: (order, told) => void scaled(actuator, order).then(told),
+      load: reply => void threads.metrics().then(snapshots => reply(loadSampleOf(snapshots, data, systemClock.now()))),
+      scale: (order, reply) => void scaled(actuator, order).then(reply),
       left: leave
     }
   }

@@ -8,10 +8,10 @@ import type { HostSettings } from './configuration/configuration-schema.ts'
 import { certificateSecretOf } from './host-secrets.ts'
 import { usersFileIn } from './users-file.ts'
 
-/** Name under which the system thread sends all users after a change. */
+/** Name of the event in which the system thread sends all users after a change. */
 export const usersChanged = 'users-changed'
 
-/** A door that did not accept the users is offered them again after this time. */
+/** How long to wait before retrying when a door did not accept the users. */
 const retryMs = 500
 /** Timers cannot wait much longer than three weeks. */
 const waitMsMax = 86_400_000
@@ -21,19 +21,19 @@ export interface HostUsersOptions {
   readonly clock: Clock
   readonly log: Log
   readonly metrics: Metrics
-  /** Makes every door of the host use these users. Idempotent. @throws {Error} one of them did not accept them */
+  /** Makes every door of the host use these users. Idempotent. @throws {Error} if a door did not accept them */
   use(users: readonly User[]): Promise<unknown>
 }
 
-/** The users who may log in at this host now. Its doors are told when that changes, and when a user's access expires. */
+/** The users who may currently log in at this host. Updates the host's doors when users change or a user's access expires. */
 export class HostUsers {
   readonly #options: HostUsersOptions
-  /** For doors of the main thread. */
+  /** The gate for the doors of the main thread. */
   readonly gate: Gate
   #table: UserTable = {}
   #current: readonly User[] = []
-  /** What the doors use, as JSON. */
-  #used = ''
+  /** The users that the doors last accepted, as JSON. */
+  #acceptedJson = ''
   #timer: Cancellable | undefined
   #turn: Promise<void> = Promise.resolve()
   #isStarted = false
@@ -49,14 +49,14 @@ export class HostUsers {
     return this.#current
   }
 
-  /** Reads what is known from before the start. The doors start with these users. @throws {Error} the file cannot be used */
+  /** Loads the users saved by the previous run. The doors start with these. @throws {Error} if the file is unusable */
   load(): void {
     this.#table = usersFileIn(this.#options.settings.data).load()
     this.#renew()
-    this.#used = JSON.stringify(this.#current)
+    this.#acceptedJson = JSON.stringify(this.#current)
   }
 
-  /** From now on, changes are passed to the doors. */
+  /** Starts passing changes on to the doors. */
   start(): void {
     this.#isStarted = true
     this.#renew()
@@ -77,21 +77,21 @@ export class HostUsers {
     this.#current = currentUsers(this.#table, this.#options.clock.wallMs())
     this.gate.renew(this.#current)
     if (!this.#isStarted || this.#isClosed) return
-    this.#turn = this.#turn.then(() => this.#use())
+    this.#turn = this.#turn.then(() => this.#updateDoors())
   }
 
-  async #use(): Promise<void> {
+  async #updateDoors(): Promise<void> {
     if (this.#isClosed) return
     const { clock, log, use } = this.#options
     const used = this.#current
     let waitMs = Math.min(waitMsMax, ...used.map(({ expiresMs = Infinity }) => Math.max(1, expiresMs - clock.wallMs())))
     const text = JSON.stringify(used)
     try {
-      if (text !== this.#used) {
-        // If only some doors accept them, all are told again.
-        this.#used = ''
+      if (text !== this.#acceptedJson) {
+        // If only some doors accept the users, the next attempt updates all doors again.
+        this.#acceptedJson = ''
         await use(used)
-        this.#used = text
+        this.#acceptedJson = text
       }
     } catch (error) {
       log.warn({ error: errorText(errorOf(error)) }, 'a door of this host did not accept a change of users: trying again')

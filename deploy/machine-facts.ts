@@ -6,7 +6,7 @@ import { diskOf } from './scale/load-sample.ts'
 
 /**
  * Facts about this process and its machine.
- * @param data directory whose disk is described
+ * @param data the data directory, whose disk is reported
  * @param diskFullSeconds see `secondsUntilFull`
  * @param certificateExpiresMs null without TLS
  * @param refusesWrites whether the disk is above its high-water mark
@@ -29,7 +29,7 @@ export function machineFacts(
     memory: memoryFacts(),
     open_files: {
       limit: numberIn('/proc/self/limits', /^Max open files +(\d+)/m),
-      used: readOr(() => readdirSync('/proc/self/fd').length)
+      used: readOrNull(() => readdirSync('/proc/self/fd').length)
     },
     address_space_left_bytes: Number.isFinite(addresses) ? addresses : null,
     certificate_expires_ms: certificateExpiresMs,
@@ -49,7 +49,7 @@ function memoryFacts(): MemoryFacts {
   }
 }
 
-/** Node before 20.13 knows only the memory of the machine, not that of the container. */
+/** Before 20.13, Node reports only the machine's memory, not the container's. */
 function availableBytes(): number {
   const { availableMemory } = process as { availableMemory?: () => number }
   return availableMemory === undefined ? freemem() : availableMemory()
@@ -69,14 +69,14 @@ function bytesOf(kilobytes: number | null): number | null {
   return kilobytes === null ? null : kilobytes * 1024
 }
 
-/** A figure of the kernel; null if there is no such file or line, as on macOS. */
+/** Reads a number from a kernel file. Returns null if the file or line does not exist, as on macOS. */
 function numberIn(path: string, pattern: RegExp): number | null {
-  const text = readOr(() => readFileSync(path, 'utf8'))
+  const text = readOrNull(() => readFileSync(path, 'utf8'))
   const digits = text === null ? undefined : pattern.exec(text)?.[1]
   return digits === undefined ? null : Number(digits)
 }
 
-function readOr<T>(read: () => T): T | null {
+function readOrNull<T>(read: () => T): T | null {
   try {
     return read()
   } catch {

@@ -5,22 +5,22 @@ import { systemClock } from '../runtime/system-clock.ts'
 
 const thread = 'main'
 
-/** Figures of the host's process, and of its main thread. Its other threads measure themselves. */
+/** Measures the host's process and its main thread. The other threads measure themselves. */
 export class ProcessFigures {
   readonly #delay: EventLoopDelay
-  readonly #ignoreGarbage: () => void
+  readonly #stopWatchingGarbage: () => void
 
   constructor(metrics: Metrics) {
     const process = 'of this process, without its nats-server'
     metrics.observe('cpu_seconds_total', `CPU time ${process}`, cpuSeconds)
     metrics.observe('memory_bytes', `Resident memory ${process}`, residentBytes)
     this.#delay = new EventLoopDelay(metrics, systemClock, thread)
-    this.#ignoreGarbage = watchGarbageCollection(metrics, thread)
+    this.#stopWatchingGarbage = watchGarbageCollection(metrics, thread)
   }
 
   close(): void {
     this.#delay.close()
-    this.#ignoreGarbage()
+    this.#stopWatchingGarbage()
   }
 }
 

@@ -14,8 +14,8 @@ const keysMax = 16
 const commandMsMax = 30_000
 
 /**
- * The keys under which the records are encrypted, from the file, the command or the setting; none if there is no such setting.
- * @throws {Error} a sentence that says what to correct, without a secret
+ * Reads the keys that encrypt records from the file, the command or the setting. Returns no keys if none of these is set.
+ * @throws {Error} with a message that says what to correct and contains no secret
  */
 export async function readRecordKeys(host: HostSettings): Promise<readonly Uint8Array[]> {
   const { storageKeys, storageKeysFile, storageKeysCommand } = host
@@ -38,19 +38,19 @@ export async function readRecordKeys(host: HostSettings): Promise<readonly Uint8
 function outputOf(command: string): Promise<string> {
   return new Promise((resolve, reject) => {
     execFile('sh', ['-c', command], { timeout: commandMsMax }, (error, stdout) => {
-      // Its output may contain a secret.
+      // The error leaves out the command's output, which may contain a secret.
       if (error === null) resolve(stdout)
       else reject(new Error(`storage.keysCommand failed (${error.code ?? error.signal}): run it by hand to see why`))
     })
   })
 }
 
-/** Which keys the records of a data directory need. The file exists once records have been encrypted. */
+/** Tracks which keys the records of a data directory need. Its file exists once any record has been encrypted. */
 export class NeededKeys {
   readonly #path: string
   #ids: readonly KeyId[]
 
-  /** @throws {Error} the file is damaged */
+  /** @throws {Error} if the file is damaged */
   constructor(data: string) {
     this.#path = join(data, fileName)
     if (!existsSync(this.#path)) this.#ids = existsSync(join(tableDirectory(data), 'data.mdb')) ? [noKey] : []
@@ -60,7 +60,7 @@ export class NeededKeys {
     }
   }
 
-  /** @throws {Error} the directory has records that these keys cannot decrypt */
+  /** @throws {Error} if the directory has records that these keys cannot decrypt */
   check(keys: readonly Uint8Array[]): void {
     const given = new Set([noKey, ...keys.map(keyIdOf)])
     const missing = this.#ids.filter(id => !given.has(id))
@@ -70,17 +70,17 @@ export class NeededKeys {
       )
   }
 
-  /** Records are about to be written under this key. Returns once that is on the disk. */
+  /** Notes that records are about to be written under this key. Returns once the note is on disk. */
   add(id: KeyId): void {
     if (!this.#ids.includes(id)) this.#write([...this.#ids, id])
   }
 
-  /** No record needs another key any more. */
+  /** Notes that this is the only key that records still need. */
   keepOnly(id: KeyId): void {
     this.#write([id])
   }
 
-  /** Whether records need any other key, or are not encrypted. */
+  /** Whether some records need a different key or are not encrypted. */
   hasOthers(id: KeyId): boolean {
     return this.#ids.some(each => each !== id)
   }

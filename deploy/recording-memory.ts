@@ -1,25 +1,25 @@
 import type { RecordingMemory } from '../simulation/recording/recorder.ts'
 
-/** Places in the first words of the memory. */
+/** Indexes of the header words at the start of the memory. */
 const bytesAt = 0
 const isOverAt = 1
 const headWords = 4
 
-/** What a thread's recorder and the main thread share, so that nothing has to be sent, and the steps survive the thread. */
+/** Memory shared by a thread's recorder and the main thread. Nothing has to be sent, and the steps outlive the thread. */
 export interface SharedRecording {
-  /** Four words, then the steps. */
+  /** A header of four words, then the steps. */
   readonly steps: SharedArrayBuffer
-  /** One word: the bytes that all threads have written. */
+  /** One word: the total number of bytes that all threads have written. */
   readonly total: SharedArrayBuffer
   readonly bytesMax: number
 }
 
-/** The system only provides the memory that is written. */
+/** Reserves memory for one thread. The operating system only allocates the pages that are written to. */
 export function sharedRecording(total: SharedArrayBuffer, bytesMax: number): SharedRecording {
   return { steps: new SharedArrayBuffer(headWords * 4 + bytesMax), total, bytesMax }
 }
 
-/** The thread's side. */
+/** The recording thread's view of the shared memory. */
 export function memoryOf({ steps, total, bytesMax }: SharedRecording): RecordingMemory {
   const head = new Int32Array(steps, 0, headWords)
   const sum = new Int32Array(total)
@@ -29,7 +29,7 @@ export function memoryOf({ steps, total, bytesMax }: SharedRecording): Recording
     append(part, length) {
       if (Atomics.load(head, isOverAt) === 1) return false
       if (Atomics.add(sum, 0, length) + length > bytesMax) {
-        // The other threads stop as well, with their next entry.
+        // Makes the other threads stop too, at their next entry.
         Atomics.store(sum, 0, bytesMax)
         return false
       }
@@ -41,7 +41,7 @@ export function memoryOf({ steps, total, bytesMax }: SharedRecording): Recording
   }
 }
 
-/** Ends a recording for the thread, even if it does not answer. */
+/** Ends a thread's recording, even if the thread is unresponsive. */
 export function closeRecording({ steps }: SharedRecording): void {
   Atomics.store(new Int32Array(steps, 0, headWords), isOverAt, 1)
 }

@@ -1,6 +1,6 @@
 import { type Key, keyText } from '../model/key.ts'
 
-/** A text of an actor's state for people: keys as `bucket/key`, as everywhere else. */
+/** Formats a string from an actor's state for display. Keys get their usual form, `bucket/key`. */
 export function shownText(text: string): string {
   return text.includes('\0') ? keyText(text as Key) : text
 }

@@ -19,7 +19,7 @@ export class ThreadEncryption {
   }
 
   /**
-   * Encrypts under the first of these keys from now on, and all earlier records again in the background. Idempotent.
+   * Switches to the first of these keys, and re-encrypts existing records in the background. Idempotent.
    * @param threads number of the host's data threads
    * @returns whether all records are encrypted under the first key
    */

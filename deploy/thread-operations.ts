@@ -17,7 +17,7 @@ export class ThreadOperations {
     this.#control = new ActorControl(system, shownText)
   }
 
-  /** Whether `command` knows a command of the main thread. */
+  /** Whether the `command` method handles this command from the main thread. */
   knows(command: string): boolean {
     return ['profile', 'actor', 'record'].includes(command)
   }
@@ -27,7 +27,7 @@ export class ThreadOperations {
     return name === 'actor' ? this.#control.obey(argument as NamedOrder) : this.#record(argument as RecordOrder)
   }
 
-  /** The recorder is loaded by the first order, since most hosts never record. */
+  /** Loads the recorder on first use, since most hosts never record. */
   async #record(order: RecordOrder): Promise<FoundActors | undefined> {
     if (this.#recorder === undefined) {
       const { ThreadRecorder: Recorder } = await import('./thread-recorder.ts')

@@ -5,21 +5,21 @@ import { memoryOf, type SharedRecording } from './recording-memory.ts'
 
 /** Requests from the main thread to the recorder of a thread. */
 export type RecordOrder =
-  /** Which of these actors there are. The answer is `FoundActors`. @param names as `wantedOf` */
+  /** Find out which of these actors exist. The answer is `FoundActors`. See `isWanted` for the form of `names`. */
   | { readonly what: 'find'; readonly names: readonly string[] }
-  /** Restart them, and record. */
+  /** Restart these actors and record them. */
   | { readonly what: 'begin'; readonly names: readonly string[]; readonly memory: SharedRecording }
   | { readonly what: 'end' }
-  /** Shows whether the thread keeps up. There is no answer if it does not record. */
+  /** Check that the thread is keeping up. The answer is undefined if the thread is not recording. */
   | { readonly what: 'beat' }
 
 export interface FoundActors {
   readonly recorded: readonly string[]
-  /** Actors of such a name that cannot be recorded. */
+  /** Actors that match the names but cannot be recorded. */
   readonly refused: readonly string[]
 }
 
-/** Records actors of this thread. Loaded by the first order, since most hosts never record. */
+/** Records actors of this thread. Loaded on first use, since most hosts never record. */
 export class ThreadRecorder {
   readonly #system: ActorSystem
   readonly #program = storeProgram()
@@ -68,8 +68,8 @@ export class ThreadRecorder {
 }
 
 /**
- * @param names the actors to record; a `*` at the end matches any rest. An empty list means all but the vnodes, whose disk reads
- * alone could fill a recording
+ * @param names the actors to record; a trailing `*` matches any suffix. An empty list means all actors except vnodes, whose disk
+ * reads alone could fill a recording
  */
 function isWanted(name: string, kind: string, names: readonly string[]): boolean {
   if (names.length === 0) return kind !== 'vnode'

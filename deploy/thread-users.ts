@@ -5,11 +5,11 @@ import type { User } from '../model/access/user-table.ts'
 import { certificateSecretOf } from './host-secrets.ts'
 import type { CommonSettings } from './thread-settings.ts'
 
-/** Users as the doors of a data thread know them. */
+/** The users, as the doors of a data thread see them. */
 export class ThreadUsers {
   readonly gate: Gate
   readonly audit: AuditTrail
-  /** Address of a client that is connected to this thread. */
+  /** Looks up the address of a client that is connected to this thread. */
   addressAt: ((inbox: string) => string | undefined) | undefined
 
   constructor({ host, users }: CommonSettings, audit: AuditTrail) {
@@ -21,15 +21,15 @@ export class ThreadUsers {
     this.gate.renew(users)
   }
 
-  /** What a user may do; undefined if there is none with this name. */
+  /** What a user may do; undefined if no user has this name. */
   readonly accessOf = (user: string): Access | undefined => this.gate.accessOfUser(user)
 
-  /** The same for the sender of a message. @param user undefined for the cluster's token */
+  /** What the sender of a message may do. @param user undefined for the cluster's token */
   accessOfSender(user: string | undefined): Access | undefined {
     return user === undefined ? fullAccess : this.gate.accessOfUser(user)
   }
 
-  /** Notes that a user may not use keys that it named. @param inbox where its client awaits replies */
+  /** Records in the audit that a user was refused access to keys. @param inbox where the user's client awaits replies */
   readonly refused = (user: string, act: string, inbox: string): void => {
     const address = this.addressAt?.(inbox) ?? null
     this.audit.refused({ door: 'nats', act, address, ...(address === null ? { inbox } : {}), user })

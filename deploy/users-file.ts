@@ -7,7 +7,7 @@ import { versionedContent } from '../storage/versioned-file.ts'
 const formatVersion = 1
 
 export interface UsersFile {
-  /** @throws {VersionedFileError} it is damaged, or has an unknown version */
+  /** @throws {VersionedFileError} if the file is damaged or has an unknown version */
   load(): UserTable
   save(table: UserTable): void
 }

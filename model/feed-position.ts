@@ -10,8 +10,8 @@ import { limits } from './limits.ts'
  */
 export interface FeedPosition {
   /**
-   * Flat list `[vnode, from, to, …]`, ascending by vnode. The consumer has all changes that the thread with this vnode id listed
-   * up to `from`, and may have those up to `to`.
+   * Flat list `[vnode, from, to, …]`, sorted by vnode. For each vnode id, the consumer has all of that thread's changes up to
+   * `from`, and may have those up to `to`.
    */
   readonly marks: readonly number[]
   /** Set during a fresh start: where the snapshot continues. */
@@ -20,7 +20,7 @@ export interface FeedPosition {
 
 export interface SnapshotPlace {
   readonly partition: number
-  /** The last key that was delivered; undefined if the partition has not begun. */
+  /** The last key that was delivered; undefined if none of this partition has been delivered yet. */
   readonly after: Key | undefined
 }
 

@@ -1,20 +1,20 @@
-/** By default, this share of the disk stays free for repair, up to `usualBytesMax`. */
-const usualShare = 0.05
-const usualBytesMax = 2 * 2 ** 30
-/** Clients may write again once there is this much more room, so that a single deleted file does not switch back and forth. */
+/** By default, this share of the disk stays free for repair, up to `defaultBytesMax`. */
+const defaultShare = 0.05
+const defaultBytesMax = 2 * 2 ** 30
+/** Writes resume once free space exceeds the reserve by this share, so that one deleted file cannot make the state flap. */
 const resumeShare = 0.1
 
-/** Room for a host's data. */
+/** Disk space for a host's data. */
 export interface DataRoom {
   /** Size of the file system. */
   readonly bytes: number
-  /** Free bytes, including those that the table's file has free inside. */
+  /** Free bytes, including free space inside the table's file. */
   readonly freeBytes: number
 }
 
-/** Bytes that clients may not fill. @param highWater share of the disk that they may; 0: the default */
+/** Bytes that clients may not fill. @param highWater share of the disk that clients may fill; 0 for the default */
 export function keptFreeBytes(highWater: number, bytes: number): number {
-  return highWater === 0 ? Math.min(usualShare * bytes, usualBytesMax) : (1 - highWater) * bytes
+  return highWater === 0 ? Math.min(defaultShare * bytes, defaultBytesMax) : (1 - highWater) * bytes
 }
 
 /** Whether a disk is above its high-water mark, with hysteresis. */
@@ -22,7 +22,7 @@ export class HighWater {
   readonly #highWater: number
   #isOver = false
 
-  /** @param highWater as `keptFreeBytes` has it */
+  /** @param highWater see `keptFreeBytes` */
   constructor(highWater: number) {
     this.#highWater = highWater
   }

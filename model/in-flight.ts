@@ -4,32 +4,32 @@ interface Entry {
 }
 
 /**
- * Requests in flight, counted by name. Each ends when its answer is sent, or at its deadline: the answer may come from elsewhere, or
- * never.
+ * Requests in flight, counted by name. A request ends when its answer is sent, or else at its deadline, since the answer may be
+ * sent from another place or not at all.
  */
 export class InFlight {
   readonly #entries = new Map<string, Entry>()
   readonly #counts = new Map<string, number>()
-  #nextMs = Number.NEGATIVE_INFINITY
+  #nextSweepMs = Number.NEGATIVE_INFINITY
 
   get size(): number {
     return this.#entries.size
   }
 
-  /** @param max the name's limit. Requests that are over are looked for only if it seems to be reached */
+  /** @param max the limit for this name. Expired requests are removed only when the limit appears to be reached */
   isBelow(max: number, name: string, nowMs: number): boolean {
     if (this.#countOf(name) >= max) this.#expire(nowMs)
     return this.#countOf(name) < max
   }
 
-  /** @param id unique among the requests in flight; a request with the same one is replaced */
+  /** @param id unique among the requests in flight; an earlier request with the same id is replaced */
   begin(id: string, name: string, untilMs: number): void {
     this.end(id)
     this.#entries.set(id, { name, untilMs })
     this.#counts.set(name, this.#countOf(name) + 1)
   }
 
-  /** @returns the name of the request; undefined if it had ended */
+  /** @returns the name of the request; undefined if it had already ended */
   end(id: string): string | undefined {
     const entry = this.#entries.get(id)
     if (entry === undefined) return undefined
@@ -44,10 +44,10 @@ export class InFlight {
     return this.#counts.get(name) ?? 0
   }
 
-  /** Runs at most every `sweepMs`, since it looks at all requests. */
+  /** Runs at most once every `sweepMs`, since it scans all requests. */
   #expire(nowMs: number): void {
-    if (nowMs < this.#nextMs) return
-    this.#nextMs = nowMs + sweepMs
+    if (nowMs < this.#nextSweepMs) return
+    this.#nextSweepMs = nowMs + sweepMs
     for (const [id, { untilMs }] of this.#entries) if (untilMs <= nowMs) this.end(id)
   }
 }

@@ -7,7 +7,7 @@ export interface MachineFacts {
   readonly open_files: { readonly limit: number | null; readonly used: number | null }
   /** Address space that is still available to the process; null if it is not limited. */
   readonly address_space_left_bytes: number | null
-  /** When the host's certificate or a required authority expires, in milliseconds since 1970; null without TLS. */
+  /** When the host's certificate or a CA certificate that it needs expires, in milliseconds since 1970; null without TLS. */
   readonly certificate_expires_ms: number | null
   readonly kernel: KernelFacts
 }

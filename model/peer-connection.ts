@@ -1,13 +1,13 @@
-/** A connection to another host, or to one of its threads: one that is open, or one that is wanted and cannot be opened. */
+/** A connection to another host or to one of its threads. It is either open, or needed but failing to open. */
 export interface PeerConnection {
   /** Name of the host. */
   readonly peer: string
   readonly isOpen: boolean
-  /** How long it has been so, in milliseconds; null if that is not known. */
+  /** How long it has been in this state, in milliseconds; null if unknown. */
   readonly forMs: number | null
 }
 
-/** One state for each host: a connection that fails counts more than those that are open. */
+/** Picks one connection for each host. A failing connection takes precedence over open ones. */
 export function worstOfPeers(connections: readonly PeerConnection[]): readonly PeerConnection[] {
   const worst = new Map<string, PeerConnection>()
   for (const connection of connections) {

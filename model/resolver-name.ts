@@ -2,7 +2,7 @@ import { type Fault, fault } from './fault.ts'
 
 const pattern = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/
 
-/** Names of merge functions, which applications register and buckets refer to. */
+/** Validates the name of a merge function. Applications register these names, and buckets refer to them. */
 export function resolverNameFault(name: unknown): Fault | undefined {
   if (typeof name === 'string' && pattern.test(name)) return undefined
   const shown = JSON.stringify(name)?.slice(0, 80)

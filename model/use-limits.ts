@@ -3,7 +3,7 @@ import { InFlight } from './in-flight.ts'
 import { limits } from './limits.ts'
 import { RateLimits } from './rate-limits.ts'
 
-/** What one client, or all clients of a bucket, may use of a host. 0 or undefined: no limit. */
+/** Limits on how much of a host one client, or all clients of a bucket, may use. 0 or undefined means no limit. */
 export interface Allowance {
   readonly requestsPerSecond?: number | undefined
   /** Bytes of keys and values in requests and replies. */
@@ -32,26 +32,26 @@ export function isLimited({ requestsPerSecond = 0, bytesPerSecond = 0, requestsI
   return requestsPerSecond > 0 || bytesPerSecond > 0 || requestsInFlight > 0
 }
 
-/** Limits by name: of clients at a door, or of buckets at a coordinator. */
+/** Enforces limits by name: for clients at a door, or for buckets at a coordinator. */
 export class UseLimits {
   readonly #requests: RateLimits
   readonly #bytes: RateLimits
   readonly #inFlight = new InFlight()
 
-  /** @param namesMax names that are tracked separately */
+  /** @param namesMax maximum number of names that are tracked separately */
   constructor(namesMax: number) {
     this.#requests = new RateLimits(namesMax)
     this.#bytes = new RateLimits(namesMax)
   }
 
-  /** Whether `end` has to be called for some requests. */
+  /** Whether any request still needs a call to `end`. */
   get isHolding(): boolean {
     return this.#inFlight.size > 0
   }
 
   /**
    * Counts a request, unless it exceeds a limit.
-   * @param threads number of threads that enforce the limits, each its part
+   * @param threads number of threads that enforce the limits; each enforces an equal share
    */
   begin(name: string, allowance: Allowance, threads: number, request: LimitedRequest, nowMs: number): Excess | undefined {
     const { requestsPerSecond = 0, bytesPerSecond = 0, requestsInFlight = 0 } = allowance
@@ -66,7 +66,7 @@ export class UseLimits {
     return undefined
   }
 
-  /** The request was answered. @param bytes size of the answer */
+  /** Notes that the request was answered. @param bytes size of the answer */
   end(id: string, bytes: number): void {
     const name = this.#inFlight.end(id)
     if (name !== undefined && bytes > 0) this.#bytes.spend(name, bytes)
@@ -80,9 +80,12 @@ const units: Readonly<Record<LimitKind, readonly [one: string, many: string]>> =
   watchers: ['open feed', 'open feeds']
 })
 
-/** @param whose such as `bucket orders` or `one address` @param setting where the limit is set */
-export function excessFault({ kind, limit, retryAfterMs }: Excess, whose: string, setting: string): Fault {
+/**
+ * @param subject what is limited, such as `bucket orders` or `one address`
+ * @param setting where the limit is set
+ */
+export function excessFault({ kind, limit, retryAfterMs }: Excess, subject: string, setting: string): Fault {
   const [one, many] = units[kind]
-  const detail = `${whose} may have ${limit} ${limit === 1 ? one : many} at this host (${setting}): retry in ${retryAfterMs} ms`
+  const detail = `${subject} may have ${limit} ${limit === 1 ? one : many} at this host (${setting}): retry in ${retryAfterMs} ms`
   return fault('rate_limited', detail, { limit, retryAfterMs, outcome: 'refused' })
 }

@@ -7,7 +7,7 @@ import type { Cancellable } from './clock.ts'
 import { MessageWatch, type WatchTerms } from './message-watch.ts'
 import { stateView } from './state-view.ts'
 
-/** Carries out an operator's orders to single actors of a thread. */
+/** Carries out an operator's orders for individual actors of a thread. */
 export class ActorControl {
   readonly #system: ActorSystem
   readonly #textOf: ((text: string) => string) | undefined
@@ -99,13 +99,13 @@ export class ActorControl {
     return { kind: 'changed', shown: { state: cell.describe().state, restarted, suspended_ms: this.#leftMs(cell) } }
   }
 
-  /** A restart ends a suspension as well. */
+  /** Time until the actor's suspension ends. 0 if it is not suspended, which includes after a restart. */
   #leftMs(cell: ActorCell): number {
     const endMs = cell.isSuspended ? this.#suspended.get(cell)?.endMs : undefined
     return endMs === undefined ? 0 : Math.max(0, Math.ceil(endMs - this.#system.clock.now()))
   }
 
-  #watch(cell: ActorCell, terms: WatchTerms): ActorAnswer | Fault {
+  #watch(cell: ActorCell, options: WatchTerms): ActorAnswer | Fault {
     const { name } = cell
     const last = this.#watches.get(name)
     if (last !== undefined && last.endedMs === undefined) {
@@ -120,7 +120,7 @@ export class ActorControl {
       return fault('already_running', detail, { limit: limits.watchesMax, size: this.#watches.size })
     }
     const { clock } = this.#system
-    const watch = new MessageWatch(cell, arrived => this.#system.follow(name, arrived), clock, terms)
+    const watch = new MessageWatch(cell, arrived => this.#system.follow(name, arrived), clock, options)
     this.#watches.set(name, watch)
     return { kind: 'watch', shown: watch.shown(0) }
   }

@@ -2,22 +2,22 @@ import type { ActorDescription } from './actor.ts'
 import type { CrashReport } from './crash.ts'
 import type { WatchShown, WatchTerms } from './message-watch.ts'
 
-/** What an operator wants of one actor. */
+/** An operator's order for one actor. */
 export type ActorOrder =
   /** Show its state. The answer is `actor`. */
   | { readonly what: 'show' }
-  /** Begin to watch its messages. The answer is `watch`. */
+  /** Start watching its messages. The answer is `watch`. */
   | ({ readonly what: 'watch' } & WatchTerms)
-  /** Show what the last watch has seen, after the message of that number. The answer is `watch`. */
+  /** Show the messages that the last watch saw after message number `after`. The answer is `watch`. */
   | { readonly what: 'read-watch'; readonly after: number }
   /** Restart it now, with the actors that depend on it. The answer is `changed`. */
   | { readonly what: 'restart' }
-  /** Keep its messages waiting for this many seconds. `isForced`: even if other actors depend on it. The answer is `changed`. */
+  /** Hold its messages for this many seconds; with `isForced`, even if other actors depend on it. The answer is `changed`. */
   | { readonly what: 'suspend'; readonly seconds: number; readonly isForced: boolean }
-  /** The answer is `changed`. */
+  /** End its suspension. The answer is `changed`. */
   | { readonly what: 'resume' }
 
-/** An order to the actor of that name on a thread. */
+/** An order for the named actor of a thread. */
 export interface NamedOrder {
   readonly actor: string
   readonly order: ActorOrder
@@ -32,11 +32,11 @@ export type ActorAnswer =
 export interface ActorShown extends Omit<ActorDescription, 'children'> {
   /** See `stateView`; null if it is not running. */
   readonly contents: unknown
-  /** The latest ones, newest last. */
+  /** The latest crashes, newest last. */
   readonly crashes: readonly CrashReport[]
   /** Actors that restart with it, itself included. */
   readonly group: readonly string[]
-  /** What a suspension does to others; null if nothing is known. */
+  /** How suspending this actor affects others; null if unknown. */
   readonly suspension: { readonly effect: string; readonly is_refused: boolean } | null
   /** Time until the suspension ends; 0 if it is not suspended. */
   readonly suspended_ms: number

@@ -4,7 +4,7 @@ import { type Histogram, type Metrics } from './metrics.ts'
 /** Delays shorter than this may be missed. A shorter interval would wake an idle thread more often. */
 const intervalMs = 100
 
-/** Buckets for delays, in seconds. The first one holds what timers always take. */
+/** Histogram buckets for delays, in seconds. The first one absorbs the normal latency of timers. */
 export const loopDelayBounds: readonly number[] = Object.freeze([0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10])
 
 /** The part of a thread's name that it shares with others of its kind: `data` for `data-0`. */

@@ -4,13 +4,13 @@ import { isMainThread, type Worker } from 'node:worker_threads'
 /**
  * Keeps Node 20 from aborting the whole process when a thread ends.
  *
- * Node forgets a thread's task queue before V8 stops compiling for that thread. If the compiler then finds a garbage collection
- * due, it posts a task to that queue, and an assertion in `NodePlatform::ForIsolate` fails. So these tasks are switched off
- * while a thread ends. Meanwhile, the other threads collect garbage as they allocate.
+ * Node discards a thread's task queue before V8 stops compiling for that thread. If the compiler then finds that a garbage
+ * collection is due, it posts a task to that queue, and an assertion in `NodePlatform::ForIsolate` fails. These tasks are
+ * therefore switched off while a thread ends. Meanwhile, the other threads collect garbage as they allocate.
  */
 const isNeeded = Number.parseInt(process.versions.v8, 10) < 12
 
-/** The threads that are ending. V8's flags belong to the process, so this set belongs to no supervisor. */
+/** The threads that are ending. V8's flags are process-wide, so this set is global too, and no supervisor owns it. */
 const ending = new Set<object>()
 let guardsProcessExit = false
 

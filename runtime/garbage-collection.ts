@@ -2,17 +2,20 @@ import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'no
 import { kindOfThread } from './event-loop-delay.ts'
 import type { Metrics } from './metrics.ts'
 
-/** Buffers are freed beside the thread, within this time after a collection. */
+/** Buffers are freed in the background, within this time after a collection. */
 const freeMsMax = 50
 
-/** Measures the garbage collections of the calling thread: how long they take, and how much memory they leave. @returns ends it */
+/**
+ * Measures the calling thread's garbage collections: how long they take, and how much memory is still in use afterwards.
+ * @returns a function that stops measuring
+ */
 export function watchGarbageCollection(metrics: Metrics, thread: string): () => void {
   const labels = { thread: kindOfThread(thread) }
   const timeHelp = 'Time spent on garbage collection, by kind of thread'
   const seconds = metrics.counter('garbage_collection_seconds_total', timeHelp, labels)
-  let left = bytesInUse()
-  const leftHelp = 'Memory in use after the last full garbage collection, buffers included, by kind of thread'
-  metrics.observe('heap_bytes', leftHelp, () => left, labels)
+  let heapBytes = bytesInUse()
+  const heapHelp = 'Memory in use after the last full garbage collection, buffers included, by kind of thread'
+  metrics.observe('heap_bytes', heapHelp, () => heapBytes, labels)
   let timer: NodeJS.Timeout | undefined
   const observer = new PerformanceObserver(list => {
     for (const entry of list.getEntries()) {
@@ -21,7 +24,7 @@ export function watchGarbageCollection(metrics: Metrics, thread: string): () => 
       if (detail?.kind !== constants.NODE_PERFORMANCE_GC_MAJOR) continue
       clearTimeout(timer)
       timer = setTimeout(() => {
-        left = bytesInUse()
+        heapBytes = bytesInUse()
       }, freeMsMax).unref()
     }
   })

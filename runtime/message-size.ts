@@ -1,7 +1,7 @@
-/** Deeper values, such as connections that refer to themselves, are not measured. */
+/** Values nested deeper than this, such as connections that refer to themselves, are not measured. */
 const depthMax = 8
 
-/** Approximate size of a message in bytes, for display: its texts and bytes, and eight for each other value. */
+/** Approximate size of a message in bytes, for display: the length of its strings and buffers, plus 8 for each other value. */
 export function messageSize(value: unknown, depth = 0): number {
   if (typeof value === 'string') return value.length
   if (typeof value !== 'object' || value === null) return 8

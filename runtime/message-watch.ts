@@ -8,7 +8,7 @@ import { wrappedBehaviour } from './wrapped-behaviour.ts'
 
 /** One message that a watched actor has handled, without its content. */
 export interface WatchedMessage {
-  /** From 1, in the order in which they were handled. */
+  /** Position in the order of handling, starting at 1. */
   readonly number: number
   /** Time since the watch began. */
   readonly at_ms: number
@@ -38,7 +38,7 @@ export interface WatchShown {
   /** Number of messages handled since the watch began. Only the first ones are listed. */
   readonly handled: number
   readonly messages: readonly WatchedMessage[]
-  /** The kinds that took most time first. */
+  /** Sorted by time taken, longest first. */
   readonly kinds: readonly WatchedKind[]
 }
 
@@ -55,17 +55,17 @@ interface Arrival {
 
 type Sum = { -readonly [name in keyof WatchedKind]: WatchedKind[name] }
 
-/** Kinds counted by name. Further ones are counted together. */
+/** Maximum number of kinds counted separately. Any further kinds share one count. */
 const kindsMax = 64
 
 /** Observes the messages that one actor handles, for a limited time. Other actors are not affected. */
 export class MessageWatch {
   readonly #clock: Clock
-  readonly #beganMs: number
-  readonly #terms: WatchTerms
+  readonly #startedMs: number
+  readonly #options: WatchTerms
   readonly #messages: WatchedMessage[] = []
   readonly #kinds = new Map<string, Sum>()
-  /** Arrivals of messages in the mailbox. Several, if the same object was sent again. */
+  /** When each message arrived in the mailbox. There are several arrivals if the same object was sent more than once. */
   readonly #arrivals = new WeakMap<Message, Arrival[]>()
   readonly #unwrap: () => void
   readonly #unfollow: () => void
@@ -73,14 +73,14 @@ export class MessageWatch {
   #handled = 0
   #endedMs: number | undefined = undefined
 
-  /** @param follow observes what arrives for the actor */
-  constructor(cell: ActorCell, follow: (arrived: Arrived) => () => void, clock: Clock, terms: WatchTerms) {
+  /** @param follow subscribes to the messages that arrive for the actor */
+  constructor(cell: ActorCell, follow: (arrived: Arrived) => () => void, clock: Clock, options: WatchTerms) {
     this.#clock = clock
-    this.#beganMs = clock.now()
-    this.#terms = terms
+    this.#startedMs = clock.now()
+    this.#options = options
     this.#unfollow = follow((message, from) => this.#arrived(message, from))
     this.#unwrap = cell.wrap(behaviour => wrappedBehaviour(behaviour, (message, handle) => this.#watch(message, handle)))
-    this.#timer = clock.after(terms.seconds * 1_000, () => this.end())
+    this.#timer = clock.after(options.seconds * 1_000, () => this.end())
   }
 
   /** Undefined while the watch is running. */
@@ -91,7 +91,7 @@ export class MessageWatch {
   get leftMs(): number {
     return this.#endedMs !== undefined
       ? 0
-      : Math.max(0, Math.ceil(this.#beganMs + this.#terms.seconds * 1_000 - this.#clock.now()))
+      : Math.max(0, Math.ceil(this.#startedMs + this.#options.seconds * 1_000 - this.#clock.now()))
   }
 
   end(): void {
@@ -127,20 +127,20 @@ export class MessageWatch {
       handle()
       crashed = false
     } finally {
-      if (this.#endedMs === undefined) this.#note(message, startMs, this.#clock.now() - startMs, crashed)
+      if (this.#endedMs === undefined) this.#record(message, startMs, this.#clock.now() - startMs, crashed)
     }
   }
 
-  #note(message: Message, startMs: number, tookMs: number, crashed: boolean): void {
+  #record(message: Message, startMs: number, tookMs: number, crashed: boolean): void {
     const arrival = this.#arrivals.get(message)?.shift()
     const { kind } = message
     const bytes = messageSize(message)
     this.#handled += 1
     this.#count(this.#kinds.has(kind) || this.#kinds.size < kindsMax ? kind : 'others', bytes, tookMs)
-    if (this.#messages.length >= this.#terms.messages) return
+    if (this.#messages.length >= this.#options.messages) return
     this.#messages.push({
       number: this.#handled,
-      at_ms: rounded(startMs - this.#beganMs),
+      at_ms: rounded(startMs - this.#startedMs),
       kind,
       from: arrival?.from ?? message.replyTo?.address ?? null,
       bytes,
@@ -164,7 +164,7 @@ function shownSum(sum: WatchedKind): WatchedKind {
   return { ...sum, took_ms: rounded(sum.took_ms), slowest_ms: rounded(sum.slowest_ms) }
 }
 
-/** To the microsecond. */
+/** Rounds to the microsecond. */
 function rounded(ms: number): number {
   return Math.round(ms * 1_000) / 1_000
 }

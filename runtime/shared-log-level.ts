@@ -5,7 +5,7 @@ export class SharedLogLevel {
   readonly shared: SharedArrayBuffer
   readonly #least: Int32Array
 
-  /** @param start a level, or the memory of an existing one */
+  /** @param start the initial level, or the shared memory of an existing instance */
   constructor(start: LogLevel | SharedArrayBuffer) {
     this.shared = typeof start === 'string' ? new SharedArrayBuffer(4) : start
     this.#least = new Int32Array(this.shared)

@@ -1,17 +1,17 @@
-/** Levels of nested values that are shown. */
+/** Maximum depth of nested values that are shown. */
 const depthMax = 5
-/** Entries shown of each object, list, map or set. */
+/** Maximum number of entries shown for each object, list, map or set. */
 const entriesMax = 20
-/** Values shown in all, so that a view stays small. */
+/** Maximum total number of values shown, so that a view stays small. */
 const valuesMax = 1_000
 const charactersMax = 100
 /** Names of members whose values are never shown. */
 const secretName = /token|secret|passw|credential/i
 
 /**
- * A bounded copy of an actor's state, for display. Bytes are shown by their number only, since they may be users' values. Objects
- * of a class are shown with their figures only, since they may belong to a library.
- * @param textOf converts texts of the state, such as keys in their internal form
+ * A bounded copy of an actor's state, for display. For buffers it shows only the length, since they may hold users' values. For
+ * class instances it shows only their figures, since they may belong to a library.
+ * @param textOf converts strings in the state, such as keys in their internal form
  * @returns a value that JSON can express
  */
 export function stateView(state: unknown, textOf: (text: string) => string = text => text): unknown {
@@ -54,7 +54,7 @@ class View {
   }
 
   #entries(entries: Iterable<readonly [unknown, unknown]>, size: number, depth: number): unknown {
-    if (this.#isFull(depth)) return counted(size)
+    if (this.#isFull(depth)) return entryCountText(size)
     const shown: [string, unknown][] = []
     for (const [name, value] of entries) {
       if (shown.length === entriesMax || this.#values >= valuesMax) break
@@ -66,7 +66,7 @@ class View {
   }
 
   #list(items: Iterable<unknown>, size: number, depth: number): unknown {
-    if (this.#isFull(depth)) return counted(size)
+    if (this.#isFull(depth)) return entryCountText(size)
     const shown: unknown[] = []
     for (const item of items) {
       if (shown.length === entriesMax || this.#values >= valuesMax) break
@@ -85,18 +85,18 @@ class View {
   }
 }
 
-function counted(size: number): string {
+function entryCountText(size: number): string {
   return `${size} ${size === 1 ? 'entry' : 'entries'}`
 }
 
-/** The public numbers and flags of an object of a class, and the sizes of its collections. */
+/** The public numbers and flags of a class instance, and the sizes of its collections. */
 function figuresOf(value: object): unknown {
   const figures: [string, unknown][] = []
   for (const [name, member] of Object.entries(value)) {
     if (figures.length === entriesMax) break
     if (typeof member === 'number' || typeof member === 'boolean') figures.push([name, member])
-    else if (member instanceof Map || member instanceof Set) figures.push([name, counted(member.size)])
-    else if (Array.isArray(member)) figures.push([name, counted(member.length)])
+    else if (member instanceof Map || member instanceof Set) figures.push([name, entryCountText(member.size)])
+    else if (Array.isArray(member)) figures.push([name, entryCountText(member.length)])
   }
   if ('size' in value && typeof value.size === 'number') figures.push(['size', value.size])
   return figures.length === 0 ? classOf(value) : { class: classOf(value), ...Object.fromEntries(figures) }

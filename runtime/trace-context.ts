@@ -4,12 +4,12 @@ import { hexWord } from '../model/hex-word.ts'
 import type { Random } from './random.ts'
 
 const pattern = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/
-/** The only flag of a trace that is passed on: its spans are recorded. */
+/** The only trace flag that is passed on. It means that the trace's spans are recorded. */
 const sampledFlag = 1
 
 /**
- * @see https://www.w3.org/TR/trace-context/#traceparent-header @returns undefined if the text is invalid, in which case it is
- * ignored
+ * @returns undefined if the text is invalid, in which case it is ignored
+ * @see https://www.w3.org/TR/trace-context/#traceparent-header
  */
 export function parseTraceparent(text: string): SpanContext | undefined {
   const match = pattern.exec(text)
@@ -31,7 +31,7 @@ export function traceparentOf({ traceId, spanId, traceFlags }: SpanContext): str
   return `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, '0')}`
 }
 
-/** @param traceparent a valid one */
+/** @param traceparent must be valid */
 export function traceIdOf(traceparent: string): string {
   return traceparent.slice(3, 35)
 }
@@ -50,22 +50,22 @@ export function newSpanContext(random: Pick<Random, 'below'>, parent?: SpanConte
 }
 
 /**
- * A span under `parent` whose id follows from its name, so that it need not be kept from the start of the span to its end.
+ * A span under `parent` whose id is derived from its name, so that the id need not be stored while the span is open.
  * @param name unique under the parent
  */
 export function namedSpanContext(parent: SpanContext, name: string): SpanContext {
   const bytes = Buffer.from(`${parent.spanId} ${name}`, 'latin1')
-  const spanId = valid(hexWord(hash32(bytes, 0)) + hexWord(hash32(bytes, 1)))
+  const spanId = nonZeroId(hexWord(hash32(bytes, 0)) + hexWord(hash32(bytes, 1)))
   return { traceId: parent.traceId, spanId, traceFlags: parent.traceFlags }
 }
 
 function hex(random: Pick<Random, 'below'>, words: number): string {
   let text = ''
   for (let i = 0; i < words; i += 1) text += hexWord(random.below(0x1_0000_0000))
-  return valid(text)
+  return nonZeroId(text)
 }
 
 /** All zeros would be an invalid id. */
-function valid(id: string): string {
+function nonZeroId(id: string): string {
   return /^0+$/.test(id) ? `${id.slice(1)}1` : id
 }

@@ -2,10 +2,10 @@ import type { Message, UndeliveredReason } from '../bus/bus.ts'
 import type { AnyBehaviour, Context } from './actor.ts'
 import { undeliveredMessage } from './signal.ts'
 
-/** Handles one message. It must call `handle` once, and let its error pass. */
+/** Wraps the handling of one message. It must call `handle` exactly once, and let any error propagate. */
 export type Around = (message: Message, handle: () => void) => void
 
-/** The same behaviour, but every message, also one that was not delivered, is handled within `around`. */
+/** Wraps a behaviour so that every message, including an undelivered one, is handled inside `around`. */
 export function wrappedBehaviour(inner: AnyBehaviour, around: Around): AnyBehaviour {
   const outer: AnyBehaviour = {
     ...inner,

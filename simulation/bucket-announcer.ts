@@ -17,14 +17,14 @@ type AnnouncerMessage = PeekReply | BucketReply | { readonly kind: 'ask' }
 
 interface AnnouncerState {
   readonly args: AnnouncerArguments
-  /** Data threads that have not confirmed it, by their number. */
+  /** Indexes of the data threads that have not yet confirmed that the bucket is consistent. */
   readonly untold: Set<number>
   rounds: number
 }
 
 const roundMs = 250
 
-/** Makes a bucket consistent, and asks all data threads until they know, as `BucketAdmin` does. */
+/** Makes a bucket consistent, and polls all data threads until they know about it, as `BucketAdmin` does. */
 export const bucketAnnouncer: Behaviour<AnnouncerState, AnnouncerMessage, AnnouncerArguments, undefined> = {
   kind: 'bucket-announcer',
 
@@ -51,9 +51,9 @@ function ask(state: AnnouncerState, context: Context<AnnouncerMessage, undefined
   context.after(roundMs, { kind: 'ask' })
   const host = hosts[state.rounds++ % hosts.length]!
   const agent: Ref<GossipMessage> = refTo(addressOf(threadAddressOf(host, 'system'), 'gossip-agent'))
-  const nobody = context.replyRef<BucketReply>(hosts.length * threads)
+  const ignoredReply = context.replyRef<BucketReply>(hosts.length * threads)
   if (state.rounds < 2 || state.rounds % 8 === 0)
-    context.signal(agent, { kind: 'set-bucket', bucket, properties: { type: 'consistent' }, replyTo: nobody })
+    context.signal(agent, { kind: 'set-bucket', bucket, properties: { type: 'consistent' }, replyTo: ignoredReply })
   for (const index of state.untold) {
     const thread = threadAddressOf(hosts[Math.floor(index / threads)]!, `data-${index % threads}`)
     const to: Ref<CoordinatorMessage> = refTo(addressOf(thread, 'coordinator'))

@@ -26,15 +26,15 @@ export interface ConsistentArguments {
   /** Mean pause between two operations. */
   readonly pauseMs: number
   /**
-   * Share of the requests that any owner decides, as if it were the first that can be reached. Hosts do so if they disagree about
-   * that. Default: a fifth.
+   * Share of the requests that an owner decides as if it were the first reachable owner. Real hosts do this when they disagree
+   * about which owner is first. Default: a fifth.
    */
   readonly rivalShare?: number
 }
 
 type ClientMessage = StoreReply | { readonly kind: 'next' } | { readonly kind: 'give-up'; readonly request: number }
 
-/** What a request is for, until it is known what became of it. */
+/** An operation whose outcome is not yet known. */
 type Attempt = Pick<KeyOperation, 'kind' | 'expected' | 'value' | 'calledMs'> & { readonly key: Key }
 
 interface ClientState {
@@ -42,22 +42,25 @@ interface ClientState {
   operations: number
   attempt: Attempt | undefined
   giveUp: TimerId
-  /** What this client has read last, by key: the value and its ETag. */
+  /** The value and ETag that this client last read for each key. */
   readonly seen: Map<Key, { readonly value: string | null; readonly etag: string }>
 }
 
 type ClientContext = Context<ClientMessage, undefined>
 
 const requestMs = 1_000
-const patienceMs = 1_200
+const giveUpMs = 1_200
 const keysAtOnce = 2
 const rivalShareDefault = 0.2
-/** A request that was forwarded this often is decided where it arrives. */
-const hopsOfRival = 2
+/** A request that has been forwarded this many times is decided by the host that receives it. */
+const rivalHops = 2
 /** Clients move on to new keys after this many operations each. */
 const operationsPerKeySet = 60
 
-/** Reads, writes, creates, replaces and deletes keys of a consistent bucket at any host, once each, and notes what happened. */
+/**
+ * Reads, writes, creates, replaces and deletes keys of a consistent bucket at random hosts, without retries. It records the
+ * outcome of each operation.
+ */
 export const consistentClient: Behaviour<ClientState, ClientMessage, ConsistentArguments, undefined> = {
   kind: 'consistent-client',
 
@@ -69,20 +72,20 @@ export const consistentClient: Behaviour<ClientState, ClientMessage, ConsistentA
   receive(state, message, context) {
     if (message.kind === 'next') return ask(state, context)
     if (message.kind === 'give-up') {
-      if (message.request === state.operations) over(state, 'unknown', context)
+      if (message.request === state.operations) finish(state, 'unknown', context)
       return
     }
     if (context.correlation !== state.operations || state.attempt === undefined) return
     context.cancel(state.giveUp)
     if (message.kind !== 'refused') return answered(state, state.attempt, message, context)
     const { code, outcome } = message.fault
-    over(state, conditionCodes.includes(code) ? 'condition' : outcome === 'refused' ? 'nothing' : 'unknown', context)
+    finish(state, conditionCodes.includes(code) ? 'condition' : outcome === 'refused' ? 'nothing' : 'unknown', context)
   },
 
   undelivered(state, _reason, context) {
     if (context.correlation !== state.operations) return
     context.cancel(state.giveUp)
-    over(state, 'unknown', context)
+    finish(state, 'unknown', context)
   }
 }
 
@@ -96,7 +99,7 @@ function ask(state: ClientState, context: ClientContext): void {
   const calledMs = args.histories.nowMs
   const known = seen.get(key)
   const dice = context.random()
-  const hops = context.random() < (args.rivalShare ?? rivalShareDefault) ? hopsOfRival : 0
+  const hops = context.random() < (args.rivalShare ?? rivalShareDefault) ? rivalHops : 0
   let message: GetRequest | PutRequest | DeleteRequest = { kind: 'get', key, options: {}, hops, replyTo }
   let attempt: Attempt = { kind: 'read', value: null, calledMs, key }
   if (dice >= 0.4 && dice < 0.6) {
@@ -124,18 +127,18 @@ function ask(state: ClientState, context: ClientContext): void {
   )
   const to: Ref<CoordinatorMessage> = refTo(addressOf(thread, 'coordinator'))
   context.send(to, { ...message, hops }, requestMs)
-  state.giveUp = context.after(patienceMs, { kind: 'give-up', request: state.operations })
+  state.giveUp = context.after(giveUpMs, { kind: 'give-up', request: state.operations })
 }
 
 function answered(state: ClientState, attempt: Attempt, reply: StoreReply, context: ClientContext): void {
-  if (reply.kind !== 'got') return over(state, 'done', context)
+  if (reply.kind !== 'got') return finish(state, 'done', context)
   const [value = null] = valuesOf(reply.siblings)
   state.seen.set(attempt.key, { value, etag: value === null ? '' : digestOf(reply.siblings).toString(16) })
   state.attempt = { ...attempt, value }
-  over(state, 'done', context)
+  finish(state, 'done', context)
 }
 
-function over(state: ClientState, outcome: 'done' | 'condition' | 'nothing' | 'unknown', context: ClientContext): void {
+function finish(state: ClientState, outcome: 'done' | 'condition' | 'nothing' | 'unknown', context: ClientContext): void {
   const { attempt, args } = state
   state.attempt = undefined
   context.after(2 * args.pauseMs * context.random(), { kind: 'next' })

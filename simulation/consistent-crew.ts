@@ -13,7 +13,7 @@ const bucket = 'decided'
 export class ConsistentCrew {
   readonly #cluster: SimulatedCluster
   readonly #histories: KeyHistories
-  /** Number of keys whose check was given up. */
+  /** Number of keys for which the check gave up. */
   undecided = 0
 
   constructor(cluster: SimulatedCluster) {
@@ -21,7 +21,7 @@ export class ConsistentCrew {
     this.#histories = new KeyHistories(() => cluster.clock.now())
   }
 
-  /** Makes the bucket consistent, and starts the clients once all hosts know it. @param hosts those of the cluster now */
+  /** Makes the bucket consistent, and starts the clients once all hosts know it. @param hosts the cluster's current hosts */
   start(hosts: readonly string[], args: Omit<ConsistentArguments, 'name' | 'bucket' | 'histories'>): void {
     const { simulation } = this.#cluster
     const onKnown = (): void => {

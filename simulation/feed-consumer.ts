@@ -26,13 +26,13 @@ interface ConsumerState {
 }
 
 const waitMs = 1_000
-const patienceMs = 7_000
-const againMs = 200
-/** How often the consumer moves to another host, and how often it fails while it works through a reply. */
+const giveUpMs = 7_000
+const retryMs = 200
+/** Chance per reply that the consumer moves to another host, and that it crashes partway through the reply. */
 const moveChance = 0.02
 const crashChance = 0.02
 
-/** Follows a bucket, and continues at another host whenever the one that serves it fails. */
+/** Follows a bucket's feed, and switches to another host whenever the current one fails. */
 export const feedConsumer: Behaviour<ConsumerState, ConsumerMessage, FeedConsumerArguments, undefined> = {
   kind: 'feed-consumer',
 
@@ -68,16 +68,16 @@ function pull(state: ConsumerState, context: Context<ConsumerMessage, undefined>
   const to: Ref<PullChanges> = refTo(feedServerOf(threadAddressOf(state.host, `data-${state.thread}`)))
   const replyTo = context.replyRef<ChangesPulled | Refused>(++state.request)
   const { bucket } = state.args
-  context.send<PullChanges>(to, { kind: 'pull-changes', bucket, prefix: '', since: state.position, waitMs, replyTo }, patienceMs)
-  context.after(patienceMs, { kind: 'give-up', request: state.request })
+  context.send<PullChanges>(to, { kind: 'pull-changes', bucket, prefix: '', since: state.position, waitMs, replyTo }, giveUpMs)
+  context.after(giveUpMs, { kind: 'give-up', request: state.request })
 }
 
 function fail(state: ConsumerState, context: Context<ConsumerMessage, undefined>): void {
   state.request++
-  // In turn, since some of the hosts may be gone for good.
+  // Try the hosts in turn, since some of them may be gone for good.
   const hosts = state.args.hosts()
   state.host = hosts[(hosts.indexOf(state.host) + 1) % hosts.length]!
-  context.after(againMs, { kind: 'pull' })
+  context.after(retryMs, { kind: 'pull' })
 }
 
 function move(state: ConsumerState, context: Context<ConsumerMessage, undefined>): void {

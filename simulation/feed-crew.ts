@@ -5,7 +5,7 @@ import { FeedLedger } from './feed-ledger.ts'
 import type { ReadCheck } from './read-check.ts'
 import type { Simulation } from './simulation.ts'
 
-/** Consumers that follow the buckets of the clients' workloads, and the check of what they have in the end. */
+/** Consumers that follow the buckets of the clients' workloads, and the check of what they have received by the end. */
 export class FeedCrew {
   readonly #ledgers = new Map<string, FeedLedger>()
 
@@ -22,7 +22,7 @@ export class FeedCrew {
     }
   }
 
-  /** Changes that all consumers have got, and how often they had to start over. */
+  /** Total number of changes that the consumers received, and how often they had to start over. */
   get figures(): { readonly changes: number; readonly gaps: number } {
     const ledgers = [...this.#ledgers.values()]
     return {
@@ -31,7 +31,7 @@ export class FeedCrew {
     }
   }
 
-  /** @param values live values of the key in the store, once it is quiet */
+  /** @param values live values of the key, once the store has settled */
   check(key: Key, values: readonly string[], check: ReadCheck): void {
     const text = this.#ledgers.get(bucketOf(key))?.faultOf(key, values)
     if (text !== undefined) check.report('no change is missed', key, text)

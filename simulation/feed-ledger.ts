@@ -5,9 +5,9 @@ import { decodeSiblings } from '../model/siblings-codec.ts'
 import { valuesOf } from './final-reader.ts'
 import { siblingsText } from './store-check.ts'
 
-/** What one consumer of changes has got, kept outside the store. */
+/** What one consumer of changes has received, kept outside the store. */
 export class FeedLedger {
-  /** Called for each change that comes out of order, or a second time without a mark. */
+  /** Called for each change that arrives out of order, or arrives again without being marked as repeated. */
   readonly #report: (key: Key, text: string) => void
   #latest = new Map<Key, Change>()
   changes = 0
@@ -31,7 +31,10 @@ export class FeedLedger {
     }
   }
 
-  /** @param values live values of the key in the store, once it is quiet @returns what the consumer lacks */
+  /**
+   * @param values live values of the key, once the store has settled
+   * @returns a description of what the consumer missed, if anything
+   */
   faultOf(key: Key, values: readonly string[]): string | undefined {
     const last = this.#latest.get(key)
     const known = last === undefined || last.op !== 'put' ? [] : valuesOf(last.siblings)

@@ -2,7 +2,7 @@ import { type Key, keyText } from '../model/key.ts'
 import { type KeyOperation, linearizability, type Verdict } from './linearizability.ts'
 
 export interface KeyVerdict extends Pick<Verdict, 'result'> {
-  /** Why the operations on the key cannot have happened one after the other, or that this is not known. */
+  /** Explains why the operations on the key are not linearizable, or why the check could not decide. */
   readonly text: string
 }
 
@@ -35,7 +35,7 @@ export class KeyHistories {
     else operations.push(operation)
   }
 
-  /** Whether the operations on the key can have happened one after the other. */
+  /** Checks whether the operations on the key are linearizable. */
   judge(key: Key): KeyVerdict {
     const operations = this.#operations.get(key) ?? []
     const { result, stuckAt } = linearizability(operations)

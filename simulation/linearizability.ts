@@ -1,5 +1,5 @@
 /**
- * An operation on one key, as its client saw it. Values are unique, so they name versions; null: the key has no value.
+ * An operation on one key, as its client saw it. Values are unique, so they identify versions. null means the key has no value.
  *
  * | kind | takes effect if | afterwards |
  * |---|---|---|
@@ -18,19 +18,19 @@ export interface KeyOperation {
 }
 
 export interface Verdict {
-  /** `undecided`: the search was given up. */
+  /** `undecided` means that the search gave up. */
   readonly result: 'linearizable' | 'violated' | 'undecided'
-  /** If it is violated: operations that cannot be put in order after all earlier ones. */
+  /** For a violation, the operations that cannot be ordered after all earlier ones. */
   readonly stuckAt: readonly KeyOperation[]
 }
 
-/** Operations that took effect in one order, and the value after them. */
+/** A point in the search: the operations that have taken effect in some order, and the resulting value. */
 interface Point {
-  /** All known operations before this one have taken effect. */
+  /** All known operations before this index have taken effect. */
   readonly base: number
-  /** Later ones that have, ascending. */
+  /** Indexes of later known operations that have taken effect, ascending. */
   readonly beyond: readonly number[]
-  /** Operations of unknown outcome that have, ascending. */
+  /** Indexes of operations with an unknown outcome that have taken effect, ascending. */
   readonly unknown: readonly number[]
   readonly value: string | null
 }
@@ -38,12 +38,12 @@ interface Point {
 const pointsMaxDefault = 1_000_000
 
 /**
- * Whether there is an order in which all operations take effect one after the other, each between its call and its return, and
- * each with the result that its client got. Searches in depth, and never visits a point twice.
+ * Checks whether the operations can be put in a sequence that explains the result that each client got. Each operation must take
+ * effect between its call and its return. The search is depth-first, and never visits a point twice.
  * @see Wing, Gong: Testing and Verifying Concurrent Objects (1993); Lowe: Testing for Linearizability (2017)
  */
 export function linearizability(operations: readonly KeyOperation[], pointsMax = pointsMaxDefault): Verdict {
-  const sorted = foundAsKnown(operations).sort((a, b) => a.calledMs - b.calledMs)
+  const sorted = withInferredOutcomes(operations).sort((a, b) => a.calledMs - b.calledMs)
   const known = sorted.filter(({ returnedMs }) => returnedMs !== Number.POSITIVE_INFINITY)
   const unknown = sorted.filter(({ returnedMs }) => returnedMs === Number.POSITIVE_INFINITY)
   const search = new Search(known, unknown)
@@ -64,27 +64,27 @@ export function linearizability(operations: readonly KeyOperation[], pointsMax =
 }
 
 /**
- * An operation of unknown outcome whose value was found has taken effect before that, so its outcome is known after all. This
- * spares the search most of its choices.
+ * If another operation saw the value of an operation with an unknown outcome, that one must already have taken effect. Its
+ * outcome is then known after all, which spares the search most of its choices.
  */
-function foundAsKnown(operations: readonly KeyOperation[]): KeyOperation[] {
-  const foundMs = new Map<string, number>()
-  const found = (value: string | null | undefined, ms: number): void => {
-    if (typeof value === 'string' && ms < (foundMs.get(value) ?? Number.POSITIVE_INFINITY)) foundMs.set(value, ms)
+function withInferredOutcomes(operations: readonly KeyOperation[]): KeyOperation[] {
+  const observedMs = new Map<string, number>()
+  const noteObserved = (value: string | null | undefined, ms: number): void => {
+    if (typeof value === 'string' && ms < (observedMs.get(value) ?? Number.POSITIVE_INFINITY)) observedMs.set(value, ms)
   }
   const all = [...operations]
   for (const { kind, expected, value, returnedMs } of all) {
-    if (kind === 'read') found(value, returnedMs)
-    else if (kind === 'swap') found(expected, returnedMs)
+    if (kind === 'read') noteObserved(value, returnedMs)
+    else if (kind === 'swap') noteObserved(expected, returnedMs)
   }
   for (let isSettled = false; !isSettled; ) {
     isSettled = true
     for (const [index, operation] of all.entries()) {
-      const returnedMs = operation.value === null ? undefined : foundMs.get(operation.value)
+      const returnedMs = operation.value === null ? undefined : observedMs.get(operation.value)
       if (!isChange(operation) || returnedMs === undefined || returnedMs >= operation.returnedMs) continue
       all[index] = { ...operation, returnedMs }
-      // What it has replaced was there before.
-      if (operation.kind === 'swap') found(operation.expected, returnedMs)
+      // The value that the swap replaced must have been there by then too.
+      if (operation.kind === 'swap') noteObserved(operation.expected, returnedMs)
       isSettled = false
     }
   }
@@ -94,22 +94,22 @@ function foundAsKnown(operations: readonly KeyOperation[]): KeyOperation[] {
 class Search {
   readonly #known: readonly KeyOperation[]
   readonly #unknown: readonly KeyOperation[]
-  /** Values that some operation has found. */
-  readonly #found: ReadonlySet<string | null | undefined>
-  /** Known operations that have found a value, by value. */
-  readonly #finders = new Map<string, number[]>()
+  /** Values that some operation has observed. */
+  readonly #observed: ReadonlySet<string | null | undefined>
+  /** For each value, the known operations that observed it. */
+  readonly #observers = new Map<string, number[]>()
 
   constructor(known: readonly KeyOperation[], unknown: readonly KeyOperation[]) {
     this.#known = known
     this.#unknown = unknown
-    this.#found = new Set([...known, ...unknown].map(({ kind, expected, value }) => (kind === 'read' ? value : expected)))
+    this.#observed = new Set([...known, ...unknown].map(({ kind, expected, value }) => (kind === 'read' ? value : expected)))
     for (const [index, { kind, expected, value }] of known.entries()) {
-      const found = kind === 'read' ? value : kind === 'swap' ? expected : undefined
-      if (typeof found === 'string') this.#finders.set(found, [...(this.#finders.get(found) ?? []), index])
+      const observed = kind === 'read' ? value : kind === 'swap' ? expected : undefined
+      if (typeof observed === 'string') this.#observers.set(observed, [...(this.#observers.get(observed) ?? []), index])
     }
   }
 
-  /** Known operations of which one has to take effect next: no other one has returned before they were called. */
+  /** The known operations that can take effect next: those called before any other remaining operation returned. */
   next({ base, beyond }: Point): readonly number[] {
     const next: number[] = []
     let returnedMs = Number.POSITIVE_INFINITY
@@ -126,11 +126,12 @@ class Search {
   /** The points that may follow. Those with known operations come last, so that they are visited first. */
   after(point: Point): Point[] {
     const next = this.next(point)
-    // What changes nothing may as well take effect at once: whatever can follow it now can follow it later, too.
-    const idle = next.find(index => !isChange(this.#known[index]!) && takesEffect(this.#known[index]!, point.value))
-    if (idle !== undefined) return [this.#done(point, idle, this.#known[idle]!)]
-    // A value does not come back, so it may be replaced only after all operations that have found it, by the last of them or later.
-    const left = this.#findersLeft(point)
+    // An operation that changes nothing can take effect at once: doing so does not rule out any later order.
+    const readOnly = next.find(index => !isChange(this.#known[index]!) && takesEffect(this.#known[index]!, point.value))
+    if (readOnly !== undefined) return [this.#done(point, readOnly, this.#known[readOnly]!)]
+    // A value never comes back. So all operations that observed it must take effect before it is replaced, although the last of
+    // them may be the one that replaces it.
+    const left = this.#observersLeft(point)
     if (left.length > 0)
       return left.length === 1 && next.includes(left[0]!) ? [this.#done(point, left[0]!, this.#known[left[0]!]!)] : []
     const untilMs = Math.min(...next.map(index => this.#known[index]!.returnedMs))
@@ -138,11 +139,11 @@ class Search {
     for (const [index, operation] of this.#unknown.entries()) {
       if (operation.calledMs > untilMs) break
       if (point.unknown.includes(index) || !takesEffect(operation, point.value)) continue
-      // It matters only if its value was found, or makes one of the next operations possible.
-      const isOfUse = ({ value }: KeyOperation): boolean =>
-        this.#found.has(value) ||
+      // The operation matters only if its value was observed, or makes one of the next operations possible.
+      const isUseful = ({ value }: KeyOperation): boolean =>
+        this.#observed.has(value) ||
         next.some(each => takesEffect(this.#known[each]!, value) && !takesEffect(this.#known[each]!, point.value))
-      if (isOfUse(operation)) points.push({ ...point, unknown: withNumber(point.unknown, index), value: operation.value })
+      if (isUseful(operation)) points.push({ ...point, unknown: withNumber(point.unknown, index), value: operation.value })
     }
     for (const index of next.toReversed()) {
       const operation = this.#known[index]!
@@ -151,9 +152,9 @@ class Search {
     return points
   }
 
-  #findersLeft({ value, base, beyond }: Point): readonly number[] {
-    const finders = value === null ? undefined : this.#finders.get(value)
-    return finders?.filter(index => index >= base && !beyond.includes(index)) ?? []
+  #observersLeft({ value, base, beyond }: Point): readonly number[] {
+    const observers = value === null ? undefined : this.#observers.get(value)
+    return observers?.filter(index => index >= base && !beyond.includes(index)) ?? []
   }
 
   #done({ base, beyond, unknown, value }: Point, index: number, operation: KeyOperation): Point {

@@ -22,10 +22,10 @@ type TallyMessage = StoreReply | { readonly kind: 'next' | 'again' } | { readonl
 interface Operation {
   readonly key: Key
   readonly body: string
-  /** The element that it adds or removes; undefined for an increment. */
+  /** The element to add or remove; undefined for an increment. */
   readonly element: string | undefined
   readonly isRemoval: boolean
-  /** Number of an increment among those of this client for the key. */
+  /** For an increment, its sequence number among this client's increments of the key. */
   readonly number: number
   /** Whether an attempt may have had an effect. */
   isDoubtful: boolean
@@ -46,14 +46,14 @@ interface TallyState {
 type TallyContext = Context<TallyMessage, undefined>
 
 const requestMs = 1_000
-const patienceMs = 1_200
-const againMs = 50
-const keysOfBucket = 2
+const giveUpMs = 1_200
+const retryMs = 50
+const keysPerBucket = 2
 const removalShare = 0.3
 
 /**
- * Counts up counters, and adds elements to sets and removes them, at primaries only. It repeats an operation with the same id at any host until it is
- * acknowledged, so each must count exactly once.
+ * Increments counters, and adds and removes set elements, using primaries only. It retries an operation with the same id at
+ * random hosts until it is acknowledged, so each operation must count exactly once.
  */
 export const tallyClient: Behaviour<TallyState, TallyMessage, TallyArguments, undefined> = {
   kind: 'tally-client',
@@ -66,7 +66,7 @@ export const tallyClient: Behaviour<TallyState, TallyMessage, TallyArguments, un
       request: 0,
       current: undefined,
       giveUp: 0,
-      increments: Array.from({ length: keysOfBucket }, () => 0),
+      increments: Array.from({ length: keysPerBucket }, () => 0),
       own: []
     }
   },
@@ -75,7 +75,7 @@ export const tallyClient: Behaviour<TallyState, TallyMessage, TallyArguments, un
     switch (message.kind) {
       case 'next':
         if (context.now() >= state.args.untilMs) return
-        state.current = drawn(state, context)
+        state.current = randomOperation(state, context)
         return ask(state, context)
       case 'again':
         return ask(state, context)
@@ -97,9 +97,9 @@ export const tallyClient: Behaviour<TallyState, TallyMessage, TallyArguments, un
   }
 }
 
-function drawn(state: TallyState, context: TallyContext): Operation {
+function randomOperation(state: TallyState, context: TallyContext): Operation {
   const id = `${state.args.name}:${++state.operations}`
-  const index = Math.floor(context.random() * keysOfBucket)
+  const index = Math.floor(context.random() * keysPerBucket)
   const common = { isRemoval: false, isDoubtful: false, number: 0 }
   if (context.random() < 0.5) {
     const number = (state.increments[index]! += 1)
@@ -124,7 +124,7 @@ function ask(state: TallyState, context: TallyContext): void {
   const replyTo = context.replyRef<StoreReply>(++state.request)
   const put = plainPut({ key: current.key, value: Buffer.from(current.body), replyTo })
   context.send(to, { ...put, contentType: mutationType, options: { sloppy: false } }, requestMs)
-  state.giveUp = context.after(patienceMs, { kind: 'give-up', request: state.request })
+  state.giveUp = context.after(giveUpMs, { kind: 'give-up', request: state.request })
 }
 
 function acknowledged(
@@ -139,7 +139,7 @@ function acknowledged(
     tally.last.set(client, number)
     if (isDoubtful) tally.repeated.push({ client, number })
   } else tally.elements.set(element, isRemoval ? 'removed' : 'added')
-  // Another copy of a repeated addition may be at a host that is away, where a removal would miss it.
+  // A second copy of a retried addition may be on a host that is down, where a removal would miss it.
   if (element !== undefined && !isRemoval && !isDoubtful) state.own.push([key, element])
   state.current = undefined
   context.after(2 * state.args.pauseMs * context.random(), { kind: 'next' })
@@ -149,7 +149,7 @@ function retry(state: TallyState, isDoubtful: boolean, context: TallyContext): v
   const { current, args } = state
   if (current === undefined) return
   current.isDoubtful ||= isDoubtful
-  if (context.now() < args.untilMs) return void context.after(againMs * (1 + context.random()), { kind: 'again' })
+  if (context.now() < args.untilMs) return void context.after(retryMs * (1 + context.random()), { kind: 'again' })
   state.current = undefined
   if (!current.isDoubtful) return
   const tally = args.ledger.of(current.key)

@@ -10,16 +10,16 @@ import { TallyLedger } from './tally-ledger.ts'
 
 const clients = 3
 const types: Readonly<Record<string, BucketType>> = Object.freeze({ tally: 'counter', basket: 'set' })
-/** The order is repeated, in case that the host is down. */
-const ordersMax = 10
-const orderMs = 1_000
+/** The bucket types are set this many times, in case a host is down. */
+const attemptsMax = 10
+const retryMs = 1_000
 
-/** Clients that change counters and sets, and the check of what is left in the end. */
+/** Clients that change counters and sets, and the check of the final values. */
 export class TallyCrew {
   readonly #ledger = new TallyLedger()
 
   start(simulation: Simulation, args: Omit<TallyArguments, 'name' | 'ledger'>): void {
-    this.#setTypes(simulation, args.hosts, ordersMax)
+    this.#setTypes(simulation, args.hosts, attemptsMax)
     for (let number = 1; number <= clients; number++) {
       const name = `t${number}`
       simulation.host(name).thread('client', { tree: treeOf(tallyClient, { ...args, name, ledger: this.#ledger }) })
@@ -34,15 +34,15 @@ export class TallyCrew {
     for (const text of this.#ledger.faultsOf(key, values, areQuorumsSound)) check.report('I5', key, text)
   }
 
-  #setTypes(simulation: Simulation, hosts: () => readonly string[], ordersLeft: number): void {
-    if (ordersLeft === 0) return
+  #setTypes(simulation: Simulation, hosts: () => readonly string[], attemptsLeft: number): void {
+    if (attemptsLeft === 0) return
     const { system } = simulation.host('tally-operator').threads.get('main') ?? {}
     const operator = system ?? simulation.host('tally-operator').thread('main')
     const names = hosts()
-    const agent = refTo<GossipMessage>(addressOf(threadAddressOf(names[ordersLeft % names.length]!, 'system'), 'gossip-agent'))
+    const agent = refTo<GossipMessage>(addressOf(threadAddressOf(names[attemptsLeft % names.length]!, 'system'), 'gossip-agent'))
     const replyTo = refTo<BucketReply>(addressOf(threadAddressOf('tally-operator', 'main'), 'nobody'))
     for (const [bucket, type] of Object.entries(types))
       operator.signal<GossipMessage>(agent, { kind: 'set-bucket', bucket, properties: { type }, replyTo })
-    simulation.at(simulation.clock.now() + orderMs, () => this.#setTypes(simulation, hosts, ordersLeft - 1))
+    simulation.at(simulation.clock.now() + retryMs, () => this.#setTypes(simulation, hosts, attemptsLeft - 1))
   }
 }

@@ -6,10 +6,10 @@ interface Tally {
   acknowledged: number
   /** Increments with an unknown outcome. */
   open: number
-  /** The last increment of each client, and those that were acknowledged only after another attempt. */
+  /** The last increment of each client. `repeated` lists the increments that were acknowledged only after a retry. */
   readonly last: Map<string, number>
   readonly repeated: { readonly client: string; readonly number: number }[]
-  /** Elements by what is known of them; those with an unknown outcome are missing. */
+  /** The last acknowledged state of each element. Elements with an unknown outcome are left out. */
   readonly elements: Map<string, 'added' | 'removed'>
 }
 
@@ -31,7 +31,7 @@ export class TallyLedger {
   /**
    * @param values what the last read of the key returned
    * @param areQuorumsSound false if a replica has lost data, so that a removal may have missed an element
-   * @returns what is wrong with it
+   * @returns what is wrong with the values
    */
   faultsOf(key: Key, values: readonly string[], areQuorumsSound: boolean): readonly string[] {
     const { acknowledged, open, last, repeated, elements } = this.of(key)
@@ -45,7 +45,7 @@ export class TallyLedger {
         .map(([element, state]) => `it ${state === 'added' ? 'lacks' : 'has'} ${element}, though it was acknowledged as ${state}`)
     }
     const sum = (value ?? 0) as number
-    // The first attempt may have reached a host that crashed, and came back when its number was no longer remembered.
+    // The first attempt may have reached a host that crashed and came back only after the attempt's number had been forgotten.
     const forgotten = repeated.filter(({ client, number }) => (last.get(client) ?? 0) - number > numbersBefore).length
     if (sum >= acknowledged && sum <= acknowledged + open + forgotten) return []
     return [`it is ${sum} after ${acknowledged} acknowledged increments and ${open} with an unknown outcome`]

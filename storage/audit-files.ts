@@ -12,9 +12,10 @@ interface Head {
 }
 
 /**
- * An append-only list of entries on disk: `<name>-<number>.ndjson`, a line for each. Each line has the hash of the one before, also
- * across files. The oldest file is deleted when there are more than `auditFilesMax`. Nothing is created before the first entry.
- * `<name>.last` has the hash of the last line, so that it is missed even if it was removed while the host was stopped.
+ * An append-only list of entries on disk, one per line, in files named `<name>-<number>.ndjson`. Each line holds the hash of the
+ * previous line, even across files. The oldest file is deleted when there are more than `auditFilesMax`. Nothing is created
+ * before the first entry. `<name>.last` holds the hash of the last line, so that removing that line is detected even if the host
+ * was stopped at the time.
  *
  * Calls must not overlap.
  */
@@ -48,12 +49,12 @@ export class AuditFiles {
       await file.close()
     }
     this.#head = { file: head.file, bytes: head.bytes + text.length, hash }
-    // After a crash, it may name an earlier line.
+    // After a crash, this file may hold the hash of an earlier line.
     await writeFile(this.#lastPath, `${hash}\n`, { mode: 0o600 })
     await this.#deleteOldest()
   }
 
-  /** Lines without their hashes, from the newest to the oldest. Lines that are no entries are left out. */
+  /** Yields the entries without their hashes, newest first. Lines that are not entries are skipped. */
   async *newestFirst(): AsyncGenerator<Readonly<Record<string, unknown>>> {
     for (const file of (await this.#files()).toReversed())
       for (const line of (await this.#linesOf(file)).toReversed()) {
@@ -74,7 +75,7 @@ export class AuditFiles {
         const read = entryOf(line)
         const place = `${file}, line ${index + 1}`
         if (read === undefined) faults.push(`${place} is no entry: it was changed or damaged`)
-        // The files before the first one were deleted.
+        // The first line has no hash to compare with, since earlier files may have been deleted.
         else if (hash !== undefined && read.previous !== hash)
           faults.push(`${place} does not follow the entry before it: one of them was changed, added or removed`)
         hash = hashOfLine(line)
@@ -92,12 +93,12 @@ export class AuditFiles {
     return join(this.#directory, `${this.#name}.last`)
   }
 
-  /** '' if none was written. */
+  /** The hash in `<name>.last`; '' if none was written. */
   async #lastHash(): Promise<string> {
     return (await readFile(this.#lastPath, 'utf8').catch(() => '')).trim()
   }
 
-  /** Finds the end of the chain. A line that was cut off by the end of the process is removed. */
+  /** Finds the end of the chain. Removes a partial last line, which is left if the process died while writing. */
   async #open(): Promise<Head> {
     await mkdir(this.#directory, { recursive: true, mode: 0o700 })
     const file = (await this.#files()).at(-1)
@@ -109,7 +110,7 @@ export class AuditFiles {
     const hashes = text.subarray(0, end).toString().split('\n').slice(0, -1).map(hashOfLine)
     const hash = hashes.at(-1) ?? (await this.#hashBefore(file))
     const last = await this.#lastHash()
-    // If lines are missing, the next one continues after them, so that every later check finds the gap.
+    // If lines are missing, the chain continues from the last missing one, so that every later check finds the gap.
     return { file, bytes: end, hash: last === '' || last === hash || hashes.includes(last) ? hash : last }
   }
 
@@ -125,7 +126,7 @@ export class AuditFiles {
     return (await readFile(join(this.#directory, file), 'utf8')).split('\n').filter(line => line !== '')
   }
 
-  /** Oldest first. */
+  /** Names of the audit files, oldest first. */
   async #files(): Promise<readonly string[]> {
     const names = await readdir(this.#directory).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return []

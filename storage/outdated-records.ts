@@ -24,7 +24,7 @@ export function* partitionsIn(table: Table): Generator<number> {
   }
 }
 
-/** Finds records that are not written as they would be now, as after a change of keys. Looks only at their first bytes. */
+/** Finds records that are not in the current encoding, such as after a key change. Reads only their first bytes. */
 export function outdatedPage(
   table: Table,
   partition: number,

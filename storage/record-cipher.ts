@@ -14,10 +14,10 @@ import {
 } from './record.ts'
 import { CorruptRecord } from './record-store.ts'
 
-/** Name of a key in the records that it encrypts: 8 hex digits, derived from the key, which they do not reveal. */
+/** Identifies a key in the records that it encrypts: 8 hex digits that are derived from the key but do not reveal it. */
 export type KeyId = string
 
-/** Stands for the missing key of records that are not encrypted. */
+/** The key id of records that are not encrypted. */
 export const noKey: KeyId = 'none'
 
 export const keyBytes = 32
@@ -54,7 +54,7 @@ export function keyIdOf(secret: Uint8Array): KeyId {
  *     22  16   authentication tag, which also covers partition and key
  *     38  …    encrypted payload
  *
- * The checksum covers all of this. So damage is found without the key, and repaired like any other.
+ * The checksum covers all of this, so damage can be detected without the key and is repaired like any other damage.
  */
 export class RecordCipher implements RecordFrames {
   #keys: readonly RecordKey[]
@@ -68,7 +68,7 @@ export class RecordCipher implements RecordFrames {
     this.#beginNonces()
   }
 
-  /** Uses other keys from now on. */
+  /** Replaces the keys. */
   renew(keys: readonly Uint8Array[]): void {
     this.#keys = recordKeys(keys)
     this.#beginNonces()
@@ -99,7 +99,7 @@ export class RecordCipher implements RecordFrames {
     return end
   }
 
-  /** @throws {UnknownKey} none of the keys is the record's: it is not damaged, so it must not be repaired */
+  /** @throws {UnknownKey} if the record's key is missing. Such a record is not damaged, so it must not be repaired */
   read(framed: Buffer, length: number, partition: number, key: Key, allocate = Buffer.allocUnsafe): Uint8Array {
     if (framed[1] !== encryptedFlag || framed[0] !== formatVersion) {
       const payload = plainFrames.read(framed, length, partition, key, allocate)
@@ -119,7 +119,7 @@ export class RecordCipher implements RecordFrames {
     return payload
   }
 
-  /** @returns undefined if none of the keys is the record's */
+  /** @returns undefined if the record's key is missing, or 'changed' if authentication fails */
   #decrypted(framed: Buffer, length: number, partition: number, key: Key): Buffer | 'changed' | undefined {
     const id = framed.toString('hex', idAt, nonceAt)
     const secret = this.#keys.find(each => each.id === id)?.secret

@@ -1,34 +1,33 @@
 import { constants } from 'node:fs'
 import type { FileOperations } from './file-operations.ts'
 
-/** 0 where the system lacks it: then every flush is an fdatasync. */
-const directFlag = constants.O_DSYNC ?? 0
+/** 0 if the system lacks `O_DSYNC`, in which case every flush is an fdatasync. */
+const dsyncFlag = constants.O_DSYNC ?? 0
 
 /**
- * The same file operations, with the time of each flush reported: of an fdatasync, or of a write to a file that is opened so that
- * writes are durable.
+ * Wraps file operations to report how long each flush takes. A flush is an fdatasync, or a write to a file opened with `O_DSYNC`.
  * @param now monotonic milliseconds
  */
-export function timedFlushes(files: FileOperations, now: () => number, took: (ms: number) => void): FileOperations {
-  const direct = new Set<number>()
+export function timedFlushes(files: FileOperations, now: () => number, onFlushed: (ms: number) => void): FileOperations {
+  const dsyncFds = new Set<number>()
   return {
     open: (path, flags, done) =>
       files.open(path, flags, (error, fd) => {
-        if (!error && (flags & directFlag) !== 0) direct.add(fd)
+        if (!error && (flags & dsyncFlag) !== 0) dsyncFds.add(fd)
         done(error, fd)
       }),
     write(fd, buffer, offset, length, position, done) {
-      if (!direct.has(fd)) return files.write(fd, buffer, offset, length, position, done)
-      const beganMs = now()
+      if (!dsyncFds.has(fd)) return files.write(fd, buffer, offset, length, position, done)
+      const startMs = now()
       files.write(fd, buffer, offset, length, position, (error, written) => {
-        took(now() - beganMs)
+        onFlushed(now() - startMs)
         done(error, written)
       })
     },
     fdatasync(fd, done) {
-      const beganMs = now()
+      const startMs = now()
       files.fdatasync(fd, error => {
-        took(now() - beganMs)
+        onFlushed(now() - startMs)
         done(error)
       })
     },
@@ -37,7 +36,7 @@ export function timedFlushes(files: FileOperations, now: () => number, took: (ms
     rename: (from, to, done) => files.rename(from, to, done),
     unlink: (path, done) => files.unlink(path, done),
     close(fd, done) {
-      direct.delete(fd)
+      dsyncFds.delete(fd)
       files.close(fd, done)
     }
   }

@@ -1,12 +1,12 @@
-/** A file of the data directory that this release cannot use. The message names it, and says what to do. */
+/** This release cannot use a file in the data directory. The message names the file and says what to do. */
 export class VersionedFileError extends Error {
   override readonly name = 'VersionedFileError'
 }
 
 /**
- * The members of a JSON file that names the version of its format.
- * @param version the only one that this release supports
- * @throws {VersionedFileError} it is damaged, or has another version
+ * Parses a JSON file that states its format version, and returns its members.
+ * @param version the only version that this release supports
+ * @throws {VersionedFileError} if the file is damaged or has a different version
  */
 export function versionedContent(text: string, path: string, version: number): Readonly<Record<string, unknown>> {
   let content: unknown

@@ -1,24 +1,24 @@
 const hidden = '…'
-/** Shorter texts are no secrets, and would be found everywhere. */
+/** Shorter strings are not treated as secrets, because they would match everywhere. */
 const secretCharactersMin = 8
 
-/** What credentials look like, wherever they come from: in an address, a header, a key file. */
+/** Patterns that match credentials from any source: a URL, a header or a key file. */
 const forms: readonly (readonly [RegExp, string])[] = [
   [/\/\/[^/@\s"\\]+@/g, `//${hidden}@`],
   [/\b(bearer|basic) +[\w.~+/=-]{6,}/gi, `$1 ${hidden}`],
   [/-----BEGIN [A-Z ]*PRIVATE KEY-----[^"]*/g, hidden]
 ]
 
-/** Removes secrets from texts: those of this host, and everything that has the form of credentials. */
+/** Removes secrets from text: this host's own secrets, and anything that looks like credentials. */
 export class ConcealedText {
   readonly #secrets = new Set<string>()
 
-  /** Empty texts are ignored, since settings without a value have them. */
+  /** Registers secrets. Short strings are ignored, including the empty string of an unset setting. */
   add(secrets: readonly string[]): void {
     for (const secret of secrets) if (secret.length >= secretCharactersMin) this.#secrets.add(secret)
   }
 
-  /** @param text plain, or JSON, which stays valid */
+  /** @param text plain text or JSON; JSON stays valid */
   of(text: string): string {
     let shown = text
     for (const secret of this.#secrets) {

@@ -3,13 +3,13 @@ import { type LogPart, logPartOf } from '../../model/log/log-part.ts'
 import { PartLevels } from '../../model/log/part-levels.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 
-/** The levels with which a host starts. */
+/** The log levels with which a host starts. */
 export function levelsOf({ logLevel, logParts }: Pick<HostSettings, 'logLevel' | 'logParts'>): PartLevels {
-  const special: Partial<Record<LogPart, LogLevel>> = {}
+  const overrides: Partial<Record<LogPart, LogLevel>> = {}
   for (const entry of logParts) {
     const [part, name] = entry.split('=')
     const level = logLevels.find(each => each === name)
-    if (level !== undefined) special[logPartOf(part)] = level
+    if (level !== undefined) overrides[logPartOf(part)] = level
   }
-  return new PartLevels(logLevel, special)
+  return new PartLevels(logLevel, overrides)
 }

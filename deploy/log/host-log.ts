@@ -13,7 +13,7 @@ import { SharedLogLevel } from '../../runtime/shared-log-level.ts'
 import { ConcealedText } from './concealed-text.ts'
 import { cutText, jsonOfFields, keptFields } from './kept-fields.ts'
 
-/** Lines of this level and above are kept, even if fewer are written. */
+/** Lines at this level and above are kept in memory, even if the configured level stops them from being written. */
 const keptLevel = 'info'
 const requestCharactersMax = 128
 
@@ -26,11 +26,11 @@ interface Line {
 }
 
 /**
- * Takes the log lines of all threads of a host. It removes secrets, counts repeated lines, writes what the levels of the parts
- * ask for, and keeps the latest lines for questions.
+ * Receives the log lines of all threads of a host. It removes secrets, counts repeated lines, and writes the lines that each
+ * part's level allows. It also keeps the latest lines for queries.
  */
 export class HostLog implements Log {
-  /** What the host's threads have to send. */
+  /** The lowest level of lines that the host's threads must send. */
   readonly threadLevel: SharedLogLevel
   readonly #output: Log
   readonly #levels: PartLevels
@@ -40,7 +40,7 @@ export class HostLog implements Log {
   readonly #counted: CountedLines<Line>
   #lastId = 0
 
-  /** @param output receives what has to be written, whatever its level */
+  /** @param output receives the lines to be written, and must not filter them by level */
   constructor(output: Log, levels: PartLevels, clock: Clock) {
     this.#output = output
     this.#levels = levels
@@ -50,12 +50,12 @@ export class HostLog implements Log {
     this.#shareLevel()
   }
 
-  /** These texts never appear in a line. */
+  /** Registers secrets that must never appear in a line. */
   conceal(secrets: readonly string[]): void {
     this.#concealed.add(secrets)
   }
 
-  /** @param text plain, or JSON, which stays valid */
+  /** @param text plain text or JSON; JSON stays valid */
   withoutSecrets(text: string): string {
     return this.#concealed.of(text)
   }
@@ -79,26 +79,26 @@ export class HostLog implements Log {
   }
 
   debug(fields: LogFields, text: string): void {
-    this.#take('debug', fields, text)
+    this.#log('debug', fields, text)
   }
 
   info(fields: LogFields, text: string): void {
-    this.#take('info', fields, text)
+    this.#log('info', fields, text)
   }
 
   warn(fields: LogFields, text: string): void {
-    this.#take('warn', fields, text)
+    this.#log('warn', fields, text)
   }
 
   error(fields: LogFields, text: string): void {
-    this.#take('error', fields, text)
+    this.#log('error', fields, text)
   }
 
-  #take(level: LogLevel, given: LogFields, givenText: string): void {
+  #log(level: LogLevel, given: LogFields, givenText: string): void {
     const part = logPartOf(given['part'])
     const atMs = this.#clock.wallMs()
     if (!isAtLeast(level, keptLevel) && !this.#isWritten(level, part, atMs)) {
-      // The time for which a lower level was set may be over.
+      // A temporary lower level may have expired.
       this.#shareLevel()
       return
     }

@@ -1,7 +1,7 @@
 import { limits } from '../../model/limits.ts'
 import type { LogFields } from '../../runtime/log.ts'
 
-/** The fields of a log line as a JSON object. Values that JSON does not know become texts. */
+/** The fields of a log line as a JSON object. Values that JSON cannot represent become strings. */
 export function jsonOfFields(fields: LogFields): string {
   try {
     return JSON.stringify(fields)
@@ -10,7 +10,7 @@ export function jsonOfFields(fields: LogFields): string {
   }
 }
 
-/** The same within the limits of a line that is kept: long values are cut, and `cut` says so. */
+/** Fits JSON fields within the limits for a line kept in memory. Truncates or drops long values, and sets the field `cut`. */
 export function keptFields(json: string): string {
   if (json.length <= limits.logFieldCharactersMax) return json
   const kept: Record<string, unknown> = { cut: true }

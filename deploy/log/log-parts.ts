@@ -32,7 +32,7 @@ export function logOf(log: Log, part: LogPart): Log {
   return withFields(log, { part })
 }
 
-/** A log for an actor system: the lines of each actor name the part that it belongs to. */
+/** A log for an actor system. Each line names the part of the host that its actor belongs to. */
 export function logOfActors(log: Log): Log {
   const logs = new Map<string, Log>()
   return {

@@ -7,9 +7,9 @@ const kinds = Object.freeze({ internal: 1, server: 2, client: 3 })
 const errorStatus = 2
 
 /**
- * Spans as the JSON form of an OTLP export request.
- * @param resource what all of them have in common
- * @param originMs time of the spans' clock at 0, in milliseconds since 1970
+ * Encodes spans as an OTLP export request in JSON.
+ * @param resource attributes shared by all the spans
+ * @param originMs the time at which the spans' clock read 0, in milliseconds since 1970
  */
 export function otlpBody(spans: readonly FinishedSpan[], resource: Attributes, originMs: number): string {
   const version = resource['service.version']
@@ -49,7 +49,7 @@ function valueOf(value: string | number | boolean): object {
   return Number.isInteger(value) ? { intValue: String(value) } : { doubleValue: value }
 }
 
-/** As text, since the number has more digits than a double holds. */
+/** Returns a string, since the number has more digits than a double can hold. */
 function nanoseconds(ms: number): string {
   const whole = Math.floor(ms)
   return `${whole}${String(Math.floor((ms - whole) * 1e6)).padStart(6, '0')}`

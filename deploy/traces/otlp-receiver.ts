@@ -6,23 +6,26 @@ import { limits } from '../../model/limits.ts'
 export class OtlpReceiver {
   readonly #url: URL
   readonly #headers: Readonly<Record<string, string>>
-  /** Its connection does not keep the thread running. */
+  /** The agent's connection does not keep the thread alive. */
   readonly #agent: HttpAgent
 
-  /** @param endpoint base URL @param headers as in `OTEL_EXPORTER_OTLP_HEADERS`: `name=value`, separated by commas */
+  /**
+   * @param endpoint base URL
+   * @param headers as in `OTEL_EXPORTER_OTLP_HEADERS`: `name=value` pairs, separated by commas
+   */
   constructor(endpoint: string, headers: string) {
     this.#url = new URL(`${endpoint.replace(/\/+$/, '')}/v1/traces`)
     this.#headers = headersOf(headers)
-    const terms = { keepAlive: true, maxSockets: 1 }
-    this.#agent = this.#url.protocol === 'https:' ? new HttpsAgent(terms) : new HttpAgent(terms)
+    const agentOptions = { keepAlive: true, maxSockets: 1 }
+    this.#agent = this.#url.protocol === 'https:' ? new HttpsAgent(agentOptions) : new HttpAgent(agentOptions)
   }
 
-  /** Without credentials, for people. */
+  /** The URL without credentials, for display. */
   get shown(): string {
     return `${this.#url.origin}${this.#url.pathname}`
   }
 
-  /** @throws {Error} the receiver did not accept the body in time */
+  /** @throws {Error} if the receiver did not accept the body in time */
   async post(body: string): Promise<void> {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const request = (this.#url.protocol === 'https:' ? requestHttps : requestHttp)(this.#url, {
@@ -35,7 +38,7 @@ export class OtlpReceiver {
       request.on('response', resolve)
       request.end(body)
     })
-    // The connection is used again once the reply was read.
+    // The connection can be reused only after the reply has been read.
     response.on('error', () => {}).resume()
     const { statusCode = 0 } = response
     if (statusCode < 200 || statusCode > 299) throw new Error(`it replied with HTTP status ${statusCode}`)

@@ -5,9 +5,9 @@ import type { Log } from '../../runtime/log.ts'
 import type { Counter, Metrics } from '../../runtime/metrics.ts'
 
 export interface SpanExporterOptions {
-  /** Sends spans to the receiver. @throws {Error} it did not accept them */
+  /** Sends spans to the receiver. @throws {Error} if the receiver did not accept them */
   send(spans: readonly FinishedSpan[]): Promise<void>
-  /** The receiver, for the log. */
+  /** How the receiver is named in the log. */
   readonly receiver: string
   readonly clock: Clock
   readonly log: Log
@@ -15,8 +15,8 @@ export interface SpanExporterOptions {
 }
 
 /**
- * Collects the finished spans of a thread and sends them in batches, one at a time. If the receiver is away or too slow, spans are
- * dropped and counted, and requests never wait.
+ * Collects the finished spans of a thread and sends them in batches, one batch at a time. If the receiver is down or too slow,
+ * spans are dropped and counted. Requests never wait for it.
  */
 export class SpanExporter implements SpanSink {
   readonly #options: SpanExporterOptions
@@ -41,7 +41,7 @@ export class SpanExporter implements SpanSink {
     this.#timer ??= this.#options.clock.after(limits.spansIntervalMs, () => void this.#flush())
   }
 
-  /** Sends what is left. */
+  /** Sends the remaining spans. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer?.cancel()
@@ -68,16 +68,16 @@ export class SpanExporter implements SpanSink {
       try {
         await this.#options.send(spans)
         this.#exported.add(spans.length)
-        this.#note(undefined)
+        this.#logOutcome(undefined)
       } catch (error) {
         this.#dropped.add(spans.length)
-        return this.#note((error as Error).message)
+        return this.#logOutcome((error as Error).message)
       }
     }
   }
 
   /** Logs the first failure, and the first success after it. */
-  #note(failure: string | undefined): void {
+  #logOutcome(failure: string | undefined): void {
     const { log, receiver } = this.#options
     const isFailing = failure !== undefined
     if (isFailing === this.#isFailing) return

@@ -9,18 +9,18 @@ import type { CommonSettings } from '../thread-settings.ts'
 
 /** What a thread does with traced requests. */
 export interface ThreadTraces {
-  /** undefined: this host exports no spans. */
+  /** Undefined if this host exports no spans. */
   readonly spans: SpanSink | undefined
   readonly doors: DoorTraces
   close(): Promise<void>
 }
 
-/** If the clock of the machine was set by more than this, spans use its new time. */
+/** If the machine's clock has been adjusted by more than this, spans use the adjusted time. */
 const driftMsMax = 50
 
 export async function threadTraces(settings: CommonSettings, log: Log, metrics: Metrics): Promise<ThreadTraces> {
   const { tracesEndpoint, tracesShare: share } = settings.host
-  // Without a receiver, nothing is loaded.
+  // The exporter's modules are loaded only if a receiver is configured.
   const spans = tracesEndpoint === '' ? undefined : await exporterTo(settings, logOf(log, 'host'), metrics)
   const doors = new DoorTraces({ sink: spans, share, random: systemRandom(), now: () => systemClock.now() })
   return { spans, doors, close: async () => spans?.close() }
@@ -48,8 +48,8 @@ async function exporterTo({ host, version }: CommonSettings, log: Log, metrics: 
   })
 }
 
-/** Time of this thread's clock at 0, in milliseconds since 1970. */
+/** The time at which this thread's clock read 0, in milliseconds since 1970. */
 function originMs(): number {
-  const nowMs = systemClock.wallMs() - systemClock.now()
-  return Math.abs(nowMs - performance.timeOrigin) > driftMsMax ? nowMs : performance.timeOrigin
+  const currentOriginMs = systemClock.wallMs() - systemClock.now()
+  return Math.abs(currentOriginMs - performance.timeOrigin) > driftMsMax ? currentOriginMs : performance.timeOrigin
 }

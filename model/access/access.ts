@@ -7,14 +7,14 @@ export interface Access {
   /** Name of the user; undefined for the cluster's token, which belongs to no one in particular. */
   readonly user: string | undefined
   readonly role: Role
-  /** Keys that may be read: each begins with one of these. '' stands for all keys. */
+  /** Prefixes of the keys that may be read. '' matches all keys. */
   readonly reads: readonly string[]
   readonly writes: readonly string[]
 }
 
 export type KeyUse = 'read' | 'write'
 
-/** Access with the cluster's token, or to a cluster without one. */
+/** The access given by the cluster's token, or by a cluster that has no token. */
 export const fullAccess: Access = Object.freeze({
   user: undefined,
   role: 'admin',
@@ -32,19 +32,19 @@ function beginningOf({ bucket, prefix }: Grant): string {
   return bucket === everyBucket ? '' : keyOfText(bucket, prefix)
 }
 
-/** @param keys a key, or the beginning of several, as `keyOf` returns them */
+/** @param keys a key or a key prefix, in the form that `keyOf` returns */
 export function mayUse({ reads, writes }: Access, use: KeyUse, keys: string): boolean {
   const allowed = use === 'read' ? reads : writes
   for (let at = 0; at < allowed.length; at++) if (keys.startsWith(allowed[at]!)) return true
   return false
 }
 
-/** Whether the user may read some key of the bucket. */
+/** Whether the user may read at least one key of the bucket. */
 export function knowsBucket({ reads }: Access, bucket: string): boolean {
   return reads.some(each => each === '' || each.startsWith(`${bucket}\0`))
 }
 
-/** Beginnings of keys as grants are written: `BUCKET`, `BUCKET:PREFIX`, or `*`. */
+/** Formats key prefixes as grants: `BUCKET`, `BUCKET:PREFIX`, or `*`. */
 export function grantTexts(beginnings: readonly string[]): readonly string[] {
   return beginnings.map(each => {
     const end = each.indexOf('\0')
@@ -53,7 +53,7 @@ export function grantTexts(beginnings: readonly string[]): readonly string[] {
   })
 }
 
-/** Why some keys are refused, and what to do. @param keys as for `mayUse` */
+/** Explains why access to these keys is refused, and what to do. @param keys as for `mayUse` */
 export function refusalText({ user = '', role }: Access, use: KeyUse, keys: string): string {
   const [bucket = ''] = keys.split('\0', 1)
   const shown = keys.endsWith('\0') ? `the whole bucket ${bucket}` : keyText(keys as Key)

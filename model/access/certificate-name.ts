@@ -1,5 +1,5 @@
 /*
- * A client certificate is for a user if it has this name among its alternative names, as a URI: `carillon://CLUSTER/user/NAME`.
+ * A client certificate belongs to a user if its alternative names include the URI `carillon://CLUSTER/user/NAME`.
  */
 
 /** @param user a valid user name */
@@ -12,7 +12,7 @@ const uri = /(?:^|, )URI:carillon:\/\/([A-Za-z0-9_-]{1,64})\/user\/([A-Za-z0-9][
 
 /**
  * @param names all alternative names, as Node shows them: `DNS:a.example, URI:…`; those with unusual characters are in quotes
- * @returns the user whose certificate it is; undefined if it names none of this cluster, or several
+ * @returns the user that the certificate belongs to; undefined unless it names exactly one user of this cluster
  */
 export function userInNames(names: string, cluster: string): string | undefined {
   const users = [...names.replaceAll(quoted, '""').matchAll(uri)].flatMap(([, own, user]) => (own === cluster ? [user] : []))

@@ -4,9 +4,9 @@ import { limits } from '../limits.ts'
 
 /** Keys that a user may read, and write if its role allows it. */
 export interface Grant {
-  /** Name of the bucket; `*`: every bucket. */
+  /** Name of the bucket, or `*` for every bucket. */
   readonly bucket: string
-  /** Beginning of the keys; '': all keys of the bucket. */
+  /** Prefix of the keys, or '' for all keys of the bucket. */
   readonly prefix: string
   /** Whether the keys may only be read. */
   readonly readOnly?: true
@@ -19,20 +19,20 @@ export function grantText({ bucket, prefix }: Grant): string {
   return prefix === '' ? bucket : `${bucket}:${prefix}`
 }
 
-/** @param text as `grantText` returns it */
+/** @param text a grant in the form that `grantText` returns */
 export function grantOf(text: string, readOnly = false): Grant | Fault {
   const end = text.indexOf(':')
   const bucket = end < 0 ? text : text.slice(0, end)
   return checkedGrant({ bucket, prefix: end < 0 ? '' : text.slice(end + 1), ...(readOnly ? { readOnly } : {}) })
 }
 
-/** @param given a string as `grantOf` takes it, or an object with the members of a grant */
+/** @param given a string that `grantOf` accepts, or an object with the members of a grant */
 export function givenGrant(given: unknown): Grant | Fault {
   if (typeof given === 'string') return grantOf(given)
   if (typeof given !== 'object' || given === null || Array.isArray(given)) return malformed
   const { bucket, prefix = '', read_only: readOnly = false, ...others } = given as Readonly<Record<string, unknown>>
-  const isWhole = typeof bucket === 'string' && typeof prefix === 'string' && typeof readOnly === 'boolean'
-  if (!isWhole || Object.keys(others).length > 0) return malformed
+  const hasValidTypes = typeof bucket === 'string' && typeof prefix === 'string' && typeof readOnly === 'boolean'
+  if (!hasValidTypes || Object.keys(others).length > 0) return malformed
   return checkedGrant({ bucket, prefix, ...(readOnly ? { readOnly } : {}) })
 }
 

@@ -2,19 +2,19 @@ import { type Access, knowsBucket, mayUse, refusalText } from './access.ts'
 import { isAtLeast, type Role } from './role.ts'
 
 /**
- * What a request needs, at every door.
- * - a role: the caller has it, or a higher one
- * - `keys`: the door checks each key that the request names, where it reads it
- * - `range`: the caller may read all keys that begin with the prefix in the request
- * - `bucket`: the caller may read some key of the bucket that the request names
- * - `data`: the request may return anything that is stored, so the caller is an operator who may read all keys
+ * The permission that a request needs. It is the same at every door.
+ * - a role: the caller must have this role or a higher one
+ * - `keys`: the door checks each key in the request as it parses that key
+ * - `range`: the caller must be allowed to read all keys with the prefix in the request
+ * - `bucket`: the caller must be allowed to read at least one key of the bucket in the request
+ * - `data`: the request can return any stored data, so the caller must be an operator who may read all keys
  */
 export type Need = Role | 'keys' | 'range' | 'bucket' | 'data'
 
 /** Keys that a request names, for `range` and `bucket`. */
 export interface Named {
   readonly bucket: string
-  /** Beginning of the keys, one character per byte. */
+  /** Prefix of the keys, one character per byte. */
   readonly prefix: string
 }
 

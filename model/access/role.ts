@@ -1,7 +1,9 @@
 /**
- * What a user may do, besides reading and writing the keys of its grants. Each role may do everything that those before it may.
- * `reader`: see the state of the cluster. `writer`: the same, and its grants allow writes. `operator`: change the cluster, its
- * hosts and buckets. `admin`: change users, and read and write all keys.
+ * What a user may do, besides reading and writing the keys of its grants. Each role includes the roles before it.
+ * - `reader`: see the state of the cluster
+ * - `writer`: write the keys of its grants
+ * - `operator`: change the cluster, its hosts and its buckets
+ * - `admin`: change users, and read and write all keys
  */
 export type Role = 'reader' | 'writer' | 'operator' | 'admin'
 

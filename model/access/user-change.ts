@@ -4,21 +4,24 @@ import { type Grant, isSameGrant } from './grant.ts'
 import type { Role } from './role.ts'
 import { isUserName, type UserRow, type UserSecret, type UserTable } from './user-table.ts'
 
-/** A new token. `atMs`: the present time, in milliseconds since 1970. */
-type Proof = Readonly<Record<'digest' | 'bcrypt', string>> & { readonly atMs?: number }
+/** The hashes of a new token. `atMs` is the current time, in milliseconds since 1970. */
+type TokenHashes = Readonly<Record<'digest' | 'bcrypt', string>> & { readonly atMs?: number }
 
-/** A change of one user. */
+/** A change to one user. */
 export type UserChange =
-  | ({ readonly what: 'add'; readonly role: Role; readonly grants: readonly Grant[]; readonly expiresMs?: number } & Proof)
-  /** `expiresMs` 0: access does not expire any more. */
+  | ({ readonly what: 'add'; readonly role: Role; readonly grants: readonly Grant[]; readonly expiresMs?: number } & TokenHashes)
+  /** An `expiresMs` of 0 removes the expiry. */
   | { readonly what: 'change'; readonly role?: Role; readonly expiresMs?: number }
   /** Grants for the same keys are replaced. */
   | { readonly what: 'grant'; readonly grants: readonly Grant[] }
   | { readonly what: 'revoke'; readonly grants: readonly Grant[] }
-  | ({ readonly what: 'rotate' } & Proof)
+  | ({ readonly what: 'rotate' } & TokenHashes)
   | { readonly what: 'remove' }
 
-/** @param writer the host that makes the change @returns the user's new row */
+/**
+ * @param writer the host that makes the change
+ * @returns the user's new row
+ */
 export function changedUser(table: UserTable, name: string, change: UserChange, writer: string): UserRow | Fault {
   const known = Object.hasOwn(table, name) ? table[name] : undefined
   if (change.what === 'add') return addedUser(table, name, known, change, writer)
@@ -56,8 +59,8 @@ function addedUser(
   if (known !== undefined && known.isRemoved !== true)
     return fault('key_exists', `the user ${name} exists: change it, or choose another name`)
   const rows = Object.values(table)
-  const living = rows.filter(({ isRemoved }) => isRemoved !== true).length
-  if (living >= limits.usersMax)
+  const userCount = rows.filter(({ isRemoved }) => isRemoved !== true).length
+  if (userCount >= limits.usersMax)
     return fault('bad_request', `the limit of ${limits.usersMax} users is reached: remove one first`, { limit: limits.usersMax })
   if (known === undefined && rows.length >= limits.userNamesMax)
     return fault('bad_request', `the limit of ${limits.userNamesMax} names is reached: use the name of a removed user`, {
@@ -66,12 +69,12 @@ function addedUser(
   const written = { version: 1, writer }
   const rights = { ...written, role, grants, ...(expiresMs === undefined ? {} : { expiresMs }) }
   const life = { version: (known?.life.version ?? 0) + 1, writer }
-  // Certificates of an earlier user with this name must not count.
+  // Certificates of an earlier user with this name must not be accepted.
   const from = known === undefined ? {} : certificatesFrom(atMs)
   return grantsFault(grants) ?? { life, rights, secret: { ...written, digest, bcrypt, ...from } }
 }
 
-/** Certificates have their times in whole seconds. */
+/** Rounds down, because the times in a certificate are whole seconds. */
 function certificatesFrom(atMs: number | undefined): Pick<UserSecret, 'certificatesFromMs'> {
   return atMs === undefined ? {} : { certificatesFromMs: Math.floor(atMs / 1_000) * 1_000 }
 }

@@ -2,7 +2,7 @@ import { hash32 } from '../hash.ts'
 import type { Grant } from './grant.ts'
 import type { Role } from './role.ts'
 
-/** Part of a row. Later versions win; if they are equal, the name of the host that wrote it decides. */
+/** A versioned part of a row. The higher version wins; the name of the host that wrote it breaks ties. */
 interface Written {
   readonly version: number
   readonly writer: string
@@ -12,7 +12,7 @@ interface Written {
 export interface UserRights extends Written {
   readonly role: Role
   readonly grants: readonly Grant[]
-  /** When access ends, in milliseconds since 1970; missing: it does not. */
+  /** When access expires, in milliseconds since 1970; missing if it never does. */
   readonly expiresMs?: number
 }
 
@@ -22,18 +22,18 @@ export interface UserSecret extends Written {
   readonly digest: string
   /** bcrypt hash of the token, the only kind that nats-server checks. */
   readonly bcrypt: string
-  /** Certificates that were issued before this time do not count, in milliseconds since 1970; missing: all count. */
+  /** Certificates issued before this time (milliseconds since 1970) are rejected. If missing, all are accepted. */
   readonly certificatesFromMs?: number
 }
 
 /**
- * A user as all hosts know it. Rights and secret have versions of their own, so that a change of rights on one host never brings
- * back a token that was replaced on another.
+ * A user as all hosts know it. Rights and secret are versioned separately, so that changing rights on one host never brings back
+ * a token that was replaced on another.
  */
 export interface UserRow {
-  /** Number and writer of its creation. A user that is created again under the same name has a higher number. */
+  /** Version and writer of the user's creation. Creating a user again under the same name raises the version. */
   readonly life: Written
-  /** Final within a life. The row is kept, or a host that was away would bring the user back. */
+  /** Final until the user is created again. The row is kept, because a host that was down would otherwise restore the user. */
   readonly isRemoved?: true
   /** Missing once the user is removed. */
   readonly rights?: UserRights
@@ -44,14 +44,14 @@ export type UserTable = Readonly<Record<string, UserRow>>
 
 /** 1 to 32 characters, so that the token fits into the 72 bytes that bcrypt reads. */
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9_-]{0,31}$/
-/** Names by which hosts and the cluster's token log in to a nats-server. */
-const takenNames: ReadonlySet<string> = new Set(['app', 'internal', 'door', 'system', 'leaf', 'route', 'host'])
+/** Login names that hosts and the cluster's token use at a nats-server. */
+const reservedNames: ReadonlySet<string> = new Set(['app', 'internal', 'door', 'system', 'leaf', 'route', 'host'])
 
 export function isUserName(name: string): boolean {
-  return namePattern.test(name) && !takenNames.has(name)
+  return namePattern.test(name) && !reservedNames.has(name)
 }
 
-/** A user that may log in now. */
+/** A user that may currently log in. */
 export interface User {
   readonly name: string
   readonly role: Role
@@ -62,7 +62,7 @@ export interface User {
   readonly certificatesFromMs?: number
 }
 
-/** Users that are neither removed nor expired, by name. */
+/** Users that are neither removed nor expired, sorted by name. */
 export function currentUsers(table: UserTable, nowMs: number): readonly User[] {
   const users = Object.entries(table).flatMap(([name, { isRemoved, rights, secret }]) => {
     if (isRemoved === true || rights === undefined || secret === undefined) return []

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 
-/** Stands for the hash of the entry before the first one. */
+/** Used as the previous hash of the first entry. */
 export const chainBegin = '0'.repeat(64)
 
-/** An entry as a line of a file. It holds the hash of the line before it, so a change of that line can be noticed. */
+/** Formats an entry as a line. It includes the hash of the previous line, so that a change to that line can be detected. */
 export function chainedLine(previous: string, entry: object): string {
   return JSON.stringify({ previous, ...entry })
 }
@@ -12,7 +12,7 @@ export function hashOfLine(line: string): string {
   return createHash('sha256').update(line).digest('hex')
 }
 
-/** @returns undefined if the line is no entry */
+/** @returns undefined if the line is not an entry */
 export function entryOf(
   line: string
 ): { readonly previous: string; readonly entry: Readonly<Record<string, unknown>> } | undefined {

@@ -1,4 +1,7 @@
-/** `act`: a request that changes the cluster or a host, or tries to. `refusal`: credentials were missing, wrong or not enough. */
+/**
+ * `act`: a request that changes the cluster or a host, or tries to.
+ * `refusal`: credentials were missing, wrong or insufficient.
+ */
 export type AuditKind = 'act' | 'refusal'
 
 /** One entry of a host's audit. Plain values, so that it can be sent and written as JSON. */
@@ -10,45 +13,45 @@ export interface AuditNote {
   readonly door: string
   /** What was asked for: `POST /api/v1/plan/commit`, or the name of a request over NATS. */
   readonly act: string
-  /** Without secrets, and with long values cut. */
+  /** The request's arguments, with secrets removed and long values truncated. */
   readonly arguments: Readonly<Record<string, unknown>>
   /** `done`, or the code of the error. */
   readonly outcome: string
   /** Address of the client, without its port; null if it is unknown. */
   readonly address: string | null
-  /** Where the client awaits replies, if the door does not know its address. The host replaces it by the address. */
+  /** Where the client awaits replies. Set if the door does not know the address; the host replaces it with the address. */
   readonly inbox?: string | undefined
-  /** What proved that the client may ask: `token`, `certificate`, or `none` if the cluster has no token. */
+  /** How the client authenticated: `token`, `certificate`, or `none` if the cluster has no token. */
   readonly identity: 'token' | 'certificate' | 'none'
   /** Name of the user; null for the cluster's token, which belongs to no one in particular. */
   readonly user: string | null
-  /** Equal entries since `firstMs` that this one stands for; missing if it is a single one. */
+  /** Number of identical entries since `firstMs` that this entry stands for; missing for a single entry. */
   readonly repeated?: number
   readonly firstMs?: number
 }
 
-/** Latest time that dates can have. */
+/** The latest time that a `Date` can represent. */
 const timeMsMax = 8.64e15
 
-/** @returns undefined if an entry that was read from a file lacks members: the file may have been altered */
+/** @returns undefined if an entry read from a file lacks required members, which can happen if the file was altered */
 export function auditNoteOf(entry: Readonly<Record<string, unknown>>): AuditNote | undefined {
   const { atMs, firstMs = atMs, door, act, outcome, arguments: given } = entry
   const areTimes = [atMs, firstMs].every(time => typeof time === 'number' && Math.abs(time) <= timeMsMax)
   const areTexts = [door, act, outcome].every(text => typeof text === 'string')
-  const isWhole = areTimes && areTexts && typeof given === 'object' && given !== null
-  return isWhole ? (entry as unknown as AuditNote) : undefined
+  const isValid = areTimes && areTexts && typeof given === 'object' && given !== null
+  return isValid ? (entry as unknown as AuditNote) : undefined
 }
 
 /** Which entries are wanted. */
 export interface AuditQuery {
-  /** Age of the oldest and newest entry, in milliseconds. */
+  /** Maximum and minimum age of an entry, in milliseconds. */
   readonly oldestMs: number
   readonly newestMs: number
-  /** '' for both. */
+  /** '' matches both kinds. */
   readonly kind: AuditKind | ''
-  /** Text that the entry contains, in any case; '' for all. */
+  /** Text that the entry must contain, ignoring case; '' matches all entries. */
   readonly text: string
-  /** Most entries. The newest ones count. */
+  /** Maximum number of entries. The newest are returned. */
   readonly entriesMax: number
 }
 
@@ -59,9 +62,9 @@ export interface AuditFound {
   readonly hasMore: boolean
 }
 
-/** Whether the files of an audit are unchanged. */
+/** The result of checking that the audit files have not been altered. */
 export interface AuditCheck {
   readonly entries: number
-  /** What is wrong, in a sentence for each fault; empty if nothing is. */
+  /** One sentence for each problem found; empty if there are none. */
   readonly faults: readonly string[]
 }

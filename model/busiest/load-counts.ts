@@ -1,5 +1,5 @@
-/** This many bytes count as much load as one request. */
-const bytesOfRequest = 4_096
+/** Number of bytes that count as the same load as one request. */
+const bytesPerRequest = 4_096
 
 export interface Load {
   readonly requests: number
@@ -11,7 +11,7 @@ export interface Load {
 
 /** One figure by which requests of all sizes can be compared. */
 export function loadOf({ requests, bytes }: Load): number {
-  return requests + bytes / bytesOfRequest
+  return requests + bytes / bytesPerRequest
 }
 
 /** What one name caused since the last collection. */
@@ -19,7 +19,7 @@ export class LoadCount implements Load {
   requests = 0
   bytes = 0
   errors = 0
-  /** Where the requests come from, if the name does not say it. */
+  /** Where the requests come from, unless that is clear from the name. */
   place = ''
 
   add(requests: number, bytes: number): void {
@@ -35,8 +35,8 @@ export interface LoadsTaken {
 }
 
 /**
- * Counts load by name, for any number of names in bounded memory. The table takes twice as many names as it keeps. When it is full, the
- * busiest half stays, so a name that causes much of the load is not lost among many that cause little.
+ * Counts load by name, for any number of names in bounded memory. The table holds up to twice `namesKept` names. When it is full,
+ * the busiest half stays, so a busy name is not lost among many quiet ones.
  */
 export class LoadCounts {
   readonly #namesKept: number
@@ -50,7 +50,7 @@ export class LoadCounts {
     this.#namesKept = namesKept
   }
 
-  /** @returns the count of a name. Use it at once: the next collection takes it away */
+  /** @returns the count for a name. Use it immediately: the next call to `take` removes it */
   of(name: string): LoadCount {
     if (name === this.#lastName) return this.#last
     let count = this.#counts.get(name)
@@ -63,7 +63,7 @@ export class LoadCounts {
     return count
   }
 
-  /** Returns what was counted since the last call, and begins again. */
+  /** Returns the counts since the last call, and resets them. */
   take(): LoadsTaken {
     if (this.#counts.size > this.#namesKept) this.#prune()
     const taken = { named: [...this.#counts], others: this.#others }

@@ -3,11 +3,11 @@ import { type Load, LoadCount, loadOf } from './load-counts.ts'
 /** One name with its load, as hosts report it. */
 export interface BusyName {
   readonly name: string
-  /** Where its requests came from lately; empty if the name says it. */
+  /** Where its recent requests came from; empty if that is clear from the name. */
   readonly places: readonly string[]
   readonly minute: Load
   readonly hour: Load
-  /** Requests in each minute of the last hour, oldest first. The latest minute may not be over. */
+  /** Requests in each minute of the last hour, oldest first. The latest minute may be incomplete. */
   readonly per_minute: readonly number[]
 }
 
@@ -20,14 +20,14 @@ export interface BusyNames {
 
 export interface NamedLoad extends Load {
   readonly name: string
-  /** Where it came from; empty if the name says it. */
+  /** Where the load came from; empty if that is clear from the name. */
   readonly places: readonly string[]
 }
 
 const minutes = 60
 const placesMax = 4
 
-/** Load in each of the latest periods. */
+/** A ring buffer with the load of each recent period. */
 class Periods {
   readonly #requests: Float64Array
   readonly #bytes: Float64Array
@@ -79,30 +79,33 @@ class Row {
   readonly hour = new Periods(minutes)
   places: readonly string[] = []
 
-  constructor(intervalsOfMinute: number) {
-    this.minute = new Periods(intervalsOfMinute)
+  constructor(intervalsPerMinute: number) {
+    this.minute = new Periods(intervalsPerMinute)
   }
 }
 
-/** Load by name during the last minute and the last hour, for the busiest names of each. Everything else is added up. */
+/** Load by name over the last minute and the last hour, for the busiest names of each. All other names share one total. */
 export class LoadHistory {
   readonly #namesMax: number
-  readonly #intervalsOfMinute: number
+  readonly #intervalsPerMinute: number
   readonly #rows = new Map<string, Row>()
   readonly #others: Row
-  /** Number of intervals that were ever added. */
+  /** Total number of intervals added so far. */
   #added = 0
 
-  /** @param namesMax names for each of the two periods @param intervalMs length of what `add` receives */
+  /**
+   * @param namesMax maximum number of names kept for each of the two periods
+   * @param intervalMs length of the interval that each call to `add` covers
+   */
   constructor(namesMax: number, intervalMs: number) {
     this.#namesMax = namesMax
-    this.#intervalsOfMinute = Math.round(60_000 / intervalMs)
-    this.#others = new Row(this.#intervalsOfMinute)
+    this.#intervalsPerMinute = Math.round(60_000 / intervalMs)
+    this.#others = new Row(this.#intervalsPerMinute)
   }
 
   /** @param others load of all names that are not listed */
   add(loads: readonly NamedLoad[], others: Load): void {
-    const interval = this.#added % this.#intervalsOfMinute
+    const interval = this.#added % this.#intervalsPerMinute
     const minute = this.#minuteOf(this.#added)
     for (const row of [this.#others, ...this.#rows.values()]) {
       row.minute.begin(interval)
@@ -116,8 +119,8 @@ export class LoadHistory {
     const busiest = new Set(loads.toSorted((one, other) => loadOf(other) - loadOf(one)).slice(0, this.#namesMax))
     for (const load of loads) {
       let row = this.#rows.get(load.name)
-      // A new name that is not among the busiest of this interval would be dropped again at once.
-      if (row === undefined && busiest.has(load)) this.#rows.set(load.name, (row = new Row(this.#intervalsOfMinute)))
+      // A new name that is not among the busiest of this interval would be pruned immediately.
+      if (row === undefined && busiest.has(load)) this.#rows.set(load.name, (row = new Row(this.#intervalsPerMinute)))
       note(row ?? this.#others, load)
       if (row !== undefined && load.places.length > 0) row.places = placesWith(row.places, load.places)
     }
@@ -138,7 +141,7 @@ export class LoadHistory {
   }
 
   #minuteOf(interval: number): number {
-    return Math.floor(interval / this.#intervalsOfMinute) % minutes
+    return Math.floor(interval / this.#intervalsPerMinute) % minutes
   }
 
   /** Keeps the busiest names of the minute and those of the hour. */
@@ -157,22 +160,22 @@ export class LoadHistory {
 /** The busiest names of the last minute, and those of the last hour. Names without any load are left out. */
 export function busiestOf<T extends { readonly minute: Load; readonly hour: Load }>(
   names: readonly T[],
-  most: number
+  namesMax: number
 ): ReadonlySet<T> {
   const by = (period: 'minute' | 'hour'): readonly T[] =>
     names
       .filter(each => loadOf(each[period]) > 0)
       .sort((one, other) => loadOf(other[period]) - loadOf(one[period]))
-      .slice(0, most)
+      .slice(0, namesMax)
   return new Set([...by('minute'), ...by('hour')])
 }
 
-/** Several lists of the same kind, such as those of several hosts, as one. Load of the same name is added up. */
+/** Merges lists of the same kind, such as those of several hosts. Loads with the same name are added up. */
 export function joinedNames(lists: readonly BusyNames[], namesMax: number): BusyNames {
   const joined = new Map<string, BusyName>()
   for (const each of lists.flatMap(({ names }) => names)) {
     const before = joined.get(each.name)
-    joined.set(each.name, before === undefined ? each : bothOf(before, each))
+    joined.set(each.name, before === undefined ? each : combined(before, each))
   }
   return {
     names: [...busiestOf([...joined.values()], namesMax)],
@@ -183,7 +186,7 @@ export function joinedNames(lists: readonly BusyNames[], namesMax: number): Busy
 
 export const noLoad: Load = Object.freeze({ requests: 0, bytes: 0, errors: 0 })
 
-function bothOf(one: BusyName, other: BusyName): BusyName {
+function combined(one: BusyName, other: BusyName): BusyName {
   return {
     name: one.name,
     places: placesWith(one.places, other.places),

@@ -3,27 +3,28 @@ import { deflatedMark, isDeflated } from '../value-coding.ts'
 import type { Dot, VnodeId } from '../version-vector.ts'
 
 /**
- * Orders the versions of a key in a consistent bucket: by round, then by dot. A host that wants to decide a key takes a higher
- * round than all that it has heard of. Its next versions keep the round, as long as no other host takes a higher one.
+ * Orders the versions of a key in a consistent bucket: by round, then by dot. A host that wants to decide a key picks a round
+ * higher than any it has seen. Its later versions stay in that round until another host picks a higher one.
  * @see Lamport, Paxos Made Simple (2001); Rystsov, CASPaxos: Replicated State Machines without logs (2018)
  */
 export interface Ballot extends Dot {
-  /** From 1. Versions that were written while the bucket was plain have round 0. */
+  /** Starts at 1. Versions that were written while the bucket was plain have round 0. */
   readonly round: number
 }
 
-/** Below the ballot of every version. */
+/** Lower than the ballot of any version. */
 export const noBallot: Ballot = Object.freeze({ round: 0, vnode: 0, counter: 0 })
 
 /**
- * In the context of a record, the counter of this id is the highest round of the key. So the floors of a partition cover the
- * rounds of all keys that were purged there. No host has the uid 0, so the id has no versions.
+ * In a record's context, the counter of this id is the key's highest round. As a result, a partition's floors cover the rounds of
+ * all keys purged from it. No host has uid 0, so no version has this id.
  */
 export const roundsId: VnodeId = 1
 
 /**
- * Prefix of the content type of a version with a ballot. The round in base 36 follows, then `;` for a value or `!` for an intent,
- * then the value's own type, in short if it is a common one. Clients' content types are printable, so none starts with it.
+ * Prefix of the content type of a version with a ballot. It is followed by the round in base 36, then `;` for a value or `!` for
+ * an intent. The value's own type comes last, abbreviated if it is a common one. Clients' content types are printable, so none
+ * starts with this prefix.
  */
 const mark = '\x03'
 const markCode = 3
@@ -36,13 +37,13 @@ const shortTypes: ReadonlyMap<string, string> = new Map([
 ])
 const longTypes: ReadonlyMap<string, string> = new Map([...shortTypes].map(([long, short]) => [short, long]))
 /** Precedes a type that has no short form. */
-const inFull = '='
+const fullTypePrefix = '='
 
 export function compareBallots(a: Ballot, b: Ballot): number {
   return a.round - b.round || a.vnode - b.vnode || a.counter - b.counter
 }
 
-/** The last result of `balloted`. Most writes in a row have the same round and type. */
+/** Caches the last result of `balloted`. Consecutive writes usually have the same round and type. */
 const last = { round: -1, contentType: '', text: '' }
 
 /** The content type under which a value is stored. @param contentType may say that the value is deflated */
@@ -57,7 +58,7 @@ export function balloted(round: number, contentType: string): string {
 function ballotedText(round: number, contentType: string): string {
   const isPlain = !isDeflated(contentType)
   const type = isPlain ? contentType : contentType.slice(1)
-  const text = `${mark}${round.toString(36)};${shortTypes.get(type) ?? inFull + type}`
+  const text = `${mark}${round.toString(36)};${shortTypes.get(type) ?? fullTypePrefix + type}`
   return isPlain ? text : deflatedMark + text
 }
 
@@ -76,8 +77,8 @@ export function ballotOf(version: Sibling): Ballot {
 }
 
 /**
- * Whether the version is an intent: the announcement that a host will write in this round. It has no value, and is stored as a
- * delete, so that nothing takes it for one.
+ * Whether the version is an intent: the announcement that a host will write in this round. An intent has no value. It is stored
+ * as a delete, so that it is never mistaken for a value.
  */
 export function isIntent(version: Sibling): boolean {
   return hasBallot(version) && version.contentType.charCodeAt(roundEnd(version.contentType)) !== valueCode
@@ -87,7 +88,7 @@ export function isIntent(version: Sibling): boolean {
 export function withoutBallot(contentType: string): string {
   if (!hasBallot({ contentType })) return contentType
   const short = contentType.slice(roundEnd(contentType) + 1)
-  const type = short.startsWith(inFull) ? short.slice(1) : (longTypes.get(short) ?? '')
+  const type = short.startsWith(fullTypePrefix) ? short.slice(1) : (longTypes.get(short) ?? '')
   return isDeflated(contentType) ? deflatedMark + type : type
 }
 
@@ -106,7 +107,7 @@ function roundEnd(contentType: string): number {
   return at
 }
 
-/** @returns −1 if the character is no digit in base 36 */
+/** @returns −1 if the character is not a base-36 digit */
 function digitOf(code: number): number {
   if (code >= 48 && code <= 57) return code - 48
   return code >= 97 && code <= 122 ? code - 87 : -1

@@ -14,13 +14,13 @@ import {
   withoutBallot
 } from './ballot.ts'
 
-/** What a record of a consistent bucket says. */
+/** The state of a key in a consistent bucket, according to one record. */
 export interface Held {
   /** The value or delete with the highest ballot; undefined if there is none. */
   readonly value: Sibling | undefined
   /** The highest ballot, intents included. */
   readonly ballot: Ballot
-  /** Whether that is the ballot of an intent: another value may follow, or may have been written elsewhere. */
+  /** Whether the highest ballot is an intent's. If so, a newer value may follow, or may already be on another replica. */
   readonly isOpen: boolean
 }
 
@@ -46,8 +46,8 @@ export function heldIn({ versions }: Siblings): Held {
 }
 
 /**
- * A record that announces a round. It keeps the value, since its context covers it: a replica would otherwise take the value for
- * replaced.
+ * Builds a record that announces a round. The record keeps the value, because its context covers the value and a replica would
+ * otherwise treat it as replaced.
  * @param own what the announcing host holds
  */
 export function withIntent(own: Siblings, round: number, { vnode, counter }: Dot): Siblings {
@@ -62,14 +62,14 @@ export function withIntent(own: Siblings, round: number, { vnode, counter }: Dot
     expiresMs: 0,
     tombstone: true
   }
-  // Earlier versions of this host may be elsewhere only. The dot alone claims nothing about them.
+  // This host's earlier versions may exist only on other replicas. A single dot claims nothing about them.
   const { context, versions } = write(kept, emptyContext, intent, false)
   return { context: withCounter(context, roundsId, round), versions }
 }
 
 /**
- * A record with a new value, or a delete. It has seen and so replaces everything that its host knows, which has lower ballots.
- * @param round replaces that of the value, which may have been written before
+ * Builds a record with a new value or a delete. It replaces every version that its host knows, all of which have lower ballots.
+ * @param round replaces the round that the value has if it was written before
  * @param known what the host holds, merged with what a majority answered
  * @param isWhole see `DotClock`
  */
@@ -84,7 +84,8 @@ export function withValue(known: Siblings, round: number, value: Sibling, isWhol
 }
 
 /**
- * Merges two records without what is outdated: all but the value with the highest ballot, and an intent if it is higher still.
+ * Merges two records and drops outdated versions. It keeps only the value with the highest ballot, plus the highest intent if
+ * that ballot is higher still.
  * @returns one of the arguments itself if the other adds nothing
  */
 export function mergeHeld(a: Siblings, b: Siblings): Siblings {
@@ -99,18 +100,18 @@ export function mergeHeld(a: Siblings, b: Siblings): Siblings {
 
 /**
  * Whether a replica votes for a version.
- * @param held what it holds; undefined if it has no record of the key
- * @param purgedRound rounds up to this one may have been purged with the record
+ * @param held what the replica holds; undefined if it has no record of the key
+ * @param purgedRound the highest round that may have been purged along with the record
  */
 export function votesFor(asked: Ballot, held: Held | undefined, purgedRound: number): boolean {
   return held === undefined ? asked.round > purgedRound : compareBallots(asked, held.ballot) >= 0
 }
 
 /**
- * Whether a value replaces all that a replica holds, since its host had seen it. Then the replica votes for it, and `mergeHeld`
- * would return the new record. This is the usual case, and saves decoding both records.
+ * Whether a value replaces everything that a replica holds, because the writing host had seen it all. If so, the replica votes
+ * for the value, and `mergeHeld` would return the new record. This is the usual case, and the check avoids decoding both records.
  * @param asked the record with the value
- * @param before what the replica holds; without a round in its context, it says nothing about what its host had seen
+ * @param before the replica's record. If its context has no round, it says nothing about what its host had seen
  */
 export function replacesAll(asked: SiblingsOutline, before: Uint8Array): boolean {
   if (asked.hasTombstone) return false

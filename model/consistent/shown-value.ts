@@ -4,20 +4,20 @@ import type { VnodeId } from '../version-vector.ts'
 import { withoutBallot } from './ballot.ts'
 
 /**
- * Clients see the values of a consistent bucket under this id, with a stamp as counter that rises with every write of the key. So
- * a value keeps its ETag when a host writes it again in a higher round, and contexts of earlier values are covered by later ones.
+ * Clients see the values of a consistent bucket under this id. The counter is a stamp that increases with every write of the key.
+ * A value therefore keeps its ETag when a host rewrites it in a higher round, and later contexts cover earlier ones.
  */
 export const stampsId: VnodeId = 2
 
-/** Stamps in a millisecond. Fractions of this size are exact in the number of milliseconds since 1970. */
+/** Stamps per millisecond. A double can hold the milliseconds since 1970 exactly at this resolution. */
 const stampsPerMs = 1024
 
-/** Time of the next write, in milliseconds since 1970: by the clock, but always later than that of the value before. */
+/** Time of the next write, in milliseconds since 1970. It follows the clock, but is always later than the previous value's. */
 export function nextModifiedMs(before: Sibling | undefined, wallMs: number): number {
   return Math.max(Math.floor(wallMs), ((before?.modifiedMs ?? 0) * stampsPerMs + 1) / stampsPerMs)
 }
 
-/** What is written for a key without a value, if its owners have to agree that it has none. */
+/** The tombstone that is written when the owners must agree that a key has no value. */
 export function neverWritten(wallMs: number): Sibling {
   const modifiedMs = nextModifiedMs(undefined, wallMs)
   return { vnode: 0, counter: 0, value: new Uint8Array(0), contentType: '', modifiedMs, expiresMs: 0, tombstone: true }

@@ -1,8 +1,8 @@
-/** With a shorter history, a file that is written once would look like a rate. */
+/** Minimum length of the history. In a shorter one, a file that is written once would look like steady growth. */
 const secondsMin = 600
 
 /**
- * When a disk will be full if it continues to fill as it did, by linear regression. Infinity if it does not fill.
+ * Estimates by linear regression how long the disk will take to fill up. Infinity if usage is not growing.
  * @param times in seconds, ascending
  * @param used bytes in use at these times
  */

@@ -1,15 +1,15 @@
 import { secondsUntilFull } from './disk-forecast.ts'
 import { type HistoryFigure, historyFigures, type IntervalFigures } from './host-totals.ts'
 
-/** The latest figures of a host, oldest first: one array for each figure. As `/api/v1/history` shows them. */
+/** The latest figures of a host, as `/api/v1/history` shows them: one array for each figure, oldest first. */
 export interface HistoryShown {
   readonly interval_seconds: number
   /** End of each interval, in seconds since 1970. */
   readonly times: readonly number[]
-  /** Length of each interval. A host that was frozen has a longer one. */
+  /** Length of each interval. An interval is longer if the host was frozen during it. */
   readonly seconds: readonly number[]
   readonly figures: Readonly<Record<HistoryFigure, readonly (number | null)[]>>
-  /** Time until the disk is full at the rate of the last hour; null if it does not fill. */
+  /** Time until the disk is full at the rate of the last hour; null if it is not filling up. */
   readonly disk_full_seconds: number | null
   /** Set while the disk is above its high-water mark, and clients may only delete. */
   readonly disk_refuses_writes?: true
@@ -21,7 +21,7 @@ export class FigureHistory {
   readonly #endMs: Float64Array
   readonly #lengthMs: Float64Array
   readonly #figures: ReadonlyMap<HistoryFigure, Float64Array>
-  /** Number of intervals that were ever added. */
+  /** Total number of intervals added so far. */
   #added = 0
 
   constructor(samplesMax: number, intervalMs: number) {
@@ -40,7 +40,7 @@ export class FigureHistory {
     this.#added++
   }
 
-  /** @param samplesMax most intervals; the latest are returned */
+  /** @param samplesMax maximum number of intervals; the latest are returned */
   shown(samplesMax: number): HistoryShown {
     const count = Math.min(this.#added, this.#endMs.length, samplesMax)
     const latest = (values: Float64Array): number[] => this.#latest(values, count)
@@ -56,16 +56,16 @@ export class FigureHistory {
     }
   }
 
-  /** Time until the disk is full at the rate of the last hour. Infinity if it does not fill, or if that is not known yet. */
+  /** Time until the disk is full at the rate of the last hour. Infinity if it is not filling up, or the rate is not yet known. */
   get diskFullSeconds(): number {
     const count = Math.min(this.#added, this.#endMs.length)
     const used = this.#latest(this.#figures.get('disk_used_bytes')!, count)
-    const isRead = (_: unknown, at: number): boolean => !Number.isNaN(used[at])
-    // Summed up, because the wall clock may jump.
-    let passedMs = 0
-    const times = this.#latest(this.#lengthMs, count).map(ms => (passedMs += ms) / 1_000)
-    const bytes = this.#latest(this.#figures.get('disk_bytes')!, count).filter(isRead).at(-1) ?? 0
-    return secondsUntilFull(times.filter(isRead), used.filter(isRead), bytes)
+    const wasMeasured = (_: unknown, at: number): boolean => !Number.isNaN(used[at])
+    // Times are sums of interval lengths, because the wall clock may jump.
+    let elapsedMs = 0
+    const times = this.#latest(this.#lengthMs, count).map(ms => (elapsedMs += ms) / 1_000)
+    const bytes = this.#latest(this.#figures.get('disk_bytes')!, count).filter(wasMeasured).at(-1) ?? 0
+    return secondsUntilFull(times.filter(wasMeasured), used.filter(wasMeasured), bytes)
   }
 
   #latest(values: Float64Array, count: number): number[] {
@@ -73,7 +73,7 @@ export class FigureHistory {
   }
 }
 
-/** Three decimals keep the text short, and a rate exact enough to give back the whole number that was counted. */
+/** Three decimals keep the text short, yet are precise enough to recover the original count from a rate. */
 function rounded(value: number): number | null {
   return Number.isNaN(value) ? null : Math.round(value * 1_000) / 1_000
 }

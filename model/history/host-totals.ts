@@ -1,15 +1,15 @@
-/** Counters of a host since it started, and its present gauges. Two of them give the figures of the interval between them. */
+/** A host's counters since it started, and its current gauges. Two snapshots give the figures for the interval between them. */
 export interface HostTotals {
   /** The host's own monotonic clock. */
   readonly atMs: number
-  /** Number of gets and of writes in each bucket of duration; deletes are writes. */
+  /** Histograms of the durations of gets and of writes. Deletes count as writes. */
   readonly gets: Buckets
   readonly writes: Buckets
   readonly deletes: number
   readonly directReads: number
   readonly failed: number
   readonly refused: number
-  /** Requests refused because a client or a bucket exceeds a limit of its own. */
+  /** Requests refused because a client or a bucket exceeded its own limit. */
   readonly limited: number
   readonly crashes: number
   readonly cpuSeconds: number
@@ -28,7 +28,7 @@ export interface Buckets {
   readonly counts: readonly number[]
 }
 
-/** The figures of an interval, in the order in which `/api/v1/history` shows them. NaN: there is no value. */
+/** The figures of an interval, in the order in which `/api/v1/history` shows them. A figure without a value is NaN. */
 export const historyFigures = Object.freeze([
   'gets_per_second',
   'puts_per_second',
@@ -63,11 +63,11 @@ export function noTotals(atMs: number): HostTotals {
   return { atMs, gets: none, writes: none, loopDelays: none, ...counters, ...gauges }
 }
 
-/** @param after later than `before` */
+/** @param after must be later than `before` */
 export function figuresBetween(before: HostTotals, after: HostTotals): IntervalFigures {
   const seconds = (after.atMs - before.atMs) / 1_000
-  const gets = added(before.gets, after.gets)
-  const writes = added(before.writes, after.writes)
+  const gets = increase(before.gets, after.gets)
+  const writes = increase(before.writes, after.writes)
   const deletes = after.deletes - before.deletes
   const rate = (count: number): number => Math.max(0, count) / seconds
   return {
@@ -83,10 +83,10 @@ export function figuresBetween(before: HostTotals, after: HostTotals): IntervalF
     put_p50_ms: 1_000 * quantileOf(writes, 0.5),
     put_p99_ms: 1_000 * quantileOf(writes, 0.99),
     requests_in_flight: after.inFlight,
-    event_loop_delay_ms: 1_000 * largestOf(added(before.loopDelays, after.loopDelays)),
+    event_loop_delay_ms: 1_000 * largestOf(increase(before.loopDelays, after.loopDelays)),
     cpu_cores: rate(after.cpuSeconds - before.cpuSeconds),
     memory_bytes: after.memoryBytes,
-    // The disk could not be read.
+    // A size of 0 means that the disk could not be read.
     disk_used_bytes: after.diskBytes > 0 ? after.diskUsedBytes : Number.NaN,
     disk_bytes: after.diskBytes > 0 ? after.diskBytes : Number.NaN,
     hints_pending: after.hintsPending,
@@ -94,7 +94,7 @@ export function figuresBetween(before: HostTotals, after: HostTotals): IntervalF
   }
 }
 
-function added(before: Buckets, { bounds, counts }: Buckets): Buckets {
+function increase(before: Buckets, { bounds, counts }: Buckets): Buckets {
   return { bounds, counts: counts.map((count, at) => Math.max(0, count - (before.counts[at] ?? 0))) }
 }
 

@@ -1,13 +1,13 @@
 /** Strings and numbers of a JSON text. */
 const tokens = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g
 const times = /^"\d{4}-\d\d-\d\dT[\d:.]+Z"$/
-/** Ids that are drawn at random. */
+/** Randomly generated ids. */
 const ids = /^"(?=[^"]*\d)[0-9a-f-]{16,}"$/
 const digits = /\d+/g
 
 /**
- * What lines have in common that say the same with other figures. Names count, such as those of hosts, actors and keys. Numbers,
- * times and random ids do not, neither as values nor within sentences.
+ * A signature shared by lines that differ only in their figures. Names, such as those of hosts, actors and keys, are part of it.
+ * Numbers, times and random ids are not, whether they appear as values or within sentences.
  * @param fields a JSON object
  */
 export function lineKind(level: string, text: string, fields: string): string {

@@ -1,8 +1,8 @@
-/** Severities of log lines, the lowest first. */
+/** Severities of log lines, lowest first. */
 export const logLevels = Object.freeze(['debug', 'info', 'warn', 'error'] as const)
 export type LogLevel = (typeof logLevels)[number]
 
-/** Whether a line of this level is shown if `least` is the lowest level that is. */
+/** Whether `level` is at least as severe as `least`. */
 export function isAtLeast(level: LogLevel, least: LogLevel): boolean {
   return logLevels.indexOf(level) >= logLevels.indexOf(least)
 }

@@ -3,7 +3,7 @@ import type { LogPart } from './log-part.ts'
 
 /** A log line that a host keeps. Plain values, so that it can be sent. */
 export interface LogLine {
-  /** Rises with each line of a host, also after a restart: it begins with the time in microseconds. */
+  /** Increases with each line of a host, even across restarts, because it is based on the time in microseconds. */
   readonly id: number
   /** Milliseconds since 1970. */
   readonly atMs: number
@@ -18,16 +18,16 @@ export interface LogLine {
 
 /** Which lines are wanted. */
 export interface LogQuery {
-  /** Age of the oldest and newest line, in milliseconds: so the clocks of hosts do not have to agree. */
+  /** Maximum and minimum age of a line, in milliseconds. Ages work even if the hosts' clocks disagree. */
   readonly oldestMs: number
   readonly newestMs: number
-  /** The lowest level. */
+  /** The lowest level to include. */
   readonly level: LogLevel
-  /** '' for all. */
+  /** '' matches all parts. */
   readonly part: LogPart | ''
-  /** Text that the line or its fields contain, in any case; '' for all. */
+  /** Text that the line or its fields must contain, ignoring case; '' matches all lines. */
   readonly text: string
-  /** Most lines. The newest ones count. */
+  /** Maximum number of lines. The newest are returned. */
   readonly linesMax: number
 }
 

@@ -4,34 +4,34 @@ import { type LogPart, logParts } from './log-part.ts'
 /** `silent`: nothing is written. */
 export type WrittenLevel = LogLevel | 'silent'
 
-/** The level of one part, and until when. */
+/** The log level of one part, and when it expires. */
 export interface PartLevel {
   readonly part: LogPart
   readonly level: WrittenLevel
-  /** Milliseconds since 1970 at which the configured level applies again; null: it stays until the host stops. */
+  /** When the configured level applies again, in milliseconds since 1970; null if this level stays until the host stops. */
   readonly untilMs: number | null
-  /** Whether it was changed since the host started. */
+  /** Whether this level overrides the configured one. */
   readonly isChanged: boolean
 }
 
-/** Levels that change, for a while or until the host stops. */
+/** A change of log levels, either for a limited time or until the host stops. */
 export interface LogLevelsChange {
-  /** null: as configured. */
+  /** A level of null restores the configured one. */
   readonly levels: Readonly<Partial<Record<LogPart, LogLevel | null>>>
-  /** null: until the host stops. */
+  /** How long the change lasts; null if it lasts until the host stops. */
   readonly forMs: number | null
 }
 
 const parts = Object.keys(logParts) as readonly LogPart[]
 
-/** The levels of all parts: as configured, with changes for a while or until the host stops. */
+/** The log levels of all parts: the configured levels, plus any changes made while the host runs. */
 export class PartLevels {
   readonly #configured: ReadonlyMap<LogPart, WrittenLevel>
   readonly #changed = new Map<LogPart, { readonly level: LogLevel; readonly untilMs: number | null }>()
 
-  /** @param special levels of parts that differ from the general one */
-  constructor(general: WrittenLevel, special: Readonly<Partial<Record<LogPart, LogLevel>>> = {}) {
-    this.#configured = new Map(parts.map(part => [part, special[part] ?? general]))
+  /** @param overrides levels of the parts that differ from the general level */
+  constructor(general: WrittenLevel, overrides: Readonly<Partial<Record<LogPart, LogLevel>>> = {}) {
+    this.#configured = new Map(parts.map(part => [part, overrides[part] ?? general]))
   }
 
   /** @param nowMs milliseconds since 1970 */

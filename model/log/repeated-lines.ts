@@ -9,18 +9,18 @@ interface Timed {
 export interface Repetition<L extends Timed> {
   readonly count: number
   readonly firstAtMs: number
-  /** The latest one. */
+  /** The latest occurrence. */
   readonly last: L
 }
 
 interface Known<L extends Timed> extends Repetition<L> {
-  /** Time at which the count is written, or the line is forgotten if there is none. */
+  /** When the count is due to be written. If the count is still 0 then, the line is forgotten. */
   readonly endMs: number
 }
 
 /**
- * Counts lines that say the same again. The first of a kind is written at once. Then only its count is: after `logRepeatMsMin`,
- * and then every `logRepeatMsMax` until an interval passes without it.
+ * Counts repeated lines. The first line of a kind is written immediately. After that, only a count is written: first after
+ * `logRepeatMsMin`, then every `logRepeatMsMax`, until an interval passes without a repeat.
  */
 export class RepeatedLines<L extends Timed> {
   readonly #kinds = new Map<string, Known<L>>()
@@ -32,7 +32,7 @@ export class RepeatedLines<L extends Timed> {
   }
 
   /**
-   * @param nowMs of a steady clock
+   * @param nowMs time on a monotonic clock
    * @returns whether the line is the first of its kind, and has to be written
    */
   isNew(kind: string, line: L, nowMs: number): boolean {
@@ -45,7 +45,7 @@ export class RepeatedLines<L extends Timed> {
       return false
     }
     this.#kinds.set(kind, { count: 0, firstAtMs: line.atMs, last: line, endMs: nowMs + limits.logRepeatMsMin })
-    if (this.#kinds.size > limits.logKindsMax) this.#forgetOne()
+    if (this.#kinds.size > limits.logKindsMax) this.#forgetOldest()
     return true
   }
 
@@ -68,8 +68,8 @@ export class RepeatedLines<L extends Timed> {
     }
   }
 
-  /** The kind that was seen first. */
-  #forgetOne(): void {
+  /** Forgets the kind that was seen first. */
+  #forgetOldest(): void {
     const [[kind, known] = []] = this.#kinds
     if (kind === undefined || known === undefined) return
     this.#kinds.delete(kind)

@@ -1,8 +1,9 @@
 import { hash53 } from '../hash.ts'
 
 /**
- * The mutations that a vnode has carried out, so that readers count one that was sent again only once. Ids of the form
- * `client:number` are kept by client and by what they added to a counter: the last number, and the 32 numbers before it as bits.
+ * The mutations that a vnode has applied, so that readers count a retried mutation only once. Ids of the form `client:number` are
+ * grouped by client and by the amount that they added to a counter. Each group holds its last number, and a bitmap of the 32
+ * numbers before it.
  */
 export type AppliedIds = Readonly<Record<string, Applied>>
 type Applied = readonly [last: number, before: number]
@@ -13,7 +14,7 @@ export interface MutationId {
   readonly number: number
 }
 
-/** Most entries that a vnode keeps for a counter, and for the rest of a key. */
+/** Maximum number of groups of ids that a vnode keeps for each counter, and for the rest of a key. */
 export const entriesMax = 16
 /** How many numbers before a client's last one are remembered. */
 export const numbersBefore = 32
@@ -27,7 +28,7 @@ export function isListed(ids: AppliedIds, { client, number }: MutationId): boole
   return Object.entries(ids).some(([name, applied]) => name.startsWith(`${client}*`) && has(applied, number))
 }
 
-/** Adds an id. If there are too many entries, the one that was not used for the longest time is dropped. */
+/** Adds an id. If there are too many entries, the least recently used one is dropped. */
 export function withId(ids: AppliedIds, { client, number }: MutationId, amount: number): AppliedIds {
   const name = `${client}*${amount}`
   const numbers = Object.hasOwn(ids, name) ? numbersOf(ids[name]!) : []
@@ -35,14 +36,17 @@ export function withId(ids: AppliedIds, { client, number }: MutationId, amount: 
   return Object.fromEntries([...others.slice(1 - entriesMax), [name, appliedOf([...numbers, number])]])
 }
 
-/** What a counter holds too much because several vnodes have carried out the same mutation. */
+/** The amount by which a counter is too high because several vnodes applied the same mutation. */
 export function countedTwice(lists: readonly AppliedIds[]): number {
   let excess = 0
   for (const [at, ids] of lists.entries()) excess += repeatedIn(ids, lists.slice(0, at)).amount
   return excess
 }
 
-/** The mutations in `ids` that other vnodes have carried out as well. @returns what they added, and `ids` without them */
+/**
+ * Finds the mutations in `ids` that other vnodes have also applied.
+ * @returns the amount that they added, and `ids` without them
+ */
 export function repeatedIn(
   ids: AppliedIds,
   others: readonly AppliedIds[]
@@ -52,10 +56,10 @@ export function repeatedIn(
   for (const [name, applied] of Object.entries(ids)) {
     const lists = others.flatMap(other => (Object.hasOwn(other, name) ? [other[name]!] : []))
     const numbers = lists.length === 0 ? [] : numbersOf(applied)
-    const single = numbers.filter(number => !lists.some(list => has(list, number)))
-    amount += (numbers.length - single.length) * Number(name.slice(name.indexOf('*') + 1))
-    if (single.length === numbers.length) rest.push([name, applied])
-    else if (single.length > 0) rest.push([name, appliedOf(single)])
+    const unrepeated = numbers.filter(number => !lists.some(list => has(list, number)))
+    amount += (numbers.length - unrepeated.length) * Number(name.slice(name.indexOf('*') + 1))
+    if (unrepeated.length === numbers.length) rest.push([name, applied])
+    else if (unrepeated.length > 0) rest.push([name, appliedOf(unrepeated)])
   }
   return { amount, rest: Object.fromEntries(rest) }
 }

@@ -13,7 +13,7 @@ export interface ValueUpdate {
   readonly known: Siblings
 }
 
-/** The vnode that carries out a mutation. */
+/** The vnode that applies a mutation. */
 export interface Minter {
   readonly vnode: VnodeId
   /** A counter that this vnode has never used. */
@@ -26,11 +26,11 @@ export interface Minter {
 }
 
 /**
- * `local` after a mutation. Only the vnode that minted a total replaces it, because others may be adding to theirs at the same
- * time. Elements, registers and flags are replaced by any vnode that has seen them.
+ * Returns `local` with a mutation applied. Only the vnode that minted a total replaces it, because other vnodes may be adding to
+ * their own totals concurrently. Elements, registers and flags can be replaced by any vnode that has seen them.
  *
- * If a mutation is sent again, another vnode may carry it out. Both then list its id, and readers count it once (`countedTwice`).
- * One of them takes its part back with its next mutation (`staysBeside`).
+ * A retried mutation may be applied by a second vnode. Both vnodes then list its id, and readers count it once (`countedTwice`).
+ * One of the two undoes its share with its next mutation (`otherKeepsShare`).
  * @see Shapiro et al., Conflict-free Replicated Data Types (2011); Bieniusa et al., An Optimized Conflict-free Replicated Set (2012)
  */
 export function applied(local: Siblings, { mutation, known }: ValueUpdate, minter: Minter): Siblings {
@@ -53,7 +53,10 @@ class Change {
   readonly #minter: Minter
   /** All known parts that are still current. */
   #parts: readonly Part[] = []
-  /** Parts here that another replica has replaced. They stay until this mutation replaces them too: the other replica may be lost. */
+  /**
+   * Local parts that another replica has replaced. They stay until this mutation replaces them too, because the other replica may
+   * be lost.
+   */
   #outdated: readonly Part[] = []
   readonly #replaced: Sibling[] = []
   readonly #added: Sibling[] = []
@@ -73,7 +76,7 @@ class Change {
     if (versions.length > 0 && expiryOf(versions) <= minter.nowMs) this.#replace(() => true)
   }
 
-  /** Adds to this vnode's total of a counter, once for each id. The total is minted again in any case, so that all owners get it. */
+  /** Adds to this vnode's total for a counter, once per id. The total is always minted again, so that all owners receive it. */
   increment(field: string | undefined, by: number): void {
     const own = this.#own('total', field)
     const totals = own.map(({ entry }) => totalOf(entry))
@@ -81,7 +84,7 @@ class Change {
     let ids = Object.assign({}, ...totals.map(total => total.ids)) as AppliedIds
     const id = this.#id
     if (id === undefined || !isListed(ids, id)) {
-      const repeated = repeatedIn(ids, this.#idsThatStay(field))
+      const repeated = repeatedIn(ids, this.#idsKeptByOthers(field))
       sum += by - repeated.amount
       ids = id === undefined ? repeated.rest : withId(repeated.rest, id, by)
     }
@@ -89,18 +92,18 @@ class Change {
     this.#mint(totalEntry(field, { sum, ids }))
   }
 
-  /** Carries out the steps, unless this vnode has done so before. Notes the id, if there is one. */
+  /** Applies the steps, unless this vnode has already applied them. Records the id, if there is one. */
   takeOnce(steps: readonly Step[]): void {
     const id = this.#id
-    if (id === undefined) return steps.forEach(step => this.#take(step))
+    if (id === undefined) return steps.forEach(step => this.#applyStep(step))
     const own = this.#own('ids')
     const ids = Object.assign({}, ...own.map(({ entry }) => entry.content)) as AppliedIds
-    if (!isListed(ids, id)) for (const step of steps) this.#take(step)
+    if (!isListed(ids, id)) for (const step of steps) this.#applyStep(step)
     this.#replace(part => own.includes(part))
     this.#mint({ kind: 'ids', field: undefined, content: withId(ids, id, 0) })
   }
 
-  #take(step: Step): void {
+  #applyStep(step: Step): void {
     switch (step.kind) {
       case 'increment':
         return this.increment(step.field, step.by)
@@ -154,11 +157,11 @@ class Change {
     if (isSet) this.#addElements(field, value)
   }
 
-  /** What has been carried out on the same counter by vnodes whose part stays, so that this one has to take back its own. */
-  #idsThatStay(field: string | undefined): AppliedIds[] {
+  /** The ids applied to this counter by vnodes that keep their share. This vnode must undo its own share of those mutations. */
+  #idsKeptByOthers(field: string | undefined): AppliedIds[] {
     return this.#parts
       .filter(({ entry }) => entry.kind === 'total' && entry.field === field)
-      .filter(({ version }) => staysBeside(version.vnode, this.#minter.vnode, this.#context))
+      .filter(({ version }) => otherKeepsShare(version.vnode, this.#minter.vnode, this.#context))
       .map(({ entry }) => totalOf(entry).ids)
   }
 
@@ -191,10 +194,10 @@ function partsOf(versions: readonly Sibling[]): Part[] {
 }
 
 /**
- * Which of two vnodes keeps its part of a mutation that both have carried out. A vnode of an earlier life of its host and a stand-in
- * may never change the key again, so the other one takes its part back. Otherwise the one with the higher id does.
+ * Whether `other` keeps its share of a mutation that both vnodes applied. A stand-in, or a vnode from an earlier life of its
+ * host, may never change the key again, so it keeps its share. Otherwise the vnode with the lower id keeps it.
  */
-function staysBeside(other: VnodeId, own: VnodeId, { vector }: CausalContext): boolean {
+function otherKeepsShare(other: VnodeId, own: VnodeId, { vector }: CausalContext): boolean {
   const isStandIn = epochOf(other) >= standInEpochs
   if (isStandIn !== epochOf(own) >= standInEpochs) return isStandIn
   const hasEnded = vector.some(

@@ -1,6 +1,8 @@
 /**
- * What a bucket holds. `plain`: values that clients replace as a whole. `consistent`: the same, but the owners of a key vote on
- * each change, so that there are no siblings. All others change by mutations, which replicas merge without siblings.
+ * What a bucket holds.
+ * - `plain`: values that clients replace as a whole
+ * - `consistent`: like `plain`, but the owners of a key vote on each change, so there are no siblings
+ * - any other type: values changed by mutations, which replicas merge without siblings
  */
 export type BucketType = 'plain' | 'consistent' | MergeableType
 

@@ -58,7 +58,7 @@ const letters: Readonly<Record<EntryKind, string>> = Object.freeze({
 })
 const kinds = new Map(Object.entries(letters).map(([kind, letter]) => [mark + letter, kind as EntryKind]))
 
-/** A dot's value and content type. */
+/** Encodes an entry as the value and content type of a version. */
 export function storedEntry({ kind, field, content }: Entry): { readonly value: Uint8Array; readonly contentType: string } {
   const parts = field === undefined ? [content] : [content, field]
   return { value: Buffer.from(JSON.stringify(parts), 'utf8'), contentType: mark + letters[kind] }
@@ -66,7 +66,7 @@ export function storedEntry({ kind, field, content }: Entry): { readonly value: 
 
 /**
  * @returns undefined if the version is a plain value or a delete
- * @throws {MalformedValue} it is marked as an entry, but holds something else
+ * @throws {MalformedValue} if the version is marked as an entry but holds something else
  */
 export function entryOf(version: Sibling): Entry | undefined {
   if (version.tombstone || !isEntry(version)) return undefined

@@ -6,15 +6,15 @@ import { countedTwice } from './applied-ids.ts'
 import type { FieldUse } from './mutation.ts'
 import { type Entry, entryOf, isEntry, totalOf } from './entry.ts'
 
-/** Largest expiry of a version that never expires. */
+/** The expiry time of a version that never expires. It sorts after all others. */
 const never = Number.POSITIVE_INFINITY
 
 /**
- * The versions that a reader sees. The parts of a mergeable value are put together to a single JSON value; plain values stay as
+ * The versions that a reader sees. The parts of a mergeable value are combined into a single JSON value; plain values stay as
  * they are.
- * @param versions as stored, in the order of their dots
+ * @param siblings as stored, in the order of their dots
  * @param nowMs milliseconds since 1970; values that have expired by then are hidden
- * @throws {MalformedValue} a part cannot be read
+ * @throws {MalformedValue} if a part cannot be read
  */
 export function shownVersions(siblings: Siblings, nowMs: number): readonly Sibling[] {
   const { versions } = siblings
@@ -32,7 +32,7 @@ export function expiryOf(parts: readonly Sibling[]): number {
   return Math.max(...parts.map(({ expiresMs }) => (expiresMs === 0 ? never : expiresMs)))
 }
 
-/** The value that the parts make up. It depends on nothing but the parts, so that equal replicas show the same. */
+/** The value that the parts make up. It depends only on the parts, so identical replicas show the same value. */
 export function folded(parts: readonly Sibling[]): unknown {
   const fields = fieldsOf(parts)
   const whole = fields.get(undefined)
@@ -42,7 +42,7 @@ export function folded(parts: readonly Sibling[]): unknown {
   return Object.fromEntries(sorted.map(([field, entries]) => [field, contentOf(entries)]))
 }
 
-/** The entries that make up each field, oldest first. The field of a value that is no map is undefined. */
+/** The entries that make up each field, oldest first. If the value is not a map, its only field is `undefined`. */
 export function fieldsOf(parts: readonly Sibling[]): ReadonlyMap<string | undefined, readonly Entry[]> {
   const fields = new Map<string | undefined, Entry[]>()
   for (const part of byTime(parts)) {
@@ -78,7 +78,7 @@ function contentOf(entries: readonly Entry[]): unknown {
   return flags.length > 0 ? flags.some(({ content }) => content === true) : latest
 }
 
-/** Oldest first. The parts ascend by dot, which decides between equal times. */
+/** Sorts oldest first. The parts are already sorted by dot, which breaks ties. */
 function byTime(parts: readonly Sibling[]): readonly Sibling[] {
   return parts.toSorted((a, b) => a.modifiedMs - b.modifiedMs)
 }

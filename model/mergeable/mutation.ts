@@ -19,16 +19,16 @@ export type Step =
   | { readonly kind: 'add'; readonly field: string | undefined; readonly elements: readonly unknown[] }
   /** Removes elements from a set. */
   | { readonly kind: 'remove'; readonly field: string | undefined; readonly elements: readonly unknown[] }
-  /** Sets a register or a flag, or gives a counter a new start. */
+  /** Sets a register or a flag, or resets a counter to a value. */
   | { readonly kind: 'set'; readonly field: string | undefined; readonly value: unknown }
-  /** Removes a field of a map with all that it holds. */
+  /** Removes a field of a map and everything in it. */
   | { readonly kind: 'drop'; readonly field: string }
   /** Replaces everything that a quorum of replicas knows. The other steps follow. */
   | { readonly kind: 'clear' }
 
 /**
- * Content type of a mutation in a put. Hosts of earlier releases refuse it, since it begins with a control character, and so do
- * not take the mutation for a value.
+ * Content type of a mutation in a put. It starts with a control character, so hosts on earlier releases refuse it instead of
+ * mistaking the mutation for a value.
  */
 export const mutationType = '\x01mutation'
 
@@ -58,7 +58,7 @@ const examples: Readonly<Record<MergeableType, string>> = Object.freeze({
 export function mutationOf(body: Uint8Array, type: MergeableType): Mutation | Fault {
   const given = jsonOf(body)
   if (!isShallow(given, depthMax)) return tooDeep
-  if (!isObject(given)) return bad(type, 'the body is not a JSON object')
+  if (!isObject(given)) return badMutation(type, 'the body is not a JSON object')
   const { id } = given
   if (id !== undefined && (typeof id !== 'string' || id === '' || id.length > idCharactersMax))
     return fault('bad_request', `"id" is not a string of 1 to ${idCharactersMax} characters`)
@@ -66,13 +66,13 @@ export function mutationOf(body: Uint8Array, type: MergeableType): Mutation | Fa
   for (const [name, argument] of Object.entries(given)) {
     if (name === 'id') continue
     const known = names.find(each => each === name)
-    if (known === undefined) return bad(type, `${shown(name)} is not an operation`)
-    if (!allowed[type].includes(known)) return bad(type, `a ${type} has no operation ${shown(name)}`)
-    const taken = type === 'map' ? mapSteps(known, argument) : stepOf(known, undefined, argument, type)
-    if (isFault(taken)) return taken
-    steps.push(...(Array.isArray(taken) ? (taken as readonly Step[]) : [taken as Step]))
+    if (known === undefined) return badMutation(type, `${shown(name)} is not an operation`)
+    if (!allowed[type].includes(known)) return badMutation(type, `a ${type} has no operation ${shown(name)}`)
+    const parsed = type === 'map' ? mapSteps(known, argument) : stepOf(known, undefined, argument, type)
+    if (isFault(parsed)) return parsed
+    steps.push(...(Array.isArray(parsed) ? (parsed as readonly Step[]) : [parsed as Step]))
   }
-  return steps.length === 0 ? bad(type, 'the body has no operation') : { type, id, steps }
+  return steps.length === 0 ? badMutation(type, 'the body has no operation') : { type, id, steps }
 }
 
 /** Why a mutation does not fit what a map holds; undefined if it does. */
@@ -88,7 +88,7 @@ export function misuseOf(fields: ReadonlyMap<string | undefined, FieldUse>, { st
   return undefined
 }
 
-/** The mutation that gives the key this value, whatever it held: a put of plain JSON. */
+/** Converts a put of plain JSON into a mutation that sets the key to this value, whatever it held before. */
 export function assignmentOf(body: Uint8Array, type: MergeableType): Mutation | Fault {
   const value = jsonOf(body)
   if (!isShallow(value, depthMax)) return tooDeep
@@ -146,7 +146,7 @@ function mapSteps(name: Name, argument: unknown): readonly Step[] | Fault {
       ? (argument as string[]).map(field => ({ kind: 'drop', field }))
       : fault('bad_request', `"remove" has ${shown(wrong)}: expected names of fields`)
   }
-  if (!isObject(argument)) return bad('map', `${shown(name)} is ${shown(argument)}, not an object with fields`)
+  if (!isObject(argument)) return badMutation('map', `${shown(name)} is ${shown(argument)}, not an object with fields`)
   const steps: Step[] = []
   for (const [field, each] of Object.entries(argument)) {
     const step = stepOf(name, field, each, 'map')
@@ -156,7 +156,7 @@ function mapSteps(name: Name, argument: unknown): readonly Step[] | Fault {
   return steps
 }
 
-function bad(type: MergeableType, why: string): Fault {
+function badMutation(type: MergeableType, why: string): Fault {
   return fault('bad_request', `${why}: send ${examples[type]}`)
 }
 

@@ -4,9 +4,9 @@ import { hash32 } from '../hash.ts'
 import type { Dot } from '../version-vector.ts'
 import { anyOwner, Session } from './session.ts'
 
-/** Most characters in a token, and in any text that clients send in its place. */
+/** Maximum number of characters in a token, or in any text that a client sends in its place. */
 export const sessionCharactersMax = 128
-/** Tells tokens from the texts of clients that name their sessions themselves. */
+/** Distinguishes tokens from session names that clients choose themselves. */
 const prefix = 'seen.'
 const version = 1
 const checksumSeed = 0x5e55_10c5
@@ -16,9 +16,9 @@ const markBytes = 5
 const vnodeBytes = 7
 const keyBytes = markBytes + 2
 /** Ids of vnodes have 52 bits. */
-const vnodesEnd = 2 ** 52
+const vnodeIdLimit = 2 ** 52
 const hostBits = 0x3f
-/** More keys never fit. */
+/** Maximum number of keys that can fit in a token. */
 const keysMax = Math.floor(bytesMax / (keyBytes + 2))
 
 const flagQuorum = 1
@@ -34,8 +34,8 @@ export function isSessionToken(text: string): boolean {
 }
 
 /**
- * Reads what a client sent as its session: one token or several, separated by commas. Other texts count as a new session, as long as
- * they do not look like a damaged token.
+ * Parses what a client sent as its session: one or more tokens, separated by commas. Any other text counts as a new session,
+ * unless it looks like a damaged token.
  */
 export function sessionOf(text: string): Session | Fault {
   const session = new Session()
@@ -50,7 +50,7 @@ export function sessionOf(text: string): Session | Fault {
   return session
 }
 
-/** Forgets keys that are on a quorum, and then the oldest ones until the token is short enough. */
+/** Encodes a session. It first forgets the keys that are on a quorum, then the oldest keys until the token is short enough. */
 export function tokenOf(session: Session, datacenter: number): string {
   session.forgetHeld(datacenter)
   while (session.keys.size > keysMax || lengthOf(session) > bytesMax) session.forgetOne(datacenter)
@@ -140,13 +140,13 @@ function readSession(bytes: Buffer, end: number): Session {
   for (let left = bytes[cursor.at++]!; left > 0; left--) {
     const vnode = bytes.readUInt32LE(cursor.at + 3) * 2 ** 24 + bytes.readUIntLE(cursor.at, 3)
     // Larger numbers would be rounded, and could not be written to the next token.
-    if (vnode >= vnodesEnd) throw new RangeError('there is no such vnode')
+    if (vnode >= vnodeIdLimit) throw new RangeError('there is no such vnode')
     vnodes.push(vnode)
     cursor.at += vnodeBytes
   }
   while (cursor.at < end) {
     const mark = bytes.readUIntLE(cursor.at, markBytes)
-    const about = bytes[cursor.at + markBytes]!
+    const hostAndFlags = bytes[cursor.at + markBytes]!
     const dots: Dot[] = []
     const count = bytes[cursor.at + markBytes + 1]!
     cursor.at += keyBytes
@@ -155,9 +155,9 @@ function readSession(bytes: Buffer, end: number): Session {
       if (vnode === undefined) throw new RangeError('there is no such vnode')
       dots.push({ vnode, counter: readVarint(cursor) })
     }
-    const host = about & hostBits
+    const host = hostAndFlags & hostBits
     if (host > anyOwner) throw new RangeError('there is no such host')
-    keys.set(mark, { dots, host, isWhole: (about & flagWhole) !== 0, isAway: (about & flagKeyAway) !== 0 })
+    keys.set(mark, { dots, host, isWhole: (hostAndFlags & flagWhole) !== 0, isAway: (hostAndFlags & flagKeyAway) !== 0 })
   }
   return session
 }

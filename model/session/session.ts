@@ -13,42 +13,42 @@ export function markOf(key: Key): number {
   return hash32(bytes, 0) * markBits + (hash32(bytes, markSeed) % markBits)
 }
 
-/** Stands for an owner that is not known. The others have numbers from 0 to 31. */
+/** Host number for an unknown owner. Known hosts have numbers from 0 to 31. */
 export const anyOwner = 32
-/** Stands for a quorum of the owners. Tokens do not list such keys. */
+/** Host number for a quorum of the owners. Tokens do not list such keys. */
 const quorum = 33
 
-/** A host as sessions name it. Two hosts may share a number: then both are asked. */
+/** The number by which sessions refer to a host. If two hosts share a number, both are asked. */
 export function hostNumber(uid: number): number {
   return uid % anyOwner
 }
 
-/** Where a version is for certain. */
+/** Where a version is known to be stored. */
 export interface Keeper {
   /** Number of an owner that has it, or `anyOwner`. */
   readonly host: number
-  /** Perhaps no owner has it yet, only a host that stands in for them. */
+  /** Whether the version may so far be only on a stand-in, and not on any owner. */
   readonly isAway: boolean
 }
 
-/** What a session has seen of one key, and what is not known to be on a quorum of its owners. */
+/** The versions of one key that a session has seen and that are not known to be on a quorum of its owners. */
 export interface SeenKey extends Keeper {
   readonly dots: readonly Dot[]
-  /** There is nothing else: a reply that covers the dots covers the session. */
+  /** Whether the dots are all that the session has seen of the key, so that a reply covering them covers the session. */
   readonly isWhole: boolean
 }
 
-/** What the session has seen of keys that it does not list any more. */
+/** A summary of where the versions are for keys that the session no longer lists. */
 export interface Forgotten {
-  /** Some of it is on a quorum of the owners. */
+  /** Some versions are on a quorum of the owners. */
   isOnQuorum: boolean
-  /** The rest is on these hosts: one bit for each number. */
+  /** The rest are on these hosts: one bit for each host number. */
   hosts: number
-  /** Some is on an owner that is not known. */
+  /** Some versions are on an unknown owner. */
   isAnywhere: boolean
-  /** Some may be on no owner. */
+  /** Some versions may not be on any owner. */
   isAway: boolean
-  /** Datacenter in which it was seen; 0: nothing was forgotten; `severalDatacenters` */
+  /** The datacenter in which the versions were seen, or `severalDatacenters`; 0 if nothing was forgotten. */
   datacenter: number
 }
 
@@ -57,48 +57,48 @@ export const severalDatacenters = 0xffff
 const onQuorum: Keeper = Object.freeze({ host: quorum, isAway: false })
 
 /**
- * What one client has written and read, as far as a later read could miss it. Replies that are `strong` are only noted as such: every
- * other strong read covers them. Of all others the session lists the dots, by key. If there are too many, the oldest are forgotten: it
- * then only knows which hosts have them, and later reads have to ask these.
+ * What one client has written and read, to the extent that a later read could miss it. For a `strong` reply, the session only
+ * notes that there was one, because every later strong read covers it. For other replies, it lists the dots by key. If there are
+ * too many keys, it forgets the oldest and remembers only which hosts have them. Later reads must ask those hosts.
  * @see Terry et al., Session Guarantees for Weakly Consistent Replicated Data (PDIS 1994)
  */
 export class Session {
-  /** Those not used for longest come first. */
+  /** Least recently used first. */
   readonly keys = new Map<number, SeenKey>()
   readonly forgotten: Forgotten = { isOnQuorum: false, hosts: 0, isAnywhere: false, isAway: false, datacenter: 0 }
-  readonly #listsHeld: boolean
+  readonly #listsQuorumKeys: boolean
 
   /**
-   * @param listsHeld whether to list keys that are on a quorum, too, for a session with enough room. While it has forgotten nothing, it
-   * accepts replies of hosts that stand in, as long as they cover what it has seen
+   * @param listsQuorumKeys whether to also list keys that are on a quorum, for a session with enough room. Until such a session
+   * forgets a key, it accepts replies from stand-ins, provided that they cover what it has seen
    */
-  constructor(listsHeld = false) {
-    this.#listsHeld = listsHeld
+  constructor(listsQuorumKeys = false) {
+    this.#listsQuorumKeys = listsQuorumKeys
   }
 
-  /** Whether the listed keys are everything. */
+  /** Whether the session lists every key that it has seen. */
   get isComplete(): boolean {
     return this.forgotten.datacenter === 0
   }
 
   /**
    * Notes a read that covered the session.
-   * @param keeper undefined if a quorum of the owners has exactly this
+   * @param keeper undefined if a quorum of the owners has exactly these versions
    * @param datacenter from 1 to 65,534
    */
   read(mark: number, { versions }: Siblings, keeper: Keeper | undefined, datacenter: number): void {
     this.keys.delete(mark)
     if (versions.length === 0) return
-    if (keeper === undefined && !this.#listsHeld) return this.#heldByQuorum(datacenter)
+    if (keeper === undefined && !this.#listsQuorumKeys) return this.#noteOnQuorum(datacenter)
     const dots = versions.map(({ vnode, counter }) => ({ vnode, counter }))
     this.keys.set(mark, { ...(keeper ?? onQuorum), dots, isWhole: true })
   }
 
   /**
    * Notes a write.
-   * @param given context that it was sent with
-   * @param context of the reply
-   * @param keeper undefined if a quorum of the owners has it
+   * @param given the context that the write was sent with
+   * @param context the context in the reply
+   * @param keeper undefined if a quorum of the owners has the write
    */
   wrote(
     mark: number,
@@ -108,21 +108,21 @@ export class Session {
     datacenter: number
   ): void {
     const before = this.keys.get(mark)
-    const left = before?.dots.filter(({ vnode, counter }) => !covers(context, vnode, counter)) ?? []
+    const uncovered = before?.dots.filter(({ vnode, counter }) => !covers(context, vnode, counter)) ?? []
     this.keys.delete(mark)
-    if (keeper === undefined && !this.#listsHeld) {
-      this.#heldByQuorum(datacenter)
-      if (before !== undefined && left.length > 0) this.keys.set(mark, { ...before, dots: left, isWhole: false })
+    if (keeper === undefined && !this.#listsQuorumKeys) {
+      this.#noteOnQuorum(datacenter)
+      if (before !== undefined && uncovered.length > 0) this.keys.set(mark, { ...before, dots: uncovered, isWhole: false })
       return
     }
     const own = dotsOf(context).filter(({ vnode, counter }) => given === undefined || !covers(given, vnode, counter))
     const { isWhole } = before ?? { isWhole: this.isComplete }
     const place = keeper ?? onQuorum
-    const isAlone = before === undefined || left.length === 0
-    this.keys.set(mark, { ...(isAlone ? place : bothOf(before, place)), dots: [...left, ...own], isWhole })
+    const replacesAll = before === undefined || uncovered.length === 0
+    this.keys.set(mark, { ...(replacesAll ? place : combinedKeeper(before, place)), dots: [...uncovered, ...own], isWhole })
   }
 
-  /** Forgets the key that was not used for longest. Those that no owner may have yet are kept, if possible. */
+  /** Forgets the least recently used key. If possible, it keeps keys that may not have reached any owner yet. */
   forgetOne(datacenter: number): void {
     let chosen: readonly [number, SeenKey] | undefined
     for (const entry of this.keys) {
@@ -150,9 +150,9 @@ export class Session {
         continue
       }
       const dots = [...own.dots, ...seen.dots.filter(dot => !own.dots.some(each => isSameDot(each, dot)))]
-      this.keys.set(mark, { ...bothOf(own, seen), dots, isWhole: own.isWhole && seen.isWhole })
+      this.keys.set(mark, { ...combinedKeeper(own, seen), dots, isWhole: own.isWhole && seen.isWhole })
     }
-    // What the other has forgotten may be about any key of this one.
+    // The other session may have forgotten versions of any key that this one lists.
     if (datacenter !== 0)
       for (const [mark, seen] of this.keys) if (!other.keys.has(mark)) this.keys.set(mark, { ...seen, isWhole: false })
     forgotten.isOnQuorum ||= isOnQuorum
@@ -165,14 +165,14 @@ export class Session {
   #forget(mark: number, { host, isAway }: SeenKey, datacenter: number): void {
     const { forgotten } = this
     this.keys.delete(mark)
-    if (host === quorum) return this.#heldByQuorum(datacenter)
+    if (host === quorum) return this.#noteOnQuorum(datacenter)
     if (host === anyOwner) forgotten.isAnywhere = true
     else forgotten.hosts = (forgotten.hosts | (1 << host)) >>> 0
     forgotten.isAway ||= isAway
     this.#noteDatacenter(datacenter)
   }
 
-  #heldByQuorum(datacenter: number): void {
+  #noteOnQuorum(datacenter: number): void {
     this.forgotten.isOnQuorum = true
     this.#noteDatacenter(datacenter)
   }
@@ -183,12 +183,12 @@ export class Session {
   }
 }
 
-/** Where two versions of a key are, together. */
-function bothOf(one: Keeper, other: Keeper): Keeper {
+/** A single keeper that covers two versions of a key. */
+function combinedKeeper(one: Keeper, other: Keeper): Keeper {
   return { host: one.host === other.host ? one.host : anyOwner, isAway: one.isAway || other.isAway }
 }
 
-/** The latest dot of each vnode, and all single ones. */
+/** The latest dot of each vnode, plus all single dots. */
 function dotsOf({ vector, cloud }: CausalContext): readonly Dot[] {
   const dots: Dot[] = []
   for (const list of [vector, cloud])

@@ -5,7 +5,7 @@ import { type Names, writeValue } from './value-codec.ts'
 const writer = new Writer()
 const hashes = new Map<string, number>()
 const hashesMax = 65_536
-/** Names of members count by their hash, which is quicker than to write them in full. */
+/** Member names are written as hashes, which is faster than writing them in full. */
 const hashed: Names = {
   write(name, into) {
     let hash = hashes.get(name)
@@ -16,10 +16,10 @@ const hashed: Names = {
     into.u32(hash)
   }
 }
-/** A larger buffer is not kept. */
+/** A buffer that has grown beyond this size is discarded after use. */
 const bytesKept = 1024 * 1024
 
-/** A digest of values, equal for equal ones. Everything that is not plain, such as functions, counts as equal. */
+/** Equal values have equal digests. All values that are not plain, such as functions, count as equal to each other. */
 export function digestOfValues(values: readonly unknown[]): number {
   writer.clear()
   for (const value of values) writeValue(value, writer, hashed)

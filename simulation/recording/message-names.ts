@@ -1,7 +1,7 @@
-/** Receivers whose names are remembered. */
+/** Maximum number of receivers whose names are cached. */
 const receiversMax = 4_096
 
-/** Builds `VERB KIND RECEIVER` once for each, since busy actors send the same messages to the same receivers. */
+/** Caches the strings `VERB KIND RECEIVER`, since busy actors send the same kinds of message to the same receivers. */
 export class MessageNames {
   readonly #verb: string
   readonly #receivers = new Map<string, Map<string, string>>()

@@ -10,7 +10,7 @@ import type { Recorder } from './recorder.ts'
 const sends = new MessageNames('send')
 const signals = new MessageNames('signal')
 
-/** The context of one incarnation. Everything that the actor learns from it, and does by it, is recorded. */
+/** The context of one incarnation. It records everything that the actor learns or does through it. */
 export class RecordedContext implements Context {
   readonly #recorder: Recorder
   readonly #inner: Context
@@ -75,20 +75,20 @@ export class RecordedContext implements Context {
   }
 
   wallMs(): number {
-    return this.#told('wallMs', [], this.#inner.wallMs())
+    return this.#record('wallMs', [], this.#inner.wallMs())
   }
 
   random(): number {
-    return this.#told('random', [], this.#inner.random())
+    return this.#record('random', [], this.#inner.random())
   }
 
   send<T extends Message>(to: Ref<T>, message: T, budgetMs = 0, traceparent?: string): void {
-    this.#told(sends.of(message.kind, to.address), [to, message, budgetMs], undefined)
+    this.#record(sends.of(message.kind, to.address), [to, message, budgetMs], undefined)
     this.#inner.send(to, message, budgetMs, traceparent)
   }
 
   signal<T extends Message>(to: Ref<T>, message: T): void {
-    this.#told(signals.of(message.kind, to.address), [to, message], undefined)
+    this.#record(signals.of(message.kind, to.address), [to, message], undefined)
     this.#inner.signal(to, message)
   }
 
@@ -97,7 +97,7 @@ export class RecordedContext implements Context {
   }
 
   after(delayMs: number, message: Message): TimerId {
-    return this.#told(`after ${message.kind}`, [delayMs, message], this.#inner.after(delayMs, message))
+    return this.#record(`after ${message.kind}`, [delayMs, message], this.#inner.after(delayMs, message))
   }
 
   cancel(timer: TimerId): void {
@@ -106,23 +106,23 @@ export class RecordedContext implements Context {
 
   startChild(supervisor: string, spec: ChildSpec): Ref | undefined {
     const child = this.#inner.startChild(supervisor, spec.type === 'actor' ? this.#adapt(spec) : spec)
-    return this.#told(`start ${spec.name}`, [supervisor], child)
+    return this.#record(`start ${spec.name}`, [supervisor], child)
   }
 
   stopChild(supervisor: string, name: string): void {
-    this.#told(`stop ${name}`, [supervisor], undefined)
+    this.#record(`stop ${name}`, [supervisor], undefined)
     this.#inner.stopChild(supervisor, name)
   }
 
   exit(reason: 'normal' | Error): void {
-    this.#told('exit', [reason === 'normal' ? reason : reason.message], undefined)
+    this.#record('exit', [reason === 'normal' ? reason : reason.message], undefined)
     this.#inner.exit(reason)
   }
 
-  /** Records what the actor has asked or done, and what it got. */
-  #told<T>(name: string, given: readonly unknown[], value: T): T {
+  /** Records what the actor asked or did, and the result. */
+  #record<T>(name: string, args: readonly unknown[], value: T): T {
     if (this.#recorder.isRecording)
-      this.#recorder.input({ name, digest: given.length === 0 ? 0 : digestOfValues(given), callBacks: [] }, { value })
+      this.#recorder.input({ name, digest: args.length === 0 ? 0 : digestOfValues(args), callBacks: [] }, { value })
     return value
   }
 }

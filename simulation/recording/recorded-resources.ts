@@ -5,7 +5,7 @@ import { isPlain } from './value-codec.ts'
 /** The real object behind each stand-in that an actor sees. */
 const originals = new WeakMap<object, object>()
 
-/** Lets `shown` stand for `original` in an actor's code. Where the actor gives it to the host, it turns back. */
+/** Registers `shown` as the stand-in for `original`. If the actor passes the stand-in to the host, the host gets the original. */
 export function standsFor(shown: object, original: object): void {
   originals.set(shown, original)
 }
@@ -25,16 +25,16 @@ export class RecordedResources {
   readonly #standIns = new WeakMap<object, StandIn>()
   readonly #callBacks = new WeakMap<object, StandIn>()
   #count = 0
-  #isOver = false
+  #hasEnded = false
 
   constructor(recorder: Recorder, actor: string) {
     this.#recorder = recorder
     this.#actor = actor
   }
 
-  /** The incarnation has ended: what the host calls back now decides nothing. */
+  /** Notes that the incarnation has ended. Later callbacks from the host decide nothing, so they are not recorded. */
   end(): void {
-    this.#isOver = true
+    this.#hasEnded = true
   }
 
   /** @returns the value as the actor sees it */
@@ -42,7 +42,7 @@ export class RecordedResources {
     return isPlain(value) ? value : this.#standIn(value as object).shown
   }
 
-  /** As `show`, and records what the actor gets. */
+  /** Like `show`, but also records what the actor gets. */
   tell(name: string, value: unknown): unknown {
     return this.#result({ name, digest: 0, callBacks: [] }, value)
   }
@@ -57,7 +57,7 @@ export class RecordedResources {
     return known
   }
 
-  /** The target is empty, so that a frozen object can be stood in for, too. */
+  /** The proxy's target is an empty object, so that frozen objects can have stand-ins too. */
   #proxy(real: object, number: number): object {
     const methods = new Map<PropertyKey, unknown>()
     const questions = new Map<PropertyKey, Question>()
@@ -76,7 +76,7 @@ export class RecordedResources {
             questions.set(member, (question = { name: `${number}.${String(member)}`, digest: 0, callBacks: [] }))
           return this.#result(question, value)
         },
-        set: (_, member, value) => Reflect.set(real, member, this.#given(value, []), real),
+        set: (_, member, value) => Reflect.set(real, member, this.#forHost(value, []), real),
         has: (_, member) => Reflect.has(real, member)
       }
     )
@@ -85,9 +85,9 @@ export class RecordedResources {
   #method(real: object, method: Function, name: string): unknown {
     return (...args: unknown[]): unknown => {
       const callBacks: number[] = []
-      const given = args.map(arg => this.#given(arg, callBacks))
+      const given = args.map(arg => this.#forHost(arg, callBacks))
       if (!this.#recorder.isRecording) return this.show(Reflect.apply(method, real, given))
-      // The host may keep and change what it is given.
+      // Compute the digest before the call, because the host may keep and modify the arguments.
       const question = { name, digest: digestOfValues(args), callBacks }
       try {
         return this.#result(question, Reflect.apply(method, real, given))
@@ -104,8 +104,12 @@ export class RecordedResources {
     return 'value' in result ? value : this.#standIn(value as object).shown
   }
 
-  /** @returns what the host gets @param callBacks takes the number of each object that the host may call back */
-  #given(value: unknown, callBacks: number[]): unknown {
+  /**
+   * Converts a value that the actor passes to the host.
+   * @param callBacks collects the number of each object that the host may call back
+   * @returns what the host gets
+   */
+  #forHost(value: unknown, callBacks: number[]): unknown {
     if ((typeof value !== 'object' && typeof value !== 'function') || value === null) return value
     const original = originals.get(value)
     if (original !== undefined) return original
@@ -119,12 +123,12 @@ export class RecordedResources {
     return known.shown
   }
 
-  /** What the host gets for a function, or an object with methods. Each call is a step of the actor. */
+  /** Wraps a function, or an object with methods, for the host. Each call is recorded as a step of the actor. */
   #callBack(real: object, object: number): object {
     const called = (method: string, run: Function, args: unknown[]): unknown => {
       const shown = args.map(arg => this.show(arg))
       const call = (): unknown => Reflect.apply(run, real, shown)
-      return this.#isOver ? call() : this.#recorder.step(this.#actor, { what: 'call-back', object, method }, shown, call)
+      return this.#hasEnded ? call() : this.#recorder.step(this.#actor, { what: 'call-back', object, method }, shown, call)
     }
     if (typeof real === 'function') return (...args: unknown[]) => called('', real, args)
     const get = (_: object, member: PropertyKey): unknown => {

@@ -1,8 +1,8 @@
 import type { UndeliveredReason } from '../../bus/bus.ts'
 
-/** One call from outside into the code of an actor. What it is given follows separately: the content of the step. */
+/** One call from outside into an actor's code. Its input is stored separately, as the content of the step. */
 export type StepHead =
-  /** Content: its arguments. */
+  /** Content: the actor's arguments. */
   | { readonly what: 'start'; readonly kind: string; readonly thread: string; readonly incarnation: number }
   /** Content: the message. */
   | {
@@ -15,8 +15,8 @@ export type StepHead =
   | { readonly what: 'unreachable'; readonly thread: string }
   | { readonly what: 'stop'; readonly reason: string; readonly isError: boolean }
   /**
-   * The host calls a method of an object that the actor has given to its resources; '' if it has given a function. Content: the
-   * arguments.
+   * The host calls back an object or function that the actor passed to its resources. For a function, `method` is ''.
+   * Content: the arguments.
    */
   | { readonly what: 'call-back'; readonly object: number; readonly method: string }
 
@@ -26,11 +26,11 @@ export const entryTags = Object.freeze({
   step: 1,
   /** The innermost step has ended. */
   end: 2,
-  /** It has ended with an error: its text. */
+  /** The innermost step has ended with an error: the error's text. */
   threw: 3,
   /** The actor has read the time: name, time. */
   time: 4,
-  /** It has asked or done something else: name, digest of what it gave, numbers of what may be called back, result. */
+  /** The actor has asked or done something else: name, digest of the arguments, numbers of the callbacks, result. */
   input: 5
 })
 

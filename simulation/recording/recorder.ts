@@ -22,8 +22,8 @@ export interface Question {
 }
 
 /**
- * Records the steps of a thread's actors, and everything that they ask for in between. The step that is running is written
- * before it begins, so that a message after which nothing follows is in the recording, too.
+ * Records the steps of a thread's actors, and everything that they ask for during those steps. A step is written before it runs,
+ * so the recording also includes a message whose handling never finishes.
  */
 export class Recorder {
   readonly #memory: RecordingMemory
@@ -39,7 +39,7 @@ export class Recorder {
     this.#now = now
   }
 
-  /** Whether a step is running and recorded. Whatever happens at other times, such as for metrics, decides nothing. */
+  /** Whether a step is being recorded. Calls between steps, such as those for metrics, do not affect what actors decide. */
   get isRecording(): boolean {
     return this.#depth > 0 && this.#isOn
   }
@@ -92,7 +92,7 @@ export class Recorder {
     this.#writer.u8(resultTags.threw)
     const error = errorOf(thrown)
     const { name, message } = error
-    // The others are figures, such as the key of a damaged record.
+    // The error's other members are figures, such as the key of a damaged record.
     this.#value(Object.fromEntries([...Object.entries(error), ['name', name], ['message', message]]))
   }
 
@@ -104,7 +104,7 @@ export class Recorder {
     for (const number of callBacks) this.#writer.varint(number)
   }
 
-  /** @returns false if the step cannot be recorded. Nothing is recorded any more after that */
+  /** @returns false if the step cannot be recorded, in which case the recording stops for good */
   #begin(actor: string, head: StepHead, content: unknown): boolean {
     this.#writer.u8(entryTags.step)
     this.#names.write(actor, this.#writer)

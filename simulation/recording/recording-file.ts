@@ -9,7 +9,7 @@ export interface RecordingInfo {
   readonly began: string
   /** Length in seconds. */
   readonly seconds: number
-  /** Why it ended: `the time was over`. */
+  /** Why the recording ended, such as `the time was over`. */
   readonly ended: string
   readonly threads: readonly { readonly name: string; readonly bytes: number }[]
 }
@@ -20,14 +20,14 @@ export interface Recording {
   readonly threads: readonly { readonly name: string; readonly reader: Reader }[]
 }
 
-/** The file is no recording, is damaged, or was made by a later release. */
+/** The file is not a recording, is damaged, or was made by a later release. */
 export class UnusableRecording extends Error {
   override readonly name = 'UnusableRecording'
 }
 
 /*
- * A file: the mark, a version in one byte, the length of the info (u32, little-endian), the info as JSON, the steps of each
- * thread, and the SHA-256 of everything before it.
+ * File layout: the mark, a one-byte version, the length of the info (u32, little-endian), and the info as JSON. Then come the
+ * steps of each thread, and the SHA-256 of all preceding bytes.
  */
 const mark = Buffer.from('CARILLON-RECORDING', 'latin1')
 const version = 1
@@ -76,7 +76,7 @@ export function readRecording(bytes: Buffer): Recording {
   return { info, threads }
 }
 
-/** @returns undefined if it is no description of a recording */
+/** @returns undefined if the text does not describe a recording */
 function infoIn(text: Buffer): RecordingInfo | undefined {
   try {
     const info = JSON.parse(text.toString('utf8')) as Partial<RecordingInfo> | null

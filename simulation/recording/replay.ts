@@ -8,11 +8,11 @@ import { WriteCheck } from './write-check.ts'
 import type { RecordedStep } from './step-reader.ts'
 import { opaque } from './value-codec.ts'
 
-/** The program that a replay runs, which may be another build than the recorded one. */
+/** The program that a replay runs. It may be a different build from the one that was recorded. */
 export interface ReplayedProgram {
-  /** @returns undefined if it has no actors of that kind */
+  /** @returns undefined if the program has no actors of that kind */
   behaviour(kind: string): AnyBehaviour | undefined
-  /** Arguments of the actor of that name, for what a recording does not have of them, such as functions. */
+  /** The named actor's arguments. They supply what a recording cannot hold, such as functions. */
   args(name: string): unknown
 }
 
@@ -20,7 +20,7 @@ export interface ReplayedProgram {
 export interface Difference {
   readonly atMs: number
   readonly actor: string
-  /** What it was doing: the kind of the message, `start`, `stop` and so on. */
+  /** What the actor was handling: the kind of the message, `start`, `stop` and so on. */
   readonly during: string
   readonly text: string
 }
@@ -36,7 +36,7 @@ export interface ReplayObserver {
 
 export interface ReplayFigures {
   steps: number
-  /** Steps of actors whose state was not known any more. */
+  /** Steps that were skipped because the actor's state was no longer known. */
   skipped: number
   differences: number
   /** Steps in which an actor failed. Each is a violation, too. */
@@ -47,7 +47,7 @@ export interface ReplayFigures {
 export interface ReplayedActor {
   readonly name: string
   readonly state: unknown
-  /** As in the supervision tree; null if it needs something of the host. */
+  /** The summary as the supervision tree shows it; null if computing it needs the host's resources. */
   readonly summary: Readonly<Record<string, unknown>> | null
 }
 
@@ -79,7 +79,7 @@ export class Replay {
 
   run(step: RecordedStep): void {
     const { actor, head } = step
-    const during = whatOf(step)
+    const during = activityOf(step)
     const incarnation = head.what === 'start' ? this.#begin(step, head) : this.#running.get(actor)
     if (incarnation === undefined) {
       this.figures.skipped += 1
@@ -102,18 +102,18 @@ export class Replay {
     if (error !== undefined || head.what === 'stop') this.#running.delete(actor)
   }
 
-  /** A new incarnation, without its state. */
+  /** Creates an incarnation, which has no state yet. */
   #begin(step: RecordedStep, head: Extract<RecordedStep['head'], { what: 'start' }>): Incarnation | undefined {
     const { actor } = step
     const behaviour = this.#program.behaviour(head.kind)
     if (behaviour === undefined) {
-      this.#differ(step, 'start', `this program has no actors of the kind '${head.kind}'`)
+      this.#reportDifference(step, 'start', `this program has no actors of the kind '${head.kind}'`)
       return undefined
     }
     const answers = (): ReplayedAnswers => incarnation.answers
     const called = (label: string, given: readonly unknown[], result: unknown): void => {
       const wrong = this.#writes.called(label, given, result)
-      if (wrong !== undefined) this.#violated(incarnation.answers.step, whatOf(incarnation.answers.step), wrong)
+      if (wrong !== undefined) this.#reportViolation(incarnation.answers.step, activityOf(incarnation.answers.step), wrong)
     }
     const sent = (message: ReplayedMessage): void => this.#observer.onSent?.(incarnation.answers.step, message)
     const incarnation: Incarnation = {
@@ -158,24 +158,28 @@ export class Replay {
   #judge(answers: ReplayedAnswers, during: string, error: Error | undefined): void {
     const { step } = answers
     if (error === undefined) answers.end()
-    if (step.end !== 'cut') for (const text of answers.differences) this.#differ(step, during, text)
-    const now = error === undefined ? undefined : errorText(error)
-    const then = typeof step.end === 'object' ? step.end.error : undefined
-    if (now !== undefined && !(error instanceof Unanswered)) {
+    if (step.end !== 'cut') for (const text of answers.differences) this.#reportDifference(step, during, text)
+    const replayedError = error === undefined ? undefined : errorText(error)
+    const recordedError = typeof step.end === 'object' ? step.end.error : undefined
+    if (replayedError !== undefined && !(error instanceof Unanswered)) {
       this.figures.crashes += 1
-      this.#violated(step, during, now)
+      this.#reportViolation(step, during, replayedError)
     }
-    if (now === then || step.end === 'cut') return
-    const crashed = then === undefined ? 'did not fail' : `failed with ${then}`
-    this.#differ(step, during, now === undefined ? `no longer fails; it ${crashed}` : `now fails with ${now}; it ${crashed}`)
+    if (replayedError === recordedError || step.end === 'cut') return
+    const crashed = recordedError === undefined ? 'did not fail' : `failed with ${recordedError}`
+    this.#reportDifference(
+      step,
+      during,
+      replayedError === undefined ? `no longer fails; it ${crashed}` : `now fails with ${replayedError}; it ${crashed}`
+    )
   }
 
-  #violated({ atMs, actor }: RecordedStep, during: string, text: string): void {
+  #reportViolation({ atMs, actor }: RecordedStep, during: string, text: string): void {
     this.figures.violations += 1
     this.#observer.onViolation?.({ atMs, actor, during, text })
   }
 
-  #differ({ atMs, actor }: RecordedStep, during: string, text: string): void {
+  #reportDifference({ atMs, actor }: RecordedStep, during: string, text: string): void {
     this.figures.differences += 1
     this.#observer.onDifference?.({ atMs, actor, during, text })
   }
@@ -190,7 +194,7 @@ function summaryOf({ summary }: AnyBehaviour, state: unknown): ReplayedActor['su
   }
 }
 
-/** Recorded arguments, with those of this program for what is not a plain value. */
+/** Fills in the recorded arguments: wherever a value was not plain, this program's own value is used. */
 function completed(recorded: unknown, own: unknown): unknown {
   if (recorded === opaque) return own
   if (typeof recorded !== 'object' || recorded === null || recorded instanceof Uint8Array || Array.isArray(recorded))
@@ -200,7 +204,7 @@ function completed(recorded: unknown, own: unknown): unknown {
 }
 
 /** What an actor does in a step: the kind of its message, or `start`, `stop` and so on. */
-function whatOf({ head, content }: RecordedStep): string {
+function activityOf({ head, content }: RecordedStep): string {
   if (head.what === 'call-back') return head.method === '' ? 'a call' : head.method
   if (head.what !== 'receive') return head.what
   return typeof content === 'object' && content !== null && 'kind' in content ? String(content.kind) : 'a message'

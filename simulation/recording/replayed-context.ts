@@ -12,7 +12,7 @@ export interface ReplayedMessage {
   readonly message: Message
 }
 
-/** The context of one incarnation in a replay. It tells what the recorded one told, and only notes what the actor does. */
+/** The context of one incarnation in a replay. It returns the recorded answers, and only takes note of the actor's actions. */
 export class ReplayedContext implements Context {
   readonly name: string
   readonly thread: ThreadAddress
@@ -27,7 +27,7 @@ export class ReplayedContext implements Context {
   traceparent: string | undefined = undefined
   readonly #answers: () => ReplayedAnswers
   readonly #sent: (message: ReplayedMessage) => void
-  /** Latest answers, in case that the actor asks more often than it did. */
+  /** The latest answers, in case the actor asks more often than it did in the recording. */
   readonly #last = new Map<string, unknown>()
 
   constructor(
@@ -46,28 +46,28 @@ export class ReplayedContext implements Context {
   }
 
   now(): number {
-    return this.#told('now', [], this.#answers().step.atMs)
+    return this.#answer('now', [], this.#answers().step.atMs)
   }
 
   recently(): number {
-    return this.#told('recently', [], this.#answers().step.atMs)
+    return this.#answer('recently', [], this.#answers().step.atMs)
   }
 
   wallMs(): number {
-    return this.#told('wallMs', [], 0)
+    return this.#answer('wallMs', [], 0)
   }
 
   random(): number {
-    return this.#told('random', [], 0.5)
+    return this.#answer('random', [], 0.5)
   }
 
   send<T extends Message>(to: Ref<T>, message: T, budgetMs = 0): void {
-    this.#told(`send ${message.kind} ${to.address}`, [to, message, budgetMs], undefined)
+    this.#answer(`send ${message.kind} ${to.address}`, [to, message, budgetMs], undefined)
     this.#sent({ to, message })
   }
 
   signal<T extends Message>(to: Ref<T>, message: T): void {
-    this.#told(`signal ${message.kind} ${to.address}`, [to, message], undefined)
+    this.#answer(`signal ${message.kind} ${to.address}`, [to, message], undefined)
     this.#sent({ to, message })
   }
 
@@ -76,26 +76,26 @@ export class ReplayedContext implements Context {
   }
 
   after(delayMs: number, message: Message): TimerId {
-    return this.#told(`after ${message.kind}`, [delayMs, message], 0)
+    return this.#answer(`after ${message.kind}`, [delayMs, message], 0)
   }
 
   cancel(): void {}
 
   startChild(supervisor: string, { name }: ChildSpec): Ref | undefined {
-    return this.#told<Ref | undefined>(`start ${name}`, [supervisor], undefined)
+    return this.#answer<Ref | undefined>(`start ${name}`, [supervisor], undefined)
   }
 
   stopChild(supervisor: string, name: string): void {
-    this.#told(`stop ${name}`, [supervisor], undefined)
+    this.#answer(`stop ${name}`, [supervisor], undefined)
   }
 
   exit(reason: 'normal' | Error): void {
-    this.#told('exit', [reason === 'normal' ? reason : reason.message], undefined)
+    this.#answer('exit', [reason === 'normal' ? reason : reason.message], undefined)
   }
 
-  #told<T>(name: string, given: readonly unknown[], otherwise: T): T {
-    const input = this.#answers().take(name, given.length === 0 ? 0 : digestOfValues(given))
-    if (input === undefined || !('value' in input.result)) return (this.#last.get(name) as T | undefined) ?? otherwise
+  #answer<T>(name: string, args: readonly unknown[], fallback: T): T {
+    const input = this.#answers().take(name, args.length === 0 ? 0 : digestOfValues(args))
+    if (input === undefined || !('value' in input.result)) return (this.#last.get(name) as T | undefined) ?? fallback
     this.#last.set(name, input.result.value)
     return input.result.value as T
   }

@@ -15,16 +15,16 @@ export function markStandIn(value: object): void {
   standIns.add(value)
 }
 
-/** The resources of one incarnation in a replay: each use gets what the recorded one got. */
+/** The resources of one incarnation in a replay. Each use returns the recorded result. */
 export class ReplayedResources {
   readonly #answers: () => ReplayedAnswers
   readonly #run: (step: RecordedStep) => void
   readonly #called: (label: string, given: readonly unknown[], result: unknown) => void
   readonly #objects = new Map<number, object>()
-  /** How the actor got to each object, for people. */
+  /** The path by which the actor reached each object, for display. */
   readonly #labels = new Map<number, string>()
   readonly #callBacks = new Map<number, object>()
-  /** The latest answer to each question, in case that it is asked more often than it was. */
+  /** The latest answer to each question, in case the actor asks more often than it did in the recording. */
   readonly #known = new Map<string, RecordedResult>()
 
   /**
@@ -41,12 +41,12 @@ export class ReplayedResources {
     this.#called = called
   }
 
-  /** The object or function that the actor has given away under this number. */
+  /** The object or function that the actor passed to the host under this number. */
   callBack(number: number): object | undefined {
     return this.#callBacks.get(number)
   }
 
-  /** @param digest 0 for a question without anything given */
+  /** @param digest 0 for a question without arguments */
   ask(name: string, digest: number, label: string, given: readonly unknown[]): unknown {
     const input = this.#answers().take(name, digest, label)
     const question = `${name} ${digest}`
@@ -80,13 +80,13 @@ export class ReplayedResources {
     const name = `${number}.${member}`
     const label = `${this.#labels.get(number)}.${member}`
     const next = this.#answers().next(name)
-    // A property is asked for without giving anything.
+    // A digest of 0 means that the member is a property, not a method.
     if (next?.digest === 0 || (next === undefined && this.#known.has(`${name} 0`))) return this.ask(name, 0, label, [])
     return (...args: unknown[]) => this.ask(name, digestOfValues(args), label, args)
   }
 }
 
-/** As `RecordedResources` decides it. */
+/** Whether the host may call this value back. Uses the same rule as `RecordedResources`. */
 function mayBeCalled(value: unknown): value is object {
   if ((typeof value !== 'object' && typeof value !== 'function') || value === null) return false
   return !(isStandIn(value) || value instanceof Map || value instanceof Set || isPlain(value))

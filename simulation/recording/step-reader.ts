@@ -2,7 +2,7 @@ import type { Reader } from '../../bus/codec.ts'
 import { entryTags, resultTags, type StepHead } from './recorded-steps.ts'
 import { NameReader, readValue } from './value-codec.ts'
 
-/** What a recorded question got. */
+/** The recorded answer to a question. */
 export type RecordedResult =
   | { readonly value: unknown }
   | { readonly object: number }
@@ -25,7 +25,7 @@ export interface RecordedStep {
   readonly head: StepHead
   readonly content: unknown
   readonly inputs: readonly RecordedInput[]
-  /** `cut`: the recording ends within the step, or the thread did. */
+  /** `cut` means that the recording or the thread ended during the step. */
   readonly end: 'normal' | 'cut' | { readonly error: string }
 }
 
@@ -35,7 +35,7 @@ interface OpenStep {
   readonly head: StepHead
   readonly content: unknown
   readonly inputs: RecordedInput[]
-  /** Steps within, until the question during which they ran. */
+  /** Nested steps that have not yet been attached to the question during which they ran. */
   inner: RecordedStep[]
 }
 

@@ -6,7 +6,7 @@ import type { ReplayedProgram } from './replay.ts'
 
 const behaviours = { ...workBehaviours, scale: autoscaler }
 
-/** The store's own actors, as far as they can be recorded: all that act through their context alone. */
+/** The store's actors that can be recorded: those that act only through their context. */
 export function storeProgram(): ReplayedProgram {
   const specs = new Map([...actorsOf(dataTree(undefined)), ...actorsOf(systemTree(behaviours))].map(spec => [spec.name, spec]))
   const { vnodeSpec } = specs.get('coordinator')!.args as CoordinatorArguments

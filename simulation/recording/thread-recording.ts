@@ -5,8 +5,8 @@ import { recordedBehaviour } from './recorded-behaviour.ts'
 import { Recorder, type RecordingMemory } from './recorder.ts'
 
 /**
- * Records some actors of a running thread. Since the state of a running actor is not known, they are restarted at the beginning.
- * They are restarted at the end, too, so that recording leaves nothing behind.
+ * Records selected actors of a running thread. They are restarted when recording starts, since the state of a running actor is
+ * unknown. They are restarted again when it ends, so that recording leaves nothing behind.
  */
 export class ThreadRecording {
   readonly #system: ActorSystem
@@ -14,7 +14,7 @@ export class ThreadRecording {
   readonly #wanted: (name: string, kind: string) => boolean
   readonly #wrapped = new Map<ActorCell, () => void>()
 
-  /** @param wanted whether to record an actor; also asked for those that recorded actors start later */
+  /** @param wanted decides whether to record an actor, including any that a recorded actor starts later */
   constructor(system: ActorSystem, memory: RecordingMemory, wanted: (name: string, kind: string) => boolean) {
     this.#system = system
     this.#recorder = new Recorder(memory, () => system.clock.now())
@@ -45,7 +45,7 @@ export class ThreadRecording {
     this.#wrapped.clear()
   }
 
-  /** An actor that restarts with an earlier one is not restarted twice. */
+  /** Restarts the recorded actors, skipping any that has already restarted as part of another's group. */
   #restart(): void {
     const restarted = new Set<string>()
     for (const { name } of this.#wrapped.keys()) {

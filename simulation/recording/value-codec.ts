@@ -1,8 +1,8 @@
 import type { Reader, Writer } from '../../bus/codec.ts'
 
 /*
- * Plain values in a recording: a tag, then the content. Names of members are written once, and then by number. Unlike msgpack, it
- * keeps the difference between a missing member and an undefined one, and every number exactly.
+ * Encodes plain values for a recording: a tag, then the content. A member name is written in full once, and by number after that.
+ * Unlike msgpack, this format distinguishes a missing member from an undefined one, and preserves every number exactly.
  */
 const tags = Object.freeze({
   undefined: 0,
@@ -24,9 +24,9 @@ const tags = Object.freeze({
 /** Stands for something that is not a plain value, and was not recorded. */
 export const opaque = Symbol('not recorded')
 
-/** Deeper values are not recorded, and so no cycle is endless. */
+/** Values nested deeper than this are not recorded, which also cuts off cycles. */
 const depthMax = 64
-/** Names that are written by number. Further ones are written in full. */
+/** Maximum number of names that are written by number. Further names are always written in full. */
 const namesMax = 65_536
 
 /** How the names of members are written. */
@@ -34,7 +34,7 @@ export interface Names {
   write(name: string, writer: Writer): void
 }
 
-/** Writes each name once, and then its number, in the order of first use. */
+/** Writes a name in full the first time, and by number after that. Names are numbered in order of first use. */
 export class NameWriter implements Names {
   readonly #numbers = new Map<string, number>()
 
@@ -59,7 +59,7 @@ export class NameReader {
   }
 }
 
-/** Writes a plain value. Whatever is not plain in it, such as a function, becomes `opaque`. */
+/** Writes a plain value. Any part that is not plain, such as a function, becomes `opaque`. */
 export function writeValue(value: unknown, writer: Writer, names: Names, depth = 0): void {
   switch (typeof value) {
     case 'undefined':
@@ -122,7 +122,7 @@ function writeItems(tag: number, items: Iterable<unknown>, size: number, writer:
   for (const item of items) writeValue(item, writer, names, depth)
 }
 
-/** Whether a value can be copied without a difference: it has no functions, classes, maps or sets, and no cycles. */
+/** Whether a value can be copied exactly: it contains no functions, class instances, maps, sets or cycles. */
 export function isPlain(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object' || value === null) return typeof value !== 'function' && typeof value !== 'symbol'
   if (value instanceof Uint8Array) return true
@@ -170,7 +170,7 @@ export function readValue(reader: Reader, names: NameReader, depth = 0): unknown
       for (let left = reader.count(2); left > 0; left--) {
         const name = names.read(reader)
         const member = readValue(reader, names, depth + 1)
-        // Assigning it would change the prototype.
+        // A plain assignment to `__proto__` would change the prototype.
         if (name === '__proto__')
           Object.defineProperty(value, name, { value: member, enumerable: true, configurable: true, writable: true })
         else value[name] = member

@@ -4,18 +4,21 @@ import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { siblingsText } from '../store-check.ts'
 
 /**
- * Checks the writes of a replayed vnode: a record is only replaced by one that has seen all of it. It knows what the vnode has
- * read in the same step.
+ * Checks the writes of a replayed vnode: a record may only be replaced by one that has seen all of it. Each write is compared
+ * with what the vnode read in the same step.
  */
 export class WriteCheck {
   readonly #read = new Map<string, Uint8Array>()
 
-  /** A step begins. */
+  /** Call it at the start of each step. */
   begin(): void {
     if (this.#read.size > 0) this.#read.clear()
   }
 
-  /** @param label what the actor called, such as `store.read` @returns what is wrong with a write */
+  /**
+   * @param label what the actor called, such as `store.read`
+   * @returns what is wrong with the write, if anything
+   */
   called(label: string, given: readonly unknown[], result: unknown): string | undefined {
     if (label !== 'store.read' && label !== 'store.write') return undefined
     const [partition, key, record] = given as [number, Key, Uint8Array]
@@ -32,7 +35,7 @@ export class WriteCheck {
   }
 }
 
-/** As when what is known to be deleted everywhere is purged. */
+/** Whether the write drops only tombstones, as when deletes known to all owners are purged. */
 function losesOnlyDeletes(old: Siblings, written: Siblings): boolean {
   return old.versions.every(
     ({ tombstone, vnode, counter }) =>
