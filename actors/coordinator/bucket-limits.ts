@@ -15,7 +15,7 @@ const propertyOf: Readonly<Record<LimitKind, string>> = Object.freeze({
   watchers: 'watchers'
 })
 
-/** Enforces the limits that buckets have as properties, for the requests that this coordinator serves itself. */
+/** Enforces the limits set in bucket properties, for the requests that this coordinator serves itself. */
 export class BucketLimits {
   readonly #use = new UseLimits(bucketsMax)
   readonly #notes: LimitNotes
@@ -26,8 +26,8 @@ export class BucketLimits {
 
   /**
    * Counts a request, unless its bucket is over a limit.
-   * @param threads number of data threads, each of which enforces its part
-   * @returns why it is refused; undefined if it is accepted
+   * @param threads number of data threads, each of which enforces its share of the limit
+   * @returns why the request is refused; undefined if it is accepted
    */
   excess(
     request: StoreRequest | PeekRequest,
@@ -50,14 +50,14 @@ export class BucketLimits {
     return excessFault(excess, `bucket ${bucket}`, `its property ${propertyOf[excess.kind]}`)
   }
 
-  /** A client gets the answer to its request. */
+  /** Call when a request is answered: it stops counting as in flight, and the bytes of the reply are counted. */
   answered(to: Ref<never>, reply: StoreReply | undefined): void {
     if (!this.#use.isHolding) return
     const bytes = reply?.kind === 'got' ? reply.siblings.length : reply?.kind === 'written' ? (reply.value?.length ?? 0) : 0
     this.#use.end(idOf(to), bytes)
   }
 
-  /** The same for a client that reads a replica itself. */
+  /** Like `answered`, for a client that reads a replica directly. */
   peeked(to: Ref<never>, bytes: number): void {
     if (this.#use.isHolding) this.#use.end(idOf(to), bytes)
   }

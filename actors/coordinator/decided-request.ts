@@ -12,23 +12,23 @@ export interface DecidedRequest {
   readonly startedMs: number
   readonly deadlineMs: number
   readonly course: RequestCourse
-  /** Votes that it asks for; at least a majority are needed anyway. */
+  /** Number of votes that the request asks for. A majority is always required, even if this is lower. */
   readonly needed: number
   /** What a put stores, and when it expires. */
   readonly stored: TypedValue
   readonly expiresMs: number
 }
 
-/** What a request comes to if it is carried out on a given value. */
+/** The result of applying a request to a given value. */
 export interface Effect {
   readonly of: DecidedRequest
-  /** The value or delete afterwards; undefined if the key was never written. Its dot is not set yet. */
+  /** The value or tombstone after the request; undefined if the key was never written. Its dot is not set yet. */
   readonly value: Sibling | undefined
   readonly isChange: boolean
   readonly refusal: Fault | undefined
 }
 
-/** The effects of several requests, one after the other. */
+/** The effects of applying several requests in order. */
 export function effectsOf(requests: readonly DecidedRequest[], before: Sibling | undefined, wallMs: number): readonly Effect[] {
   let value = before
   return requests.map(request => {
@@ -41,11 +41,11 @@ export function effectsOf(requests: readonly DecidedRequest[], before: Sibling |
 function effectOf(of: DecidedRequest, before: Sibling | undefined, wallMs: number): Effect {
   const { request, stored, expiresMs } = of
   if (request.kind === 'get') return unchanged(of, before, undefined)
-  const isThere = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
-  const refusal = refusalOf(request, isThere ? before : undefined)
+  const isLive = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
+  const refusal = refusalOf(request, isLive ? before : undefined)
   if (refusal !== undefined) return unchanged(of, before, refusal)
   const isDelete = request.kind === 'delete'
-  if (isDelete && !isThere) return unchanged(of, before, undefined)
+  if (isDelete && !isLive) return unchanged(of, before, undefined)
   const { value, contentType } = stored
   const modifiedMs = nextModifiedMs(before, wallMs)
   const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone: isDelete }

@@ -8,7 +8,7 @@ export function tooFewVotes({ present }: Pick<ReplicaSlots, 'present'>, set: Rep
   return votesFault(present.needed, present.acknowledgements, set)
 }
 
-/** This host does not own the key, and reaches none that does. */
+/** This host does not own the key, and cannot reach any host that does. */
 export function noOwner(set: ReplicaSet): Fault {
   return votesFault(quorumOf(set.present), 0, set)
 }
@@ -28,7 +28,7 @@ export const overtaken = fault(
 )
 export const damaged = fault('corrupt_record', 'the record on this host is damaged and is being repaired: try again')
 export const tooLate = fault('timeout', 'the request waited too long for others of the same key: try again')
-/** Enough owners have answered, but each time another host had begun to change the key. */
+/** Enough owners have answered, but each time another host had already started to change the key. */
 export const outrun = fault(
   'timeout',
   'other hosts kept writing the same key until the time was up: try again, or allow more time'

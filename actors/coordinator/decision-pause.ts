@@ -7,17 +7,17 @@ import {
   type RequestInFlight
 } from './coordinator-state.ts'
 
-/** Lets a decision rest before its next attempt, since another host is deciding the same key, or the ring is changing. */
+/** Delays the next attempt of a decision, because another host is deciding the same key or the ring is changing. */
 export class DecisionPause implements RequestInFlight {
   readonly id: number
   readonly deadlineMs: number
   readonly bytes = 0
-  readonly #over: (state: CoordinatorState, context: CoordinatorContext) => void
+  readonly #onElapsed: (state: CoordinatorState, context: CoordinatorContext) => void
 
-  constructor(id: number, untilMs: number, over: (state: CoordinatorState, context: CoordinatorContext) => void) {
+  constructor(id: number, untilMs: number, onElapsed: (state: CoordinatorState, context: CoordinatorContext) => void) {
     this.id = id
     this.deadlineMs = untilMs
-    this.#over = over
+    this.#onElapsed = onElapsed
   }
 
   start(state: CoordinatorState, context: CoordinatorContext): void {
@@ -27,7 +27,7 @@ export class DecisionPause implements RequestInFlight {
 
   expired(state: CoordinatorState, context: CoordinatorContext): void {
     end(this, state)
-    this.#over(state, context)
+    this.#onElapsed(state, context)
   }
 
   replied(): void {}

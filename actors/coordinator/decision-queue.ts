@@ -3,19 +3,19 @@ import { limits } from '../../model/limits.ts'
 import type { DecidedRequest } from './decided-request.ts'
 import { SettledKeys } from './settled-keys.ts'
 
-/** Never changed. */
+/** Shared empty list. Never mutated. */
 const none: DecidedRequest[] = []
 
 /**
- * The keys of consistent buckets that this coordinator decides now. Requests that arrive meanwhile wait, and are then decided
- * together, so that a key that many clients use costs little more than one.
+ * The keys of consistent buckets that this coordinator is deciding. Requests that arrive meanwhile wait and are then decided
+ * together, so many requests for one key cost little more than a single request.
  */
 export class DecisionQueue {
   readonly settled = new SettledKeys()
-  /** Requests that wait, by key. A key with `none` is being decided all the same. */
+  /** Waiting requests, by key. A key that maps to `none` is being decided, but has no waiting requests. */
   readonly #waiting = new Map<Key, DecidedRequest[]>()
 
-  /** @returns whether the request's turn has come */
+  /** @returns true if the request can be decided at once; false if it was queued */
   begin(decided: DecidedRequest): boolean {
     const { key } = decided.request
     const waiting = this.#waiting.get(key)
@@ -25,7 +25,10 @@ export class DecisionQueue {
     return waiting === undefined
   }
 
-  /** A decision is over. @returns the requests for the next one; if there are none, the key is free */
+  /**
+   * Call when a decision has finished.
+   * @returns the requests for the next decision; if there are none, the key is free
+   */
   next(key: Key): readonly DecidedRequest[] {
     const waiting = this.#waiting.get(key)
     const requests = waiting === undefined || waiting === none ? none : waiting.splice(0, limits.decidedTogetherMax)

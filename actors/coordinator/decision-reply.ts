@@ -14,7 +14,11 @@ import type { RequestPart } from './request-spans.ts'
 
 const nothing = new Uint8Array(0)
 
-/** Answers a request that the owners have decided. @param slots those that voted last @param parts what was done for it */
+/**
+ * Answers a request that the owners have decided.
+ * @param slots the replicas of the last round of votes
+ * @param parts the reads and writes that were made for the request
+ */
 export function answerEffect(
   { of, value, isChange, refusal }: Effect,
   slots: ReplicaSlots,
@@ -60,13 +64,13 @@ export function refuseDecided(
   context: CoordinatorContext
 ): void {
   release(of, state)
-  const { outcome, ...others } = why
+  const { outcome, ...withoutOutcome } = why
   // A read has no outcome.
-  const shown = of.request.kind === 'get' || outcome === undefined ? others : why
+  const shown = of.request.kind === 'get' || outcome === undefined ? withoutOutcome : why
   refuseRequest(of.request, shown, state, context, { ...of.course, parts: [...parts] })
 }
 
-/** The request does not count as in flight any more. */
+/** Stops counting the request as in flight. */
 export function release({ stored }: DecidedRequest, state: CoordinatorState): void {
   state.unanswered--
   state.bytes -= stored.value.length

@@ -12,7 +12,7 @@ import type { Route } from './request-route.ts'
 
 const noValue: TypedValue = Object.freeze({ value: new Uint8Array(0), contentType: '' })
 
-/** Takes a request for a key of a consistent bucket. */
+/** Handles a request for a key of a consistent bucket. */
 export function decide(state: CoordinatorState, request: StoreRequest, route: Route, context: CoordinatorContext): void {
   const { properties, bucket } = route
   const { home } = properties

@@ -19,52 +19,53 @@ import type { RequestPart } from './request-spans.ts'
 import { SentValues } from './sent-values.ts'
 import { VoteRound } from './vote-round.ts'
 
-type Next = (state: CoordinatorState, context: CoordinatorContext) => void
-type Counted = (votes: VoteRound, state: CoordinatorState, context: CoordinatorContext) => void
+type Continuation = (state: CoordinatorState, context: CoordinatorContext) => void
+type OnCounted = (votes: VoteRound, state: CoordinatorState, context: CoordinatorContext) => void
 
-/** Longest pause before the second attempt. It doubles with each further one, up to the second limit. */
+/** Maximum pause before the second attempt. It doubles with each further attempt, up to `pauseMsMax`. */
 const pauseMsFirst = 4
 const pauseMsMax = 250
 
 /**
- * Decides what some requests for one key come to, by votes of the key's owners. One round trip is enough if this host wrote the
- * present value, or if nothing changes. Otherwise this host first announces a higher round, and hears what the owners hold.
+ * Decides the outcome of a group of requests for one key, by a vote of the key's owners. One round trip is enough if this host
+ * wrote the current value, or if nothing changes. Otherwise this host first announces a higher round, and learns what the owners
+ * hold.
  * @see Rystsov, CASPaxos: Replicated State Machines without logs (2018)
  */
 export class Decision {
   readonly #key: Key
-  readonly #over: Next
+  readonly #onDone: Continuation
   readonly #parts: RequestPart[] = []
   #requests: readonly DecidedRequest[]
   #effects: readonly Effect[] = []
-  /** Route and ring of the present attempt; for the ring, see `ServedRing.voting`. */
+  /** Route and ring of the current attempt; for the ring, see `ServedRing.voting`. */
   #route: Route
   #ring = ''
-  /** What this host's replica holds, merged with what the others have told. */
+  /** What this host's replica holds, merged with what the other owners have reported. */
   #known: Siblings = emptySiblings
-  /** The highest round of which this host has heard. */
+  /** The highest round that this host has seen. */
   #round = 0
   readonly #sent = new SentValues()
   #attempts = 0
-  /** Why the requests are late, if their time is up now. */
-  #delay: Fault = tooLate
+  /** The fault to report for requests whose deadline has passed. */
+  #timeoutFault: Fault = tooLate
 
-  /** @param over called when all requests have their answers */
-  constructor(key: Key, requests: readonly DecidedRequest[], route: Route, over: Next) {
+  /** @param onDone called once all requests have been answered */
+  constructor(key: Key, requests: readonly DecidedRequest[], route: Route, onDone: Continuation) {
     this.#key = key
     this.#requests = requests
     this.#route = route
-    this.#over = over
+    this.#onDone = onDone
   }
 
   /** Starts an attempt with what this host's replica holds. */
   start(state: CoordinatorState, context: CoordinatorContext): void {
     const { dots, shared } = context.resources
     const nowMs = context.now()
-    this.#refuse(({ deadlineMs }) => deadlineMs <= nowMs, this.#delay, state, context)
+    this.#refuse(({ deadlineMs }) => deadlineMs <= nowMs, this.#timeoutFault, state, context)
     if (state.ring!.view !== this.#route.view) this.#route = routeBy(state.ring!, state, this.#key, context)
     const own = this.#requests.length === 0 ? undefined : this.#ownRecord(state, context)
-    if (own === undefined) return this.#over(state, context)
+    if (own === undefined) return this.#onDone(state, context)
     this.#ring = shared.ring.voting
     this.#known = own
     const held = heldIn(own)
@@ -83,7 +84,7 @@ export class Decision {
     const self = set.replicas[set.selfSlot]
     if (self?.isPresent !== true) {
       this.#refuse(request => this.#sent.hasChanged(request), overtaken, state, context)
-      for (const request of this.#requests) this.#passOn(request, state, context)
+      for (const request of this.#requests) this.#forward(request, state, context)
       return undefined
     }
     try {
@@ -102,13 +103,13 @@ export class Decision {
     }
   }
 
-  /** The ring has changed since the request arrived. */
-  #passOn(decided: DecidedRequest, state: CoordinatorState, context: CoordinatorContext): void {
+  /** Forwards a request to an owner, because the ring has changed since it arrived. Refuses it if no owner is reachable. */
+  #forward(decided: DecidedRequest, state: CoordinatorState, context: CoordinatorContext): void {
     const { request, deadlineMs } = decided
     const route = routeOf(state, request, context, deadlineMs)
     if (route === undefined) {
       release(decided, state)
-      // Another coordinator answers, and counts the request for itself.
+      // Another coordinator will answer, and counts the request against its own limits.
       state.limits.answered(request.replyTo, undefined)
     } else refuseDecided(decided, { ...noOwner(route.set), outcome: 'refused' }, this.#parts, state, context)
   }
@@ -122,44 +123,44 @@ export class Decision {
       this.#round = Math.max(this.#round, votes.heardOf)
       if (votes.result === 'won') this.#answer(votes, state, context)
       else if (votes.result === 'outvoted') this.#announce(state, context)
-      else this.#lost(votes, state, context)
+      else this.#onVoteLost(votes, state, context)
     })
   }
 
-  /** A majority promises to ignore lower rounds, and tells what it holds. */
+  /** Asks a majority of the owners to promise to ignore lower rounds, and to report what they hold. */
   #announce(state: CoordinatorState, context: CoordinatorContext): void {
     const { dots } = context.resources
     const round = ++this.#round
-    // After a value was sent, the intent goes alone: what the owners then report shows whether they had seen that value.
+    // Once a value has been sent, the intent is sent alone, so that the replies show whether the owners had seen that value.
     const intent = withIntent(this.#sent.isAny ? emptySiblings : this.#known, round, {
       vnode: dots.vnode,
       counter: dots.next()
     })
     this.#ask(this.#voteOn(intent), 'read', state, context, (votes, state, context) => {
-      if (votes.result !== 'won') return this.#lost(votes, state, context)
+      if (votes.result !== 'won') return this.#onVoteLost(votes, state, context)
       this.#known = [intent, ...votes.records].reduce(mergeHeld, this.#known)
-      this.#continue(round, votes.records, state, context)
+      this.#onPromised(round, votes.records, state, context)
     })
   }
 
-  /** A majority has told what it holds. */
-  #continue(round: number, records: readonly Siblings[], state: CoordinatorState, context: CoordinatorContext): void {
+  /** Continues after a majority has reported what it holds. */
+  #onPromised(round: number, records: readonly Siblings[], state: CoordinatorState, context: CoordinatorContext): void {
     const present = heldIn(this.#known).value
-    // An earlier attempt may have had its majority after all. It only has to be completed.
+    // An earlier attempt may have won a majority after all. In that case it only has to be completed.
     const effects = this.#sent.effectsWith(present)
     if (effects === undefined && !this.#sent.wereIgnored(present, records)) {
-      // Another host has written since, perhaps on top of what this one had sent.
+      // Another host has written since, perhaps on top of the value that this host sent.
       this.#refuse(request => this.#sent.hasChanged(request), overtaken, state, context)
       this.#sent.forget()
     }
-    if (this.#requests.length === 0) return this.#over(state, context)
+    if (this.#requests.length === 0) return this.#onDone(state, context)
     this.#effects =
       effects?.filter(({ of }) => this.#requests.includes(of)) ?? effectsOf(this.#requests, present, context.wallMs())
     if (effects !== undefined) return this.#write(round, present, state, context)
     this.#write(round, this.#effects.at(-1)!.value, state, context)
   }
 
-  /** Writes what the requests come to. If they change nothing, the same value again, so that a majority has it. */
+  /** Writes the result of the requests. If they change nothing, rewrites the same value, so that a majority has it. */
   #write(round: number, after: Sibling | undefined, state: CoordinatorState, context: CoordinatorContext): void {
     const { dots } = context.resources
     state.decisions.settled.begin(this.#ring, dots)
@@ -173,7 +174,7 @@ export class Decision {
       state.decisions.settled.counted(this.#key, result === 'won' && slots.is(slots.ownSlot, 'answered'), dots)
       if (result === 'won') return this.#answer(votes, state, context)
       this.#sent.add({ vnode, counter }, this.#effects, this.#known)
-      this.#lost(votes, state, context)
+      this.#onVoteLost(votes, state, context)
     })
   }
 
@@ -187,7 +188,7 @@ export class Decision {
     step: RequestPart['step'],
     state: CoordinatorState,
     context: CoordinatorContext,
-    counted: Counted
+    counted: OnCounted
   ): void {
     const { set } = this.#route
     let needed = quorumOf(set.present)
@@ -212,16 +213,16 @@ export class Decision {
 
   #answer({ slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
     for (const effect of this.#effects) answerEffect(effect, slots, this.#parts, state, context)
-    this.#over(state, context)
+    this.#onDone(state, context)
   }
 
-  #lost({ result, heardOf, hasAbstained, slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
+  #onVoteLost({ result, heardOf, hasAbstained, slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
     this.#round = Math.max(this.#round, heardOf)
     const untilMs = context.now() + context.random() * Math.min(pauseMsFirst * 2 ** this.#attempts++, pauseMsMax)
-    if (result === 'outvoted') this.#delay = hasAbstained ? ringMoves : outrun
-    const why = result === 'outvoted' ? this.#delay : tooFewVotes(slots, this.#route.set)
+    if (result === 'outvoted') this.#timeoutFault = hasAbstained ? ringMoves : outrun
+    const why = result === 'outvoted' ? this.#timeoutFault : tooFewVotes(slots, this.#route.set)
     this.#refuse(({ deadlineMs }) => result === 'too-few' || deadlineMs <= untilMs, why, state, context)
-    if (this.#requests.length === 0) return this.#over(state, context)
+    if (this.#requests.length === 0) return this.#onDone(state, context)
     new DecisionPause(state.nextOperation++, untilMs, (state, context) => this.start(state, context)).start(state, context)
   }
 

@@ -5,13 +5,13 @@ import { type CoordinatorContext, type CoordinatorState, refuse } from './coordi
 import type { EndedRequest, RequestCourse } from './kept-request.ts'
 import { traceOf } from './request-trace.ts'
 
-/** Notes a request that was answered with success. Called only for those that were slow or are traced. */
+/** Records a request that succeeded. Called only for requests that were slow or are traced. */
 export function noteEnded(request: EndedRequest, ms: number, state: CoordinatorState, context: CoordinatorContext): void {
   if (ms >= state.slow.fromMs) state.slow.keep(request, ms, context)
   if (request.trace?.span !== undefined) state.traced.follow(request, request.trace, ms)
 }
 
-/** Keeps a request that was refused, if it was slow or an operator may have to look into the reason. */
+/** Records a refused request if it was slow, or if an operator may need to investigate the reason. */
 export function noteRefused(
   request: EndedRequest & { readonly fault: Fault },
   state: CoordinatorState,
@@ -23,12 +23,12 @@ export function noteRefused(
   if (request.trace?.span !== undefined) state.traced.follow(request, request.trace, ms)
 }
 
-/** A request that was answered with success. */
+/** Describes a request that succeeded. */
 export function endedRequest({ kind, key, replyTo }: StoreRequest, course: RequestCourse): EndedRequest {
   return { operation: kind, key, replyTo, fault: undefined, ...course }
 }
 
-/** The current message is a request, and nothing was done for it yet. */
+/** Starts tracking a request. It must be the current message, and no work may have been done for it yet. */
 export function beginCourse(request: StoreRequest, state: CoordinatorState, context: CoordinatorContext): RequestCourse {
   return {
     begunMs: context.recently() - state.admission.ageMs(request, context),
@@ -38,7 +38,10 @@ export function beginCourse(request: StoreRequest, state: CoordinatorState, cont
   }
 }
 
-/** Refuses a request. @param course default: it has only just arrived */
+/**
+ * Refuses a request.
+ * @param course what the request has done so far; omit it if the request has just arrived
+ */
 export function refuseRequest(
   request: StoreRequest,
   why: Fault,
@@ -46,7 +49,7 @@ export function refuseRequest(
   context: CoordinatorContext,
   course?: RequestCourse
 ): void {
-  const begun = course ?? beginCourse(request, state, context)
-  noteRefused({ ...endedRequest(request, begun), fault: why }, state, context)
+  const courseSoFar = course ?? beginCourse(request, state, context)
+  noteRefused({ ...endedRequest(request, courseSoFar), fault: why }, state, context)
   refuse(request.replyTo, why, state, context)
 }

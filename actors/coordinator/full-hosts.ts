@@ -1,7 +1,7 @@
 import { ringLeaseMs } from '../membership/ring-keeper-protocol.ts'
 
-/** A host repeats the message while its disk is above the mark. After this time without one, it has room again. */
-const toldMs = 2.5 * ringLeaseMs
+/** A host repeats `disk-full` while its disk is above the mark. After this long without one, it is assumed to have room. */
+const reportExpiryMs = 2.5 * ringLeaseMs
 
 /** Other hosts whose disks are above their high-water mark. */
 export class FullHosts {
@@ -11,12 +11,12 @@ export class FullHosts {
     return this.#hosts.size > 0
   }
 
-  /** @param share of the disk in use */
+  /** @param share fraction of the host's disk that is in use */
   heard(host: string, share: number, nowMs: number): void {
-    this.#hosts.set(host, { share, untilMs: nowMs + toldMs })
+    this.#hosts.set(host, { share, untilMs: nowMs + reportExpiryMs })
   }
 
-  /** @returns share of the host's disk in use; 0 if the host takes new values */
+  /** @returns the fraction of the host's disk that is in use; 0 if the host accepts new values */
   shareOf(host: string, nowMs: number): number {
     const known = this.#hosts.get(host)
     if (known === undefined) return 0

@@ -8,13 +8,13 @@ import type { RequestSpan, SlowRequest } from './slow-protocol.ts'
 
 /** What a request has done so far. */
 export interface RequestCourse {
-  /** When the client sent it, as far as the coordinator knows. */
+  /** When the client sent the request, as far as the coordinator knows. */
   readonly begunMs: number
-  /** How long it waited in the coordinator's mailbox. Default: 0. */
+  /** How long the request waited in the coordinator's mailbox. Default: 0. */
   readonly queuedMs?: number
   readonly parts: readonly RequestPart[]
   readonly trace?: RequestTrace | undefined
-  /** Whether it waited for the read that it shares with others. */
+  /** Whether the request waited for a read that it shares with other requests. */
   readonly isShared?: boolean
 }
 
@@ -28,27 +28,34 @@ export interface EndedRequest extends RequestCourse {
   readonly others?: readonly RequestSpan[] | undefined
 }
 
-/** How long after the reply the replicas that have not answered are followed, in milliseconds. */
+/** How long to keep tracking replicas that have not answered when the client gets its reply, in milliseconds. */
 const followedMs = 2_000
 
-/** Shorter waits are those between two readings of the clock. */
+/** Shorter waits are not shown: they are only the time between two readings of the clock. */
 const waitMsMin = 1
 
-/** Whether nothing changes any more: all replicas have answered, or are too late. @param ms until the reply */
+/**
+ * Whether the course of a request is final: every replica has answered or is too late.
+ * @param ms time from the start of the request to the reply
+ */
 export function isOver({ begunMs, parts }: RequestCourse, ms: number, nowMs: number): boolean {
   return nowMs >= begunMs + ms + followedMs || !parts.some(({ slots }) => slots.isWaiting)
 }
 
-/** A request and what its replicas did, also after the reply. */
+/** A request and what its replicas did, including what they did after the reply. */
 export class KeptRequest {
   readonly atMs: number
   readonly ms: number
   readonly #host: string
-  /** Dropped once nothing changes any more, since its parts refer to the ring of that time. */
+  /** Dropped once the course is final, because its parts keep a reference to the ring of that time. */
   #request: EndedRequest | undefined
   #shown: SlowRequest | undefined
 
-  /** @param host the coordinator's @param atMs when it arrived, in milliseconds since 1970 @param ms until the reply */
+  /**
+   * @param host name of the coordinator's host
+   * @param atMs when the request arrived, in milliseconds since 1970
+   * @param ms time until the reply
+   */
   constructor(request: EndedRequest, host: string, atMs: number, ms: number) {
     this.#request = request
     this.#host = host
@@ -56,7 +63,7 @@ export class KeptRequest {
     this.ms = ms
   }
 
-  /** @returns whether nothing changes any more */
+  /** @returns whether the course of the request is final */
   settle(nowMs: number): boolean {
     if (this.#request === undefined) return true
     if (!isOver(this.#request, this.ms, nowMs)) return false

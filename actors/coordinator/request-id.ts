@@ -3,8 +3,9 @@ import { hash32 } from '../../model/hash.ts'
 import { traceIdOf } from '../../runtime/trace-context.ts'
 
 /**
- * Names a request in errors, in logs and in `carillon slow`: by its trace if it has one. Otherwise both the client and the coordinator
- * derive the id from the address of the reply, so it is never sent. A client's address is secret, and the id does not reveal it.
+ * The id of a request in errors, logs and `carillon slow`. A traced request uses its trace id. Otherwise the client and the
+ * coordinator each derive the id from the reply address, so it is never sent. A client's address is secret, and the id does not
+ * reveal it.
  */
 export function requestIdOf({ address, correlation, incarnation }: Ref<never>, traceparent: string | undefined): string {
   if (traceparent !== undefined) return traceIdOf(traceparent)

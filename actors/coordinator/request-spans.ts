@@ -2,13 +2,16 @@ import type { Replica } from '../ring/ring-index.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 import type { RequestSpan } from './slow-protocol.ts'
 
-/** A read or a write of replicas. A request may take several, such as a read that checks the condition of its write. */
+/** One round of reads or writes on the replicas. A request may need several: a conditional write, for example, reads first. */
 export interface RequestPart {
   readonly step: 'read' | 'write'
   readonly slots: ReplicaSlots
 }
 
-/** What the replicas did so far. @param startedMs when the request began */
+/**
+ * What the replicas have done so far.
+ * @param startedMs when the request began
+ */
 export function spansOf({ step, slots }: RequestPart, startedMs: number): RequestSpan[] {
   const spans: RequestSpan[] = []
   const offsetMs = slots.startedMs - startedMs

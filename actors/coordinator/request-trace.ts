@@ -7,12 +7,12 @@ import type { StoreRequest } from './coordinator-protocol.ts'
 
 /** The trace that a request belongs to, and the coordinator's own span in it. */
 export class RequestTrace {
-  /** As it arrived. */
+  /** The `traceparent` that the request arrived with. */
   readonly traceparent: string
   readonly parent: SpanContext
-  /** Whether the trace begins here, and there is no such parent. */
+  /** Whether the trace starts here, in which case `parent` is not a real span. */
   readonly isRoot: boolean
-  /** undefined if the caller records no spans, or this host exports none. */
+  /** The coordinator's span; undefined if the caller records no spans, or this host exports none. */
   readonly span: SpanContext | undefined
 
   constructor(parent: SpanContext, isRoot: boolean, span: SpanContext | undefined) {
@@ -27,7 +27,7 @@ export class RequestTrace {
     return namedSpanContext(this.span ?? this.parent, `${operation}/${slot}`)
   }
 
-  /** Trace context of the message to that replica. */
+  /** Trace context for the message to the replica in a slot of an operation. */
   traceparentFor(operation: number, slot: number): string {
     return this.span === undefined ? this.traceparent : traceparentOf(this.spanOf(operation, slot))
   }
@@ -38,13 +38,13 @@ interface TracingContext extends Pick<Context, 'traceparent' | 'thread' | 'incar
 }
 
 /**
- * The trace of a request, which is the current message; undefined if it has none.
+ * The trace of a request, or undefined if it has none. The request must be the current message.
  * @param operation number of the next operation, which is unique in this incarnation
  */
 export function traceOf(request: StoreRequest, operation: number, context: TracingContext): RequestTrace | undefined {
   const { traceparent, resources } = context
   const isRoot = traceparent === undefined
-  if (isRoot && (resources.settings.traceShare === 0 || !isChosen(request, context))) return undefined
+  if (isRoot && (resources.settings.traceShare === 0 || !shouldSample(request, context))) return undefined
   const parent = isRoot ? newTrace(context) : parseTraceparent(traceparent)
   if (parent === undefined) return undefined
   const isRecorded = resources.spans !== undefined && isSampled(parent)
@@ -52,11 +52,11 @@ export function traceOf(request: StoreRequest, operation: number, context: Traci
   return new RequestTrace(parent, isRoot, isRecorded ? namedSpanContext(parent, name) : undefined)
 }
 
-/** Other doors choose for themselves. A coordinator that forwards a request has done so, too. */
-function isChosen({ replyTo, hops }: StoreRequest, context: TracingContext): boolean {
+/** Samples only requests straight from a TypeScript client. Other doors and forwarding coordinators have already sampled. */
+function shouldSample({ replyTo, hops }: StoreRequest, context: TracingContext): boolean {
   const { spans, settings } = context.resources
-  const isOfClient = hops === 0 && hostOf(replyTo.address) === 'client'
-  return spans !== undefined && isOfClient && context.random() < settings.traceShare
+  const isFromClient = hops === 0 && hostOf(replyTo.address) === 'client'
+  return spans !== undefined && isFromClient && context.random() < settings.traceShare
 }
 
 function newTrace(context: TracingContext): SpanContext {

@@ -8,9 +8,9 @@ import type { CoordinatorContext, CoordinatorState } from './coordinator-state.t
 import type { Route } from './request-route.ts'
 
 /**
- * Checks the disks of the key's owners. New values need a quorum of owners below the mark: the others store them as well, or get
- * them through repair, so one full host neither stops writes nor is filled by all of them.
- * @returns why a put is refused; undefined if it may pass. Deletes always may, since they make room
+ * Checks the disks of the key's owners. A new value needs a quorum of owners below the high-water mark. The other owners store it
+ * as well, or get it through repair. So a single full host neither blocks writes nor is filled up by all of them.
+ * @returns why a put is refused; undefined if it is allowed. Deletes are always allowed, since they free space
  */
 export function roomFault(
   request: StoreRequest,
@@ -34,20 +34,20 @@ export function roomFault(
   return fault('storage_full', detail, { needed, answered, outcome: 'refused' })
 }
 
-/** Called at each renewal: tells the other owners of this thread's partitions while this host's disk is above its mark. */
+/** Called at each renewal. If this host's disk is above its mark, notifies the other owners of this thread's partitions. */
 export function tellOfFullDisk({ ring }: CoordinatorState, context: CoordinatorContext): void {
   const share = context.resources.shared.room.fullShare
   if (share === 0 || ring?.self === undefined) return
   const { view, self } = ring
-  const told = new Map<string, Ref<CoordinatorMessage>>()
+  const recipients = new Map<string, Ref<CoordinatorMessage>>()
   for (let partition = 0; partition < view.partitions; partition++) {
     if (!isDataThreadOf(self, partition, context.thread)) continue
     const { replicas, selfSlot } = ring.replicasOf(partition, view.replicas)
     if (selfSlot < 0) continue
     for (const { host, isSelf } of replicas) {
       const to = ring.coordinatorOf(host, partition)
-      if (!isSelf) told.set(to.address, to)
+      if (!isSelf) recipients.set(to.address, to)
     }
   }
-  for (const to of told.values()) context.signal(to, { kind: 'disk-full', host: context.host, share })
+  for (const to of recipients.values()) context.signal(to, { kind: 'disk-full', host: context.host, share })
 }

@@ -6,17 +6,17 @@ import { counterOf, type Dot, isSameDot } from '../../model/version-vector.ts'
 import type { DecidedRequest, Effect } from './decided-request.ts'
 
 interface SentValue extends Dot {
-  /** What the requests come to if this value gets its majority after all. */
+  /** The results of the requests if this value wins a majority after all. */
   readonly effects: readonly Effect[]
 }
 
 /**
- * Values that a decision has sent to the owners of its key, and that have no majority of votes so far. Each may still get one,
- * until a value that is not based on it has one in a higher round.
+ * Values that a decision has sent to the owners of its key, but that have not won a majority yet. Each may still win one, until a
+ * value that is not based on it wins a higher round.
  */
 export class SentValues {
   #values: readonly SentValue[] = []
-  /** The last version of this host that was known before the first of these values was sent. */
+  /** The latest version written by this host that was known before the first of these values was sent. */
   #before: Dot = { vnode: 0, counter: 0 }
 
   get isAny(): boolean {
@@ -33,22 +33,22 @@ export class SentValues {
     this.#values = []
   }
 
-  /** Whether one of the values has changed the key for this request. */
+  /** Whether any of the sent values includes a change made by this request. */
   hasChanged(request: DecidedRequest): boolean {
     return this.#values.some(({ effects }) => effects.some(({ of, isChange }) => of === request && isChange))
   }
 
-  /** @returns the effects that came with the value, if it is one of these */
+  /** @returns the effects that came with the value, if it is one of the sent values */
   effectsWith(value: Sibling | undefined): readonly Effect[] | undefined {
     return this.#values.find(sent => value !== undefined && isSameDot(sent, value))?.effects
   }
 
   /**
-   * Whether the present value is certainly not based on any of these. A host that bases its value on another one has seen that,
-   * and says so in the context of the record. A context without what came before these values proves nothing: the record may
-   * have been purged since, and then written again.
+   * Whether the current value is certainly not based on any of the sent values. A host that bases its value on an earlier one has
+   * seen that value, and says so in the context of the record. A context that does not cover `#before` proves nothing: the record
+   * may have been purged since, and then written again.
    * @param present the value with the highest ballot that a majority of the owners holds
-   * @param records what the owners hold, each by itself
+   * @param records the record of each owner, not merged
    */
   wereIgnored(present: Sibling | undefined, records: readonly Siblings[]): boolean {
     if (present === undefined || this.#before.counter === 0) return false

@@ -4,8 +4,8 @@ import type { Sibling } from '../../model/siblings.ts'
 import type { DotClock } from '../../storage/record-store.ts'
 
 /**
- * Knows which values of consistent buckets this host has written with the votes of a majority. As long as it hears of no higher
- * round, it may write the next one without an intent. It remembers the exceptions only, since most writes get their votes.
+ * Tracks which values of consistent buckets this host has written with the votes of a majority. Until the host sees a higher
+ * round, it may write the next value without an intent. Only the exceptions are stored, since most writes win their vote.
  */
 export class SettledKeys {
   #ring = ''
@@ -16,16 +16,19 @@ export class SettledKeys {
 
   /** @param value the newest version that this host's replica holds @param ring see `ServedRing.voting` */
   has(key: Key, value: Sibling, ring: string, dots: DotClock): boolean {
-    this.#renew(ring, dots)
+    this.#restartIfChanged(ring, dots)
     return value.vnode === this.#vnode && value.counter > this.#since && !this.#unsettled.has(key)
   }
 
-  /** A value is about to be sent to the owners. Do not call `has` for its key until the votes are counted. */
+  /** Call before a value is sent to the owners. Do not call `has` for its key until the votes are counted. */
   begin(ring: string, dots: DotClock): void {
-    this.#renew(ring, dots)
+    this.#restartIfChanged(ring, dots)
   }
 
-  /** The votes are counted. @param isSettled whether a majority has voted for the value, this host's replica among them */
+  /**
+   * Call once the votes are counted.
+   * @param isSettled whether a majority has voted for the value, including this host's replica
+   */
   counted(key: Key, isSettled: boolean, dots: DotClock): void {
     if (isSettled) {
       if (this.#unsettled.size > 0) this.#unsettled.delete(key)
@@ -35,8 +38,8 @@ export class SettledKeys {
     this.#unsettled.add(key)
   }
 
-  /** After a change of the ring, other owners vote. */
-  #renew(ring: string, dots: DotClock): void {
+  /** Starts over if the vnode id or the ring has changed, since a new ring means that other owners vote. */
+  #restartIfChanged(ring: string, dots: DotClock): void {
     if (ring !== this.#ring || dots.vnode !== this.#vnode) this.#restart(ring, dots)
   }
 

@@ -6,11 +6,11 @@ import { type EndedRequest, KeptRequest } from './kept-request.ts'
 import type { ListSlow, SlowRequest } from './slow-protocol.ts'
 
 /**
- * The latest slow requests of a coordinator, the slowest of the last hour, and the latest that failed, with what each replica did.
- * Replicas that answer after the client got its reply are followed until the deadline.
+ * Keeps a coordinator's latest slow requests, its slowest of the last hour and its latest failed ones, with what each replica
+ * did. Replicas that answer after the client got its reply are tracked for a limited time: see `isOver`.
  */
 export class SlowRequests {
-  /** Requests that take this long are slow; Infinity: none is kept. */
+  /** Requests that take at least this long are slow. If it is Infinity, no requests are kept. */
   readonly fromMs: number
   readonly #slow: Counter
   readonly #latest = new LatestEntries<KeptRequest>(limits.slowRequestsKept)
@@ -18,7 +18,7 @@ export class SlowRequests {
   #slowest: readonly KeptRequest[] = []
   #isSettled = true
 
-  /** @param fromMs 0: keep none */
+  /** @param fromMs threshold for slow requests; 0 keeps no requests */
   constructor(fromMs: number, metrics: Metrics) {
     this.fromMs = fromMs === 0 ? Number.POSITIVE_INFINITY : fromMs
     this.#slow = metrics.counter('requests_slow_total', 'Requests that took longer than slowRequestMs')
@@ -29,7 +29,7 @@ export class SlowRequests {
     return ms >= this.fromMs || (isTrouble(code) && this.fromMs !== Number.POSITIVE_INFINITY)
   }
 
-  /** @param ms time from its arrival to the reply; at least `fromMs` unless `wants` was true */
+  /** @param ms time from the arrival of the request to the reply; at least `fromMs` unless `wants` was true */
   keep(request: EndedRequest, ms: number, context: Pick<Context, 'host' | 'wallMs'>): void {
     const kept = new KeptRequest(request, context.host, context.wallMs() - ms, ms)
     this.#isSettled = false
@@ -37,7 +37,7 @@ export class SlowRequests {
     else this.#failed.add(kept)
     if (ms < this.fromMs) return
     this.#slow.add()
-    this.#compare(kept)
+    this.#addToSlowest(kept)
   }
 
   /** Called once a tick while requests are in flight. */
@@ -55,8 +55,8 @@ export class SlowRequests {
       .slice(0, requestsMax)
   }
 
-  /** Adds it to the slowest, in place of one that was faster or is too old. */
-  #compare(kept: KeptRequest): void {
+  /** Adds a request to the slowest ones. It may replace one that was faster or is too old. */
+  #addToSlowest(kept: KeptRequest): void {
     const others = this.#slowest.filter(({ atMs }) => atMs > kept.atMs - limits.slowestRequestsMs)
     if (others.length >= limits.slowestRequestsKept && others.at(-1)!.ms >= kept.ms) return
     this.#slowest = [...others.slice(0, limits.slowestRequestsKept - 1), kept].sort((one, other) => other.ms - one.ms)

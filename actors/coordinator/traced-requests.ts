@@ -8,11 +8,11 @@ import type { RequestTrace } from './request-trace.ts'
 interface TracedRequest {
   readonly request: EndedRequest
   readonly trace: RequestTrace
-  /** Until the reply. */
+  /** Time until the reply, in milliseconds. */
   readonly ms: number
 }
 
-/** Exports the spans of traced requests, each once its replicas have answered, also those that do so after the reply. */
+/** Exports the spans of a traced request once its replicas have answered, including those that answer after the reply. */
 export class TracedRequests {
   readonly #sink: SpanSink | undefined
   #open: TracedRequest[] = []

@@ -16,7 +16,7 @@ import { isConditional, type Route, routeOf } from './request-route.ts'
 
 /**
  * Changes a mergeable value. Reads from a quorum first, so that the reply has the whole value, and a removal finds what other
- * replicas hold. The vnode then carries out the mutation on its own record (`applied`), so changes of one key don't wait for each
+ * replicas hold. The vnode then applies the mutation to its own record (`applied`), so changes to one key don't wait for each
  * other. A put of plain JSON replaces the value.
  */
 export function changeValue(

@@ -18,24 +18,24 @@ import {
 } from './coordinator-state.ts'
 import { ReplicaSlots, type SlotTerms } from './replica-slots.ts'
 
-/** `needed`: a majority of the present owners, or more. */
+/** `needed` is at least a majority of the current owners. */
 export interface VoteTerms extends Pick<SlotTerms, 'id' | 'needed' | 'startedMs' | 'trace'> {
   readonly set: ReplicaSet
   readonly deadlineMs: number
   readonly messageOf: (replyTo: Ref<VnodeReply>) => VnodeMessage
-  /** Called once. */
+  /** Called once, when the result is known. */
   readonly counted: (round: VoteRound, state: CoordinatorState, context: CoordinatorContext) => void
 }
 
-/** `outvoted`: an owner has heard of a higher round, or serves another ring. */
+/** `outvoted`: an owner has seen a higher round, or serves another ring. */
 export type VoteResult = 'waiting' | 'won' | 'outvoted' | 'too-few' | 'late'
 
 const none: readonly Siblings[] = Object.freeze([])
 
 /**
- * One question to all owners of a key, and their votes. It takes a majority of the present owners, and of the future ones while
- * the ring changes. Fallbacks have no vote. This host's own replica has to answer in any case, so that the next request can rely
- * on what it holds.
+ * One request to all owners of a key, and their votes. Winning takes a majority of the current owners and, while the ring
+ * changes, of the future owners too. Fallbacks have no vote. This host's own replica must always answer, so that the next request
+ * can rely on what it holds.
  */
 export class VoteRound implements RequestInFlight {
   readonly id: number
@@ -43,20 +43,20 @@ export class VoteRound implements RequestInFlight {
   readonly bytes = 0
   readonly slots: ReplicaSlots
   result: VoteResult = 'waiting'
-  /** The highest round of which an owner has told. */
+  /** The highest round that an owner has reported. */
   heardOf = 0
-  /** Records that present owners hold, if they differ from what they were sent. */
+  /** Records that current owners hold, if they differ from the record that was sent. */
   records: readonly Siblings[] = none
-  readonly #terms: VoteTerms
+  readonly #options: VoteTerms
   #isOutvoted = false
-  /** An owner serves another ring. */
+  /** Whether an owner abstained because it serves another ring. */
   hasAbstained = false
 
-  constructor(terms: VoteTerms) {
-    const { id, set, needed, startedMs, trace } = terms
+  constructor(options: VoteTerms) {
+    const { id, set, needed, startedMs, trace } = options
     this.id = id
-    this.deadlineMs = terms.deadlineMs
-    this.#terms = terms
+    this.deadlineMs = options.deadlineMs
+    this.#options = options
     const futureNeeded = set.future === 0 ? 0 : quorumOf(set.future)
     const [primariesNeeded, durableNeeded, isSloppy] = [0, 0, false]
     this.slots = new ReplicaSlots(set, {
@@ -73,12 +73,12 @@ export class VoteRound implements RequestInFlight {
 
   start(state: CoordinatorState, context: CoordinatorContext): void {
     begin(this, state, context)
-    // Its requests are counted as unanswered on their own.
+    // The client requests behind this round are counted as unanswered separately.
     noteAnswer(state)
     if (this.slots.verdict === 'waiting') {
       for (let slot = 0; slot < this.slots.count; slot++) if (this.slots.is(slot, 'idle')) this.#ask(slot, context)
     }
-    this.#proceed(state, context)
+    this.#endIfDecided(state, context)
   }
 
   replied(slot: number, reply: VnodeReply, state: CoordinatorState, context: CoordinatorContext): void {
@@ -86,7 +86,7 @@ export class VoteRound implements RequestInFlight {
     const nowMs = context.recently()
     switch (reply.kind) {
       case 'voted':
-        // A future owner may still have an old record, from an earlier time at which it owned the key.
+        // A future owner may still have an old record, from when it last owned the key.
         if (reply.siblings !== undefined && this.slots.ownerOf(slot).isPresent)
           this.records = [...this.records, decodeSiblings(reply.siblings)]
         this.slots.answered(slot, true, nowMs)
@@ -105,13 +105,13 @@ export class VoteRound implements RequestInFlight {
       default:
         this.slots.failed(slot, nowMs, reply.kind === 'failed' ? reply.fault.detail : reply.kind)
     }
-    this.#proceed(state, context)
+    this.#endIfDecided(state, context)
   }
 
   missed(slot: number, reason: UndeliveredReason | 'unreachable', state: CoordinatorState, context: CoordinatorContext): void {
     if (!this.slots.is(slot, 'asked')) return
     this.slots.failed(slot, context.recently(), reason)
-    this.#proceed(state, context)
+    this.#endIfDecided(state, context)
   }
 
   overdue(): void {}
@@ -126,7 +126,7 @@ export class VoteRound implements RequestInFlight {
 
   #ask(slot: number, context: CoordinatorContext): void {
     this.slots.asked(slot, context.recently())
-    const message = this.#terms.messageOf(context.replyRef<VnodeReply>(correlationOf(this.id, slot)))
+    const message = this.#options.messageOf(context.replyRef<VnodeReply>(correlationOf(this.id, slot)))
     context.send(this.slots.replicaAt(slot)!.vnode, message, budgetOf(this, context), this.slots.traceparentOf(slot))
   }
 
@@ -136,15 +136,15 @@ export class VoteRound implements RequestInFlight {
     this.slots.failed(slot, nowMs, 'it has heard of a higher round')
   }
 
-  #proceed(state: CoordinatorState, context: CoordinatorContext): void {
+  #endIfDecided(state: CoordinatorState, context: CoordinatorContext): void {
     const { verdict } = this.slots
     if (verdict === 'unmet') this.#end(this.#isOutvoted ? 'outvoted' : 'too-few', state, context)
-    else if (verdict === 'met' && !this.slots.is(this.#terms.set.selfSlot, 'asked')) this.#end('won', state, context)
+    else if (verdict === 'met' && !this.slots.is(this.#options.set.selfSlot, 'asked')) this.#end('won', state, context)
   }
 
   #end(result: VoteResult, state: CoordinatorState, context: CoordinatorContext): void {
     this.result = result
     end(this, state)
-    this.#terms.counted(this, state, context)
+    this.#options.counted(this, state, context)
   }
 }

@@ -6,7 +6,7 @@ import type { VoteMessage, VoteReply } from '../vnode/vote-protocol.ts'
 type Message<K extends VoteMessage['kind']> = MessageCodec<Extract<VoteMessage, { kind: K }>>
 type Reply<K extends VoteReply['kind']> = MessageCodec<Extract<VoteReply, { kind: K }>>
 
-/** The ring that the last message named. Nearly all name the same. */
+/** The ring named in the last message. Nearly all messages name the same ring. */
 let lastRing = ''
 
 const vote: Message<'vote'> = {

@@ -7,20 +7,20 @@ import { type Asked, listedFor } from './listed-changes.ts'
 
 export type ChangeListerMessage =
   | ListChanges
-  /** From itself: further changes are settled. */
+  /** From itself: more changes have settled. */
   | { readonly kind: 'settled' }
   /** From itself: a request has waited long enough. */
   | { readonly kind: 'due'; readonly id: number }
   /** From itself: look for values that have expired. */
   | { readonly kind: 'expiries' }
 
-interface Waiting extends Asked {
+interface WaitingRequest extends Asked {
   readonly id: number
   readonly timer: TimerId
 }
 
 interface State {
-  readonly waiting: IdTable<Waiting>
+  readonly waiting: IdTable<WaitingRequest>
   requests: number
   isListening: boolean
   readonly expiries: ExpiryWatch
@@ -29,16 +29,16 @@ interface State {
 
 type ListerContext = Context<ChangeListerMessage, StoreResources>
 
-/** Changes are collected for this long, since a message costs more than a change. */
+/** How long to collect changes before replying, since a message costs more than a change. */
 const gatherMs = 5
-/** Most requests that wait. Above it, they are answered at once. */
+/** Maximum number of waiting requests. Further requests are answered at once. */
 const waitingMax = 4_096
 const waitMsMax = 30_000
 /** How often to look for values that have expired, and the pause between two steps of the scan for them. */
 const expiriesMs = 500
 const scanPauseMs = 20
 
-/** Tells feed servers of all hosts what has changed on its data thread. */
+/** Reports the changes on its data thread to the feed servers of all hosts. */
 export const changeLister: Behaviour<State, ChangeListerMessage, undefined, StoreResources> = {
   kind: 'change-lister',
 
@@ -51,7 +51,7 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, Stor
   receive(state, message, context) {
     switch (message.kind) {
       case 'list-changes':
-        return take(state, message, context)
+        return handleRequest(state, message, context)
       case 'settled':
         state.isListening = false
         for (const waiting of state.waiting.values()) answer(state, waiting, false, context)
@@ -63,7 +63,7 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, Stor
       }
       case 'expiries':
         state.isWatching = false
-        return watch(state, context)
+        return watchExpiries(state, context)
     }
   },
 
@@ -74,11 +74,11 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, Stor
   summary: state => ({ waiting: state.waiting.size })
 }
 
-function take(state: State, request: ListChanges, context: ListerContext): void {
+function handleRequest(state: State, request: ListChanges, context: ListerContext): void {
   const { changes } = context.resources.shared
   const atMs = context.now()
   changes.ask(atMs)
-  watch(state, context)
+  watchExpiries(state, context)
   const waitMs = Math.min(request.waitMs, waitMsMax)
   const listed = listedFor({ request, atMs }, changes, atMs, waitMs === 0 || state.waiting.size >= waitingMax)
   if (listed !== undefined) return context.send(request.replyTo, { ...listed, wallMs: context.wallMs() })
@@ -87,13 +87,13 @@ function take(state: State, request: ListChanges, context: ListerContext): void 
   listen(state, context)
 }
 
-function watch(state: State, context: ListerContext): void {
+function watchExpiries(state: State, context: ListerContext): void {
   if (state.isWatching || !context.resources.shared.changes.isOpen) return
   state.isWatching = true
   context.after(state.expiries.step(context) ? scanPauseMs : expiriesMs, { kind: 'expiries' })
 }
 
-function answer(state: State, waiting: Waiting, isDue: boolean, context: ListerContext): void {
+function answer(state: State, waiting: WaitingRequest, isDue: boolean, context: ListerContext): void {
   const { changes } = context.resources.shared
   const listed = listedFor(waiting, changes, context.now(), isDue)
   if (listed === undefined) return

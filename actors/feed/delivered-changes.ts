@@ -7,12 +7,12 @@ import { mergedBytes } from '../vnode/merged-bytes.ts'
 import type { Resolver } from '../vnode/vnode-protocol.ts'
 import type { Change, ChangeKind } from './feed-protocol.ts'
 
-/** How long changes are remembered at least, unless there are too many. */
+/** Minimum time for which changes are remembered, unless there are too many. */
 const halfMs = 5_000
-/** Memory of an entry besides key and record. */
+/** Memory that an entry uses in addition to its key and record. */
 const overheadBytes = 200
 
-/** What the consumer got last of a key. */
+/** The last change that the consumer received for a key. */
 type Delivered = Pick<Change, 'siblings' | 'op'>
 
 interface Half {
@@ -21,16 +21,17 @@ interface Half {
 }
 
 /**
- * Decides what the consumer of a feed gets of a key. It remembers for some seconds what it has delivered. So the changes of a key
- * stay in order, whichever replica reports them, and nothing is delivered again because another replica has it, too.
+ * Decides what the consumer of a feed receives for a key, and remembers each delivery for a few seconds. That keeps the changes
+ * to a key in order, whichever replica reports them. It also prevents a second delivery when another replica reports the same
+ * change.
  */
 export class DeliveredChanges {
   readonly #clock: { now(): number; wallMs(): number }
-  readonly #begunMs: number
+  readonly #startedMs: number
   #newer: Half
   #older: Half
   #bytes = 0
-  /** For each vnode id, the counter up to which all its versions were delivered, and the highest one that was. */
+  /** By vnode id: the counter up to which all versions were delivered, and (`#highest`) the highest counter delivered. */
   readonly #delivered = new Map<number, number>()
   readonly #highest = new Map<number, number>()
   /** Vnode ids that threads have used since this feed began. */
@@ -38,19 +39,19 @@ export class DeliveredChanges {
   readonly #isForeign: (vnode: number) => boolean
 
   /**
-   * @param marks of the position at which the feed begins
-   * @param isForeign whether a vnode id is of another datacenter, whose threads the feed does not follow
+   * @param marks the marks of the position at which the feed begins
+   * @param isForeign whether a vnode id belongs to another datacenter, whose threads the feed does not follow
    */
   constructor(
-    begunMs: number,
+    startedMs: number,
     marks: readonly number[],
     clock: { now(): number; wallMs(): number },
     isForeign: (vnode: number) => boolean
   ) {
     this.#isForeign = isForeign
     this.#clock = clock
-    this.#begunMs = begunMs
-    this.#newer = { changes: new Map(), sinceMs: begunMs }
+    this.#startedMs = startedMs
+    this.#newer = { changes: new Map(), sinceMs: startedMs }
     this.#older = this.#newer
     for (let at = 0; at < marks.length; at += 3) this.#delivered.set(marks[at]!, marks[at + 2]!)
   }
@@ -60,27 +61,27 @@ export class DeliveredChanges {
     return this.#older.sinceMs
   }
 
-  /** The versions that this vnode id minted have been delivered up to `counter`. */
+  /** Records that the versions minted by this vnode id have been delivered up to `counter`. */
   listed(vnode: number, counter: number): void {
     this.#present.add(vnode)
     this.#delivered.set(vnode, Math.max(counter, this.#delivered.get(vnode) ?? 0))
   }
 
-  /** Vnode ids of which a version was delivered or replaced, in whatever way. */
+  /** Vnode ids with at least one version that was delivered or replaced, from any source. */
   get vnodes(): Iterable<number> {
     return this.#highest.keys()
   }
 
-  /** The highest counter of a version of this vnode id that was delivered or replaced, in whatever way; 0 if there is none. */
+  /** The highest counter of this vnode id that was delivered or replaced, from any source; 0 if there is none. */
   highest(vnode: number): number {
     return this.#highest.get(vnode) ?? 0
   }
 
   /**
-   * @param record what a replica has of the key; empty if it has nothing, because the key was deleted long ago
-   * @param ageMs how long ago the record changed; 0: since this feed remembers
-   * @param wallMs the clock of the thread that reported the change, for values that it takes as expired
-   * @returns undefined if the consumer has it already
+   * @param record a replica's record of the key; empty if it has none, because the key was deleted long ago
+   * @param ageMs how long ago the record changed; 0 if that was within the time that this feed remembers
+   * @param wallMs the clock of the thread that reported the change, by which that thread considers values expired
+   * @returns undefined if the consumer already has the change
    */
   next(key: Key, record: Uint8Array, ageMs: number, resolver: Resolver, wallMs: number): Change | undefined {
     const last = this.#newer.changes.get(key) ?? this.#older.changes.get(key)
@@ -95,8 +96,8 @@ export class DeliveredChanges {
   }
 
   /**
-   * What a snapshot has of the key. A value is delivered in any case. A delete is not, and so not remembered: if the consumer has got
-   * a value since the snapshot began, the delete follows as a change.
+   * The change for a key in a snapshot. A value is always delivered. A delete is neither delivered nor remembered: if the
+   * consumer has received a value since the snapshot began, the delete follows as a regular change.
    */
   inSnapshot(key: Key, record: Uint8Array, resolver: Resolver): Change {
     const last = this.#newer.changes.get(key) ?? this.#older.changes.get(key)
@@ -108,9 +109,9 @@ export class DeliveredChanges {
   }
 
   /**
-   * Forgets the older half if it is time.
-   * @param bytesMax for both halves
-   * @returns whether it did
+   * Forgets the older half once the newer half is old enough or full.
+   * @param bytesMax limit for both halves together
+   * @returns whether the older half was forgotten
    */
   age(bytesMax: number): boolean {
     const nowMs = this.#clock.now()
@@ -140,23 +141,24 @@ export class DeliveredChanges {
 
   #mayBeRepeated(siblings: Siblings | undefined, op: ChangeKind, ageMs: number, isRemembered: boolean): boolean {
     const nowMs = this.#clock.now()
-    const hasForgotten = this.sinceMs > this.#begunMs && ageMs > nowMs - this.sinceMs
+    const hasForgotten = this.sinceMs > this.#startedMs && ageMs > nowMs - this.sinceMs
     if (hasForgotten || siblings === undefined) return true
-    const isOlder = ageMs >= nowMs - this.#begunMs
-    if (op === 'expire') return isOlder
+    const predatesFeed = ageMs >= nowMs - this.#startedMs
+    if (op === 'expire') return predatesFeed
     return siblings.versions.every(({ vnode, counter }) => {
       const delivered = this.#delivered.get(vnode)
-      // It may have come from another replica, so long ago that the feed has forgotten it.
+      // The version may have come from another replica, so long ago that the feed has forgotten it.
       if (!isRemembered && counter <= this.highest(vnode)) return true
-      // An earlier life of a thread may have sent it before this feed began.
+      // An earlier incarnation of a thread may have sent the version before this feed began.
       return (
-        (delivered !== undefined && counter <= delivered) || (!this.#present.has(vnode) && (isOlder || !this.#isForeign(vnode)))
+        (delivered !== undefined && counter <= delivered) ||
+        (!this.#present.has(vnode) && (predatesFeed || !this.#isForeign(vnode)))
       )
     })
   }
 }
 
-/** @returns the bytes that were delivered last if the record adds nothing */
+/** @returns the merged record; the very bytes that were last delivered if the record adds nothing */
 function mergedWith(last: Delivered | undefined, record: Uint8Array, resolver: Resolver): Uint8Array {
   if (last === undefined || last.siblings.length === 0) return record
   const merged = mergedBytes(last.siblings, record, resolver)

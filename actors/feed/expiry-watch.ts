@@ -9,23 +9,23 @@ import type { StoreResources } from '../vnode/store-resources.ts'
 
 type WatchContext = Pick<Context<never, StoreResources>, 'resources' | 'now' | 'wallMs'>
 
-/** Records that one step of a scan looks at. */
+/** Maximum number of records that one step of a scan reads. */
 const scannedMax = 500
-/** A new scan begins this long before the keys that are held run out. */
+/** A new scan starts this long before the tracked keys run out: see `Expiries.horizonMs`. */
 const aheadMs = 60_000
 
 /**
- * Lists the expiry of values as a change. No write tells of it, so the records of the thread are scanned once for values that will
- * expire, and new ones are added as they are written.
+ * Lists the expiry of a value as a change. No write announces an expiry, so the thread's records are scanned once for values that
+ * will expire. New values are added as they are written.
  */
 export class ExpiryWatch {
-  /** Partitions that the scan still has to read, and the last key of the first one. */
+  /** Partitions that the scan still has to read, and (`#after`) the last key read from the first of them. */
   #partitions: number[] = []
   #after: Key | undefined = undefined
   #scans = -1
-  /** What expired earlier was listed before the scan began. */
+  /** Values that expired up to this time were listed before the scan began. */
   #sinceMs = 0
-  /** Keys that have been due since the scan began, up to `limits.expiriesHeld`. The scan need not list them again. */
+  /** Keys that have come due since the scan began, up to `limits.expiriesHeld`. The scan need not list them again. */
   readonly #due = new Set<Key>()
 
   /** Lists what has expired, and continues the scan. @returns whether to call it again soon, because there is more to read */
@@ -35,7 +35,7 @@ export class ExpiryWatch {
     const nowMs = context.wallMs()
     for (const [key, partition] of changes.expiries.take(nowMs)) {
       if (this.#partitions.length > 0 && this.#due.size < limits.expiriesHeld) this.#due.add(key)
-      this.#look(key, partition, nowMs, context)
+      this.#checkKey(key, partition, nowMs, context)
     }
     if (this.#scans !== changes.scansWanted || changes.expiries.horizonMs < nowMs + aheadMs) {
       this.#scans = changes.scansWanted
@@ -45,12 +45,12 @@ export class ExpiryWatch {
       this.#sinceMs = wholeSecond(nowMs)
       this.#due.clear()
     }
-    const isMore = this.#scan(nowMs, context)
-    if (!isMore) this.#due.clear()
-    return isMore
+    const hasMore = this.#scan(nowMs, context)
+    if (!hasMore) this.#due.clear()
+    return hasMore
   }
 
-  #look(key: Key, partition: number, nowMs: number, context: WatchContext): void {
+  #checkKey(key: Key, partition: number, nowMs: number, context: WatchContext): void {
     const { store, shared } = context.resources
     try {
       const record = store.read(partition, key)
@@ -77,7 +77,7 @@ export class ExpiryWatch {
       const expiresMs = expiryOf(versions.filter(({ tombstone }) => !tombstone))
       if (!Number.isFinite(expiresMs)) continue
       if (expiresMs > nowMs) resources.shared.changes.expiries.add(partition, key, expiresMs)
-      else if (expiresMs > this.#sinceMs && !this.#due.has(key)) this.#look(key, partition, nowMs, context)
+      else if (expiresMs > this.#sinceMs && !this.#due.has(key)) this.#checkKey(key, partition, nowMs, context)
     }
     this.#after = next
     if (next === undefined) this.#partitions.shift()

@@ -3,19 +3,21 @@ import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Change, ChangesPulled } from './feed-protocol.ts'
 
-/** A member that has not asked for this long has ended. Others get its changes. */
+/** A member that has not pulled for this long is considered gone. Its changes go to the other members. */
 export const memberMsMax = 10_000
-/** Keys are divided into this many slots. All changes of a slot go to one member at a time, so those of a key stay in order. */
+/**
+ * Keys are divided into this many slots. All changes of a slot go to one member at a time, so the changes to a key stay in order.
+ */
 const slots = 256
-/** Changes in one reply. A member has to handle them in less than `memberMsMax`. */
-const givenMax = 100
-/** Changes that members have and not confirmed. The group reads no further then. */
-const openMax = 10_000
+/** Maximum number of changes in one reply. A member has to handle them in less than `memberMsMax`. */
+const replyChangesMax = 100
+/** Maximum number of unconfirmed changes. At this limit, the group stops reading. */
+const unconfirmedMax = 10_000
 
-/** Changes that the feed has given to the group together. */
+/** Changes that the feed handed to the group in one reply. */
 interface Part {
   readonly position: string
-  /** Changes that no member has confirmed yet. */
+  /** Number of changes that no member has confirmed yet. */
   left: number
 }
 
@@ -28,7 +30,7 @@ interface Assigned {
 interface Member {
   readonly name: string
   seenMs: number
-  /** Changes for its next reply, and those of the last one. */
+  /** Changes for the member's next reply, and (`given`) those in its last reply. */
   waiting: Assigned[]
   given: Assigned[]
   /** Number of the last reply. */
@@ -38,32 +40,34 @@ interface Member {
 }
 
 /**
- * Consumers of one name that share the changes of a bucket. A member confirms its changes with its next request. The position of
- * the group is where all changes before were confirmed, so any member can continue the group elsewhere.
+ * Consumers that share the changes of a bucket under one group name. A member confirms its changes with its next request. All
+ * changes before the group's position are confirmed, so any member can resume the group on another host.
  */
 export class FeedGroup {
   readonly #members = new Map<string, Member>()
   readonly #parts: Part[] = []
-  /** The member that has changes of a slot, and how many. Another one gets the slot only when none are left. */
+  /**
+   * For each slot, the member that holds its changes, and how many. The slot can move to another member only when none are left.
+   */
   readonly #holders: ({ readonly member: Member; count: number } | undefined)[] = Array.from({ length: slots })
   #position: string
-  #open = 0
+  #unconfirmed = 0
 
   constructor(position: string) {
     this.#position = position
   }
 
-  /** Whether the group knows where it begins. */
+  /** Whether the group has its starting position. */
   get hasBegun(): boolean {
     return this.#position !== ''
   }
 
   get isFull(): boolean {
-    return this.#open >= openMax
+    return this.#unconfirmed >= unconfirmedMax
   }
 
   /**
-   * A member asks for changes, and confirms those that it got before.
+   * Handles a member's request for changes, which also confirms the changes in its last reply.
    * @param seen number of the last reply that it received; 0 if there was none
    */
   asks(name: string, seen: number, nowMs: number): void {
@@ -71,15 +75,15 @@ export class FeedGroup {
     member.seenMs = nowMs
     if (seen === member.number) this.#confirm(member.given)
     // The last reply was lost, or the member has started over.
-    else member.waiting = [...member.given.map(repeated), ...member.waiting]
+    else member.waiting = [...member.given.map(markRepeated), ...member.waiting]
     member.given = []
   }
 
-  /** Divides changes among the members. There has to be one. */
+  /** Divides changes among the members. The group must have at least one member. */
   take({ gap, changes, isCurrent, position }: ChangesPulled): void {
     const part: Part = { position, left: changes.length }
     this.#parts.push(part)
-    this.#open += changes.length
+    this.#unconfirmed += changes.length
     for (const member of this.#members.values()) {
       member.gap ??= gap
       member.isCurrent ||= isCurrent
@@ -88,7 +92,7 @@ export class FeedGroup {
     this.#advance()
   }
 
-  /** Whether the member's next reply has something to say. The first one gives it the position. */
+  /** Whether there is anything to send to the member. Its first reply is always sent, since it carries the position. */
   hasNews(name: string): boolean {
     const member = this.#members.get(name)
     if (member === undefined || !this.hasBegun) return false
@@ -102,7 +106,7 @@ export class FeedGroup {
     let count = 0
     for (const { change } of member.waiting) {
       bytes += change.key.length + change.siblings.length
-      if (count === givenMax || (count > 0 && bytes > limits.feedPageBytes)) break
+      if (count === replyChangesMax || (count > 0 && bytes > limits.feedPageBytes)) break
       count++
     }
     member.given = member.waiting.splice(0, count)
@@ -116,13 +120,16 @@ export class FeedGroup {
     return { kind: 'changes-pulled', gap, changes, isCurrent: isCurrent && isLast, position, positionWithin: position, number }
   }
 
-  /** Gives the changes of members that have ended to others. @returns whether any member is left */
+  /**
+   * Removes members that are gone, and reassigns their changes.
+   * @returns whether any member is left
+   */
   expire(nowMs: number): boolean {
     for (const [name, member] of this.#members) {
       if (nowMs - member.seenMs < memberMsMax) continue
       this.#members.delete(name)
       if (this.#members.size === 0) return false
-      const left = [...member.given.map(repeated), ...member.waiting]
+      const left = [...member.given.map(markRepeated), ...member.waiting]
       for (const { slot } of left) this.#release(slot)
       for (const assigned of left) this.#assign(assigned)
     }
@@ -154,7 +161,7 @@ export class FeedGroup {
   }
 
   #confirm(confirmed: readonly Assigned[]): void {
-    this.#open -= confirmed.length
+    this.#unconfirmed -= confirmed.length
     for (const { slot, part } of confirmed) {
       part.left--
       this.#release(slot)
@@ -176,6 +183,6 @@ function slotOf(key: Key): number {
   return hash32(Buffer.from(key, 'latin1'), 1) % slots
 }
 
-function repeated(assigned: Assigned): Assigned {
+function markRepeated(assigned: Assigned): Assigned {
   return { ...assigned, change: { ...assigned.change, isRepeated: true } }
 }

@@ -2,18 +2,18 @@ import type { Address, Message } from '../../bus/bus.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import type { Resolver } from '../vnode/vnode-protocol.ts'
 
-/** What a feed uses of its host. */
+/** What a feed needs from its host. */
 export interface FeedPorts {
-  /** Monotonic milliseconds, and those since 1970. */
+  /** `now` is monotonic and `wallMs` counts from 1970, both in milliseconds. */
   now(): number
   wallMs(): number
   view(): RingView
   resolverOf(bucket: string): Resolver
-  /** Whether the owners of a key vote on its value, so that a single record does not tell it. */
+  /** Whether the owners of a key vote on its value, so that a single record does not determine it. */
   isConsistent(bucket: string): boolean
   /**
    * Sends a request to an actor. `replyTo` is added.
-   * @param answered gets the reply once; undefined if there was none in time
+   * @param answered called once with the reply, or with undefined if none arrived in time
    */
   ask<R extends Message>(to: Address, request: Message, timeoutMs: number, answered: (reply: R | undefined) => void): void
   after(delayMs: number, run: () => void): void
@@ -24,7 +24,7 @@ export interface FeedPorts {
 
 export interface FeedFigures {
   readonly delivered: { add(by?: number): void }
-  /** Records that were read, because no replica sent them in time. */
+  /** Counts the records that the feed had to read, because no replica sent them in time. */
   readonly read: { add(by?: number): void }
   readonly gaps: { add(by?: number): void }
 }

@@ -3,27 +3,27 @@ import { type Address, addressOf, type Ref, type ThreadAddress } from '../../bus
 import type { Key } from '../../model/key.ts'
 
 /**
- * Handled by the change lister of a data thread: asks for what has changed there in a bucket. The reply is `changes-listed`, as
- * soon as there is something to say, or after `waitMs`.
+ * Handled by the change lister of a data thread: asks for that thread's changes in a bucket. The reply is `changes-listed`, sent
+ * as soon as there is something to report, or after `waitMs`.
  */
 export interface ListChanges {
   readonly kind: 'list-changes'
-  /** All keys that begin like this: the bucket, and a prefix. */
+  /** Selects the keys that start with this: the bucket, then a key prefix. */
   readonly prefix: Key
-  /** Vnode id of the thread when it last replied; 0 for the first time. Its changes are then listed from now on. */
+  /** Vnode id in the thread's last reply. 0 in the first request, which lists changes from now on. */
   readonly vnode: number
-  /** Where the last reply ended: for versions that were minted there, and for those merged from other replicas. */
+  /** Where the last reply ended, for versions that the thread minted and for those that it merged from other replicas. */
   readonly minted: number
   readonly merged: number
   /** Whether to list merged versions, too. */
   readonly isMerging: boolean
   /**
-   * Flat list `[vnode, from, recent, to, …]`: what the asker has of each thread, so that no replica has to repeat it. It has all
-   * versions above `from` and up to `to`, and still remembers those above `recent`. In the first request, the marks of a position:
-   * `[vnode, from, to, …]`.
+   * Flat list `[vnode, from, recent, to, …]`: what the feed has from each thread, so that no replica has to repeat it. The feed
+   * has all versions above `from` and up to `to`, and still remembers those above `recent`. The first request carries the marks
+   * of a position instead: `[vnode, from, to, …]`.
    */
   readonly known: readonly number[]
-  /** How long ago the asker began, and since when it remembers what it has delivered. */
+  /** How long ago the feed began, and (`rememberedMs`) how far back it remembers what it has delivered. */
   readonly begunMs: number
   readonly rememberedMs: number
   readonly waitMs: number
@@ -35,25 +35,25 @@ export interface ChangesListed {
   readonly vnode: number
   readonly minted: number
   readonly merged: number
-  /** The list has every change with a higher number. */
+  /** The list contains every change with a number above this one. */
   readonly from: number
-  /** How long ago the list began or was interrupted, if that was after the last reply. Undefined: nothing is missing. */
+  /** How long ago the list began or was interrupted, if that was after the last reply. Undefined if nothing is missing. */
   readonly brokenMs: number | undefined
-  /** Whether there is more to list at once. */
+  /** Whether more changes can be listed right away. */
   readonly isMore: boolean
-  /** Records that were minted since the asker remembers, each with its key. */
+  /** Records that were minted within the time that the feed remembers, and their keys. */
   readonly keys: readonly Key[]
   readonly records: readonly Uint8Array[]
-  /** How long ago the first of them was minted. */
+  /** How long ago the oldest of these records was minted. */
   readonly oldestMs: number
-  /** Keys whose records the asker has to read, and how long ago each changed. */
+  /** Keys whose records the feed has to read, and how long ago each changed. */
   readonly others: readonly Key[]
   readonly agesMs: readonly number[]
-  /** Milliseconds since 1970 by the thread's clock, by which it takes values as expired. */
+  /** The thread's wall clock, in milliseconds since 1970. The thread uses it to decide which values have expired. */
   readonly wallMs: number
 }
 
-/** `vnode` in the first request of a feed that continues from a position. The thread looks for its mark among the `known`. */
+/** The `vnode` in the first request of a feed that resumes from a position. The thread then looks for its mark in `known`. */
 export const resumed = -1
 
 /**
@@ -65,12 +65,12 @@ export interface PullChanges {
   readonly bucket: string
   /** Prefix of the keys, one character per byte. */
   readonly prefix: string
-  /** The position of the last reply. '' to begin now, `first` for a snapshot of all keys and then their changes. */
+  /** The position of the last reply. Use '' to start now, or `first` for a snapshot of all keys followed by their changes. */
   readonly since: string
   readonly waitMs: number
   /** Set if several consumers share the changes. */
   readonly share?: FeedShare | undefined
-  /** Who asks, for the limit of open feeds. Set by doors that do not count them; earlier releases ignore it. */
+  /** Name of the client, for the limit on open feeds. Set by doors that do not count feeds; earlier releases ignore it. */
   readonly client?: string | undefined
   readonly replyTo: Ref<ChangesPulled | Refused>
 }
@@ -78,7 +78,7 @@ export interface PullChanges {
 export interface FeedShare {
   readonly group: string
   readonly member: string
-  /** Number of the last reply that the member got; 0: none. The request confirms its changes. */
+  /** Number of the last reply that the member received, or 0. The request confirms the changes in that reply. */
   readonly seen: number
 }
 
@@ -91,24 +91,24 @@ export interface Change {
   readonly op: ChangeKind
   /** Encoded siblings of the key after the change; empty if it was deleted long ago. */
   readonly siblings: Uint8Array
-  /** Whether the consumer may have got this change before. */
+  /** Whether the consumer may have received this change before. */
   readonly isRepeated: boolean
 }
 
 export interface ChangesPulled {
   readonly kind: 'changes-pulled'
   /**
-   * Set if changes before these cannot be replayed. Snapshots of all keys follow, and then `isCurrent`: a key that did not come is
-   * gone.
+   * Set if earlier changes cannot be replayed. A snapshot of all keys follows, ending with `isCurrent`. A key that is not in the
+   * snapshot no longer exists.
    */
   readonly gap: string | undefined
   readonly changes: readonly Change[]
-  /** Whether a snapshot has been delivered completely with these changes. */
+  /** Whether these changes complete a snapshot. */
   readonly isCurrent: boolean
-  /** Where to continue after all of these changes, and after only some of them. */
+  /** Where to resume after handling all of these changes, and (`positionWithin`) after handling only some of them. */
   readonly position: string
   readonly positionWithin: string
-  /** Number of this reply to a member of a group. */
+  /** Sequence number of this reply, if it goes to a member of a group. */
   readonly number?: number | undefined
 }
 

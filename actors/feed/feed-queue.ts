@@ -3,13 +3,13 @@ import { limits } from '../../model/limits.ts'
 import { uidOf } from '../../model/version-vector.ts'
 import type { Change, ChangesPulled } from './feed-protocol.ts'
 
-/** Where the consumer stands at one thread: see `FeedPosition.marks`. */
+/** The consumer's position in one thread's changes: see `FeedPosition.marks`. */
 export type Mark = readonly [vnode: number, from: number, to: number]
 
-/** Changes that are delivered together, and what the consumer has after them. */
+/** Changes that are delivered together, and the consumer's position after them. */
 export interface Batch {
   readonly changes: readonly Change[]
-  /** Why the feed starts over with these changes; undefined: it does not. */
+  /** Why the feed starts over with these changes; undefined if it does not. */
   readonly gap: string | undefined
   /** Whether a snapshot ends with these changes. */
   readonly isCurrent: boolean
@@ -19,26 +19,26 @@ export interface Batch {
 
 const changeOverheadBytes = 64
 /**
- * Sets a position within a reply apart from the one at its end. They may have equal marks, and the host would take a consumer that
- * has only some of the changes for one that has all. No thread has this vnode id.
+ * Distinguishes a position within a reply from the one at its end. Their marks may be equal, and the host would then mistake a
+ * consumer that has only some of the changes for one that has all. No thread has this vnode id.
  */
-const within: Mark = [0, 0, 1]
+const withinMark: Mark = [0, 0, 1]
 
-/** Changes that wait for their consumer. The feed reads no further while it is full. */
+/** Changes that are waiting for their consumer. The feed stops reading while the queue is full. */
 export class FeedQueue {
   readonly #place: string
   #batches: Batch[] = []
   #bytes = 0
-  /** Where the consumer stands after the last reply. */
+  /** The consumer's position after the last reply. */
   readonly #marks = new Map<number, Mark>()
   #snapshot: SnapshotPlace | undefined
 
-  /** @param place what positions belong to: see `encodePosition` */
+  /** @param place the cluster and bucket that positions belong to: see `encodePosition` */
   constructor(place: string, { marks, snapshot }: FeedPosition) {
     this.#place = place
     this.#snapshot = snapshot
     for (let at = 0; at < marks.length; at += 3)
-      if (marks[at] !== within[0]) this.#marks.set(marks[at]!, [marks[at]!, marks[at + 1]!, marks[at + 2]!])
+      if (marks[at] !== withinMark[0]) this.#marks.set(marks[at]!, [marks[at]!, marks[at + 1]!, marks[at + 2]!])
   }
 
   get isEmpty(): boolean {
@@ -53,7 +53,7 @@ export class FeedQueue {
   add(batch: Batch): void {
     const { changes, isCurrent, marks, snapshot } = batch
     let { gap } = batch
-    if (changes.length === 0 && gap === undefined && !isCurrent) return this.#passed(marks)
+    if (changes.length === 0 && gap === undefined && !isCurrent) return this.#advanceMarks(marks)
     let from = 0
     let bytes = 0
     for (const [at, change] of changes.entries()) {
@@ -70,15 +70,15 @@ export class FeedQueue {
     this.#push({ changes: from === 0 ? changes : changes.slice(from), gap, isCurrent, marks, snapshot })
   }
 
-  /** Forgets the marks of vnode ids that this host does not use any more. */
+  /** Forgets the marks of vnode ids that the host with this uid no longer uses. */
   retain(uid: number, vnodes: ReadonlySet<number>): void {
     for (const vnode of this.#marks.keys()) if (uidOf(vnode) === uid && !vnodes.has(vnode)) this.#marks.delete(vnode)
   }
 
   /**
    * The next changes for the consumer. A gap comes first in a reply, and the end of a snapshot last.
-   * @param highest the highest counter of a version of this vnode id that was delivered; it may have come from another replica
-   * @param delivered vnode ids of which versions were delivered. Some have no mark yet: other replicas had these versions
+   * @param highest returns the highest delivered counter of a vnode id; that version may have come from another replica
+   * @param delivered vnode ids with delivered versions. Some have no mark yet, because their versions came from other replicas
    */
   take(highest: (vnode: number) => number, delivered: readonly number[] = []): ChangesPulled {
     const changes: Change[] = []
@@ -106,8 +106,8 @@ export class FeedQueue {
       .sort(([a], [b]) => a - b)
     const position = encodePosition({ marks: marks.flat(), snapshot: this.#snapshot }, this.#place)
     if (changes.length < 2) return { kind: 'changes-pulled', gap, changes, isCurrent, position, positionWithin: position }
-    // A consumer that has only some of the changes gets all of them again, marked.
-    const marksWithin = [within, ...marks].flatMap(([vnode, from, to]) => {
+    // A consumer that has only some of the changes gets all of them again, marked as repeated.
+    const marksWithin = [withinMark, ...marks].flatMap(([vnode, from, to]) => {
       const old = before.get(vnode)
       return [vnode, Math.min(old?.[1] ?? 0, from), to]
     })
@@ -116,8 +116,8 @@ export class FeedQueue {
     return { kind: 'changes-pulled', gap, changes, isCurrent, position, positionWithin }
   }
 
-  /** The feed has read on without finding a change. */
-  #passed(marks: readonly Mark[]): void {
+  /** Advances the marks when the feed has read further without finding a change. */
+  #advanceMarks(marks: readonly Mark[]): void {
     const last = this.#batches.at(-1)
     if (last === undefined) for (const mark of marks) this.#marks.set(mark[0], mark)
     else this.#batches[this.#batches.length - 1] = { ...last, marks: [...last.marks, ...marks] }

@@ -3,58 +3,58 @@ import { partitionOf, positionOf, type Key } from '../../model/key.ts'
 import { coordinatorAddressOf, type HostView, isReachable } from '../ring/ring-view.ts'
 import type { FeedPorts } from './feed-ports.ts'
 
-const readMs = 1_000
-const againMs = 100
-const againMsMax = 1_000
-/** After this many attempts, a single replica is enough: the others are away. */
+const readTimeoutMs = 1_000
+const retryMs = 100
+const retryMsMax = 1_000
+/** After this many attempts, a single replica is enough: the others are assumed to be unreachable. */
 const quorumAttempts = 3
 
 /**
- * Reads the current records of keys. The coordinator is on the host that reported the change, so that its own replica is among
- * those that are read.
+ * Reads the current records of keys. Uses a coordinator on the host that reported the change, so that the read includes that
+ * host's replica.
  */
 export class FeedReads {
   readonly #ports: FeedPorts
-  #isOver = false
+  #hasEnded = false
 
   constructor(ports: FeedPorts) {
     this.#ports = ports
   }
 
-  /** The feed has ended: reads in flight come to nothing. */
+  /** Call when the feed ends. The results of reads in flight are dropped. */
   end(): void {
-    this.#isOver = true
+    this.#hasEnded = true
   }
 
-  /** @param done gets the records in the order of the keys; empty if there is none */
+  /** @param done receives the records in the order of the keys; a record is empty if its key has none */
   read(keys: readonly Key[], host: string, done: (records: readonly Uint8Array[]) => void): void {
     const records: Uint8Array[] = []
     let left = keys.length
     if (left === 0) return done(records)
     this.#ports.figures.read.add(left)
     for (const [at, key] of keys.entries()) {
-      this.#one(key, host, 1, record => {
+      this.#readOne(key, host, 1, record => {
         records[at] = record
         if (--left === 0) done(records)
       })
     }
   }
 
-  #one(key: Key, host: string, attempt: number, done: (record: Uint8Array) => void): void {
+  #readOne(key: Key, host: string, attempt: number, done: (record: Uint8Array) => void): void {
     const to = this.#coordinatorOf(key, host, attempt)
     const options: GetRequest['options'] = attempt > quorumAttempts ? { replicas: 1 } : { level: 'quorum' }
-    const again = (): void => {
-      if (this.#isOver) return
-      this.#ports.after(Math.min(againMsMax, againMs * attempt), () => {
-        if (!this.#isOver) this.#one(key, host, attempt + 1, done)
+    const retry = (): void => {
+      if (this.#hasEnded) return
+      this.#ports.after(Math.min(retryMsMax, retryMs * attempt), () => {
+        if (!this.#hasEnded) this.#readOne(key, host, attempt + 1, done)
       })
     }
-    if (to === undefined) return again()
-    const request = { kind: 'get', key, options, hops: 0, timeoutMs: readMs } as const
-    this.#ports.ask<GetReply>(coordinatorAddressOf(to, this.#partitionOf(key)), request, readMs, reply => {
-      if (this.#isOver) return
+    if (to === undefined) return retry()
+    const request = { kind: 'get', key, options, hops: 0, timeoutMs: readTimeoutMs } as const
+    this.#ports.ask<GetReply>(coordinatorAddressOf(to, this.#partitionOf(key)), request, readTimeoutMs, reply => {
+      if (this.#hasEnded) return
       if (reply?.kind === 'got') done(reply.siblings)
-      else again()
+      else retry()
     })
   }
 

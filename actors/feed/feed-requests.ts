@@ -9,11 +9,11 @@ interface Request {
   readonly answered: (reply: Message | undefined) => void
 }
 
-/** The requests of all feeds of one server. */
+/** The requests in flight for all feeds of one server. */
 export class FeedRequests {
   readonly #context: Context
   readonly #waiting = new IdTable<Request>()
-  #last = 0
+  #lastId = 0
 
   constructor(context: Context) {
     this.#context = context
@@ -23,14 +23,14 @@ export class FeedRequests {
     return this.#waiting.size
   }
 
-  /** @param answered gets the reply once; undefined if there was none in time */
+  /** @param answered called once with the reply, or with undefined if none arrived in time */
   ask(to: Address, request: Message, timeoutMs: number, answered: (reply: Message | undefined) => void): void {
-    const id = ++this.#last
+    const id = ++this.#lastId
     this.#waiting.set(id, { id, to: threadOf(to), deadlineMs: this.#context.now() + timeoutMs, answered })
     this.#context.send(refTo<Message>(to), { ...request, replyTo: this.#context.replyRef(id) }, timeoutMs)
   }
 
-  /** @param reply undefined: the request was not handled */
+  /** @param reply undefined if the request was not handled */
   answered(id: number, reply: Message | undefined): void {
     const request = this.#waiting.get(id)
     if (request === undefined) return

@@ -30,14 +30,14 @@ export type FeedServerMessage =
   | Page
   /** From itself: look for requests that have waited long enough, and for feeds without a consumer. */
   | { readonly kind: 'tick' }
-  /** From itself: something that a feed wanted to do later. */
+  /** From itself: run a callback that a feed has scheduled. */
   | { readonly kind: 'later'; readonly id: number }
 
 interface Feed {
   readonly session: FeedSession
   readonly client: string | undefined
   readonly prefix: Key
-  /** Where its consumer stands. With its next request, it comes back to this feed. */
+  /** The consumer's position. A request with this position is matched to this feed. */
   position: string
   pull: { readonly replyTo: PullChanges['replyTo']; readonly waitMs: number } | undefined
   pulledMs: number
@@ -58,7 +58,7 @@ interface State {
   view: RingView | undefined
   buckets: BucketTable
   isActive: boolean
-  /** It stays active at least until then. */
+  /** The server stays active at least until this time. */
   activeMs: number
   renewMs: number
 }
@@ -67,11 +67,11 @@ type ServerContext = Context<FeedServerMessage, StoreResources>
 
 const tickMs = 100
 /**
- * A consumer that asks for nothing for this long does not count as a watcher, and its feed makes room for others. It can continue all
- * the same.
+ * A consumer that has not pulled for this long no longer counts as a watcher, and its feed may be closed to make room for others.
+ * The consumer can still resume later.
  */
 const goneMs = 5_000
-/** How long a new feed waits for the threads of the cluster, whatever its consumer asks for. */
+/** Minimum time that a new feed waits for the threads of the cluster, even if its consumer asks for a shorter wait. */
 const beginMsMin = 5_000
 const notKnown = fault('unavailable', 'this host does not know the cluster yet: try again in a moment')
 
@@ -79,8 +79,8 @@ const malformed = fault(
   'bad_request',
   'the request for changes is malformed: send a bucket, a prefix, a position and a time to wait'
 )
-const noToken = fault('bad_request', 'the name of a group and of a member has 1 to 64 of A-Z a-z 0-9 _ -')
-/** One character for each byte. */
+const badGroupName = fault('bad_request', 'the name of a group and of a member has 1 to 64 of A-Z a-z 0-9 _ -')
+/** Matches a binary string, which has one character per byte. */
 const binary = /^[\0-\xff]*$/
 const notHere = fault('bad_request', 'the position names a partition that this cluster does not have: start without one')
 
@@ -115,9 +115,9 @@ export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreRes
         return pull(state, message, context)
       case 'cluster':
         state.cluster = message.cluster.id
-        return takeRing(state, message, context)
+        return applyRing(state, message, context)
       case 'ring':
-        return takeRing(state, message, context)
+        return applyRing(state, message, context)
       case 'tick':
         return tick(state, context)
       case 'later': {
@@ -172,8 +172,8 @@ function portsOf(state: () => State, context: ServerContext): FeedPorts {
 }
 
 function pull(state: State, message: PullChanges, context: ServerContext): void {
-  const wrong = termsFault(message)
-  if (wrong !== undefined) return refuse(message.replyTo, wrong, context)
+  const invalid = requestFault(message)
+  if (invalid !== undefined) return refuse(message.replyTo, invalid, context)
   activate(state, context)
   if (state.cluster === undefined || state.view === undefined) {
     if (state.early.length >= limits.feedsMax) return refuse(message.replyTo, notKnown, context)
@@ -202,15 +202,15 @@ function pullShare(state: State, message: PullChanges, { group, member, seen }: 
   feed.pull(member, seen, { replyTo, untilMs: nowMs + Math.min(waitMs, memberMsMax / 2) }, nowMs)
 }
 
-/** Requests may come from any client. */
-function termsFault({ bucket, prefix, since, waitMs, share }: PullChanges): Fault | undefined {
-  if (share !== undefined && !(isToken(share.group) && isToken(share.member) && Number.isInteger(share.seen))) return noToken
+/** Validates a request, since it may come from any client. */
+function requestFault({ bucket, prefix, since, waitMs, share }: PullChanges): Fault | undefined {
+  if (share !== undefined && !(isToken(share.group) && isToken(share.member) && Number.isInteger(share.seen))) return badGroupName
   if (typeof since !== 'string' || !Number.isInteger(waitMs) || waitMs < 0) return malformed
   if (typeof prefix !== 'string' || prefix.length > limits.keyBytesMax || !binary.test(prefix)) return malformed
   return typeof bucket === 'string' ? bucketFault(bucket) : malformed
 }
 
-/** The feed that gave out this position, if it is here and still at it; otherwise a new one that continues from there. */
+/** The feed that issued this position, if it is on this thread and has not moved on. Otherwise a new feed that resumes there. */
 function feedOf(state: State, message: PullChanges, context: ServerContext): Feed | Fault {
   const { bucket, prefix, since } = message
   const start = `${bucket}\0${prefix}` as Key
@@ -223,7 +223,7 @@ function feedOf(state: State, message: PullChanges, context: ServerContext): Fee
   return feed
 }
 
-/** Checked before a feed begins. All feeds with one prefix are on the same thread, so it enforces the whole limit. */
+/** Checked before a feed begins. All feeds with one prefix are on the same thread, so that thread enforces the whole limit. */
 function watchersFault(state: State, message: PullChanges, context: ServerContext): Fault | undefined {
   const { defaults, watchersMax: ofClient = 0 } = context.resources.settings
   const { watchers: ofBucket = 0 } = propertiesOf(state.buckets, message.bucket, defaults)
@@ -278,7 +278,7 @@ function refuse(to: PullChanges['replyTo'] | undefined, why: Fault, context: Ser
   if (to !== undefined) context.send<Refused>(to, { kind: 'refused', fault: why, epoch: '' })
 }
 
-function takeRing(state: State, { view, table }: Pick<RingNews, 'view' | 'table'>, context: ServerContext): void {
+function applyRing(state: State, { view, table }: Pick<RingNews, 'view' | 'table'>, context: ServerContext): void {
   if (isOutdated(view, state.view)) return
   state.view = view
   state.buckets = table
@@ -289,7 +289,7 @@ function takeRing(state: State, { view, table }: Pick<RingNews, 'view' | 'table'
   for (const message of early) pull(state, message, context)
 }
 
-/** The server does nothing until the first consumer comes, and again after the last one has gone. */
+/** Starts the ticks. The server is idle until the first consumer arrives, and again after the last one has left. */
 function activate(state: State, context: ServerContext): void {
   if (state.isActive) return
   state.isActive = true

@@ -13,61 +13,62 @@ import { FeedSnapshot } from './feed-snapshot.ts'
 import { areAllBroken, FeedSource, isCovered } from './feed-source.ts'
 
 export interface FeedStart {
-  /** All keys that begin like this: the bucket, and a prefix. */
+  /** Selects the keys that start with this: the bucket, then a key prefix. */
   readonly prefix: Key
-  /** What positions belong to: see `encodePosition`. */
+  /** The cluster and bucket that positions belong to: see `encodePosition`. */
   readonly place: string
-  /** Undefined: begin now. */
+  /** The position to resume from; undefined to start now. */
   readonly from: FeedPosition | undefined
   /** Whether to begin with a snapshot of all keys. */
   readonly isFirst: boolean
 }
 
-/** How long a thread waits until it answers that nothing has changed. With many threads, each is asked less often. */
+/** How long a thread waits before it answers that nothing has changed. With many threads, each is asked less often. */
 const listMsMin = 250
 const listMsPerThread = 10
 const graceMs = 1_000
 /** Pause before a thread that did not answer is asked again. */
-const awayMs = 500
+const retryMs = 500
 
 const gapText = 'the changes since that position are not known any more'
 
 /**
- * One consumer's feed. It follows the change lists of all data threads. Each new version comes from the thread that minted it, and
- * the other replicas report what the feed does not have, so nothing that a quorum acknowledged depends on one host.
+ * One consumer's feed. It follows the change lists of all data threads. Each new version comes from the thread that minted it,
+ * and the other replicas report what the feed is missing. So the delivery of a write that a quorum acknowledged never depends on
+ * a single host.
  * @see docs/decisions/0032-change-feeds.md
  */
 export class FeedSession {
   readonly #ports: FeedPorts
   readonly #start: FeedStart
-  readonly #begunMs: number
+  readonly #startedMs: number
   readonly #queue: FeedQueue
   readonly #reads: FeedReads
   readonly #scan: FeedSnapshot
   readonly #delivered: DeliveredChanges
   readonly #sources = new Map<string, FeedSource>()
-  /** Vnode ids of threads that have another one now. */
+  /** Vnode ids that their threads have replaced with new ones. */
   readonly #ended = new Set<number>()
   #snapshot: SnapshotPlace | undefined
   #isScanning = false
   #isReady = false
   /** Whether the consumer has its first position. */
-  #isBegun: boolean
+  #hasPosition: boolean
   #gap: string | undefined = undefined
-  #isOver = false
+  #hasEnded = false
   /** Called once, as soon as there are changes. */
-  #waiting: (() => void) | undefined = undefined
+  #onNews: (() => void) | undefined = undefined
 
   constructor(start: FeedStart, ports: FeedPorts) {
     this.#start = start
     this.#ports = ports
-    this.#begunMs = ports.now()
-    this.#isBegun = start.from !== undefined
+    this.#startedMs = ports.now()
+    this.#hasPosition = start.from !== undefined
     this.#snapshot = start.isFirst ? { partition: 0, after: undefined } : start.from?.snapshot
     this.#queue = new FeedQueue(start.place, start.from ?? { marks: [], snapshot: this.#snapshot })
     this.#reads = new FeedReads(ports)
     this.#scan = new FeedSnapshot(start.prefix, ports)
-    this.#delivered = new DeliveredChanges(this.#begunMs, start.from?.marks ?? [], ports, vnode => this.#isForeign(vnode))
+    this.#delivered = new DeliveredChanges(this.#startedMs, start.from?.marks ?? [], ports, vnode => this.#isForeign(vnode))
     this.follow(ports.view())
   }
 
@@ -91,32 +92,32 @@ export class FeedSession {
     this.#checkReady()
   }
 
-  /** Whether the feed knows where it begins. */
+  /** Whether the feed knows its starting position. */
   get isReady(): boolean {
     return this.#isReady
   }
 
   end(): void {
-    this.#isOver = true
+    this.#hasEnded = true
     this.#reads.end()
     this.#scan.end()
-    this.#waiting = undefined
+    this.#onNews = undefined
   }
 
-  /** Calls `ready` as soon as `take` has something to give, which may be at once. For a new feed, that is its first position. */
+  /** Calls `ready` as soon as `take` has something to return, which may be at once. A new feed returns its first position. */
   await(ready: () => void): void {
-    this.#waiting = ready
+    this.#onNews = ready
     if (this.#hasNews) this.#wake()
   }
 
   get #hasNews(): boolean {
-    return this.#isReady && !(this.#queue.isEmpty && this.#isBegun)
+    return this.#isReady && !(this.#queue.isEmpty && this.#hasPosition)
   }
 
-  /** @returns undefined if the feed does not know yet where it begins */
+  /** @returns undefined if the feed does not know its starting position yet */
   take(): ChangesPulled | undefined {
     if (!this.#isReady) return undefined
-    this.#isBegun = true
+    this.#hasPosition = true
     const pulled = this.#queue.take(vnode => this.#delivered.highest(vnode), this.#presentVnodes())
     this.#ports.figures.delivered.add(pulled.changes.length)
     for (const source of this.#sources.values()) this.#ask(source)
@@ -125,8 +126,8 @@ export class FeedSession {
   }
 
   /**
-   * Vnode ids of which versions were delivered, without those that only earlier lives of threads used. An id that is higher than
-   * what the feed knows of a host may be that of a thread's next life.
+   * Vnode ids with delivered versions, except ids that only earlier incarnations of threads used. An id above those that the feed
+   * knows for a host may belong to a thread's next incarnation.
    */
   #presentVnodes(): readonly number[] {
     const lowest = new Map<number, number>()
@@ -136,15 +137,15 @@ export class FeedSession {
   }
 
   #wake(): void {
-    const ready = this.#waiting
-    this.#waiting = undefined
+    const ready = this.#onNews
+    this.#onNews = undefined
     ready?.()
   }
 
   #ask(source: FeedSource): void {
-    if (source.isBusy || this.#isOver || this.#queue.isFull || this.#sources.get(source.thread) !== source) return
+    if (source.isBusy || this.#hasEnded || this.#queue.isFull || this.#sources.get(source.thread) !== source) return
     const view = this.#ports.view()
-    if (!isReachable(view.hosts.find(({ name }) => name === source.host) ?? { state: 'down' })) return this.#missed(source)
+    if (!isReachable(view.hosts.find(({ name }) => name === source.host) ?? { state: 'down' })) return this.#onNoAnswer(source)
     source.isBusy = true
     const askedMs = this.#ports.now()
     source.isMerging = this.#isCaughtUp()
@@ -157,19 +158,19 @@ export class FeedSession {
       merged: source.merged,
       isMerging: source.isMerging,
       known: source.isKnown ? this.#known() : (this.#start.from?.marks ?? []),
-      begunMs: askedMs - this.#begunMs,
+      begunMs: askedMs - this.#startedMs,
       rememberedMs: askedMs - this.#delivered.sinceMs,
       waitMs
     }
     this.#ports.ask<ChangesListed>(changeListerOf(source.thread), request, waitMs + graceMs, listed => {
       source.isBusy = false
-      if (this.#isOver || this.#sources.get(source.thread) !== source) return
-      if (listed?.kind !== 'changes-listed') return this.#missed(source)
-      this.#listed(source, listed, askedMs)
+      if (this.#hasEnded || this.#sources.get(source.thread) !== source) return
+      if (listed?.kind !== 'changes-listed') return this.#onNoAnswer(source)
+      this.#onListed(source, listed, askedMs)
     })
   }
 
-  /** Whether all versions have arrived from the threads that minted them, as far as these answer. */
+  /** Whether all versions have arrived from the threads that minted them, ignoring threads that do not answer. */
   #isCaughtUp(): boolean {
     for (const { isAtEnd, answers } of this.#sources.values()) if (answers && !isAtEnd) return false
     return this.#isReady
@@ -179,36 +180,36 @@ export class FeedSession {
     return [...this.#sources.values()].flatMap(source => source.known())
   }
 
-  #missed(source: FeedSource): void {
+  #onNoAnswer(source: FeedSource): void {
     source.answers = false
     source.isTried = true
     source.isBusy = true
     this.#checkReady()
-    this.#ports.after(awayMs, () => {
+    this.#ports.after(retryMs, () => {
       source.isBusy = false
       this.#ask(source)
     })
   }
 
-  #listed(source: FeedSource, listed: ChangesListed, askedMs: number): void {
+  #onListed(source: FeedSource, listed: ChangesListed, askedMs: number): void {
     source.isBusy = true
     const { others, agesMs, keys, records, oldestMs } = listed
     const readMs = this.#ports.now()
     this.#reads.read(others, source.host, read => {
       const { sinceMs } = this.#delivered
-      // The feed has forgotten too much meanwhile to tell whether it has delivered something newer.
+      // During the read, the feed has forgotten too much to know whether it has delivered something newer.
       if (sinceMs > readMs || (keys.length > 0 && sinceMs > askedMs - oldestMs)) {
         const all = { others: [...others, ...keys], agesMs: [...agesMs, ...keys.map(() => oldestMs)], keys: [], records: [] }
-        return this.#listed(source, { ...listed, ...all }, askedMs)
+        return this.#onListed(source, { ...listed, ...all }, askedMs)
       }
       const changes: Change[] = []
-      for (const [at, key] of others.entries()) this.#consider(key, read[at]!, agesMs[at]!, listed.wallMs, changes)
-      for (const [at, key] of keys.entries()) this.#consider(key, records[at]!, 0, listed.wallMs, changes)
-      this.#committed(source, listed, askedMs, changes)
+      for (const [at, key] of others.entries()) this.#collectChange(key, read[at]!, agesMs[at]!, listed.wallMs, changes)
+      for (const [at, key] of keys.entries()) this.#collectChange(key, records[at]!, 0, listed.wallMs, changes)
+      this.#commit(source, listed, askedMs, changes)
     })
   }
 
-  #committed(source: FeedSource, listed: ChangesListed, askedMs: number, changes: readonly Change[]): void {
+  #commit(source: FeedSource, listed: ChangesListed, askedMs: number, changes: readonly Change[]): void {
     const nowMs = this.#ports.now()
     const { vnode } = source
     const isLate = source.vnode === 0 && this.#isReady
@@ -230,13 +231,13 @@ export class FeedSession {
   }
 
   #isForeign(vnode: number): boolean {
-    // Values of consistent buckets have no thread of their own, so no position says how far the consumer has them.
+    // Values of consistent buckets have no thread of their own, so no position records which of them the consumer has.
     if (vnode === stampsId) return false
     const uid = uidOf(vnode)
     return this.#ports.view().others?.some(({ hosts }) => hosts.some(host => host.uid === uid)) === true
   }
 
-  /** Earlier lives of a host's threads do not matter any more, once all of its threads have answered. */
+  /** Drops the marks of earlier incarnations of a host's threads, once all of its threads have answered. */
   #dropMarks(uid: number): void {
     const vnodes = new Set<number>()
     for (const source of this.#sources.values()) {
@@ -247,7 +248,7 @@ export class FeedSession {
     this.#queue.retain(uid, vnodes)
   }
 
-  #consider(key: Key, record: Uint8Array, ageMs: number, wallMs: number, changes: Change[]): void {
+  #collectChange(key: Key, record: Uint8Array, ageMs: number, wallMs: number, changes: Change[]): void {
     const change = this.#delivered.next(key, record, ageMs, this.#ports.resolverOf(bucketOf(key)), wallMs)
     if (change !== undefined) changes.push(change)
   }
@@ -258,7 +259,9 @@ export class FeedSession {
     if (this.#hasNews) this.#wake()
   }
 
-  /** The feed begins once every thread has been asked. Then it is known which of them have all changes since the position. */
+  /**
+   * The feed begins once every thread has been asked. Only then does it know which threads have all changes since the position.
+   */
   #checkReady(): void {
     if (this.#isReady) return
     for (const { isTried } of this.#sources.values()) if (!isTried) return
@@ -272,7 +275,7 @@ export class FeedSession {
   /** Starts over with a snapshot if changes of a partition may have been missed at all of its owners. */
   #checkGaps(): void {
     if (!this.#isReady) return
-    if (!this.#ownersOfAll().some(sources => sources.length > 0 && areAllBroken(sources))) return
+    if (!this.#ownersByPartition().some(sources => sources.length > 0 && areAllBroken(sources))) return
     this.#ports.figures.gaps.add()
     this.#gap = gapText
     for (const source of this.#sources.values()) source.healed(this.#ports.now())
@@ -282,7 +285,7 @@ export class FeedSession {
   }
 
   /** The threads that own each partition. */
-  #ownersOfAll(): FeedSource[][] {
+  #ownersByPartition(): FeedSource[][] {
     const { hosts, owners } = this.#ports.view()
     return owners.map((indices, partition) =>
       indices.flatMap(index => {
@@ -292,11 +295,11 @@ export class FeedSession {
     )
   }
 
-  /** Whether the other owners of its partitions have told what a thread did not list. */
+  /** Whether the changes that a thread could not list have been reported by the other owners of its partitions. */
   #isFilled(source: FeedSource): boolean {
     const { hole } = source
     if (hole === undefined || hole === source.filled) return true
-    const isFilled = this.#ownersOfAll().every(owners => {
+    const isFilled = this.#ownersByPartition().every(owners => {
       const others = owners.filter(each => each !== source)
       return others.length === owners.length || isCovered(hole, others)
     })
@@ -306,20 +309,20 @@ export class FeedSession {
 
   #continueScan(): void {
     const place = this.#snapshot
-    if (place === undefined || this.#isScanning || this.#isOver || !this.#isReady || this.#queue.isFull) return
+    if (place === undefined || this.#isScanning || this.#hasEnded || !this.#isReady || this.#queue.isFull) return
     this.#isScanning = true
     const scanMs = this.#ports.now()
     this.#scan.read(place, ({ records, next }) => {
       const keys = [...records.keys()]
       if (!this.#ports.isConsistent(bucketOf(this.#start.prefix)))
-        return this.#scanned(place, next, keys, [...records.values()], scanMs)
+        return this.#onScanned(place, next, keys, [...records.values()], scanMs)
       const readMs = this.#ports.now()
-      this.#reads.read(keys, '', read => this.#scanned(place, next, keys, read, readMs))
+      this.#reads.read(keys, '', read => this.#onScanned(place, next, keys, read, readMs))
     })
   }
 
-  /** @param readMs when the first of the records was asked for */
-  #scanned(
+  /** @param readMs when the first of the records was requested */
+  #onScanned(
     place: SnapshotPlace,
     next: SnapshotPlace | undefined,
     keys: readonly Key[],
@@ -327,7 +330,7 @@ export class FeedSession {
     readMs: number
   ): void {
     this.#isScanning = false
-    // A gap meanwhile has started the snapshot over, or the feed has forgotten newer values that it has delivered since.
+    // During the read, a gap restarted the snapshot, or the feed forgot newer values that it had delivered.
     if (this.#snapshot !== place || this.#delivered.sinceMs > readMs) return this.#continueScan()
     const resolver = this.#ports.resolverOf(bucketOf(this.#start.prefix))
     const all = keys.flatMap((key, at) =>

@@ -5,24 +5,24 @@ import { mergedBytes } from '../vnode/merged-bytes.ts'
 import type { Page, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { FeedPorts } from './feed-ports.ts'
 
-const scanMs = 2_000
-const againMs = 500
+const scanTimeoutMs = 2_000
+const retryMs = 500
 const pairsMax = 500
 
-/** Records of a snapshot, and where it continues; undefined: it is complete. */
+/** One page of a snapshot, and where the snapshot continues. `next` is undefined once it is complete. */
 export interface SnapshotPage {
   readonly records: ReadonlyMap<Key, Uint8Array>
   readonly next: SnapshotPlace | undefined
 }
 
 /**
- * Reads all records of a bucket, partition by partition. A majority of the owners is asked for each page, so it contains
+ * Reads all records of a bucket, partition by partition. A majority of the owners is asked for each page, so the page contains
  * everything that a quorum has acknowledged.
  */
 export class FeedSnapshot {
   readonly #ports: FeedPorts
   readonly #prefix: Key
-  #isOver = false
+  #hasEnded = false
 
   constructor(prefix: Key, ports: FeedPorts) {
     this.#prefix = prefix
@@ -30,31 +30,31 @@ export class FeedSnapshot {
   }
 
   end(): void {
-    this.#isOver = true
+    this.#hasEnded = true
   }
 
   read(place: SnapshotPlace, done: (page: SnapshotPage) => void): void {
     const { partition } = place
-    const { hosts, owners: owning } = this.#ports.view()
-    const owners = (owning[partition] ?? []).map(index => hosts[index]!)
+    const { hosts, owners: ownerIndices } = this.#ports.view()
+    const owners = (ownerIndices[partition] ?? []).map(index => hosts[index]!)
     const asked = owners.filter(isReachable)
     const needed = Math.floor(owners.length / 2) + 1
-    const again = (): void => this.#ports.after(againMs, () => void (this.#isOver || this.read(place, done)))
-    if (asked.length < needed) return again()
+    const retry = (): void => this.#ports.after(retryMs, () => void (this.#hasEnded || this.read(place, done)))
+    if (asked.length < needed) return retry()
     const pages: Page[] = []
     let left = asked.length
     const answered = (reply: VnodeReply | undefined): void => {
       left--
-      if (this.#isOver || pages.length === needed) return
+      if (this.#hasEnded || pages.length === needed) return
       if (reply?.kind === 'page') pages.push(reply)
       if (pages.length === needed) done(this.#merged(place, pages))
-      else if (left === 0) again()
+      else if (left === 0) retry()
     }
     const request = { kind: 'scan', after: place.after ?? keyBefore(this.#prefix), pairsMax, keysOnly: false } as const
-    for (const host of asked) this.#ports.ask<VnodeReply>(vnodeAddressOf(host, partition), request, scanMs, answered)
+    for (const host of asked) this.#ports.ask<VnodeReply>(vnodeAddressOf(host, partition), request, scanTimeoutMs, answered)
   }
 
-  /** The pages together, up to where all of them reach. */
+  /** Merges the pages, up to the last key that all of them cover. */
   #merged({ partition }: SnapshotPlace, pages: readonly Page[]): SnapshotPage {
     const resolver = this.#ports.resolverOf(this.#prefix.slice(0, this.#prefix.indexOf('\0')))
     const records = new Map<Key, Uint8Array>()

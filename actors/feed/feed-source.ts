@@ -3,7 +3,7 @@ import { type ChangesListed, resumed } from './feed-protocol.ts'
 import type { Mark } from './feed-queue.ts'
 import { mergedHoldMs } from './listed-changes.ts'
 
-/** A time in which changes of a thread are unknown, on the clock of the feed. */
+/** A period in which the changes of a thread are unknown, on the feed's clock. */
 export interface Hole {
   readonly fromMs: number
   readonly toMs: number
@@ -17,17 +17,17 @@ export class FeedSource {
   vnode: number
   minted = 0
   merged = 0
-  /** `minted` when the two halves of the feed's memory began. */
+  /** The value of `minted` at the start of each half of the feed's memory: see `DeliveredChanges`. */
   #halves: readonly [older: number, newer: number] = [0, 0]
-  /** The feed has all versions that the thread minted above this one. */
+  /** The feed has all versions that the thread minted above this counter. */
   #from = 0
-  /** When the feed began to follow it. */
+  /** When the feed began to follow the thread. */
   readonly begunMs: number
-  /** Up to when the changes of this thread are known. */
+  /** The changes of this thread are known up to this time. */
   coveredMs: number
   /** The latest interruption; undefined if there was none. */
   hole: Hole | undefined = undefined
-  /** The interruption whose changes others have told. */
+  /** The interruption whose changes other threads have reported. */
   filled: Hole | undefined = undefined
   /** Whether the thread answered the last request. */
   answers = false
@@ -36,7 +36,7 @@ export class FeedSource {
   isBusy = false
   /** Whether the last request asked for merged versions, too. */
   isMerging = false
-  /** Whether it had nothing more to list. */
+  /** Whether the thread had nothing more to list in its last reply. */
   isAtEnd = false
 
   constructor(thread: ThreadAddress, host: string, uid: number, isResumed: boolean, nowMs: number) {
@@ -52,12 +52,15 @@ export class FeedSource {
     return this.vnode > 0
   }
 
-  /** @param isFilled whether the feed has the changes of the latest interruption, from others. If not, a resuming feed asks again */
+  /**
+   * @param isFilled whether other threads have reported the changes of the latest interruption. If not, a feed that resumes from
+   * this mark asks for them again
+   */
   mark(isFilled: boolean): Mark {
     return [this.vnode, isFilled ? Math.min(this.minted, this.merged) : 0, this.minted]
   }
 
-  /** When its changes are unknown, if now is part of it or it has ended. */
+  /** The latest period in which the thread's changes are unknown. It is open-ended while the thread does not answer. */
   holeAt(): Hole | undefined {
     return this.answers ? this.hole : { fromMs: this.coveredMs, toMs: Number.POSITIVE_INFINITY }
   }
@@ -67,13 +70,13 @@ export class FeedSource {
     return this.isKnown ? [this.vnode, this.#from, Math.max(this.#from, this.#halves[0]), this.minted] : []
   }
 
-  /** The feed starts over, so earlier interruptions do not matter any more. */
+  /** Call when the feed starts over: earlier interruptions no longer matter. */
   healed(nowMs: number): void {
     this.hole = undefined
     this.coveredMs = nowMs
   }
 
-  /** The feed forgets the older half of what it remembers. */
+  /** Call when the feed forgets the older half of what it remembers. */
   aged(): void {
     this.#halves = [this.#halves[1], this.minted]
   }
@@ -96,7 +99,7 @@ export class FeedSource {
   }
 }
 
-/** Whether the sources together have told all changes of that time. */
+/** Whether the sources together have reported all changes in the period. */
 export function isCovered({ fromMs, toMs }: Hole, sources: readonly FeedSource[]): boolean {
   let missing: Hole = { fromMs, toMs }
   for (const { coveredMs, hole } of sources) {
@@ -107,7 +110,7 @@ export function isCovered({ fromMs, toMs }: Hole, sources: readonly FeedSource[]
   return missing.fromMs >= missing.toMs
 }
 
-/** Whether there was a time in which no source was covered. */
+/** Whether there was a period in which the changes of every source are unknown. */
 export function areAllBroken(sources: readonly FeedSource[]): boolean {
   let fromMs = Number.NEGATIVE_INFINITY
   let toMs = Number.POSITIVE_INFINITY

@@ -10,7 +10,7 @@ const flagGap = 2
 /** Placeholder until the reference from the envelope is filled in. */
 const noReplyTo = undefined as never
 
-/** Stands before the client of a feed that is not shared. Only threads of one host send such a message to each other. */
+/** Written before `client` if the feed is not shared. Such messages only pass between threads of one host. */
 const notShared = Object.freeze({ group: '', member: '', seen: 0 })
 
 const pull: MessageCodec<PullChanges> = {

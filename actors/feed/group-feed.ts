@@ -10,7 +10,7 @@ interface Pull {
 /** One feed for all members of a group. */
 export class GroupFeed {
   readonly session: FeedSession
-  /** The one that began the group. */
+  /** The client that started the group. */
   readonly client: string | undefined
   readonly #group: FeedGroup
   readonly #reply: (to: PullChanges['replyTo'], pulled: ChangesPulled) => void
@@ -36,7 +36,7 @@ export class GroupFeed {
     this.#serve()
   }
 
-  /** @returns false if the last member has ended */
+  /** @returns false if the last member is gone */
   tick(nowMs: number): boolean {
     if (!this.#group.expire(nowMs)) return false
     for (const [member, { untilMs }] of this.#pulls) if (untilMs <= nowMs && this.#group.hasBegun) this.#answer(member)

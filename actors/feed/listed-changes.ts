@@ -3,24 +3,24 @@ import { limits } from '../../model/limits.ts'
 import type { ChangeList, ListedChange } from '../vnode/change-list.ts'
 import { type ChangesListed, type ListChanges, resumed } from './feed-protocol.ts'
 
-/** Merged versions are listed after this time. By then, the asker has most of them from the thread that minted them. */
+/** Delay before merged versions are listed. By then, the feed has most of them from the thread that minted them. */
 export const mergedHoldMs = 200
-/** Changes that one look at the list may pass. */
-const passedMax = 20_000
+/** Maximum number of changes to examine in one pass over the list. */
+const examinedMax = 20_000
 const none: readonly never[] = Object.freeze([])
 
 /** The answer, except for the wall clock. */
 export type Listed = Omit<ChangesListed, 'wallMs'>
 
-/** A request for changes, and when it came. */
+/** A request for changes, and when it arrived. */
 export interface Asked {
   readonly request: ListChanges
   readonly atMs: number
 }
 
 /**
- * What the list has to say to a request.
- * @returns undefined if there is nothing yet
+ * Builds the reply to a request from the list of changes.
+ * @returns undefined if there is nothing to report yet
  */
 export function listedFor(
   { request: given, atMs }: Asked,
@@ -29,8 +29,8 @@ export function listedFor(
   isDue: boolean
 ): Listed | undefined {
   const { vnode, from } = changes
-  const request = given.vnode === resumed ? continued(given, vnode) : given
-  if (request.vnode !== vnode) return beginning(changes, request.vnode, nowMs)
+  const request = given.vnode === resumed ? resumedRequest(given, vnode) : given
+  if (request.vnode !== vnode) return firstReply(changes, request.vnode, nowMs)
   const isBroken = Math.min(request.minted, request.merged) < from
   const page = new Page(request, nowMs)
   const minted = page.minted(changes)
@@ -52,22 +52,22 @@ export function listedFor(
   }
 }
 
-/** The request of a feed that continues from a position, which may have a mark for this thread. */
-function continued(request: ListChanges, vnode: number): ListChanges {
+/** Rewrites the request of a resuming feed to start at this thread's mark, if its position has one. */
+function resumedRequest(request: ListChanges, vnode: number): ListChanges {
   const { known } = request
   for (let at = 0; at < known.length; at += 3)
     if (known[at] === vnode) return { ...request, vnode, minted: known[at + 1]!, merged: known[at + 1]!, known: none }
   return request
 }
 
-/** The asker comes for the first time, or the thread has lost its list: the asker continues with what is listed from now on. */
-function beginning(changes: ChangeList, before: number, nowMs: number): Listed {
+/** The reply to a feed's first request, or after the thread has lost its list. The feed continues with what is listed next. */
+function firstReply(changes: ChangeList, previousVnode: number, nowMs: number): Listed {
   let end = changes.from
   for (const { number } of changes.after(end)) end = number
-  const brokenMs = before === 0 ? undefined : nowMs - changes.fromMs
-  // What was listed since the list began belongs to the gap only if the asker was there before.
-  const at = before === 0 ? end : changes.from
-  const empty = { isMore: before !== 0, keys: none, records: none, oldestMs: 0, others: none, agesMs: none }
+  const brokenMs = previousVnode === 0 ? undefined : nowMs - changes.fromMs
+  // Changes since the start of the list are replayed only if the feed was already following this thread.
+  const at = previousVnode === 0 ? end : changes.from
+  const empty = { isMore: previousVnode !== 0, keys: none, records: none, oldestMs: 0, others: none, agesMs: none }
   return { kind: 'changes-listed', vnode: changes.vnode, minted: at, merged: at, from: at, brokenMs, ...empty }
 }
 
@@ -95,14 +95,14 @@ class Page {
   minted(changes: ChangeList): number {
     const { prefix, minted, rememberedMs } = this.#request
     let to = minted
-    let passed = 0
+    let examined = 0
     for (const change of changes.after(minted)) {
-      if (this.#isFull(++passed)) return to
+      if (this.#isFull(++examined)) return to
       to = change.number
       if (change.how !== 'minted' || change.state !== 'stored' || !change.key.startsWith(prefix)) continue
       const ageMs = this.#nowMs - change.atMs
       if (change.siblings === undefined || ageMs >= rememberedMs) {
-        this.#other(change.key, ageMs)
+        this.#addKeyToRead(change.key, ageMs)
         continue
       }
       this.oldestMs = Math.max(this.oldestMs, ageMs)
@@ -117,24 +117,24 @@ class Page {
   merged(changes: ChangeList, untilMs: number): number {
     const { prefix, merged } = this.#request
     let to = merged
-    let passed = 0
+    let examined = 0
     for (const change of changes.after(merged)) {
-      if (change.atMs > untilMs || this.#isFull(++passed)) return to
+      if (change.atMs > untilMs || this.#isFull(++examined)) return to
       to = change.number
       if (change.how === 'minted' || change.state !== 'stored' || !change.key.startsWith(prefix)) continue
-      if (!this.#isKnown(change)) this.#other(change.key, this.#nowMs - change.atMs)
+      if (!this.#isKnown(change)) this.#addKeyToRead(change.key, this.#nowMs - change.atMs)
     }
     return to
   }
 
-  #other(key: Key, ageMs: number): void {
+  #addKeyToRead(key: Key, ageMs: number): void {
     if (!this.others.has(key)) this.#bytes += key.length
     this.others.set(key, Math.max(0, ageMs))
   }
 
-  #isFull(passed: number): boolean {
+  #isFull(examined: number): boolean {
     const isFull =
-      passed > passedMax ||
+      examined > examinedMax ||
       this.others.size >= limits.feedReadsMax ||
       this.keys.length >= limits.feedChangesMax ||
       this.#bytes >= limits.feedPageBytes
@@ -143,9 +143,9 @@ class Page {
   }
 
   /**
-   * Whether the asker has the merged version from the thread that minted it. What came here before the asker began is on two
-   * replicas at least, so every later read of a quorum includes it. For a later change, the asker has to remember the version.
-   * Otherwise it could have gone back to an older one since, from replicas that lacked it.
+   * Whether the feed has the merged version from the thread that minted it. A version that arrived here before the feed began is
+   * on at least two replicas, so every later quorum read includes it. For a later change, the feed must still remember the
+   * version. Otherwise it could since have gone back to an older one, from replicas that lacked this version.
    */
   #isKnown({ vnode, counter, atMs }: ListedChange): boolean {
     if (vnode === 0) return false

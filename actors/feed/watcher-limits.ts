@@ -4,16 +4,16 @@ import type { Context } from '../../runtime/actor.ts'
 import { LimitNotes } from '../ring/limit-notes.ts'
 import type { PullChanges } from './feed-protocol.ts'
 
-/** When a refused consumer should retry. It is short, since another feed may be closed at any time. */
+/** How long a refused consumer should wait before it retries. Short, since another feed may close at any time. */
 const retryAfterMs = 1_000
 
 export interface OpenFeed {
-  /** Its bucket, then a zero character. */
+  /** Starts with the feed's bucket, followed by NUL. */
   readonly prefix: string
   readonly client: string | undefined
 }
 
-/** Limits of the feeds that a bucket or a client may have open. 0: no limit. */
+/** Limits the number of feeds that a bucket or a client may have open. 0 means no limit. */
 export class WatcherLimits {
   readonly #ofBuckets: LimitNotes
   readonly #ofClients: LimitNotes
@@ -37,7 +37,7 @@ export class WatcherLimits {
     if (max.ofClient === 0 || client === undefined) return undefined
     if (open.filter(each => each.client === client).length < max.ofClient) return undefined
     this.#ofClients.refused('watchers', client, nowMs)
-    const whose = client.startsWith('user ') ? `the ${client}` : 'one connection'
-    return excessFault({ kind: 'watchers', limit: max.ofClient, retryAfterMs }, whose, 'limits.watchers')
+    const subject = client.startsWith('user ') ? `the ${client}` : 'one connection'
+    return excessFault({ kind: 'watchers', limit: max.ofClient, retryAfterMs }, subject, 'limits.watchers')
   }
 }

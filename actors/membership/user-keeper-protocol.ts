@@ -12,7 +12,7 @@ export type UserKeeperMessage =
   | { readonly kind: 'describe-users'; readonly replyTo: Ref<UserKeeperReply> }
   /** From another host, in each round: the digest of its users. If it differs, the reply is `user-rows`. */
   | { readonly kind: 'user-digest'; readonly from: string; readonly digest: number }
-  /** From another host: all its users, or only changed ones. `wantsReply` asks for the receiver's. */
+  /** From another host: all its users, or only changed ones. `wantsReply` asks for the receiver's users in return. */
   | { readonly kind: 'user-rows'; readonly from: string; readonly rows: UserTable; readonly wantsReply: boolean }
   /** From the ring keeper of this host. */
   | RingNews

@@ -8,22 +8,22 @@ import type { SystemResources } from '../ring/system-resources.ts'
 import { ringLeaseMs, subscribeToRing } from './ring-keeper-protocol.ts'
 import { type UserKeeperMessage, type UserKeeperReply, userKeeperOf } from './user-keeper-protocol.ts'
 
-/** How often this host compares its users with those of another. */
+/** How often this host compares its users with those of another host. */
 const roundMs = 1_000
-/** Number of hosts that are told of a change at once. Others hear of it when they compare their users. */
+/** Maximum number of hosts that are notified of a change at once. The rest learn of it when they compare their users. */
 const fanOut = 64
 
 interface State {
   table: UserTable
   digest: number
-  /** Other hosts that can be asked. Those of earlier releases have no user keeper. */
+  /** Other hosts that can be asked. Hosts of earlier releases have no user keeper. */
   others: readonly HostView[]
   revision: string
 }
 
 type KeeperContext = Context<UserKeeperMessage, SystemResources>
 
-/** Keeps the table of users equal on all hosts, on disk, and known to the doors of this host. */
+/** Keeps the user table in sync across hosts, saves it to disk, and passes it to the doors of this host. */
 export const userKeeper: Behaviour<State, UserKeeperMessage, undefined, SystemResources> = {
   kind: 'user-keeper',
 
@@ -39,19 +39,19 @@ export const userKeeper: Behaviour<State, UserKeeperMessage, undefined, SystemRe
         const row = changedUser(state.table, message.name, message.change, context.host)
         if (isFault(row)) return context.send<UserKeeperReply>(message.replyTo, { kind: 'refused', fault: row, epoch: '' })
         const changed = rowsOf(message.name, row)
-        take(state, changed, context)
-        const told = state.others.slice(0, fanOut)
-        for (const { name } of told) tell(name, changed, false, context)
+        mergeRows(state, changed, context)
+        const recipients = state.others.slice(0, fanOut)
+        for (const { name } of recipients) sendRows(name, changed, false, context)
         return context.send<UserKeeperReply>(message.replyTo, { kind: 'users', table: state.table })
       }
       case 'describe-users':
         return context.send<UserKeeperReply>(message.replyTo, { kind: 'users', table: state.table })
       case 'user-digest':
-        if (message.digest !== state.digest) tell(message.from, state.table, true, context)
+        if (message.digest !== state.digest) sendRows(message.from, state.table, true, context)
         return
       case 'user-rows':
-        take(state, message.rows, context)
-        if (message.wantsReply && usersDigest(message.rows) !== state.digest) tell(message.from, state.table, false, context)
+        mergeRows(state, message.rows, context)
+        if (message.wantsReply && usersDigest(message.rows) !== state.digest) sendRows(message.from, state.table, false, context)
         return
       case 'ring': {
         const { view } = message
@@ -72,8 +72,8 @@ export const userKeeper: Behaviour<State, UserKeeperMessage, undefined, SystemRe
   summary: ({ table, others }) => ({ users: Object.keys(table).length, others: others.length })
 }
 
-function round(context: KeeperContext, have: string): void {
-  subscribeToRing(context, have)
+function round(context: KeeperContext, knownRevision: string): void {
+  subscribeToRing(context, knownRevision)
   context.after(Math.min(roundMs, ringLeaseMs), { kind: 'round' })
 }
 
@@ -81,7 +81,7 @@ function rowsOf(name: string, row: UserRow): UserTable {
   return { [name]: row }
 }
 
-function take(state: State, rows: UserTable, { resources: { users } }: KeeperContext): void {
+function mergeRows(state: State, rows: UserTable, { resources: { users } }: KeeperContext): void {
   const merged = mergeUsers(state.table, rows)
   if (merged === state.table) return
   state.table = merged
@@ -89,6 +89,6 @@ function take(state: State, rows: UserTable, { resources: { users } }: KeeperCon
   users?.save(merged)
 }
 
-function tell(host: string, rows: UserTable, wantsReply: boolean, context: KeeperContext): void {
+function sendRows(host: string, rows: UserTable, wantsReply: boolean, context: KeeperContext): void {
   context.signal(userKeeperOf(host), { kind: 'user-rows', from: context.host, rows, wantsReply })
 }

@@ -2,15 +2,15 @@ import type { LimitKind } from '../../model/use-limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Counter, Metrics } from '../../runtime/metrics.ts'
 
-const logMs = 60_000
+const logIntervalMs = 60_000
 
-/** Counts refusals because of a limit. The log names who exceeds one, at most once a minute. */
+/** Counts requests that are refused because of a limit. Logs the offending client or bucket, at most once a minute. */
 export class LimitNotes {
   readonly #scope: 'client' | 'bucket'
   readonly #metrics: Metrics
   readonly #log: Log
   readonly #counters = new Map<LimitKind, Counter>()
-  #nextMs = Number.NEGATIVE_INFINITY
+  #nextLogMs = Number.NEGATIVE_INFINITY
 
   constructor(scope: 'client' | 'bucket', metrics: Metrics, log: Log) {
     this.#scope = scope
@@ -20,8 +20,8 @@ export class LimitNotes {
 
   refused(kind: LimitKind, name: string, nowMs: number): void {
     this.#counterOf(kind).add()
-    if (nowMs < this.#nextMs) return
-    this.#nextMs = nowMs + logMs
+    if (nowMs < this.#nextLogMs) return
+    this.#nextLogMs = nowMs + logIntervalMs
     this.#log.warn({ [this.#scope]: name, limit: kind }, `a ${this.#scope} exceeds its limit, and is refused further requests`)
   }
 

@@ -12,8 +12,8 @@ export interface RingNews {
 }
 
 /**
- * Whether the ring keeper sent this view before the one that is known. On the way to another thread, news may be overtaken.
- * A thread that took the older view would miss hosts that have joined, and treat consistent buckets as plain ones.
+ * Whether the ring keeper sent this view before the known one. Messages to another thread may arrive out of order. A thread that
+ * accepted the older view would miss hosts that have joined, and treat consistent buckets as plain ones.
  */
 export function isOutdated({ revision }: RingView, known: RingView | undefined): boolean {
   if (known === undefined) return false
@@ -21,7 +21,7 @@ export function isOutdated({ revision }: RingView, known: RingView | undefined):
   return life === knownLife ? number < knownNumber : life < knownLife
 }
 
-/** @param revision the incarnation of the ring keeper, and a number that rises, see `revisionOf` */
+/** @param revision the incarnation of the ring keeper, and an increasing number: see `revisionOf` */
 function partsOf(revision: string): number[] {
   return revision.split('-').map(Number)
 }

@@ -17,7 +17,7 @@ type Stored = Extract<VnodeReply, { kind: 'stored' }>
 /** The part of a vnode's state that counts its writes. */
 interface Unsettled {
   readonly partition: number
-  /** Writes that still have to be acknowledged. */
+  /** Number of writes that still have to be acknowledged. */
   unsettled: number
 }
 
@@ -62,15 +62,15 @@ export class Acknowledgement implements Completion {
     this.listed?.settled(why === undefined)
     if (why === undefined) this.#context.resources.dots.recovered()
     else this.#context.resources.shared.writeFaults.add(this.#vnode.partition)
-    if (why === undefined && this.#direct !== undefined && this.#tellClient(this.#direct)) return
+    if (why === undefined && this.#direct !== undefined && this.#ackToClient(this.#direct)) return
     this.#context.send(this.#to, why === undefined ? this.#stored() : { kind: 'failed', fault: why })
   }
 
   /**
-   * Checks the current ring, not that of the request. Once this thread has settled under a new ring, future owners fetch from
-   * here, and a write stored later might miss their quorum.
+   * Acknowledges straight to the client, if that is safe. Checks the current ring, not the request's ring. Once this thread has
+   * settled under a new ring, future owners fetch from it, and a write stored later might miss their quorum.
    */
-  #tellClient({ client, slot, epoch }: DirectAck): boolean {
+  #ackToClient({ client, slot, epoch }: DirectAck): boolean {
     const { ring, acks } = this.#context.resources.shared
     if (ring.epoch !== epoch || !ring.hasAllData || this.#isPartLost) return false
     this.#context.send<Acked>(client, { kind: 'acked', slot })

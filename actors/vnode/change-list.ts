@@ -5,15 +5,18 @@ import { Expiries } from './expiries.ts'
 
 /** One change of a record of this thread. */
 export class ListedChange {
-  /** Rises with each change of the list. For a minted version, it is the counter of its dot. */
+  /** Increases with each change in the list. For a minted version, it is the counter of its dot. */
   readonly number: number
   readonly key: Key
   /** How the record changed: `minted` here, `merged` with what another replica sent, or its values `expired`. */
   readonly how: 'minted' | 'merged' | 'expired'
-  /** Dot of the version that was merged. `vnode` is 0 if there were several, or if the record here had more to say. */
+  /**
+   * Dot of the version that was merged. `vnode` is 0 if there were several, or if the local record held something that the
+   * incoming one lacked.
+   */
   readonly vnode: number
   readonly counter: number
-  /** When it changed, on the thread's monotonic clock. */
+  /** When the record changed, on the thread's monotonic clock. */
   readonly atMs: number
   /** The record as it was minted, while there is room for it. */
   siblings: Uint8Array | undefined = undefined
@@ -30,7 +33,7 @@ export class ListedChange {
     this.atMs = atMs
   }
 
-  /** The store has settled the write. */
+  /** Call when the store has settled the write. */
   settled(isStored: boolean): void {
     this.state = isStored ? 'stored' : 'refused'
     this.#list.settled()
@@ -42,8 +45,8 @@ type Clocked = Pick<{ recently(): number }, 'recently'>
 const none: readonly number[] = Object.freeze([])
 
 /**
- * The recent changes of one data thread, from which consumers of changes are served: see docs/decisions/0032-change-feeds.md. It
- * is closed, and costs nothing, until a consumer asks for changes. It contains no values except those of the last writes.
+ * The recent changes of one data thread, from which feeds are served: see docs/decisions/0032-change-feeds.md. The list is
+ * closed, and costs nothing, until a consumer asks for changes. It holds the values of only the latest writes.
  */
 export class ChangeList {
   readonly #dots: DotClock
@@ -63,9 +66,9 @@ export class ChangeList {
   readonly expiries = new Expiries()
   /** Partitions of this thread. */
   readonly partitions = new Set<number>()
-  /** Rises when records have to be scanned for values that expire. */
+  /** Incremented whenever the records have to be scanned for expiring values. */
   scansWanted = 0
-  /** Called once when further changes are settled. */
+  /** Called once, when the next change settles. */
   onSettled: (() => void) | undefined = undefined
 
   constructor(dots: DotClock, changesMax: number = limits.changesListed, bytesMax: number = limits.changeRecordsBytesMax) {
@@ -78,12 +81,12 @@ export class ChangeList {
     return this.#vnode !== 0
   }
 
-  /** Vnode id to which the numbers belong. If the thread gets another one, the list starts over. */
+  /** Vnode id to which the numbers belong. If the thread gets a new id, the list starts over. */
   get vnode(): number {
     return this.#vnode
   }
 
-  /** The list has every change with a higher number. */
+  /** The list contains every change with a number above this one. */
   get from(): number {
     return this.#from
   }
@@ -96,13 +99,16 @@ export class ChangeList {
     return this.#changes.length - this.#first
   }
 
-  /** Call it before each look at the list: it opens the list, and keeps it open for `limits.changesKeptMs`. */
+  /** Call before each read of the list. Opens the list, and keeps it open for `limits.changesKeptMs`. */
   ask(nowMs: number): void {
     this.#askedMs = nowMs
     if (this.#vnode !== this.#dots.vnode) this.#begin(nowMs)
   }
 
-  /** A version has been minted, with the last dot of the thread's clock. @returns undefined if the list is closed */
+  /**
+   * Lists a version that was just minted with the latest dot of the thread's clock.
+   * @returns undefined if the list is closed
+   */
   minted(key: Key, siblings: Uint8Array, clock: Clocked): ListedChange | undefined {
     if (this.#vnode === 0) return undefined
     const { counter } = this.#dots
@@ -114,26 +120,29 @@ export class ChangeList {
     return change
   }
 
-  /** The key has got a value that expires. @param expiresMs milliseconds since 1970; 0: it never does */
+  /**
+   * Tracks the expiry of a key's new value.
+   * @param expiresMs milliseconds since 1970; 0 if the value never expires
+   */
   expires(partition: number, key: Key, expiresMs: number): void {
     if (expiresMs !== 0 && this.#vnode !== 0) this.expiries.add(partition, key, expiresMs)
   }
 
   /**
-   * A record was merged with one from another replica, and has changed.
-   * @param dots the versions of the incoming record if it replaced the one here, otherwise nothing
+   * Lists a record that changed when it was merged with one from another replica.
+   * @param dots the versions of the incoming record if it replaced the local one; otherwise empty
    */
   merged(key: Key, dots: readonly number[], clock: Clocked): ListedChange | undefined {
     return this.#vnode === 0 ? undefined : this.#add(this.#dots.next(), key, 'merged', dots, clock.recently())
   }
 
-  /** All values of the key have expired. */
+  /** Lists a key whose values have all expired. */
   expired(key: Key, atMs: number): void {
     const change = this.#vnode === 0 ? undefined : this.#add(this.#dots.next(), key, 'expired', none, atMs)
     change?.settled(true)
   }
 
-  /** Records have arrived that are not listed: the list is complete only from here. */
+  /** Call when records were stored without being listed. The list is then complete only from this point on. */
   skipped(clock: Clocked): void {
     if (this.#vnode === 0) return
     this.#from = this.#dots.next()
@@ -142,10 +151,10 @@ export class ChangeList {
   }
 
   settled(): void {
-    const told = this.onSettled
-    if (told === undefined) return
+    const callback = this.onSettled
+    if (callback === undefined) return
     this.onSettled = undefined
-    told()
+    callback()
   }
 
   /** Changes with a higher number than `after`, in order, up to the first one that is not settled. */

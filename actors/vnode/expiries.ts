@@ -6,14 +6,14 @@ export type ExpiringKey = readonly [key: Key, partition: number]
 
 const second = 1_000
 
-/** Up to when all keys that expire have been due at this time: they are kept by the second. */
+/** Rounds down to a whole second. Keys are grouped by second, so all keys that expire up to the result are due at `nowMs`. */
 export function wholeSecond(nowMs: number): number {
   return nowMs - (nowMs % second)
 }
 
 /**
- * The keys of one data thread whose values expire next. A later write may have changed that, so look at the record when a key is
- * due. It holds a limited number. Those that expire later are found by another scan, when it is time.
+ * The keys of one data thread whose values expire next. A later write may have changed the expiry, so check the record when a key
+ * is due. Only a limited number of keys is held. Keys that expire later are found by a later scan.
  */
 export class Expiries {
   readonly #keysMax: number
@@ -31,12 +31,12 @@ export class Expiries {
     return this.#size
   }
 
-  /** Up to when all keys that are due are held, in milliseconds since 1970. */
+  /** All keys that are due before this time are held. In milliseconds since 1970. */
   get horizonMs(): number {
     return this.#horizon * second
   }
 
-  /** Forgets everything. All keys are to be added again. */
+  /** Forgets everything. The caller must add all keys again. */
   clear(): void {
     this.#seconds.clear()
     this.#size = 0
@@ -54,7 +54,7 @@ export class Expiries {
     if (this.#size > this.#keysMax) this.#shrink()
   }
 
-  /** Takes the keys that are due. */
+  /** Removes and returns the keys that are due. */
   take(nowMs: number): ExpiringKey[] {
     const taken: ExpiringKey[] = []
     for (const [due, keys] of this.#seconds) {
@@ -66,7 +66,7 @@ export class Expiries {
     return taken
   }
 
-  /** Drops the half that is due last. */
+  /** Drops the half of the keys that is due last. */
   #shrink(): void {
     const later = [...this.#seconds.keys()].sort((a, b) => b - a)
     for (const due of later) {

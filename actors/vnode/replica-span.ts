@@ -9,7 +9,7 @@ type SpanningContext = Pick<Context, 'traceparent' | 'recently' | 'now'> & {
   readonly resources: { readonly spans: SpanSink | undefined }
 }
 
-/** The part of one replica in a traced request: reading a record, or writing one and flushing it. */
+/** One replica's part in a traced request: reading a record, or writing one and flushing it. */
 export class ReplicaSpan {
   readonly #sink: SpanSink
   readonly #parent: SpanContext
@@ -17,10 +17,10 @@ export class ReplicaSpan {
   readonly #key: Key
   readonly #context: SpanningContext
   readonly #startedMs: number
-  /** When the record was read or merged, and the store was asked. */
+  /** When the record was read or merged, and the store was called. */
   readonly #storeMs: number
 
-  /** @returns undefined if the current message belongs to no trace that is exported */
+  /** @returns undefined if the current message is not part of an exported trace */
   static begin(operation: 'read' | 'write', key: Key, context: SpanningContext): ReplicaSpan | undefined {
     const { traceparent, resources } = context
     if (traceparent === undefined || resources.spans === undefined) return undefined

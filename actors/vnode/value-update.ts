@@ -13,10 +13,10 @@ import type { VnodeMessage } from './vnode-protocol.ts'
 type Write = Extract<VnodeMessage, { kind: 'write' }>
 type VnodeContext = Context<VnodeMessage, StoreResources>
 
-/** Limit on what one vnode adds to a counter, so that the sum of all is an exact number. */
+/** Limit on what one vnode adds to a counter, so that the sum over all vnodes is a safe integer. */
 const totalMax = Math.floor(Number.MAX_SAFE_INTEGER / limits.replicasMax)
 
-/** Why the changed value cannot be stored: it is too large and has grown, or a counter has left the range of exact numbers. */
+/** Why the changed value cannot be stored: it is too large and has grown, or a counter has left the range of safe integers. */
 export function updateFault(
   message: Write,
   after: Siblings,

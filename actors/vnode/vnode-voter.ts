@@ -24,7 +24,7 @@ const voted: VoteReply = Object.freeze({ kind: 'voted' })
 const abstained: VoteReply = Object.freeze({ kind: 'abstained' })
 
 /**
- * One owner's votes on the keys of consistent buckets. What it has voted for is in the record of the key: the value, and the
+ * One owner's votes on the keys of consistent buckets. The record of a key holds what the owner has voted for: the value, and the
  * intent of a host that may write next.
  * @see Rystsov, CASPaxos: Replicated State Machines without logs (2018), section 2.2: acceptors
  */
@@ -61,7 +61,7 @@ export class VnodeVoter {
     const before = store.read(this.#partition, key)
     context.resources.shared.reader.count(this.#partition)
     const { ballot, isOpen } = before === undefined ? nothingHeld : heldIn(decodeSiblings(before))
-    // A value that is not flushed could be lost after a reader has seen it. It may have come by repair, too.
+    // A value that is not flushed could be lost after a reader has seen it. Such a value may also have come from a repair.
     const isSame = !isOpen && store.isSettled(this.#partition, key) && compareBallots(ballot, { round, vnode, counter }) === 0
     span?.end()
     context.send<VoteReply>(replyTo, isSame ? voted : { kind: 'outvoted', round: ballot.round })
@@ -76,26 +76,26 @@ export class VnodeVoter {
         return this.#write(message, before, siblings, outline.expiresMs, voted, context)
     }
     const own = before === undefined ? undefined : decodeSiblings(before)
-    const asked = decodeSiblings(siblings)
-    const { ballot, isOpen } = heldIn(asked)
+    const proposed = decodeSiblings(siblings)
+    const { ballot, isOpen } = heldIn(proposed)
     const held = own === undefined ? undefined : heldIn(own)
     const purgedRound = this.#purgedRound(key)
     if (!votesFor(ballot, held, purgedRound))
       return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: Math.max(held?.ballot.round ?? 0, purgedRound) })
-    const taken = this.#floors.isAny ? this.#floors.admit(key, before, asked, undefined, replyTo, context) : asked
-    // The floors refused all of it, and have told the sender.
-    if (taken === undefined) return
-    if (taken !== asked && !hasVersion(taken, ballot))
+    const admitted = this.#floors.isAny ? this.#floors.admit(key, before, proposed, undefined, replyTo, context) : proposed
+    // The floors refused the whole record, and have replied to the sender.
+    if (admitted === undefined) return
+    if (admitted !== proposed && !hasVersion(admitted, ballot))
       return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: purgedRound })
-    const merged = own === undefined ? taken : mergeHeld(own, taken)
-    const record = merged === own ? before! : merged === asked ? siblings : encodeSiblings(merged)
-    // Most intents are soon replaced by a value. The others are counted when the floors look for tombstones next.
+    const merged = own === undefined ? admitted : mergeHeld(own, admitted)
+    const record = merged === own ? before! : merged === proposed ? siblings : encodeSiblings(merged)
+    // Most intents are soon replaced by a value. The others are counted the next time that the floors look for tombstones.
     if (merged.versions.some(version => version.tombstone && !isIntent(version))) this.#floors.tombstoneCame()
-    const reply: VoteReply = isOpen && merged !== asked ? { kind: 'voted', siblings: record } : voted
+    const reply: VoteReply = isOpen && merged !== proposed ? { kind: 'voted', siblings: record } : voted
     this.#write(message, before, record, heldIn(merged).value?.expiresMs ?? 0, reply, context)
   }
 
-  /** Written even if it is here already: the vote promises durability, and the present record may not be flushed yet. */
+  /** Writes the record even if it is already here: a vote promises durability, and the stored record may not be flushed yet. */
   #write(
     { key, replyTo }: Vote,
     before: Uint8Array | undefined,
@@ -110,11 +110,11 @@ export class VnodeVoter {
     if (!store.write(this.#partition, key, record, 'flushed', done)) return
     this.#tree.changed(key, before, record)
     shared.changes.expires(this.#partition, key, expiresMs)
-    // Feeds read the key, since a vote is no decision.
+    // Feeds have to read the key, since a single vote does not decide its value.
     if (record !== before) done.listed = shared.changes.merged(key, [], context)
   }
 
-  /** Records that were purged here had rounds up to this one. */
+  /** The highest round that a record purged from this replica can have had. */
   #purgedRound(key: Key): number {
     const floor = this.#floors.isAny ? this.#floors.vectorFor(key) : undefined
     return floor === undefined ? 0 : counterOf(floor, roundsId)
@@ -123,7 +123,7 @@ export class VnodeVoter {
 
 const nothingHeld = Object.freeze({ ballot: noBallot, isOpen: false })
 
-/** Tells the host that asked for the vote once it is flushed, or that it failed. */
+/** Replies to the host that asked for the vote, once the vote is flushed or the write has failed. */
 class CastVote implements Completion {
   readonly #voter: VnodeVoter
   readonly #partition: number

@@ -9,8 +9,8 @@ import type { FloorReply, Settlement } from './floor-protocol.ts'
  */
 export type VoteMessage =
   /**
-   * Asks for a vote for the newest version of the record: a value, a delete or an intent. A replica that has heard of no higher
-   * ballot merges the record. The reply is `voted` once that is flushed, otherwise `outvoted`.
+   * Asks for a vote on the newest version of the record: a value, a delete or an intent. A replica that has seen no higher ballot
+   * merges the record. The reply is `voted` once that is flushed, otherwise `outvoted`.
    */
   | {
       readonly kind: 'vote'
@@ -20,8 +20,8 @@ export type VoteMessage =
       readonly replyTo: Ref<VoteReply | FloorReply | Settlement>
     }
   /**
-   * Asks whether the value with this ballot is still the newest version here; round 0: whether there is no record. The reply is
-   * `voted` or `outvoted`.
+   * Asks whether the value with this ballot is still the newest version here. With round 0, asks whether there is no record. The
+   * reply is `voted` or `outvoted`.
    */
   | {
       readonly kind: 'confirm'
@@ -36,7 +36,7 @@ export type VoteMessage =
 export type VoteReply =
   /** `siblings`: the record here after an intent was merged, if it differs from the one that was sent. */
   | { readonly kind: 'voted'; readonly siblings?: Uint8Array | undefined }
-  /** `round`: the highest of which this replica has heard. */
+  /** `round`: the highest round that this replica has seen. */
   | { readonly kind: 'outvoted'; readonly round: number }
   /** This host serves another ring. */
   | { readonly kind: 'abstained' }
