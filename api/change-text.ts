@@ -27,7 +27,7 @@ export function changeText(change: Change, charactersMax = Number.POSITIVE_INFIN
 function valueOf({ op, siblings }: Change): string {
   if (op !== 'put') return ''
   try {
-    // What has expired meanwhile is shown, too: its expiry is a change of its own.
+    // A value that has since expired is still shown: its expiry is a separate change.
     const reading = readingOf({ kind: 'got', siblings, strength: 'weak', answered: 0, epoch: '', receipt: undefined }, 0)
     const [newest] = reading.versions
     return newest === undefined ? '' : `${valueMembers(newest.value, newest.contentType)}${siblingsMember(reading)},`

@@ -7,9 +7,9 @@ import type { Metrics } from '../runtime/metrics.ts'
 
 export interface ClientLimitsOptions {
   readonly allowance: Allowance
-  /** Number of threads that enforce the limits for the same clients, each its part. */
+  /** Number of threads that enforce the limits for the same clients. Each enforces its share. */
   readonly threads: number
-  /** What a client without a user name is, such as `one address`. */
+  /** How errors describe a client that has no user name, such as `one address`. */
   readonly place: string
   readonly metrics: Metrics
   readonly log: Log
@@ -22,14 +22,14 @@ const settingOf: Readonly<Record<LimitKind, string>> = Object.freeze({
   watchers: 'limits.watchers'
 })
 
-/** What counts as one client. No place contains a space. */
+/** The name under which a client is counted. A place never contains a space, so it cannot collide with `user NAME`. */
 export function clientNameOf(user: string | undefined, place: string): string {
   return user === undefined ? place : `user ${user}`
 }
 
-/** Enforces the limits of each client at one door. A user has one allowance, whatever it connects with. */
+/** Enforces the limits of each client at one door. A user has one allowance, however it connects. */
 export class ClientLimits {
-  /** Whether there is any limit. Otherwise nothing has to be called. */
+  /** Whether there is any limit. If not, callers can skip all other methods. */
   readonly isAny: boolean
   readonly #options: ClientLimitsOptions
   readonly #use = new UseLimits(limits.ratedClientsMax)
@@ -71,7 +71,10 @@ export class ClientLimits {
     return excessFault(excess, user === undefined ? this.#options.place : `the user ${user}`, settingOf[excess.kind])
   }
 
-  /** The request was answered. Idempotent. @param bytes size of the answer */
+  /**
+   * Call when a request has been answered. Idempotent.
+   * @param bytes size of the answer
+   */
   end(id: string, bytes: number): void {
     if (this.#use.isHolding) this.#use.end(id, bytes)
   }

@@ -1,14 +1,14 @@
 import { createHmac, X509Certificate } from 'node:crypto'
 import { userInNames } from '../../model/access/certificate-name.ts'
 
-/** The user in a certificate. The certificate was checked against the authority. */
+/** The user named in a certificate that has been verified against the certificate authority. */
 export interface CertificateUser {
   readonly user: string
-  /** When it was issued, in milliseconds since 1970. */
+  /** When the certificate was issued, in milliseconds since 1970. */
   readonly issuedMs: number
 }
 
-/** @returns undefined if it names no user of this cluster */
+/** @returns undefined if the certificate names no user of this cluster */
 export function certificateUserOf(
   { subjectAltName, validFrom }: Pick<X509Certificate, 'subjectAltName' | 'validFrom'>,
   cluster: string
@@ -22,15 +22,15 @@ export function userInPem(pem: string, cluster: string): CertificateUser | undef
   try {
     return certificateUserOf(new X509Certificate(pem), cluster)
   } catch {
-    // The connection fails with a better reason.
+    // The connection attempt will fail with a more useful error.
     return undefined
   }
 }
 
 /**
- * The token that a user gets for its certificate. It is the same at every host, and another one once the user's own token is
+ * The token that a user gets for its certificate. It is the same at every host, and changes when the user's own token is
  * replaced.
- * @param secret that only the hosts know
+ * @param secret a secret that only the hosts know
  */
 export function certificateToken(secret: string, { name, digest }: { readonly name: string; readonly digest: string }): string {
   const mac = createHmac('sha256', secret).update(`carillon certificate ${name} ${digest}`).digest('base64url')

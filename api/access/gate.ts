@@ -5,10 +5,10 @@ import { loginOf, userOfToken } from '../../model/access/user-token.ts'
 import { certificateToken, type CertificateUser } from './certificate-user.ts'
 import { digestOfToken } from './token-digest.ts'
 
-interface Known {
+interface KnownUser {
   readonly user: User
   readonly digest: Buffer
-  /** Digest of the token that the user gets for its certificate, if certificates count. */
+  /** Digest of the token that the user gets for its certificate, if certificates are accepted. */
   readonly certificateDigest: Buffer | undefined
   readonly access: Access
 }
@@ -17,12 +17,12 @@ interface Known {
 export class Gate {
   readonly #token: Buffer | undefined
   readonly #certificateSecret: string
-  #users: ReadonlyMap<string, Known> = new Map()
+  #users: ReadonlyMap<string, KnownUser> = new Map()
   readonly #listeners: (() => void)[] = []
 
   /**
-   * @param token of the cluster; '': everybody has full access
-   * @param certificateSecret as for `certificateToken`; '': users need their tokens, also if they have certificates
+   * @param token the cluster's token; '' gives every client full access
+   * @param certificateSecret see `certificateToken`; with '', users need their tokens even if they have certificates
    */
   constructor(token: string, users: readonly User[] = [], certificateSecret = '') {
     this.#token = token === '' ? undefined : digestOfToken(token)
@@ -48,19 +48,25 @@ export class Gate {
     return timingSafeEqual(digest, own) || timingSafeEqual(digest, certificateDigest) ? access : undefined
   }
 
-  /** Access with a certificate instead of a token. @returns undefined if it does not count, or there is no such user now */
+  /**
+   * Access with a certificate instead of a token.
+   * @returns undefined if the certificate is not accepted, or the user does not exist
+   */
   accessOfCertificate({ user, issuedMs }: CertificateUser): Access | undefined {
     const known = this.#certificateSecret === '' ? undefined : this.#users.get(user)
     return known !== undefined && issuedMs >= (known.user.certificatesFromMs ?? 0) ? known.access : undefined
   }
 
-  /** A token for doors that do not see the certificate; undefined as above. */
+  /** A token for doors that do not see the certificate; undefined whenever `accessOfCertificate` is. */
   tokenFor(certificate: CertificateUser): string | undefined {
     const user = this.accessOfCertificate(certificate)?.user
     return user === undefined ? undefined : certificateToken(this.#certificateSecret, this.#users.get(user)!.user)
   }
 
-  /** Access of a user who has proved its name elsewhere. @returns undefined if there is no such user now */
+  /**
+   * Access of a user that has already been authenticated.
+   * @returns undefined if the user does not exist
+   */
   accessOfUser(name: string): Access | undefined {
     return this.#users.get(name)?.access
   }
@@ -71,7 +77,7 @@ export class Gate {
     return user !== undefined && loginOf(token) === login ? this.#users.get(user) : undefined
   }
 
-  /** Whether a connection with this access may go on. It may not once its user was removed or changed. */
+  /** Whether a connection with this access may stay open. False once its user has been removed or changed. */
   isCurrent(access: Access): boolean {
     return access === fullAccess || this.#users.get(access.user ?? '')?.access === access
   }
@@ -82,12 +88,12 @@ export class Gate {
     for (const listener of this.#listeners) listener()
   }
 
-  /** Calls back after each change of the users. */
+  /** Registers a listener that is called after each change to the users. */
   onRenewed(listener: () => void): void {
     this.#listeners.push(listener)
   }
 
-  #knownOf(user: User): Known {
+  #knownOf(user: User): KnownUser {
     const before = this.#users.get(user.name)
     if (before !== undefined && JSON.stringify(before.user) === JSON.stringify(user)) return before
     const { name, role, grants, digest } = user

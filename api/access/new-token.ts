@@ -6,7 +6,7 @@ import { digestOfToken } from './token-digest.ts'
 /** 192 bits cannot be guessed, however many attempts are made. */
 const secretBytes = 24
 /**
- * The least that bcrypt allows. More rounds only protect secrets that can be guessed, and a nats-server would spend the time at
+ * The minimum that bcrypt allows. More rounds only protect secrets that can be guessed, and a nats-server would spend the time at
  * each login.
  */
 const bcryptRounds = 4
@@ -17,7 +17,7 @@ export interface NewToken {
   readonly proof: Pick<UserSecret, 'digest' | 'bcrypt'>
 }
 
-/** Draws a token for a user. */
+/** Generates a random token for a user. */
 export async function newUserToken(name: string): Promise<NewToken> {
   const token = `cu_${name}.${randomBytes(secretBytes).toString('base64url')}`
   return {

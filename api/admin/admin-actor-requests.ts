@@ -4,23 +4,23 @@ import { flagOf, type Members, numberTextOf, textOf } from './request-members.ts
 
 /** Requests about single actors and recordings of them: see `admin-requests`. */
 export const actorRequests: Readonly<Record<string, (admin: Admin, request: Members) => Promise<string>>> = Object.freeze({
-  'actor-show': async (admin, request) => JSON.stringify(await admin.actor.show(...placeOf(admin, request))),
+  'actor-show': async (admin, request) => JSON.stringify(await admin.actor.show(...hostAndActorOf(admin, request))),
   'actor-watch': async (admin, request) => {
     const [seconds, messages] = [numberTextOf(request, 'seconds'), numberTextOf(request, 'messages')]
-    return JSON.stringify(await admin.actor.watch(...placeOf(admin, request), seconds, messages))
+    return JSON.stringify(await admin.actor.watch(...hostAndActorOf(admin, request), seconds, messages))
   },
   'actor-watched': async (admin, request) =>
-    JSON.stringify(await admin.actor.watched(...placeOf(admin, request), numberTextOf(request, 'after'))),
-  'actor-restart': async (admin, request) => JSON.stringify(await admin.actor.restart(...placeOf(admin, request))),
+    JSON.stringify(await admin.actor.watched(...hostAndActorOf(admin, request), numberTextOf(request, 'after'))),
+  'actor-restart': async (admin, request) => JSON.stringify(await admin.actor.restart(...hostAndActorOf(admin, request))),
   'actor-suspend': async (admin, request) => {
     const [seconds, isForced] = [numberTextOf(request, 'seconds'), flagOf(request, 'force')]
-    return JSON.stringify(await admin.actor.suspend(...placeOf(admin, request), seconds, isForced))
+    return JSON.stringify(await admin.actor.suspend(...hostAndActorOf(admin, request), seconds, isForced))
   },
-  'actor-resume': async (admin, request) => JSON.stringify(await admin.actor.resume(...placeOf(admin, request))),
+  'actor-resume': async (admin, request) => JSON.stringify(await admin.actor.resume(...hostAndActorOf(admin, request))),
   'recording-begin': async (admin, request) => {
     const [seconds, megabytes] = [numberTextOf(request, 'seconds'), numberTextOf(request, 'megabytes')]
-    const wish = { seconds, megabytes, actors: textOf(request, 'actors') }
-    return JSON.stringify(await admin.recordings.begin(hostOf(admin, request), wish))
+    const options = { seconds, megabytes, actors: textOf(request, 'actors') }
+    return JSON.stringify(await admin.recordings.begin(hostOf(admin, request), options))
   },
   recording: async (admin, request) => JSON.stringify(await admin.recordings.state(hostOf(admin, request))),
   'recording-end': async (admin, request) =>
@@ -34,7 +34,7 @@ export const actorRequests: Readonly<Record<string, (admin: Admin, request: Memb
 })
 
 /** The host and the actor that a request names. */
-function placeOf(admin: Admin, request: Members): [host: string, actor: string] {
+function hostAndActorOf(admin: Admin, request: Members): [host: string, actor: string] {
   const actor = textOf(request, 'actor')
   if (actor === undefined) throw badRequest('the request has no "actor": add it')
   return [hostOf(admin, request), actor]

@@ -18,7 +18,7 @@ export const watchDefaults = Object.freeze({ seconds: 10, messages: 100 })
 /** Default length of a suspension. */
 export const suspensionSeconds = 10
 
-/** Single actors of any host. Every method may reject with a `StoreError`. */
+/** Inspects and controls individual actors on any host. Every method may reject with a `StoreError`. */
 export class ActorAdmin {
   readonly #core: StoreCore
   readonly #timeoutMs: number
@@ -32,7 +32,7 @@ export class ActorAdmin {
     return this.#order(host, actor, { what: 'show' }, 'actor')
   }
 
-  /** Begins to watch its messages. @param seconds and messages: as a user wrote them; undefined for the default */
+  /** Starts watching the actor's messages. `seconds` and `messages` are raw user input; undefined selects the default. */
   async watch(
     host: string,
     actor: string,
@@ -47,7 +47,10 @@ export class ActorAdmin {
     return this.#order(host, actor, order, 'watch')
   }
 
-  /** What the last watch has seen. @param after number of the last message that is known, as a user wrote it */
+  /**
+   * What the last watch has seen.
+   * @param after number of the last message that the caller has, as raw user input
+   */
   async watched(host: string, actor: string, after: string | undefined): Promise<ActorNamed & WatchShown> {
     const known = wholeParameter('after', after, 0, 0, limits.watchedMessagesMax)
     return this.#order(host, actor, { what: 'read-watch', after: known }, 'watch')
@@ -57,7 +60,10 @@ export class ActorAdmin {
     return this.#order(host, actor, { what: 'restart' }, 'changed')
   }
 
-  /** @param seconds as a user wrote them @param isForced although others depend on the actor */
+  /**
+   * @param seconds raw user input
+   * @param isForced whether to suspend the actor even if others depend on it
+   */
   async suspend(host: string, actor: string, seconds: string | undefined, isForced: boolean): Promise<ActorNamed & ActorChanged> {
     const length = wholeParameter('seconds', seconds, suspensionSeconds, 1, limits.suspensionSecondsMax)
     return this.#order(host, actor, { what: 'suspend', seconds: length, isForced }, 'changed')

@@ -7,7 +7,7 @@ import { oneOf, wholeNumber } from '../request-options.ts'
 import { valid } from '../valid-value.ts'
 import { answered, askHost } from './host-questions.ts'
 
-/** What is searched, as a user wrote it. */
+/** Search criteria, as raw user input. */
 export type AuditSearch = Readonly<Partial<Record<(typeof auditSearchMembers)[number], string | undefined>>>
 export const auditSearchMembers = ['host', 'since', 'until', 'kind', 'text', 'limit'] as const
 export const auditKinds: readonly AuditKind[] = ['act', 'refusal']
@@ -16,14 +16,14 @@ export const auditEntriesDefault = 100
 /** An entry as `/api/v1/audit` shows it. */
 export interface AuditEntryShown extends Omit<AuditNote, 'atMs' | 'firstMs' | 'repeated'> {
   readonly at: string
-  /** The host at whose door it happened. */
+  /** The host whose door recorded the entry. */
   readonly host: string
-  /** Equal entries between `first` and `at`; 1 if it is a single one. */
+  /** Number of identical entries between `first` and `at`; 1 for a single entry. */
   readonly count: number
   readonly first: string
 }
 
-interface Asked {
+interface AskedHost {
   readonly host: string
   readonly reached: boolean
 }
@@ -32,25 +32,25 @@ export interface AuditShown {
   /** Newest first. */
   readonly entries: readonly AuditEntryShown[]
   readonly more: boolean
-  readonly hosts: readonly Asked[]
+  readonly hosts: readonly AskedHost[]
 }
 
 export interface AuditChecked {
   /** Whether all hosts answered and found no fault. */
   readonly intact: boolean
-  readonly hosts: readonly (Asked & { readonly entries: number; readonly faults: readonly string[] })[]
+  readonly hosts: readonly (AskedHost & { readonly entries: number; readonly faults: readonly string[] })[]
 }
 
-/** Reading files takes a moment more than answering from memory. */
-const checkMs = 10_000
+/** Timeout of a check, which reads files and so takes longer than answering from memory. */
+const checkTimeoutMs = 10_000
 
-/** What operators did, over all hosts. Every method may reject with a `StoreError`. */
+/** The audit trail of all hosts: what operators did. Every method may reject with a `StoreError`. */
 export class AuditAdmin {
   readonly #core: StoreCore
   readonly #hosts: (named: string | undefined) => readonly HostView[]
   readonly #timeoutMs: number
 
-  /** @param hosts the host of that name, or all; throws if there is none */
+  /** @param hosts returns the named host, or all hosts; throws if the name is unknown */
   constructor(core: StoreCore, hosts: (named: string | undefined) => readonly HostView[], timeoutMs: number) {
     this.#core = core
     this.#hosts = hosts
@@ -73,9 +73,11 @@ export class AuditAdmin {
     }
   }
 
-  /** Makes hosts check whether their files were changed. */
+  /** Makes hosts check whether their audit files were altered. */
   async check(host: string | undefined): Promise<AuditChecked> {
-    const answers = await this.#askAll(host, name => askHost(this.#core, name, { kind: 'check-audit' }, 'audit-checked', checkMs))
+    const answers = await this.#askAll(host, name =>
+      askHost(this.#core, name, { kind: 'check-audit' }, 'audit-checked', checkTimeoutMs)
+    )
     const hosts = answers.map(({ host, reply }) => {
       const { entries, faults } = reply ?? { entries: 0, faults: [] }
       return { host, reached: reply !== undefined, entries, faults }
@@ -86,7 +88,7 @@ export class AuditAdmin {
   #askAll<R>(host: string | undefined, ask: (name: string) => Promise<R>) {
     return Promise.all(
       this.#hosts(host).map(async ({ name, state }) => {
-        // It would delay each answer.
+        // Asking a host that is down would delay every answer.
         const reply = state === 'down' ? undefined : await answered(ask(name))
         return { host: name, reply }
       })

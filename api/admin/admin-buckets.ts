@@ -30,7 +30,7 @@ export class BucketAdmin {
   readonly #timeoutMs: number
   readonly #describe: () => Promise<RingKeeperReply>
 
-  /** @param host whose gossip agent takes changes */
+  /** @param host the host whose gossip agent receives the changes */
   constructor(core: StoreCore, host: string, timeoutMs: number, describe: () => Promise<RingKeeperReply>) {
     this.#core = core
     this.#host = host
@@ -51,9 +51,9 @@ export class BucketAdmin {
   }
 
   /**
-   * Sets some properties and leaves the others unchanged; null resets one to the cluster's default. Gossip spreads them within
-   * moments.
-   * @param input as a user sent it
+   * Sets some properties and leaves the others unchanged; null resets one to the cluster's default. Gossip spreads the change
+   * within moments.
+   * @param input raw user input
    * @returns all properties after the change
    */
   async set(bucket: string, input: unknown): Promise<BucketProperties> {
@@ -64,7 +64,7 @@ export class BucketAdmin {
     if (isFault(change)) throw errorOf(change)
     const { properties, cleared } = change
     const all = { ...defaults, ...keptProperties(table, bucket, cleared), ...properties }
-    // A smaller n may make the stored r or w impossible to meet: those are lowered.
+    // A smaller n may make the stored r or w impossible to meet. The caller then has to lower them in the same request.
     for (const name of ['r', 'w'] as const) {
       if (all[name] > all.n) throw badRequest(`bucket property ${name} is ${all[name]}, more than n (${all.n}): set it as well`)
     }
@@ -84,17 +84,17 @@ export class BucketAdmin {
       properties: { ...properties, ...home },
       ...(cleared.length === 0 ? {} : { cleared })
     })
-    if (properties.type !== undefined) await this.#untilKnown(bucket, properties.type, hostsOfAll(view))
+    if (properties.type !== undefined) await this.#waitUntilKnown(bucket, properties.type, hostsOfAll(view))
     return withoutHome(all)
   }
 
   /**
-   * Waits until all hosts that answer know the type. They would refuse the first operations otherwise.
+   * Waits until all hosts that answer know the type. Otherwise they would refuse the first operations.
    * @throws {StoreError} a host has not confirmed that the bucket is consistent
    */
-  async #untilKnown(bucket: string, type: BucketType, hosts: readonly HostView[]): Promise<void> {
+  async #waitUntilKnown(bucket: string, type: BucketType, hosts: readonly HostView[]): Promise<void> {
     const untilMs = performance.now() + spreadMsMax
-    const untold = new Set(hosts)
+    const unconfirmed = new Set(hosts)
     const isConsistent = type === 'consistent'
     const isKnownBy = async (host: HostView): Promise<boolean> => {
       if (isConsistent) return isKnownToAll(this.#core, host, bucket)
@@ -104,15 +104,18 @@ export class BucketAdmin {
     }
     const waitFor = async (host: HostView): Promise<void> => {
       while (performance.now() < untilMs) {
-        if (await isKnownBy(host).catch(() => !isConsistent)) return void untold.delete(host)
+        if (await isKnownBy(host).catch(() => !isConsistent)) return void unconfirmed.delete(host)
         await wait(spreadPauseMs)
       }
     }
     await Promise.all(hosts.filter(isReachable).map(waitFor))
-    if (isConsistent && untold.size > 0) throw errorOf(notToldFault(bucket, [...untold]))
+    if (isConsistent && unconfirmed.size > 0) throw errorOf(notToldFault(bucket, [...unconfirmed]))
   }
 
-  /** Resets all properties of a bucket to the cluster's defaults, and returns those. Its values stay. Idempotent. */
+  /**
+   * Resets all properties of a bucket to the cluster's defaults, and returns the defaults. The bucket keeps its values.
+   * Idempotent.
+   */
   async reset(bucket: string): Promise<BucketProperties> {
     checkBucket(bucket)
     const { table, defaults, view } = await this.#describe()
@@ -141,6 +144,6 @@ export class BucketAdmin {
 }
 
 function checkBucket(bucket: string): void {
-  const wrong = bucketFault(bucket)
-  if (wrong !== undefined) throw errorOf(wrong)
+  const invalid = bucketFault(bucket)
+  if (invalid !== undefined) throw errorOf(invalid)
 }

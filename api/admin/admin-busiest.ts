@@ -8,15 +8,15 @@ import type { StoreCore } from '../client/store-core.ts'
 import { textOfKey } from '../key-text.ts'
 import { answered, askHost } from './host-questions.ts'
 
-/** Load of one name in one period. */
+/** Load of one client, bucket or key in one period. */
 export interface SharedLoad extends Load {
-  /** Share of the load of all, 0 to 1. */
+  /** Share of the total load, 0 to 1. */
   readonly share: number
 }
 
 /** A client with its load, as `/api/v1/busiest` shows it. */
 export interface BusyClient {
-  /** As the application names itself; otherwise its address. */
+  /** The name that the application gives itself, or else its address. */
   readonly client: string
   /** Where its latest requests came from; empty if `client` is an address. */
   readonly addresses: readonly string[]
@@ -41,37 +41,37 @@ export interface BusyKey extends BusyBucket {
   readonly key_base64?: string
 }
 
-/** What causes most of the load: of one host, or of several together. */
+/** The main sources of load, on one host or on several together. */
 export interface BusiestOfHosts {
   /** Hosts whose load is included. */
   readonly hosts: readonly string[]
-  /** Hosts that did not answer; those of earlier releases never do. */
+  /** Hosts that did not answer; hosts of earlier releases never do. */
   readonly silent: readonly string[]
   /** Load of all clients, whether they are listed or not. */
   readonly total: { readonly minute: Load; readonly hour: Load }
   /** The busiest clients of the last minute, then those of the last hour. */
   readonly clients: readonly BusyClient[]
-  /** The same for buckets and keys. Requests for keys are estimated if there are many. */
+  /** The same for buckets and keys. If there are many keys, their request counts are estimates. */
   readonly buckets: readonly BusyBucket[]
   readonly keys: readonly BusyKey[]
 }
 
-/** Asks hosts at once, so that a silent one delays nothing, and adds up what they answer. */
+/** Asks the hosts in parallel, so that a silent host does not hold up the others, and adds up their answers. */
 export async function busiestOfHosts(core: StoreCore, hosts: readonly HostView[], timeoutMs: number): Promise<BusiestOfHosts> {
   const asked = hosts.filter(isReachable).map(({ name }) => name)
-  const heard = await Promise.all(asked.map(async host => [host, await busiestOf(core, host, timeoutMs)] as const))
-  const said = heard.flatMap(([host, shown]) => (shown === undefined ? [] : [{ host, ...shown }]))
+  const replies = await Promise.all(asked.map(async host => [host, await busiestOf(core, host, timeoutMs)] as const))
+  const reports = replies.flatMap(([host, shown]) => (shown === undefined ? [] : [{ host, ...shown }]))
   const joined = (kind: keyof BusiestShown): BusyNames =>
     joinedNames(
-      said.map(each => each[kind]),
+      reports.map(each => each[kind]),
       limits.busiestShown
     )
   const clients = joined('clients')
   return {
-    hosts: said.map(({ host }) => host),
-    silent: heard.flatMap(([host, shown]) => (shown === undefined ? [host] : [])),
+    hosts: reports.map(({ host }) => host),
+    silent: replies.flatMap(([host, shown]) => (shown === undefined ? [host] : [])),
     total: { minute: clients.minute, hour: clients.hour },
-    clients: inOrder(clients).map(({ name, places, per_minute, ...load }) => ({
+    clients: busiestFirst(clients).map(({ name, places, per_minute, ...load }) => ({
       client: name,
       addresses: places,
       ...sharesOf(load, clients),
@@ -93,7 +93,7 @@ function shownKey(key: Key): Pick<BusyKey, 'key' | 'key_base64'> {
 }
 
 function requestsOf(all: BusyNames) {
-  return inOrder(all).map(({ name, per_minute, ...load }) => {
+  return busiestFirst(all).map(({ name, per_minute, ...load }) => {
     const { minute, hour } = sharesOf(load, all)
     const shown = ({ requests, share }: SharedRequests): SharedRequests => ({ requests, share })
     return { name, minute: shown(minute), hour: shown(hour), requests_per_minute: per_minute }
@@ -104,7 +104,7 @@ function busiestOf(core: StoreCore, host: string, timeoutMs: number): Promise<Bu
   return answered(askHost(core, host, { kind: 'read-busiest' }, 'host-busiest', timeoutMs))
 }
 
-function inOrder({ names }: BusyNames): readonly BusyName[] {
+function busiestFirst({ names }: BusyNames): readonly BusyName[] {
   return names.toSorted((one, other) => loadOf(other.minute) - loadOf(one.minute) || loadOf(other.hour) - loadOf(one.hour))
 }
 

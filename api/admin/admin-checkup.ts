@@ -18,17 +18,17 @@ import { answered } from './host-questions.ts'
 /** What one host reports about itself, for `carillon doctor`. */
 export interface HostCheckup {
   readonly host: string
-  /** Whether it answered any question. */
+  /** Whether the host answered any question. */
   readonly reached: boolean
-  /** null if it did not answer this question; hosts of earlier releases do not. */
+  /** Facts about the machine; null if the host did not report them. Hosts of earlier releases never do. */
   readonly machine: MachineFacts | null
   /** Hosts that are up according to others, but that this host cannot reach. */
   readonly unreachable: readonly string[]
   /** Actors that restarted since their thread started, the most restarted first. */
   readonly restarted: readonly RestartedActor[]
-  /** Writes that it keeps for hosts that were away. */
+  /** Writes that the host keeps for hosts that were down. */
   readonly hints: readonly PendingHints[]
-  /** Requests of the last hour that it refused because a client or a bucket exceeds a limit; null if it does not say. */
+  /** Number of requests in the last hour refused because a client or bucket exceeded a limit; null if not reported. */
   readonly limited: number | null
 }
 
@@ -40,14 +40,14 @@ export interface RestartedActor {
 }
 
 export interface PendingHints {
-  /** Name of the host that they are for; if it is no longer a member, its uid as 8 hex digits. */
+  /** Name of the host that the hints are for; if that host is no longer a member, its uid as 8 hex digits. */
   readonly target: string
   readonly pending: number
   /** Age of the oldest hint in a sample; null if the sample could not be read. */
   readonly oldest_ms: number | null
 }
 
-/** The number of replicas of a bucket's keys, and how many must answer; 0: a quorum. */
+/** The number of replicas of a bucket's keys, and how many must answer; 0 means a quorum. */
 export interface BucketNeeds {
   readonly n: number
   readonly r: number
@@ -56,20 +56,20 @@ export interface BucketNeeds {
 
 export interface CheckupShown {
   readonly hosts: readonly HostCheckup[]
-  /** What applies to buckets without properties of their own. */
+  /** The values for buckets without properties of their own. */
   readonly defaults: BucketNeeds
   readonly buckets: readonly (BucketNeeds & { readonly bucket: string })[]
 }
 
 const restartedMax = 16
-/** Partitions and hints of each of them that are read to learn how old the hints for one host are. */
+/** How many partitions, and how many hints in each, are sampled to estimate the age of the hints for one host. */
 const sampledPartitionsMax = 4
 const sampledHintsMax = 16
 
 /**
- * Asks all hosts of this datacenter at once, so that a silent one delays nothing.
+ * Asks all hosts of this datacenter in parallel, so that a silent host does not hold up the others.
  * @param known what the ring keeper of the asked host knows
- * @param wallMs the time now
+ * @param wallMs the current time
  */
 export async function checkupOf(
   core: StoreCore,
@@ -98,14 +98,14 @@ async function checkupOfHost(
   const { name } = host
   const ask = <R extends Message>(thread: string, actor: string, question: Message): Promise<R | undefined> =>
     answered(core.ask<R>(refTo(addressOf(threadAddressOf(name, thread), actor)), question, timeoutMs))
-  const ofMain = (question: WithoutReplyTo<HostMessage>) => ask<HostReply>('main', 'host', question)
+  const askMain = (question: WithoutReplyTo<HostMessage>) => ask<HostReply>('main', 'host', question)
   const describe: WithoutReplyTo<RingKeeperMessage> = { kind: 'describe-cluster' }
   const [machine, tree, ring, hints, history] = await Promise.all([
-    ofMain({ kind: 'describe-machine' }),
-    ofMain({ kind: 'describe-host' }),
+    askMain({ kind: 'describe-machine' }),
+    askMain({ kind: 'describe-host' }),
     ask<RingKeeperReply>('system', 'ring-keeper', describe),
     hintsOf(core, view, host, timeoutMs, wallMs),
-    ofMain({ kind: 'read-history', samplesMax: limits.historySamplesMax, isLive: false })
+    askMain({ kind: 'read-history', samplesMax: limits.historySamplesMax, isLive: false })
   ])
   return {
     host: name,
@@ -163,12 +163,12 @@ async function hintsOf(
     [...byTarget].map(async ([target, { pending, partitions }]) => ({
       target: view.hosts.find(({ uid }) => uid === target)?.name ?? hexWord(target),
       pending,
-      oldest_ms: await ageOf(core, host, target, partitions.slice(0, sampledPartitionsMax), timeoutMs, wallMs)
+      oldest_ms: await oldestHintAgeOf(core, host, target, partitions.slice(0, sampledPartitionsMax), timeoutMs, wallMs)
     }))
   )
 }
 
-async function ageOf(
+async function oldestHintAgeOf(
   core: StoreCore,
   host: HostView,
   target: number,

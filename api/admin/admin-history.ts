@@ -10,9 +10,9 @@ import { askHost } from './host-questions.ts'
 export type HostHistoryShown = HistoryShown & { readonly host: string }
 
 export interface HistoryQuery {
-  /** Most intervals, as a user wrote it; undefined for all. */
+  /** Maximum number of intervals, as raw user input; undefined for all. */
   readonly samples?: string | undefined
-  /** Only the latest seconds, measured now. */
+  /** Whether to return only the last few seconds, measured on request. */
   readonly isLive?: boolean | undefined
 }
 

@@ -14,9 +14,9 @@ import { answered, askHost } from './host-questions.ts'
 export interface PartLevelShown {
   readonly part: LogPart
   readonly level: WrittenLevel
-  /** Whether it was changed since the host started. */
+  /** Whether the level was changed since the host started. */
   readonly changed: boolean
-  /** When the configured level applies again; null if it stays until the host stops. */
+  /** When the configured level applies again; null if the current level stays until the host stops. */
   readonly until: string | null
 }
 
@@ -29,18 +29,18 @@ export interface LogLevelsShown {
   }[]
 }
 
-/** For all parts at once. */
+/** The part name that selects all parts. */
 export const everyPart = 'all'
-/** Restores the configured level. */
+/** The level name that restores the configured level. */
 export const configuredLevel = 'default'
 
-/** Nothing changes. */
+/** An empty change. */
 export const noLevels: LogLevelsChange = Object.freeze({ levels: {}, forMs: null })
 
 /**
- * Reads a change that a user sent.
+ * Parses a change that a user sent.
  * @param levels a level or `default` for each part, or for `all`
- * @param duration such as `10m`; undefined: until the host stops
+ * @param duration such as `10m`; if undefined, the change lasts until the host stops
  * @throws {StoreError}
  */
 export function levelsChangeOf(levels: unknown, duration: string | undefined): LogLevelsChange {

@@ -11,9 +11,9 @@ import { oneOf, wholeNumber } from '../request-options.ts'
 import { valid } from '../valid-value.ts'
 import { answered, askHost } from './host-questions.ts'
 
-/** What is searched, as a user wrote it. */
+/** Search criteria, as raw user input. */
 export interface LogSearch {
-  /** Name of the only host; undefined for all. */
+  /** Name of the host to search; undefined for all hosts. */
   readonly host?: string | undefined
   /** Durations or times: see `ageOf`. */
   readonly since?: string | undefined
@@ -28,7 +28,7 @@ export const logSearchMembers = ['host', 'since', 'until', 'level', 'part', 'tex
 
 /** A log line as `/api/v1/log` shows it. */
 export interface LogLineShown {
-  /** Unique for its host; rises with each line. */
+  /** Unique within its host; increases with each line. */
   readonly id: number
   readonly at: string
   readonly host: string
@@ -59,7 +59,7 @@ async function searchLog(core: StoreCore, hosts: readonly HostView[], search: Lo
   const query = queryOf(search, Date.now())
   const answers = await Promise.all(
     hosts.map(async ({ name, state }) => {
-      // It would delay each answer, and its lines cannot be read anyway.
+      // Asking a host that is down would delay every answer, and its lines cannot be read anyway.
       if (state === 'down') return { host: name, found: undefined }
       return { host: name, found: await answered(askHost(core, name, { kind: 'read-log', query }, 'host-log', timeoutMs)) }
     })
@@ -81,7 +81,7 @@ export class LogAdmin {
   readonly #hosts: (named: string | undefined) => readonly HostView[]
   readonly #timeoutMs: number
 
-  /** @param hosts the host of that name, or all; throws if there is none */
+  /** @param hosts returns the named host, or all hosts; throws if the name is unknown */
   constructor(core: StoreCore, hosts: (named: string | undefined) => readonly HostView[], timeoutMs: number) {
     this.#core = core
     this.#hosts = hosts
@@ -92,7 +92,10 @@ export class LogAdmin {
     return searchLog(this.#core, this.#hosts(search.host), search, this.#timeoutMs)
   }
 
-  /** @param host undefined for all @param change `noLevels` only reads them */
+  /**
+   * @param host undefined for all hosts
+   * @param change pass `noLevels` to read the levels without changing them
+   */
   async levels(host: string | undefined, change: LogLevelsChange): Promise<LogLevelsShown> {
     return changeLogLevels(this.#core, this.#hosts(host), change, this.#timeoutMs)
   }
@@ -101,7 +104,7 @@ export class LogAdmin {
 function queryOf({ since, until, level = 'debug', part = '', text = '', limit }: LogSearch, nowMs: number): LogQuery {
   return {
     oldestMs: since === undefined ? Number.MAX_SAFE_INTEGER : valid(ageOf('since', since, nowMs)),
-    // A host's clock may be behind, and its lines seem to come from the future.
+    // If a host's clock is behind, its lines can seem to come from the future.
     newestMs: until === undefined ? -Number.MAX_SAFE_INTEGER : valid(ageOf('until', until, nowMs)),
     level: valid(oneOf('level', level, logLevels)),
     part: part === '' ? '' : valid(oneOf('part', part, Object.keys(logParts) as LogPart[])),
@@ -110,7 +113,7 @@ function queryOf({ since, until, level = 'debug', part = '', text = '', limit }:
   }
 }
 
-/** As many of the first lines as one answer may have. */
+/** As many lines from the start as fit into one answer. */
 function withinAnswer<T extends { readonly line: LogLine }>(lines: readonly T[]): readonly T[] {
   let left = limits.logAnswerBytesMax
   const end = lines.findIndex(({ line }) => {

@@ -9,7 +9,7 @@ import { answered, askHost } from './host-questions.ts'
 /** State of one kind of connection, and since when. */
 interface Connected<State> {
   readonly state: State
-  /** null if that is not known. */
+  /** When the connection entered this state; null if unknown. */
   readonly since: string | null
 }
 
@@ -17,22 +17,22 @@ interface Connected<State> {
 export interface ReachShown {
   readonly from: string
   readonly to: string
-  /** By the probes that decide whether a host is up. */
+  /** State of the probes that decide whether a host is up. */
   readonly probes: Connected<ProbesReach>
-  /** By a route between their nats-servers; null if there can be none, as between datacenters, or if nothing is known of it. */
+  /** State of the route between their nats-servers; null if unknown, or if there can be none, as between datacenters. */
   readonly route: Connected<'open' | 'missing'> | null
-  /** By direct links between their threads; null if they have little to do with each other. */
+  /** State of the direct links between their threads; null if the hosts rarely communicate. */
   readonly links: Connected<'open' | 'failing'> | null
 }
 
 export interface ReachOfHosts {
   /** Hosts that answered. */
   readonly hosts: readonly string[]
-  /** Hosts that did not; those of earlier releases never do. */
+  /** Hosts that did not answer; hosts of earlier releases never do. */
   readonly silent: readonly string[]
-  /** Hosts that none of those that answered reaches. */
+  /** Hosts that no answering host can reach. */
   readonly unreached: readonly string[]
-  /** Connections of which at least one kind is broken, except those to unreached hosts; of a single host, all of them. */
+  /** Pairs with at least one broken connection, except those to unreached hosts. If one host was named, all of its pairs. */
   readonly pairs: readonly ReachShown[]
 }
 
@@ -41,13 +41,13 @@ export function isBroken({ probes, route, links }: ReachShown): boolean {
   return probes.state !== 'directly' || route?.state === 'missing' || links?.state === 'failing'
 }
 
-interface Told {
+interface HostReport {
   readonly host: string
   readonly members: readonly ReachedMember[]
   readonly connections: HostConnections
 }
 
-/** @param only the host whose connections are all listed; undefined: the broken ones of all hosts */
+/** @param only the host whose connections are all listed; if undefined, the broken connections of all hosts are listed */
 export async function reachOfHosts(
   core: StoreCore,
   hosts: readonly HostView[],
@@ -57,11 +57,11 @@ export async function reachOfHosts(
 ): Promise<ReachOfHosts> {
   const asked = hosts.map(({ name }) => name).filter(name => only === undefined || name === only)
   const isWhole = asked.length <= limits.reachWholeHostsMax
-  const heard = await Promise.all(asked.map(host => toldBy(core, host, isWhole, timeoutMs)))
-  const told = heard.filter(each => each !== undefined)
-  const answering = told.map(({ host }) => host)
-  const unreached = only === undefined ? unreachedBy(told) : []
-  const pairs = told.flatMap(each => pairsOf(each, wallMs)).filter(pair => only !== undefined || isBroken(pair))
+  const replies = await Promise.all(asked.map(host => reportOf(core, host, isWhole, timeoutMs)))
+  const reports = replies.filter(each => each !== undefined)
+  const answering = reports.map(({ host }) => host)
+  const unreached = only === undefined ? unreachedBy(reports) : []
+  const pairs = reports.flatMap(each => pairsOf(each, wallMs)).filter(pair => only !== undefined || isBroken(pair))
   return {
     hosts: answering,
     silent: asked.filter(host => !answering.includes(host)),
@@ -70,7 +70,7 @@ export async function reachOfHosts(
   }
 }
 
-async function toldBy(core: StoreCore, host: string, isWhole: boolean, timeoutMs: number): Promise<Told | undefined> {
+async function reportOf(core: StoreCore, host: string, isWhole: boolean, timeoutMs: number): Promise<HostReport | undefined> {
   const [reach, connections] = await Promise.all([
     answered(askHost(core, host, { kind: 'describe-reach', isWhole }, 'reach', timeoutMs)),
     answered(askHost(core, host, { kind: 'describe-connections', isWhole }, 'host-connections', timeoutMs))
@@ -80,16 +80,16 @@ async function toldBy(core: StoreCore, host: string, isWhole: boolean, timeoutMs
   return { host, members: reach.members, connections: { routes, links } }
 }
 
-/** Hosts that all others report as not reached. A host that is down would otherwise be listed once for each other one. */
-function unreachedBy(told: readonly Told[]): readonly string[] {
+/** Hosts that all others report as not reached. A host that is down would otherwise be listed once for every other host. */
+function unreachedBy(reports: readonly HostReport[]): readonly string[] {
   const counts = new Map<string, number>()
-  for (const { name, probes } of told.flatMap(({ members }) => members))
+  for (const { name, probes } of reports.flatMap(({ members }) => members))
     if (probes === 'not') counts.set(name, (counts.get(name) ?? 0) + 1)
-  const answering = new Set(told.map(({ host }) => host))
-  return [...counts].filter(([name, count]) => !answering.has(name) && count === told.length).map(([name]) => name)
+  const answering = new Set(reports.map(({ host }) => host))
+  return [...counts].filter(([name, count]) => !answering.has(name) && count === reports.length).map(([name]) => name)
 }
 
-function pairsOf({ host, members, connections }: Told, wallMs: number): readonly ReachShown[] {
+function pairsOf({ host, members, connections }: HostReport, wallMs: number): readonly ReachShown[] {
   const probes = new Map(members.map(member => [member.name, member]))
   const find = (list: readonly PeerConnection[] | null, peer: string) => list?.find(each => each.peer === peer)
   const since = (forMs: number | null): string | null => (forMs === null ? null : new Date(wallMs - forMs).toISOString())

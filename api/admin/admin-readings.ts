@@ -1,4 +1,4 @@
-/** Admin requests that only read. All others change something: the audit notes them, and they are never sent twice. */
+/** Admin requests that only read. All others change something: the audit records them, and they are never sent twice. */
 export const readings: ReadonlySet<string> = new Set([
   'cluster',
   'ring',
@@ -34,17 +34,20 @@ export const readings: ReadonlySet<string> = new Set([
   'backup-page'
 ])
 
-/** Readings that take all data with them. */
-const notedReadings: ReadonlySet<string> = new Set(['backup-begin'])
-/** Sent many times for one restore. */
-const parts: ReadonlySet<string> = new Set(['restore-open', 'restore-records', 'restore-close'])
+/** Read-only requests that are audited anyway, because they export all data. */
+const auditedReadings: ReadonlySet<string> = new Set(['backup-begin'])
+/** Requests that are sent many times during one restore. */
+const restoreRequests: ReadonlySet<string> = new Set(['restore-open', 'restore-records', 'restore-close'])
 
-/** Whether an admin request has to be in the audit. @param request its members */
+/**
+ * Whether an admin request has to be in the audit.
+ * @param request the JSON body of the request
+ */
 export function isNoted(name: string, request: Readonly<Record<string, unknown>>): boolean {
-  if (readings.has(name)) return notedReadings.has(name)
+  if (readings.has(name)) return auditedReadings.has(name)
   return !((name === 'leave' || name === 'remove') && request['order'] === 'tell')
 }
 
 export function isPartOfAct(name: string): boolean {
-  return parts.has(name)
+  return restoreRequests.has(name)
 }

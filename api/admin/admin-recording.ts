@@ -11,20 +11,20 @@ export type RecordingShown = RecordingState & { readonly host: string }
 
 const megabyte = 1024 * 1024
 export const recordingDefaults = Object.freeze({ seconds: 60, megabytes: limits.recordingBytesDefault / megabyte })
-/** Names in one request. Each may stand for many actors. */
+/** Maximum number of actor names in one request. Each name may match many actors. */
 const namesMax = 64
-/** Threads first look for the actors, and load their recorders. */
+/** Timeout for starting a recording: threads first have to find the actors and load their recorders. */
 const beginMsMax = 10_000
-/** Computing the checksum of the largest recording. */
+/** Timeout for ending a recording: long enough to compute the checksum of the largest one. */
 const endMsMax = 10_000
 
 type Question = WithoutReplyTo<Extract<HostMessage, { kind: `${string}-recording` }>>
 
-/** What a request to record may say, as a user wrote it. */
+/** Options of a recording, as raw user input. */
 export interface RecordingWish {
   readonly seconds?: string | undefined
   readonly megabytes?: string | undefined
-  /** Separated by commas. */
+  /** Names of actors, separated by commas. */
   readonly actors?: string | undefined
 }
 
@@ -44,12 +44,12 @@ export class RecordingAdmin {
       throw badRequest(
         `${names.length} actors are named, over the limit of ${namesMax}: use a * for the rest of a name, as in vnode-*`
       )
-    const { seconds: usual, megabytes: most } = recordingDefaults
+    const { seconds: defaultSeconds, megabytes: defaultMegabytes } = recordingDefaults
     const question: Question = {
       kind: 'begin-recording',
-      seconds: wholeParameter('seconds', seconds, usual, 1, limits.recordingSecondsMax),
+      seconds: wholeParameter('seconds', seconds, defaultSeconds, 1, limits.recordingSecondsMax),
       actors: names,
-      bytesMax: megabyte * wholeParameter('megabytes', megabytes, most, 1, limits.recordingBytesMax / megabyte)
+      bytesMax: megabyte * wholeParameter('megabytes', megabytes, defaultMegabytes, 1, limits.recordingBytesMax / megabyte)
     }
     return this.#state(host, question, beginMsMax)
   }
@@ -58,12 +58,12 @@ export class RecordingAdmin {
     return this.#state(host, { kind: 'describe-recording' }, this.#timeoutMs)
   }
 
-  /** @param discards also forget it, since its file is not needed any more */
+  /** @param discards whether to also discard the recording, because its file is no longer needed */
   async end(host: string, discards: boolean): Promise<RecordingShown> {
     return this.#state(host, { kind: 'end-recording', discards }, endMsMax)
   }
 
-  /** @param offset as a user wrote it */
+  /** @param offset raw user input */
   async piece(host: string, id: string, offset: string | undefined): Promise<ProfilePiece> {
     const from = wholeParameter('offset', offset, 0, 0, 2 * limits.recordingBytesMax)
     return askHost(this.#core, host, { kind: 'read-recording', id, offset: from }, 'recording-piece', this.#timeoutMs)

@@ -11,7 +11,7 @@ import { textOfKey } from '../key-text.ts'
 import { oneOf, wholeNumber } from '../request-options.ts'
 import { answered } from './host-questions.ts'
 
-/** What to list, as a user wrote it. */
+/** What to list, as raw user input. */
 export interface SlowQuery {
   readonly order?: string | undefined
   readonly limit?: string | undefined
@@ -24,7 +24,7 @@ export interface SpanShown {
   readonly host: string
   readonly role: RequestSpan['role']
   readonly start_ms: number
-  /** null if it had not ended when the request was last looked at. */
+  /** Duration of the step; null if it had not ended when the request was last inspected. */
   readonly ms: number | null
   readonly hedge: boolean
   readonly trouble: string
@@ -33,14 +33,14 @@ export interface SpanShown {
 /** A slow or failed request. */
 export interface SlowRequestShown {
   readonly id: string
-  /** When the client sent it. */
+  /** When the client sent the request. */
   readonly at: string
   readonly operation: SlowRequest['operation']
   readonly bucket: string
   /** The key, or `key_base64` if it is not text. */
   readonly key?: string
   readonly key_base64?: string
-  /** Until the reply. */
+  /** Time until the reply, in milliseconds. */
   readonly ms: number
   /** Code of the error; null if the request succeeded. */
   readonly code: string | null
@@ -63,7 +63,7 @@ export interface SlowHost {
   readonly host: string
   /** Whether all its threads answered. Hosts of earlier releases do not. */
   readonly reached: boolean
-  /** Its setting `slowRequestMs`; null if no thread answered. */
+  /** The host's setting `slowRequestMs`; null if no thread answered. */
   readonly slow_request_ms: number | null
 }
 
@@ -71,7 +71,10 @@ const listedDefault = 20
 const idCharactersMax = 64
 const orders: readonly SlowOrder[] = ['latest', 'slowest']
 
-/** Asks all coordinators at once, so that a silent host delays nothing but is named. @throws {StoreError} the query is not valid */
+/**
+ * Asks all coordinators in parallel, so that a silent host does not hold up the others. The result names silent hosts.
+ * @throws {StoreError} the query is not valid
+ */
 export async function slowRequestsOf(
   core: StoreCore,
   hosts: readonly HostView[],
@@ -102,10 +105,10 @@ async function askHost(
       return answered(core.ask<SlowListed>(to, question, timeoutMs))
     })
   )
-  const heard = lists.flatMap(list => list ?? [])
+  const replies = lists.flatMap(list => list ?? [])
   return {
-    about: { host: name, reached: heard.length === threads, slow_request_ms: heard[0]?.fromMs ?? null },
-    requests: heard.flatMap(({ requests }) => requests.map(request => shownOf(name, request)))
+    about: { host: name, reached: replies.length === threads, slow_request_ms: replies[0]?.fromMs ?? null },
+    requests: replies.flatMap(({ requests }) => requests.map(request => shownOf(name, request)))
   }
 }
 

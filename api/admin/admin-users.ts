@@ -27,13 +27,13 @@ export interface UserShown {
   readonly user: string
   readonly role: Role
   readonly grants: readonly { readonly bucket: string; readonly prefix: string; readonly read_only: boolean }[]
-  /** When access ends; null: it does not. */
+  /** When access expires; null if it never does. */
   readonly expires: string | null
 }
 
 /** A user after a change. */
 export interface UserChanged extends UserShown {
-  /** Only for a new user or token. It is not shown again. */
+  /** Set only for a new user or a new token. The token is not shown again. */
   readonly token?: string
   /** Hosts that have not confirmed the change yet. They learn of it as soon as they are reached. */
   readonly unconfirmed: readonly string[]
@@ -66,7 +66,7 @@ export class UserAdmin {
     return { users: users.sort((a, b) => (a.user < b.user ? -1 : 1)) }
   }
 
-  /** @param given as a client sent it: `user`, `role`, `grants`, `expires` */
+  /** @param given the client's request: `user`, `role`, `grants`, `expires` */
   async add(given: Members): Promise<UserChanged> {
     checkNames(given, ['user', 'role', 'grants', 'expires'])
     const name = textOf(given, 'user')
@@ -82,7 +82,7 @@ export class UserAdmin {
     }
   }
 
-  /** @param given `role` and `expires`; null: access does not expire */
+  /** @param given the client's request: `role` and `expires`. If `expires` is null, access never expires */
   async change(name: string, given: Members): Promise<UserChanged> {
     checkNames(given, ['user', 'role', 'expires'])
     const role = roleOf(given)
@@ -99,23 +99,23 @@ export class UserAdmin {
     return this.#change(name, { what, grants })
   }
 
-  /** Replaces the user's token. The old one ends at once, and so do all certificates of the user. */
+  /** Replaces the user's token. The old token stops working at once, and so do all of the user's certificates. */
   async rotate(name: string): Promise<UserChanged> {
     const { token, proof } = await newUserToken(name)
     return { ...(await this.#change(name, { what: 'rotate', ...proof, atMs: Date.now() })), token }
   }
 
   async remove(name: string): Promise<Pick<UserChanged, 'unconfirmed'> & { readonly user: string }> {
-    const [, unconfirmed] = await this.#carryOut(name, { what: 'remove' })
+    const [, unconfirmed] = await this.#applyChange(name, { what: 'remove' })
     return { user: name, unconfirmed }
   }
 
   async #change(name: string, change: UserChange): Promise<UserChanged> {
-    const [row, unconfirmed] = await this.#carryOut(name, change)
+    const [row, unconfirmed] = await this.#applyChange(name, change)
     return { ...shown(name, row), unconfirmed }
   }
 
-  async #carryOut(name: string, change: UserChange): Promise<[UserRow, readonly string[]]> {
+  async #applyChange(name: string, change: UserChange): Promise<[UserRow, readonly string[]]> {
     if (this.#isOpen) throw badRequest('this cluster lets in everybody, so users would have no effect: set a token first')
     const { view } = await this.#describe()
     const hosts = hostsOfAll(view)
@@ -178,7 +178,7 @@ function grantsOf({ grants = [] }: Members): readonly Grant[] {
   })
 }
 
-/** @returns milliseconds since 1970; 0 for never, undefined if nothing is said */
+/** @returns milliseconds since 1970; 0 for never, undefined if no expiry was given */
 function expiryOf(given: unknown): number | undefined {
   if (given === undefined) return undefined
   if (given === null || given === 'never') return 0

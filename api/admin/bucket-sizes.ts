@@ -7,16 +7,16 @@ import { wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
 import { errorOf, StoreError } from '../client/errors.ts'
 import type { StoreCore } from '../client/store-core.ts'
 
-/** What a bucket holds, counted once, however many replicas there are. */
+/** The size of a bucket. Each key counts once, however many replicas it has. */
 export interface BucketSize {
   readonly bucket: string
   readonly keys: number
-  /** Keys and uncompressed values, with their versions. */
+  /** Size of the keys and uncompressed values, with their versions. */
   readonly bytes: number
 }
 
 export interface BucketSizes {
-  /** By name. */
+  /** Sorted by bucket name. */
   readonly sizes: readonly BucketSize[]
   /** Share of the partitions that were counted in time, 0..1. */
   readonly coverage: number
@@ -26,8 +26,9 @@ const replicaTimeoutMs = 1_000
 const partitionsAtOnce = 16
 
 /**
- * Counts the keys of all buckets at one replica of each partition. Reads every record, so it takes some seconds for each million.
- * @param timeMs partitions that are not counted by then are left out
+ * Counts the keys of all buckets at one replica of each partition. Reads every record, so it takes a few seconds per million
+ * records.
+ * @param timeMs time limit; partitions that are not counted within it are left out
  */
 export async function sizesOfBuckets(core: StoreCore, timeMs: number): Promise<BucketSizes> {
   const { view } = core

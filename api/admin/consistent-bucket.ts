@@ -9,7 +9,8 @@ import { StoreError } from '../client/errors.ts'
 import type { StoreCore } from '../client/store-core.ts'
 
 /**
- * Why a bucket cannot be made consistent now. All hosts have to learn of it, or one that does not would accept writes as before.
+ * Why a bucket cannot be made consistent now. Every host has to learn of the change: a host that missed it would still accept
+ * plain writes.
  */
 export function notYetConsistent(view: RingView): Fault | undefined {
   const hosts = hostsOfAll(view)
@@ -51,15 +52,17 @@ function misfit(name: string, value: unknown, allowed: string): Fault {
   )
 }
 
-/** How long to wait for a data thread's reply. One that does not know of the type yet gives none that the client takes. */
-const askMs = 250
+/**
+ * How long to wait for a data thread's reply. A thread that does not know the type yet sends no reply that the client accepts.
+ */
+const askTimeoutMs = 250
 
 /** Whether all data threads of the host know that the bucket is consistent. */
 export async function isKnownToAll(core: StoreCore, { name, threads }: HostView, bucket: string): Promise<boolean> {
   const peek = { kind: 'peek', key: keyOfText(bucket, 'k'), options: {}, slot: 0, isDigest: true, epoch: '' }
   const known = Array.from({ length: threads }, async (_, thread) => {
     const to = refTo<never>(addressOf(threadAddressOf(name, `data-${thread}`), 'coordinator'))
-    return core.ask(to, peek, askMs).then(
+    return core.ask(to, peek, askTimeoutMs).then(
       () => false,
       (error: unknown) => error instanceof StoreError && error.fault.takesVotes === true
     )
@@ -73,7 +76,7 @@ export function withoutHome(properties: BucketProperties): BucketProperties {
   return shown
 }
 
-/** Hosts that have not confirmed the type in time. */
+/** The fault for hosts that have not confirmed the type in time. */
 export function notToldFault(bucket: string, hosts: readonly HostView[]): Fault {
   const names = hosts.map(({ name }) => name).join(', ')
   return fault(

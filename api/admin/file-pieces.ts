@@ -8,7 +8,10 @@ export interface PiecedFile {
   readonly pieces: AsyncIterable<Uint8Array>
 }
 
-/** The first piece is fetched before this resolves, so that errors show at once. @param what for errors: `the profile ID` */
+/**
+ * The first piece is fetched before this resolves, so that errors surface at once.
+ * @param what names the file in errors, such as `the profile ID`
+ */
 export async function filePieces(what: string, piece: (offset: number) => Promise<ProfilePiece>): Promise<PiecedFile> {
   const first = await piece(0)
   return { size: first.size, pieces: piecesFrom(what, first, piece) }

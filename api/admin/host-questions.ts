@@ -9,7 +9,7 @@ type Reply = HostReply | ReachReply
 
 /**
  * Asks the actor that answers for a whole host.
- * @param kind of the expected reply
+ * @param kind the kind of reply to expect
  * @throws {StoreError} the host refuses, or does not answer in time
  */
 export async function askHost<K extends Reply['kind']>(

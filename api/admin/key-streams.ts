@@ -15,7 +15,7 @@ interface Stream {
   /** Pairs that were read; those before `at` were dropped. */
   pairs: readonly Pair[]
   at: number
-  /** Up to which key the partition was read; undefined at its end. */
+  /** The last key that was read from the partition; undefined once it has been read to the end. */
   readTo: Key | undefined
   /** When the first of these pairs was read, in milliseconds. */
   readMs: number
@@ -24,15 +24,15 @@ interface Stream {
 
 const readsAtOnce = 4
 
-/** The keys of all partitions as one sequence in order. Each partition holds keys of every range. */
+/** Merges the keys of all partitions into one sorted sequence. Every partition holds keys from the whole key range. */
 export class KeyStreams {
   readonly #read: (partition: number, after: Key) => Promise<Read>
   readonly #streams: readonly Stream[]
-  /** A heap by `headOf`, of the streams that have not ended. */
+  /** The streams that have not ended, as a min-heap ordered by `headOf`. */
   #heap: Stream[] = []
   #isHeapStale = true
 
-  /** @param read is asked for the next pairs of a partition */
+  /** @param read fetches the next pairs of a partition */
   constructor(partitions: number, after: Key, read: (partition: number, after: Key) => Promise<Read>) {
     this.#read = read
     this.#streams = Array.from({ length: partitions }, (_, partition) => ({
@@ -45,29 +45,29 @@ export class KeyStreams {
     }))
   }
 
-  /** Number of characters of the keys that were read and not dropped yet. */
+  /** Total length of the keys that have been read but not dropped yet. */
   get charactersAhead(): number {
     let sum = 0
     for (const { pairs, at } of this.#streams) for (let index = at; index < pairs.length; index++) sum += pairs[index]!.key.length
     return sum
   }
 
-  /** When the first of the pairs was read that were not dropped yet. */
+  /** When the oldest pair that has not been dropped yet was read. */
   get readSinceMs(): number {
     return Math.min(...this.#streams.map(({ pairs, at, readMs }) => (at < pairs.length ? readMs : Number.POSITIVE_INFINITY)))
   }
 
   /**
-   * The next pair, which stays until `drop`.
-   * @returns undefined at the end; a key if partitions have to be read first, and all keys up to this one were dropped
+   * The next pair. It stays the same until `drop` is called.
+   * @returns undefined at the end. If partitions have to be read first, a key instead: all keys up to it have been dropped
    */
   get next(): Pair | Key | undefined {
-    if (this.#isHeapStale) this.#build()
+    if (this.#isHeapStale) this.#buildHeap()
     const first = this.#heap[0]
     return first === undefined || first.at === first.pairs.length ? first?.readTo : first.pairs[first.at]
   }
 
-  /** Goes on to the pair after `next`. */
+  /** Advances to the pair after `next`. */
   drop(): void {
     const first = this.#heap[0]!
     first.at++
@@ -75,32 +75,33 @@ export class KeyStreams {
       const last = this.#heap.pop()!
       if (last !== first) this.#heap[0] = last
     }
-    this.#sink(0)
+    this.#siftDown(0)
   }
 
   /** Reads all partitions that have to be read for `next`. @throws the error of a read */
   async read(): Promise<void> {
-    await Promise.all(this.#shortOf(0).map(stream => this.#more(stream)))
+    await Promise.all(this.#runningLow(0).map(stream => this.#readMore(stream)))
   }
 
   /**
-   * Reads the partitions of which no more than `left` pairs are left, only some at a time, so that the requests of others do not wait
-   * for all of them. @throws the error of a read
+   * Reads the partitions that have at most `left` pairs buffered. Reads only a few at a time, so that other clients' requests do
+   * not wait for all of them.
+   * @throws the error of a read
    */
   async readAhead(left: number): Promise<void> {
-    const streams = this.#shortOf(left)
+    const streams = this.#runningLow(left)
     await Promise.all(
       Array.from({ length: readsAtOnce }, async () => {
-        for (let stream = streams.pop(); stream !== undefined; stream = streams.pop()) await this.#more(stream)
+        for (let stream = streams.pop(); stream !== undefined; stream = streams.pop()) await this.#readMore(stream)
       })
     )
   }
 
-  #shortOf(left: number): Stream[] {
+  #runningLow(left: number): Stream[] {
     return this.#streams.filter(({ pairs, at, readTo }) => readTo !== undefined && pairs.length - at <= left)
   }
 
-  async #more(stream: Stream): Promise<void> {
+  async #readMore(stream: Stream): Promise<void> {
     // Another read may have reached the end meanwhile.
     if (stream.readTo === undefined) return
     stream.reading ??= this.#read(stream.partition, stream.readTo)
@@ -116,13 +117,13 @@ export class KeyStreams {
     await stream.reading
   }
 
-  #build(): void {
+  #buildHeap(): void {
     this.#heap = this.#streams.filter(stream => headOf(stream) !== undefined)
-    for (let at = (this.#heap.length >> 1) - 1; at >= 0; at--) this.#sink(at)
+    for (let at = (this.#heap.length >> 1) - 1; at >= 0; at--) this.#siftDown(at)
     this.#isHeapStale = false
   }
 
-  #sink(from: number): void {
+  #siftDown(from: number): void {
     const heap = this.#heap
     for (let at = from; ; ) {
       const [left, right] = [2 * at + 1, 2 * at + 2]
@@ -136,7 +137,7 @@ export class KeyStreams {
   }
 }
 
-/** The next key of a stream, or the one after which it has to be read; undefined at its end. */
+/** The next key of a stream, or the key after which reading continues; undefined at its end. */
 function headOf({ pairs, at, readTo }: Stream): Key | undefined {
   return at < pairs.length ? pairs[at]!.key : readTo
 }

@@ -19,24 +19,24 @@ import { KeyStreams, type Pair } from './key-streams.ts'
 
 /** A listing in the order of the keys' bytes. */
 export interface OrderedQuery extends KeysQuery {
-  /** The first key, and the key before which the listing ends; undefined: no bound. */
+  /** The first key (inclusive) and the end key (exclusive); undefined means no bound. */
   readonly from: Uint8Array | undefined
   readonly to: Uint8Array | undefined
 }
 
-/** The number with which cursors of these listings begin. */
+/** The first field of a cursor, which marks it as belonging to an ordered listing. */
 const orderedForm = 2
 
-/** A page ends early if it takes longer. The next one continues there. */
+/** A page that takes longer than this ends early. The next page continues from there. */
 const pageTimeMsMax = 3_000
 
 /** From the second page on, a listing reads this many pages ahead: fewer requests, and nothing to wait for. */
 const pagesAhead = 4
-/** Listings of all clients of a thread that are read ahead. */
+/** Maximum number of listings that are read ahead, over all clients of a thread. */
 const listingsAheadMax = 8
-/** A listing with long keys is not read ahead. */
+/** A listing is not read ahead if its buffered keys have more characters than this. */
 const charactersAheadMax = 2 * 1024 * 1024
-/** What was read ahead longer ago is read again. */
+/** Pairs that were read ahead longer ago than this are read again. */
 const aheadMsMax = 2_000
 
 interface Ahead {
@@ -47,7 +47,7 @@ interface Ahead {
 
 interface Listing {
   readonly streams: KeyStreams
-  /** Partitions of which no replica answered. */
+  /** Partitions for which no replica answered. */
   readonly missing: Set<number>
 }
 
@@ -62,15 +62,15 @@ export class OrderedKeys {
   }
 
   /**
-   * One page of a bucket's keys. Every partition holds keys of each range, so one replica of each is asked for a few keys, and for
-   * more when these are on a page.
+   * One page of a bucket's keys. Every partition holds keys from the whole range. So one replica of each is asked for a few keys,
+   * and for more once those are used up.
    * @throws {StoreError} as `listKeys`
    */
   async page(query: OrderedQuery): Promise<KeysPage> {
     const { view } = this.#core
     if (view === undefined) throw errorOf(fault('unavailable', 'the ring is not known yet: try again in a moment'))
-    const wrong = bucketFault(query.bucket)
-    if (wrong !== undefined) throw errorOf(wrong)
+    const invalid = bucketFault(query.bucket)
+    if (invalid !== undefined) throw errorOf(invalid)
     const start = positionOf(query)
     if (isFault(start)) throw errorOf(start)
     const listing = this.#takeAhead(query) ?? this.#begin(query, view.partitions, start.after)
@@ -121,7 +121,7 @@ export class OrderedKeys {
     const name = pageName(next)
     this.#forget(name)
     this.#ahead.set(name, { listing, timer: setTimeout(() => this.#forget(name), aheadMsMax).unref() })
-    // If this fails, the page reads again.
+    // If reading ahead fails, the next page retries the read.
     streams.readAhead(pairsFor(next.limit + 1, partitions)).catch(() => {})
   }
 
@@ -133,7 +133,7 @@ export class OrderedKeys {
   }
 }
 
-/** @returns the pairs of one page, and after which key the next one begins; undefined if there is none */
+/** @returns the pairs of one page, and the key after which the next page begins (undefined on the last page) */
 async function pageFrom(
   streams: KeyStreams,
   { limit, bytesMax }: OrderedQuery
@@ -162,8 +162,9 @@ function pageName({ cursor, limit, strict }: OrderedQuery): string {
 }
 
 /**
- * One page for a client whose next request may reach any host. Hosts of an earlier release cannot continue a listing in key order,
- * so as long as there are any, it goes partition by partition. So does a listing with values, which then reads each record once.
+ * One page for a client whose next request may reach any host. Hosts of an earlier release cannot continue a listing in key
+ * order, so while the cluster has any, the listing goes partition by partition. So does a listing with values, which then reads
+ * each record once.
  * @throws {StoreError} as `listKeys`
  */
 export async function listOverNats(core: StoreCore, ordered: OrderedKeys, query: OrderedQuery): Promise<KeysPage> {
@@ -182,13 +183,13 @@ function canOrder(view: RingView | undefined): boolean {
   return view !== undefined && (wireSpoken(hostsOfAll(view).map(({ version }) => version)) ?? 0) >= wireOfOrderedKeys
 }
 
-/** How many pairs to ask of each partition, so that a page rarely needs more of one. Keys are spread by their hash. */
+/** How many pairs to request from each partition, so that a page rarely needs a second read. Keys are spread by their hash. */
 function pairsFor(wanted: number, partitions: number): number {
   const mean = wanted / partitions
   return Math.min(wanted, Math.ceil(mean + 3 * Math.sqrt(mean)) + 1)
 }
 
-/** The first key that is not listed any more. */
+/** The exclusive end of the listing. */
 function endOf({ bucket, prefix, to }: OrderedQuery): Key {
   const afterPrefix = `${keyOf(bucket, prefix)}${'\xff'.repeat(limits.keyBytesMax + 1)}` as Key
   if (to === undefined) return afterPrefix

@@ -18,7 +18,10 @@ export function requiredTextOf(request: Members, name: string): string {
   return text
 }
 
-/** A number in the form of a query parameter. @throws {BadRequest} */
+/**
+ * Reads a number as text, the form that it has in a query parameter.
+ * @throws {BadRequest}
+ */
 export function numberTextOf(request: Members, name: string): string | undefined {
   const value = request[name]
   return typeof value === 'number' ? String(value) : textOf(request, name)

@@ -2,7 +2,7 @@ import type { Access } from '../../model/access/access.ts'
 import { type Named, type Need, needRefusal } from '../../model/access/need.ts'
 import type { Members } from './request-members.ts'
 
-/** What each admin request over NATS needs. One that is not listed needs the role admin. */
+/** The permission that each admin request over NATS needs. A request that is not listed needs the admin role. */
 export const requestNeeds: Readonly<Record<string, Exclude<Need, 'keys'>>> = Object.freeze({
   cluster: 'reader',
   ring: 'reader',
@@ -52,7 +52,7 @@ export const requestNeeds: Readonly<Record<string, Exclude<Need, 'keys'>>> = Obj
   'bucket-set': 'operator',
   'bucket-remove': 'operator',
 
-  // All data.
+  // These give access to all data.
   'recording-begin': 'data',
   'recording-end': 'data',
   'recording-piece': 'data',
@@ -61,7 +61,7 @@ export const requestNeeds: Readonly<Record<string, Exclude<Need, 'keys'>>> = Obj
   'backup-nodes': 'data',
   'backup-page': 'data',
 
-  // Writes of any key.
+  // These can write any key.
   'restore-open': 'admin',
   'restore-records': 'admin',
   'restore-close': 'admin',
@@ -81,7 +81,10 @@ export function requestRefusal(access: Access, name: string, members: Members): 
   return needRefusal(access, need, namedIn(members))
 }
 
-/** As the request itself reads them. A prefix of another type counts as none, which needs the whole bucket. */
+/**
+ * The bucket and prefix, read as the request's handler reads them. A prefix that is not a string counts as no prefix, which needs
+ * access to the whole bucket.
+ */
 function namedIn({ bucket, prefix, prefix_base64: encoded }: Members): Named {
   const text = typeof prefix === 'string' ? prefix : ''
   const bytes = typeof encoded === 'string' ? Buffer.from(encoded, 'base64') : Buffer.from(encoded === undefined ? text : '')

@@ -4,19 +4,19 @@ import { CountedLines } from '../counted-lines.ts'
 import { shownArguments } from './shown-arguments.ts'
 
 export interface Act extends Pick<AuditNote, 'door' | 'act' | 'arguments' | 'outcome' | 'address' | 'inbox' | 'identity'> {
-  /** Name of the user; default: null, the cluster's token. */
+  /** Name of the user. The default, null, stands for the cluster's token. */
   readonly user?: string | null
-  /** Whether it is one of many for the same purpose, such as the records of a restore. Those are counted together. */
+  /** Whether the act is one of many with the same purpose, such as the records of a restore. Such acts are counted together. */
   readonly isPart?: boolean
 }
 
 /**
- * A client whose credentials were missing or wrong. `user`: they were right, but that user may not do this; null for the cluster's
- * token.
+ * A client whose credentials were missing or wrong. If `user` is set, the credentials were valid, but that user lacks the
+ * permission; null stands for the cluster's token.
  */
 export type Refusal = Pick<AuditNote, 'door' | 'act' | 'address' | 'inbox'> & { readonly user?: string | null }
 
-/** Where the doors of a host note what operators do, and whom they refuse. */
+/** Where the doors of a host record what operators do and which clients are refused. */
 export interface Audit {
   act(act: Act): void
   refused(refusal: Refusal): void
@@ -24,7 +24,7 @@ export interface Audit {
 
 export const noAudit: Audit = Object.freeze({ act() {}, refused() {} })
 
-/** Notes acts and refusals. Those that repeat are counted together. */
+/** Records acts and refusals. Repeated ones are counted together. */
 export class AuditTrail implements Audit {
   readonly #clock: Clock
   readonly #write: (note: AuditNote) => void
@@ -66,7 +66,7 @@ export class AuditTrail implements Audit {
     })
   }
 
-  /** Writes all counts. */
+  /** Writes all pending counts. */
   close(): void {
     this.#counted.close()
   }
@@ -76,7 +76,7 @@ export class AuditTrail implements Audit {
   }
 }
 
-/** A client may use any address of its IPv6 network. */
+/** Reduces an IPv6 address to its network, since a client may use any address in that network. */
 function networkOf(address: string | null): string {
   return address?.includes(':') === true && !address.includes('.') ? address.split(':', 4).join(':') : (address ?? '')
 }

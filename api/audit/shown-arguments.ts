@@ -4,7 +4,7 @@ const listMax = 16
 const membersMax = 32
 const depthMax = 4
 
-/** The arguments of a request for the audit: without secrets, and with long values cut. */
+/** The arguments of a request for the audit: without secrets, and with long values truncated. */
 export function shownArguments(members: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
   return shownMembers(members, 1)
 }

@@ -26,18 +26,18 @@ export interface BatchTerms {
   readonly bucket: string
   readonly encoding: KeyEncoding
   readonly pairBytesMax: number
-  /** As in a put: 0 if the bucket decides. */
+  /** Time to live, as in a put; 0 uses the bucket's setting. */
   readonly ttlSeconds: number
 }
 
-/** Members of the body. `keys` is short for a get of each. */
+/** Members of the body. `keys` is shorthand for a get of each key. */
 export const batchMembers = ['operations', 'keys'] as const
 /** Members that describe a change to a counter, set, map, register or flag. */
 const changeMembers = ['increment', 'add', 'remove', 'set', 'id'] as const
 const storeMembers = ['op', 'key', 'value', 'context', 'encoding', 'content_type'] as const
 const etagPattern = /^(?:\*|"?[0-9a-f]{1,14}"?)$/
 
-/** @returns the operations as JSON; a fault, before any of them is carried out, if there are too many */
+/** @returns the JSON text of each operation; a fault if there are too many, before any of them has run */
 export function operationTextsOf(members: JsonMembers): readonly string[] | Fault {
   const operations = members.get('operations')
   const keys = members.get('keys')
@@ -52,7 +52,7 @@ export function operationTextsOf(members: JsonMembers): readonly string[] | Faul
 }
 
 /** @param text valid JSON */
-export function batchOperationOf(text: string, terms: BatchTerms): BatchOperation | Fault {
+export function batchOperationOf(text: string, settings: BatchTerms): BatchOperation | Fault {
   const members = membersOf(text, 'an operation')
   if (isFault(members)) return members
   const op = requiredText(members, 'op', 'an operation')
@@ -62,11 +62,11 @@ export function batchOperationOf(text: string, terms: BatchTerms): BatchOperatio
   if (unknown !== undefined) return unknown
   const shownKey = requiredText(members, 'key', 'an operation')
   if (isFault(shownKey)) return shownKey
-  const bytes = keyBytesOf(shownKey, terms.encoding)
+  const bytes = keyBytesOf(shownKey, settings.encoding)
   if (isFault(bytes)) return bytes
-  const key = keyOf(terms.bucket, bytes)
+  const key = keyOf(settings.bucket, bytes)
   if (op === 'get') return { op, shownKey, action: { kind: 'get', key }, shownValue: '' }
-  if (op === 'update') return updateOf(members, key, shownKey, terms)
+  if (op === 'update') return updateOf(members, key, shownKey, settings)
   const seen = seenIn(members)
   if (isFault(seen)) return seen
   if (op === 'delete') return { op, shownKey, action: { kind: 'delete', key, ...seen }, shownValue: '' }
@@ -74,8 +74,8 @@ export function batchOperationOf(text: string, terms: BatchTerms): BatchOperatio
   if (isFault(value)) return value
   const mode = op === 'create' ? 'create' : 'put'
   const { bytes: stored, contentType, shown } = value
-  const action = { kind: 'put', key, value: stored, contentType, mode, ttlSeconds: terms.ttlSeconds, ...seen } as const
-  return pairFault(key, stored.length, terms.pairBytesMax) ?? { op, shownKey, action, shownValue: shown }
+  const action = { kind: 'put', key, value: stored, contentType, mode, ttlSeconds: settings.ttlSeconds, ...seen } as const
+  return pairFault(key, stored.length, settings.pairBytesMax) ?? { op, shownKey, action, shownValue: shown }
 }
 
 function isOp(text: string): text is BatchOp {
@@ -104,10 +104,10 @@ function seenIn(members: JsonMembers): Pick<KvAction & { kind: 'delete' }, 'cont
 }
 
 /** The members of the change are passed on as they were written, so that large numbers stay exact. */
-function updateOf(members: JsonMembers, key: Key, shownKey: string, terms: BatchTerms): BatchOperation | Fault {
+function updateOf(members: JsonMembers, key: Key, shownKey: string, settings: BatchTerms): BatchOperation | Fault {
   const change = changeMembers.flatMap(name => (members.has(name) ? [`"${name}":${members.get(name)!}`] : []))
   const value = Buffer.from(`{${change.join(',')}}`, 'utf8')
-  const { ttlSeconds, pairBytesMax } = terms
+  const { ttlSeconds, pairBytesMax } = settings
   const action = { kind: 'put', key, value, contentType: mutationType, context: undefined, mode: 'put', ifMatch: '', ttlSeconds }
   return pairFault(key, value.length, pairBytesMax) ?? { op: 'update', shownKey, action: action as KvAction, shownValue: '' }
 }

@@ -6,35 +6,35 @@ import { readBody, storedBody } from '../http/store-replies.ts'
 import { readingOf } from '../reading.ts'
 import type { BatchOp, BatchOperation } from './batch-operation.ts'
 
-/** Space that is kept for each result to come, in bytes. A result without its data fits. */
+/** Space reserved for each pending result, in bytes. It is enough for a result without its data. */
 const briefBytesMax = 320
 
 /** Reply to a batch: one result for each operation, in order. Its size is limited, so that large values cannot fill the memory. */
 export class BatchResults {
   readonly #results: string[]
   readonly #bytesMax: number
-  #missing: number
+  #pending: number
   #bytes = 0
 
   /** @param bytesMax at least `briefBytesMax` for each operation */
   constructor(operations: number, bytesMax: number) {
     this.#results = new Array<string>(operations).fill('')
-    this.#missing = operations
+    this.#pending = operations
     this.#bytesMax = bytesMax
   }
 
   get isComplete(): boolean {
-    return this.#missing === 0
+    return this.#pending === 0
   }
 
   /**
-   * @param result of one operation, as JSON
-   * @param brief the same without its data, in case there is no room for it
+   * @param result the result of one operation, as JSON
+   * @param brief the result without its data, used if the full result does not fit
    */
   add(index: number, result: string, brief: string): void {
-    this.#missing--
+    this.#pending--
     const bytes = Buffer.byteLength(result) + 1
-    const fits = this.#bytes + bytes + this.#missing * briefBytesMax <= this.#bytesMax
+    const fits = this.#bytes + bytes + this.#pending * briefBytesMax <= this.#bytesMax
     this.#results[index] = fits ? result : brief
     this.#bytes += fits ? bytes : Buffer.byteLength(brief) + 1
   }

@@ -15,16 +15,16 @@ export interface ValueOperation {
   readonly remove?: readonly unknown[] | Readonly<Record<string, readonly unknown[]>> | undefined
   /** The new value of a register or flag; in a map `{ name: 'x' }`. */
   readonly set?: unknown
-  /** The operation counts once, even if it is applied again with this id. Name them `client:number`, with rising numbers. */
+  /** Makes the operation count only once, even if it is retried with this id. Use `client:number`, with increasing numbers. */
   readonly id?: string | undefined
 }
 
 export interface ApplyOptions extends Omit<WriteOptions, 'context' | 'ifMatch'> {
-  /** Seconds to live from now on; default: the bucket's own. */
+  /** Time to live from now, in seconds. Default: the bucket's setting. */
   readonly ttl?: number | undefined
 }
 
-/** How often an operation with an id is sent, if its outcome is unclear. */
+/** Maximum number of attempts for an operation with an id whose outcome is indeterminate. */
 const attemptsMax = 3
 
 export interface AppliedValue {
@@ -59,8 +59,8 @@ export async function applyOperation(
       const value = JSON.parse(Buffer.from(written.value ?? []).toString('utf8') || 'null') as unknown
       return { value, stored: storedOf(written) }
     } catch (error) {
-      const isUnclear = error instanceof StoreError && error.outcome === 'indeterminate'
-      if (!isUnclear || operation.id === undefined || attempt === attemptsMax) throw error
+      const isIndeterminate = error instanceof StoreError && error.outcome === 'indeterminate'
+      if (!isIndeterminate || operation.id === undefined || attempt === attemptsMax) throw error
     }
   }
 }

@@ -32,7 +32,7 @@ interface SingleOperations<T> {
 
 type Apply = (key: StoreKey, operation: ValueOperation, options: ApplyOptions | undefined) => Promise<AppliedValue>
 
-/** Carries out one operation. It never rejects: a failure is an outcome, too. */
+/** Runs one operation. It never rejects: a failure is an outcome, too. */
 export async function carryOut<T>(bucket: SingleOperations<T>, apply: Apply, operation: Operation<T>): Promise<Outcome<T>> {
   const { op } = operation
   try {
@@ -58,8 +58,8 @@ export async function carryOut<T>(bucket: SingleOperations<T>, apply: Apply, ope
 }
 
 /**
- * Starts the work on all items in one turn, so that their requests leave together. Above `inFlightMax`, each further item waits for
- * an earlier one to end.
+ * Starts the work on all items in one turn, so that their requests are sent together. Beyond `inFlightMax` items, each further
+ * item waits for an earlier one to finish.
  * @returns the results in the order of the items
  */
 export async function together<I, R>(items: readonly I[], inFlightMax: number, work: (item: I) => Promise<R>): Promise<R[]> {
