@@ -157,8 +157,8 @@ async function pageFrom(
   }
 }
 
-function pageName({ cursor, limit, strict }: OrderedQuery): string {
-  return `${cursor} ${limit} ${strict}`
+function pageName({ cursor, limit, strict, values }: OrderedQuery): string {
+  return `${cursor} ${limit} ${strict} ${values}`
 }
 
 /**

@@ -178,6 +178,14 @@ t.test('keys: 2,400 keys, pages of any size → every key once, in order; from a
   for (const limit of [70, 149, 600, 999]) t.same(await listed(limit), all, `limit ${limit}`)
 })
 
+t.test('keys: two pages without values, then one with them → it has the values, though keys alone were read ahead', async t => {
+  const { ask } = await httpRig(t)
+  for (const key of 'abcdef') await ask('PUT', `/api/v1/store/${key}?bucket=b`, { value: key })
+  const page = async (query: string) => (await ask('GET', `/api/v1/buckets/b/keys?limit=1${query}`)).json()
+  const second = await page(`&cursor=${(await page('')).cursor}`)
+  t.same((await page(`&cursor=${second.cursor}&values=true`)).pairs, [{ key: 'c', value: 'c' }])
+})
+
 t.test('keys: a key that is not text → as an object, or in base64url', async t => {
   const { ask } = await httpRig(t)
   await ask('PUT', '/api/v1/buckets/b/keys/_wA?encoding=base64url', '{"x":1}', { 'content-type': 'application/json' })
