@@ -42,7 +42,10 @@ export async function withCertificate(settings: ClientSettings): Promise<ClientS
       failure ??= connectError(error, [server])
     }
   }
-  throw failure ?? errorOf(fault('unavailable', `no host that ${servers.join(', ')} names takes certificates: try again`))
+  throw (
+    failure ??
+    errorOf(fault('unavailable', `none of the hosts listed by ${servers.join(', ')} accepts client certificates: try again`))
+  )
 }
 
 /** Asks a nats-server for the HTTPS URLs of the hosts. */
@@ -62,7 +65,8 @@ async function httpsUrlsOf(server: string, { tls, cluster }: ClientSettings, tim
   }
 }
 
-function tokenAt(hostUrl: string, { ca, cert, key }: TlsMaterial, user: string, timeout: number): Promise<string> {
+/** Exchanges the certificate for a token at one host. @throws {StoreError} */
+export function tokenAt(hostUrl: string, { ca, cert, key }: TlsMaterial, user: string, timeout: number): Promise<string> {
   const outdated = `there is no user ${user}, or its token was replaced after the certificate was issued: ask an admin for a new one`
   return new Promise((resolve, reject) => {
     const fail = (code: 'unauthorized' | 'unavailable', why: string): void =>
@@ -74,6 +78,7 @@ function tokenAt(hostUrl: string, { ca, cert, key }: TlsMaterial, user: string, 
         text += chunk
         if (text.length > replyBytesMax) sent.destroy(new Error('its reply is too long'))
       })
+      response.on('error', error => fail('unavailable', error.message))
       response.on('end', () => {
         const { token, detail } = membersOf(text)
         if (typeof token === 'string') resolve(token)
