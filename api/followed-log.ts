@@ -6,7 +6,8 @@ const overlapMs = 2_000
 interface FollowedHost {
   /** All lines that the host logged up to this time have been received. */
   untilMs: number
-  isAnswering: boolean
+  /** `gone`: the last answer did not list the host, as after it has left the cluster. */
+  state: 'answering' | 'silent' | 'gone'
   lastId: number
 }
 
@@ -21,7 +22,7 @@ export class FollowedLog {
    * Age of the oldest line to ask for, in milliseconds; undefined before the first answer. @param nowMs from any monotonic clock
    */
   ageMs(nowMs: number): number | undefined {
-    const times = [...this.#hosts.values()].filter(({ isAnswering }) => isAnswering).map(({ untilMs }) => untilMs)
+    const times = [...this.#hosts.values()].filter(({ state }) => state === 'answering').map(({ untilMs }) => untilMs)
     return this.#hosts.size === 0 ? undefined : nowMs - Math.min(nowMs, ...times) + overlapMs
   }
 
@@ -32,11 +33,11 @@ export class FollowedLog {
    */
   take({ lines, hosts }: LogShown, askedMs: number, ageMs: number | undefined): readonly LogLineShown[] {
     const complete = new Map<string, number>()
+    for (const followed of this.#hosts.values()) followed.state = 'gone'
     for (const { host, reached } of hosts) {
-      const known = this.#hosts.get(host)
-      const followed = known ?? { untilMs: askedMs, isAnswering: reached, lastId: 0 }
+      const followed: FollowedHost = this.#hosts.get(host) ?? { untilMs: askedMs, state: 'gone', lastId: 0 }
       this.#hosts.set(host, followed)
-      followed.isAnswering = reached
+      followed.state = reached ? 'answering' : 'silent'
       // If a host was silent for longer than this query covers, the next query asks for older lines.
       if (!reached || (ageMs !== undefined && askedMs - ageMs > followed.untilMs)) continue
       followed.untilMs = askedMs
@@ -52,6 +53,6 @@ export class FollowedLog {
 
   /** Hosts that did not answer the last query. */
   get silent(): readonly string[] {
-    return [...this.#hosts].filter(([, { isAnswering }]) => !isAnswering).map(([host]) => host)
+    return [...this.#hosts].filter(([, { state }]) => state === 'silent').map(([host]) => host)
   }
 }

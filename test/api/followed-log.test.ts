@@ -43,3 +43,16 @@ t.test(
     t.equal(longestMs, 4_000, 'a silent host does not make the others repeat their lines')
   }
 )
+
+t.test(
+  'followed log: two hosts leave the cluster, one of them silent → queries stay short, and neither counts as silent',
+  async t => {
+    const followed = new FollowedLog()
+    const answer = (...hosts: LogShown['hosts']): LogShown => ({ lines: [], more: false, hosts })
+    const staying = { host: 'a', reached: true }
+    followed.take(answer(staying, { host: 'b', reached: true }, { host: 'c', reached: false }), 0, undefined)
+    for (let nowMs = 1_000; nowMs <= 60_000; nowMs += 1_000) followed.take(answer(staying), nowMs, followed.ageMs(nowMs))
+    t.equal(followed.ageMs(61_000), 3_000)
+    t.same(followed.silent, [])
+  }
+)
