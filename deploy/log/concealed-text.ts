@@ -9,6 +9,9 @@ const forms: readonly (readonly [RegExp, string])[] = [
   [/-----BEGIN [A-Z ]*PRIVATE KEY-----[^"]*/g, hidden]
 ]
 
+/** A string or number in JSON. */
+const jsonScalar = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/g
+
 /** Removes secrets from text: this host's own secrets, and anything that looks like credentials. */
 export class ConcealedText {
   readonly #secrets = new Set<string>()
@@ -18,7 +21,16 @@ export class ConcealedText {
     for (const secret of secrets) if (secret.length >= secretCharactersMin) this.#secrets.add(secret)
   }
 
-  /** @param text plain text or JSON; JSON stays valid */
+  /** Conceals each name and value by itself, so that the JSON stays valid even if a secret looks like a number or an escape. */
+  ofJson(json: string): string {
+    if (this.of(json) === json) return json
+    return json.replace(jsonScalar, scalar => {
+      const text = scalar.startsWith('"') ? (JSON.parse(scalar) as string) : scalar
+      const shown = this.of(text)
+      return shown === text ? scalar : JSON.stringify(shown)
+    })
+  }
+
   of(text: string): string {
     let shown = text
     for (const secret of this.#secrets) {

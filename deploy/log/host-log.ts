@@ -103,7 +103,7 @@ export class HostLog implements Log {
       return
     }
     const givenJson = jsonOfFields(given)
-    const json = this.#concealed.of(givenJson)
+    const json = this.#concealed.ofJson(givenJson)
     const text = this.#concealed.of(givenText)
     const fields = json === givenJson ? given : (JSON.parse(json) as LogFields)
     const line: Line = { atMs, level, part, fields, text }

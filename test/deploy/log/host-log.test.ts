@@ -43,6 +43,17 @@ t.test('host log: secrets in texts, names, nested values and headers → no line
   t.equal(output.written[1]!.text, 'a user at //example.com, and a bearer of news', 'other texts are unchanged')
 })
 
+t.test(
+  'host log: a secret of digits in a number, and one that an escape resembles → the line is written, without the first',
+  async t => {
+    const output = recorded()
+    const log = new HostLog(output, levelsOf({ logLevel: 'info', logParts: [] }), new VirtualClock())
+    log.conceal(['12345678', 'nsecret-word'])
+    log.warn({ bytes: 9_123_456_789, small: 7, said: 'a\nsecret-word' }, 'a line')
+    t.strictSame(output.written[0]!.fields, { bytes: '9…9', small: 7, said: 'a\nsecret-word' })
+  }
+)
+
 t.test('host log: part, request, long and unusual values → the record has them within its limits', async t => {
   const output = recorded()
   const clock = new VirtualClock()
