@@ -30,7 +30,7 @@ export async function readRecordKeys(host: HostSettings): Promise<readonly Uint8
   const wrong = words.findIndex(word => !keyPattern.test(word))
   if (words.length === 0 || words.length > keysMax || wrong >= 0)
     throw new Error(
-      `${where} has ${wrong >= 0 ? `a key, number ${wrong + 1}, that is` : `${words.length} keys, but`} not valid: expected 1 to ${keysMax} keys, each of ${keyBytes} bytes in base64, as from "openssl rand -base64 ${keyBytes}"`
+      `${wrong >= 0 ? `key ${wrong + 1} in ${where} is invalid` : `${where} has ${words.length} keys`}: expected 1 to ${keysMax} keys, each of ${keyBytes} bytes in base64, as from "openssl rand -base64 ${keyBytes}"`
     )
   return words.map(word => Buffer.from(word, 'base64'))
 }
@@ -54,10 +54,7 @@ export class NeededKeys {
   constructor(data: string) {
     this.#path = join(data, fileName)
     if (!existsSync(this.#path)) this.#ids = existsSync(join(tableDirectory(data), 'data.mdb')) ? [noKey] : []
-    else {
-      const { needed } = JSON.parse(textOfFileBytes(readFileSync(this.#path))) as { readonly needed: readonly KeyId[] }
-      this.#ids = needed
-    }
+    else this.#ids = idsInFile(this.#path)
   }
 
   /** @throws {Error} if the directory has records that these keys cannot decrypt */
@@ -89,4 +86,18 @@ export class NeededKeys {
     replaceFile(this.#path, `${JSON.stringify({ needed })}\n`)
     this.#ids = needed
   }
+}
+
+/** @throws {Error} if the file is damaged */
+function idsInFile(path: string): readonly KeyId[] {
+  const text = textOfFileBytes(readFileSync(path))
+  try {
+    const { needed } = JSON.parse(text) as { readonly needed?: unknown }
+    if (Array.isArray(needed) && needed.every(id => typeof id === 'string')) return needed
+  } catch {
+    // Reported below, with the name of the file.
+  }
+  throw new Error(
+    `${path} is damaged, so it is unknown which keys the records need: empty the data directory, and let the other hosts fill it`
+  )
 }

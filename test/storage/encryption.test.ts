@@ -112,9 +112,18 @@ t.test('keys: from the setting, a file or a command; wrong ones → refused with
   t.same(await read({ storageKeysCommand: `tail -1 ${file}; echo hidden >&2` }), [second])
   await t.rejects(read({ storageKeysCommand: 'echo hidden; exit 3' }), /^storage\.keysCommand failed \(3\): run it by hand/)
   writeFileSync(file, `${one}\nshort\n`)
-  await t.rejects(read({ storageKeysFile: file }), /a key, number 2, that is not valid: expected 1 to 16 keys, each of 32 bytes/)
+  await t.rejects(read({ storageKeysFile: file }), /key 2 in .* is invalid: expected 1 to 16 keys, each of 32 bytes/)
   writeFileSync(file, '\n')
   await t.rejects(read({ storageKeysFile: file }), /has 0 keys/)
+})
+
+t.test('the list of needed keys is damaged → refused with the name of its file', async t => {
+  const directory = mkdtempSync(join(tmpdir(), 'carillon-needed-'))
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  for (const text of ['', '{"needed":["a"', 'null', '{}', '{"needed":[1]}']) {
+    writeFileSync(join(directory, 'record-keys.json'), text)
+    t.throws(() => new NeededKeys(directory), /record-keys\.json is damaged/, text)
+  }
 })
 
 t.test('a data directory says which keys it needs: one is missing → refused with its name', async t => {
