@@ -2,7 +2,7 @@ import type { HostHistoryShown } from '../../api/admin/admin-history.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import { bytesText } from '../../api/bytes-text.ts'
 import type { Concern, Level } from './attention.ts'
-import { durationText, oneLine } from './text.ts'
+import { counted, durationText, oneLine } from './text.ts'
 
 /** The alert `CarillonDiskFills` uses the same share. */
 const fullShareWarned = 0.85
@@ -75,7 +75,7 @@ export function limitConcerns(histories: readonly HostHistoryShown[]): Concern[]
         level: 'warn',
         title: `${name} refuses requests over a limit`,
         since: undefined,
-        cause: `A client or a bucket exceeds its limits: ${perSecond < 1 ? 'less than one request' : `${Math.round(perSecond)} requests`} a second ${perSecond < 1.5 ? 'is' : 'are'} refused.`,
+        cause: `A client or a bucket exceeds its limits: ${perSecond < 1 ? 'less than one request' : counted(Math.round(perSecond), 'request')} a second ${perSecond < 1.5 ? 'is' : 'are'} refused.`,
         next: 'The log names who it is. Raise the limit, or let that client send less.',
         link: ['#/log?level=warn', 'Show the log'] as const
       }

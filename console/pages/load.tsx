@@ -120,7 +120,7 @@ export function LoadPage({ route }: { readonly route: Route }) {
 }
 
 function Charts({ histories }: { readonly histories: readonly HostHistoryShown[] }) {
-  const newest = Math.max(...histories.map(({ times }) => times.at(-1) ?? 0))
+  const latestSamples = histories.map(({ host, times }) => `${host} ${times.at(-1)}`).join()
   const data = useMemo(() => {
     const times = jointTimes(histories)
     const sumOf = (figures: readonly HistoryFigure[]) => (history: HostHistoryShown, at: number) => {
@@ -138,7 +138,7 @@ function Charts({ histories }: { readonly histories: readonly HostHistoryShown[]
       ),
       disk: [{ name: 'fullest', values: joinedFigure(histories, times, share, 'largest') }]
     }
-  }, [newest, histories.length, histories[0]?.host])
+  }, [latestSamples])
   return (
     <div class="charts">
       {charts.map(({ title, textOf, least }, index) => (

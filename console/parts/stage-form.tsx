@@ -29,7 +29,9 @@ export function StageForm({ cluster, change: first, host: firstHost, hasPlan }: 
   const present = presentHosts(cluster)
   const waiting = present.filter(({ state }) => state === 'joining').map(({ name }) => name)
   const members = present.filter(({ state }) => state !== 'joining').map(({ name }) => name)
-  const [change, setChange] = useState<ChangeStaged['change']>(first in changes ? (first as ChangeStaged['change']) : 'leave')
+  const [change, setChange] = useState<ChangeStaged['change']>(
+    Object.hasOwn(changes, first) ? (first as ChangeStaged['change']) : 'leave'
+  )
   const [comer, setComer] = useState('')
   const [member, setMember] = useState(firstHost)
   const [weight, setWeight] = useState('2')

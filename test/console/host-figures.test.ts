@@ -58,6 +58,7 @@ t.test('limits: requests of a client are refused → the host is named as long a
   t.match(limited([0, 12.4]), [
     { level: 'warn', title: 'a refuses requests over a limit', cause: /: 12 requests a second are refused/ }
   ])
+  t.match(limited([1.2]), [{ cause: /: 1 request a second is refused/ }])
   t.match(limited([0.1]), [{ cause: /: less than one request a second is refused/ }])
   t.same(limited([12, 0]), [])
 })
