@@ -214,7 +214,7 @@ function restartFindings({ host, restarted }: HostCheckup, nowMs: number): Findi
       code: 'restarts',
       hosts: [host],
       detail: `actor ${worst.name} restarted ${worst.restarts} times${others}; the last error was: ${error}`,
-      remedy: `look at carillon actors --host ${host}, and report the error if it is none of the disk or network`
+      remedy: `look at carillon actors --host ${host}, and report the error unless it is a disk or network error`
     }
   ]
 }

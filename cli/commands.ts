@@ -66,7 +66,7 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
     summary: 'check the cluster and this machine, with a remedy for each finding',
     load: () => import('./commands/doctor.ts')
   },
-  { name: 'log', needs: 'operator', summary: 'show what the hosts said lately', load: () => import('./commands/log.ts') },
+  { name: 'log', needs: 'operator', summary: 'show recent log lines of the hosts', load: () => import('./commands/log.ts') },
   { name: 'audit', needs: 'operator', summary: 'show what operators did', load: () => import('./commands/audit.ts') },
   { name: 'hosts', needs: 'reader', summary: 'list the hosts', load: () => import('./commands/hosts.ts') },
   { name: 'join', needs: 'operator', summary: 'stage the join of a waiting host', load: () => import('./commands/join.ts') },

@@ -61,7 +61,7 @@ export function encodePosition({ marks, snapshot }: FeedPosition, place: string)
 
 /** Decodes a consumer's token. @returns a fault for anything that `encodePosition` did not produce for this place */
 export function decodePosition(token: string, place: string): FeedPosition | Fault {
-  if (token.length > charactersMax || !pattern.test(token)) return refused('is not one that a host sent')
+  if (token.length > charactersMax || !pattern.test(token)) return refused('was not issued by a host')
   const bytes = Buffer.from(token, 'base64url')
   const end = bytes.length - checksumBytes
   if (end < 2 + placeBytes || bytes.toString('base64url') !== token) return refused('is truncated')

@@ -39,7 +39,7 @@ export class ActorControl {
         this.#resume(cell)
         return this.#changed(cell)
       default:
-        return fault('bad_request', 'this host does not know the order: it runs another release')
+        return fault('bad_request', 'unknown command: this host runs a different release')
     }
   }
 

@@ -74,7 +74,7 @@ export class AuditFiles {
       for (const [index, line] of (await this.#linesOf(file)).entries()) {
         const read = entryOf(line)
         const place = `${file}, line ${index + 1}`
-        if (read === undefined) faults.push(`${place} is no entry: it was changed or damaged`)
+        if (read === undefined) faults.push(`${place} is not a valid entry: it was changed or damaged`)
         // The first line has no hash to compare with, since earlier files may have been deleted.
         else if (hash !== undefined && read.previous !== hash)
           faults.push(`${place} does not follow the entry before it: one of them was changed, added or removed`)

@@ -27,14 +27,14 @@ export const overtaken = fault(
   'another host has changed the key at the same time, perhaps after this change: read the key before you try again'
 )
 export const damaged = fault('corrupt_record', 'the record on this host is damaged and is being repaired: try again')
-export const tooLate = fault('timeout', 'the request waited too long for others of the same key: try again')
+export const tooLate = fault('timeout', 'the request timed out behind other requests for the same key: try again')
 /** Enough owners have answered, but each time another host had already started to change the key. */
-export const outrun = fault(
+export const contentionTimeout = fault(
   'timeout',
   'other hosts kept writing the same key until the time was up: try again, or allow more time'
 )
-export const ringMoves = fault(
+export const ringChangeTimeout = fault(
   'timeout',
   'the owners of the key are changing, and hosts did not agree on them until the time was up: try again'
 )
-for (const each of [overtaken, damaged, tooLate, outrun, ringMoves]) Object.freeze(each)
+for (const each of [overtaken, damaged, tooLate, contentionTimeout, ringChangeTimeout]) Object.freeze(each)

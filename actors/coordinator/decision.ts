@@ -11,7 +11,7 @@ import { CorruptRecord } from '../../storage/record-store.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { CoordinatorContext, CoordinatorState } from './coordinator-state.ts'
 import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
-import { damaged, noOwner, outrun, overtaken, ringMoves, tooFewVotes, tooLate } from './decision-faults.ts'
+import { contentionTimeout, damaged, noOwner, overtaken, ringChangeTimeout, tooFewVotes, tooLate } from './decision-faults.ts'
 import { DecisionPause } from './decision-pause.ts'
 import { answerEffect, refuseDecided, release } from './decision-reply.ts'
 import { type Route, routeBy, routeOf } from './request-route.ts'
@@ -219,7 +219,7 @@ export class Decision {
   #onVoteLost({ result, heardOf, hasAbstained, slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
     this.#round = Math.max(this.#round, heardOf)
     const untilMs = context.now() + context.random() * Math.min(pauseMsFirst * 2 ** this.#attempts++, pauseMsMax)
-    if (result === 'outvoted') this.#timeoutFault = hasAbstained ? ringMoves : outrun
+    if (result === 'outvoted') this.#timeoutFault = hasAbstained ? ringChangeTimeout : contentionTimeout
     const why = result === 'outvoted' ? this.#timeoutFault : tooFewVotes(slots, this.#route.set)
     this.#refuse(({ deadlineMs }) => result === 'too-few' || deadlineMs <= untilMs, why, state, context)
     if (this.#requests.length === 0) return this.#onDone(state, context)

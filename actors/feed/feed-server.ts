@@ -79,7 +79,7 @@ const malformed = fault(
   'bad_request',
   'the request for changes is malformed: send a bucket, a prefix, a position and a time to wait'
 )
-const badGroupName = fault('bad_request', 'the name of a group and of a member has 1 to 64 of A-Z a-z 0-9 _ -')
+const badGroupName = fault('bad_request', 'group and member names must have 1 to 64 characters from A-Z a-z 0-9 _ -')
 /** Matches a binary string, which has one character per byte. */
 const binary = /^[\0-\xff]*$/
 const notHere = fault('bad_request', 'the position names a partition that this cluster does not have: start without one')

@@ -43,7 +43,7 @@ const restoreRequests: ReadonlySet<string> = new Set(['restore-open', 'restore-r
  * Whether an admin request has to be in the audit.
  * @param request the JSON body of the request
  */
-export function isNoted(name: string, request: Readonly<Record<string, unknown>>): boolean {
+export function isAudited(name: string, request: Readonly<Record<string, unknown>>): boolean {
   if (readings.has(name)) return auditedReadings.has(name)
   return !((name === 'leave' || name === 'remove') && request['order'] === 'tell')
 }

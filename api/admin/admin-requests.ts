@@ -9,7 +9,7 @@ import { levelsChangeOf, noLevels } from './admin-log-levels.ts'
 import { logSearchMembers } from './admin-log.ts'
 import { throttleOf, wantedChangeOf } from './admin-plan.ts'
 import { actorRequests } from './admin-actor-requests.ts'
-import { isNoted, isPartOfAct } from './admin-readings.ts'
+import { isAudited, isPartOfAct } from './admin-readings.ts'
 import { requestRefusal } from './request-needs.ts'
 import { backupRequests } from './admin-backup-requests.ts'
 import { userRequests } from './admin-user-requests.ts'
@@ -166,7 +166,7 @@ export async function adminAnswer(
   const members = membersOf(payload)
   const why = access === fullAccess ? undefined : requestRefusal(access, name, members)
   if (why !== undefined) throw errorOf(fault('forbidden', why))
-  if (!isNoted(name, members)) return answer(admin, members)
+  if (!isAudited(name, members)) return answer(admin, members)
   const about = { act: name, arguments: members, isPart: isPartOfAct(name) }
   try {
     const reply = await answer(admin, members)

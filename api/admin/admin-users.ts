@@ -116,7 +116,7 @@ export class UserAdmin {
   }
 
   async #applyChange(name: string, change: UserChange): Promise<[UserRow, readonly string[]]> {
-    if (this.#isOpen) throw badRequest('this cluster lets in everybody, so users would have no effect: set a token first')
+    if (this.#isOpen) throw badRequest('this cluster requires no credentials, so users would have no effect: set a token first')
     const { view } = await this.#describe()
     const hosts = hostsOfAll(view)
     if ((wireSpoken(hosts.map(({ version }) => version)) ?? 0) < wireOfUsers)

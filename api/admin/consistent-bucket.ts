@@ -19,8 +19,8 @@ export function notYetConsistent(view: RingView): Fault | undefined {
   const away = hosts.filter(({ state }) => state !== 'up')
   if (away.length === 0 && view.moving === 0) return undefined
   const which = away.map(({ name, state }) => `${name} (${state})`).join(', ')
-  const why = away.length === 0 ? 'the ring is changing' : `these are not: ${which}`
-  return fault('unavailable', `all hosts have to be up while a bucket becomes consistent, and ${why}: try again later`, {
+  const why = away.length === 0 ? 'the ring is changing' : `not all hosts are up: ${which}`
+  return fault('unavailable', `a bucket cannot become consistent while ${why}; try again later`, {
     outcome: 'refused'
   })
 }

@@ -174,7 +174,7 @@ export async function listOverNats(core: StoreCore, ordered: OrderedKeys, query:
   if (from === undefined && to === undefined) return listKeys(core, query)
   throw badRequest(
     values
-      ? 'a listing with values has neither "from" nor "to": leave out "values", or use HTTP'
+      ? '"from" and "to" cannot be combined with "values" over NATS: leave out "values", or use HTTP'
       : 'some hosts run a release that lists no ranges over NATS: upgrade all hosts first, or use HTTP'
   )
 }

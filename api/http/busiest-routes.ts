@@ -8,7 +8,7 @@ const names = { type: 'array', items: text }
 const load = {
   requests: whole,
   bytes: { ...whole, description: 'Of the values that were sent and received' },
-  errors: { ...whole, description: 'Requests without success' }
+  errors: { ...whole, description: 'Failed or refused requests' }
 }
 const loadOfAll = { type: 'object', properties: load }
 const sharedLoad = {

@@ -37,7 +37,7 @@ const describe = {
         megabytes: { type: 'integer', minimum: 1, maximum: limits.recordingBytesMax / 2 ** 20, default: megabytes },
         actors: {
           type: 'string',
-          description: 'Names, separated by commas; vnode-* for all that begin so. Default: all but the vnodes'
+          description: 'Names, separated by commas; vnode-* for all with that prefix. Default: all but the vnodes'
         }
       }
     },

@@ -63,7 +63,7 @@ const describe = {
   remove: { tags, summary: 'Remove a user. Its token ends at once', params: inPath, response: { 200: changed, ...failures } },
   rotate: {
     tags,
-    summary: 'Draw a new token for a user. The old one ends at once',
+    summary: 'Generate a new token for a user. The old one is revoked at once',
     params: inPath,
     response: { 200: withToken, ...failures }
   },

@@ -19,7 +19,7 @@ interface Flags extends ConnectionFlags {
 
 /** `actors` means `actors list`. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Show a host’s tree of actors, or a single actor. Without a subcommand, list is meant.')
+  command.description('Show a host’s tree of actors, or a single actor. The default subcommand is list.')
   const list = command
     .command('list', { isDefault: true })
     .summary('show a host’s tree of actors')

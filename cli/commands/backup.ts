@@ -36,9 +36,7 @@ const megabyte = 1024 * 1024
 
 /** `backup DIR` means `backup create DIR`. `backup verify DIR` and `backup list DIR` only read the directory. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description(
-    'Back up the cluster to a directory, verify a backup, or list its cuts. Without a subcommand, create is meant.'
-  )
+  command.description('Back up the cluster to a directory, verify a backup, or list its cuts. The default subcommand is create.')
   defineCreate(command, terminal)
   const verify = command
     .command('verify')

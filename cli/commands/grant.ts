@@ -13,7 +13,7 @@ export function define(command: Command, terminal: Terminal): void {
   command
     .description('Let a user read the keys, and write them if its role is writer or higher. Every host knows it within moments.')
     .argument('NAME', 'the user')
-    .argument('KEYS...', 'BUCKET, BUCKET:PREFIX for the keys that begin so, or * for every bucket')
+    .argument('KEYS...', 'BUCKET, BUCKET:PREFIX for the keys with that prefix, or * for every bucket')
     .option('--read-only', 'only to read them')
     .option('--revoke', 'take these grants back')
     .addOption(timeoutOption().default(10_000))

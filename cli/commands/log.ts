@@ -33,7 +33,7 @@ const followMs = 1_000
 
 /** `log` means `log list`. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Show what the hosts said lately, or change how much they say. Without a subcommand, list is meant.')
+  command.description('Show recent log lines, or change log levels. The default subcommand is list.')
   const list = command
     .command('list', { isDefault: true })
     .summary('show the latest log lines of all hosts')

@@ -42,7 +42,7 @@ export function define(command: Command, terminal: Terminal): void {
     .requiredOption('--output <FILE>', 'file for the recording, which only you can read')
     .option(
       '--actors <NAMES>',
-      'only these actors, separated by commas; vnode-* for all that begin so (default: all but the vnodes)'
+      'only these actors, separated by commas; vnode-* for all with that prefix (default: all but the vnodes)'
     )
     .addOption(
       wholeOption(

@@ -23,7 +23,7 @@ export function define(command: Command, terminal: Terminal): void {
     .argument('[ID]', 'a request, as the list or an error names it: print its steps')
     .option('--host <NAME>', 'only requests that this host coordinated')
     .option('--slowest', 'the slowest of the last hour first (default: the latest)')
-    .addOption(wholeOption('--limit <N>', 'most requests', 1, limits.slowRequestsListedMax).default(limitDefault))
+    .addOption(wholeOption('--limit <N>', 'maximum number of requests', 1, limits.slowRequestsListedMax).default(limitDefault))
     .addOption(timeoutOption())
   addConnectionOptions(command).action((id: string | undefined, flags: Flags) =>
     withCluster(terminal, flags, async cluster => {

@@ -98,7 +98,7 @@ function refusalConcern({ used, bytes, share }: DiskUse, name: string): Concern 
 export function diskSentence(histories: readonly HostHistoryShown[]): string {
   const disks = histories.flatMap(history => diskOf(history) ?? [])
   const fullest = disks.toSorted((a, b) => b.share - a.share)[0]
-  if (fullest === undefined) return 'No host has told yet how full its disk is.'
+  if (fullest === undefined) return 'No host has reported its disk usage yet.'
   const first = disks.toSorted((a, b) => (a.fullSeconds ?? Infinity) - (b.fullSeconds ?? Infinity))[0] ?? fullest
   if (first.fullSeconds !== undefined && first.fullSeconds < nightSeconds)
     return `The disk of ${oneLine(first.host, 64)} will not last the night: at the pace of the last hour, it is full in ${durationText(first.fullSeconds * 1_000)}.`

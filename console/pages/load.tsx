@@ -58,7 +58,7 @@ const charts: readonly ChartKind[] = [
     ]
   },
   {
-    title: 'Requests without success',
+    title: 'Failed or refused requests',
     joining: 'sum',
     textOf: rateText,
     least: 1,

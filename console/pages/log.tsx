@@ -91,7 +91,7 @@ function HostLog({ search }: { readonly search: Search }) {
           </button>
         </p>
       )}
-      {hasMore && limit >= linesMax && <p class="muted">There are older lines. Search for less to see them.</p>}
+      {hasMore && limit >= linesMax && <p class="muted">There are older lines. Narrow the search to see them.</p>}
     </>
   )
 }

@@ -27,7 +27,7 @@ export function Busiest({ host }: { readonly host: string }) {
         <h2 id="clients">Clients</h2>
         <PollNote poll={poll} what="what causes the load" />
         {poll.value !== undefined && <p>{clientsSentence(clients)}</p>}
-        <BusyTable kind="client" wide={['Data', 'Without success']} rows={clients.map(clientRow)} />
+        <BusyTable kind="client" wide={['Data', 'Failed or refused']} rows={clients.map(clientRow)} />
       </section>
       <div class="pair">
         <section aria-labelledby="buckets">

@@ -34,7 +34,7 @@ export function FigureTable({ histories }: { readonly histories: readonly HostHi
                 Requests
               </th>
               <th scope="col" class="wide number">
-                Without success
+                Failed or refused
               </th>
               <th scope="col" class="wide number">
                 Cores

@@ -118,7 +118,7 @@ function Disk({ disk }: { readonly disk: DiskUse }) {
   return (
     <>
       {level === 'good' ? text : <Badge level={level}>{text}</Badge>}
-      {disk.fullSeconds !== undefined && <small>all of it in {durationText(disk.fullSeconds * 1_000)}</small>}
+      {disk.fullSeconds !== undefined && <small>full in {durationText(disk.fullSeconds * 1_000)}</small>}
     </>
   )
 }

@@ -26,7 +26,7 @@ export function PlanView({ plan }: { readonly plan: PlanShown }) {
           <thead>
             <tr>
               <th scope="col">Change</th>
-              <th scope="col">Stands</th>
+              <th scope="col">Status</th>
               <th scope="col" class="number">
                 Replicas
               </th>

@@ -74,7 +74,8 @@ export function entryOf(version: Sibling): Entry | undefined {
   const kind = kinds.get(contentType)
   if (kind === undefined) return undefined
   const parts = partsIn(value)
-  if (parts === undefined || !isContent(kind, parts[0])) throw new MalformedValue(version, 'it is no part of a mergeable value')
+  if (parts === undefined || !isContent(kind, parts[0]))
+    throw new MalformedValue(version, 'it is not a valid entry of a mergeable value')
   const [content, field] = parts
   return { kind, field, content }
 }

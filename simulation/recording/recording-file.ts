@@ -72,7 +72,7 @@ export function readRecording(bytes: Buffer): Recording {
     return { name, reader: new Reader().open(bytes, start, at) }
   })
   if (info === undefined || threads === undefined || at !== end)
-    throw new UnusableRecording('it does not describe its own content: make a new one with carillon record')
+    throw new UnusableRecording('its header is invalid or does not match its content: make a new one with carillon record')
   return { info, threads }
 }
 

@@ -66,8 +66,8 @@ t.test('carillon audit --verify: unchanged → 0; a changed file → 1, and its 
   const terminal = new TestTerminal(cluster)
   t.equal(await run(terminal, 'audit', '--verify'), 0)
   t.equal(terminal.out, 'a: 2 entries, unchanged\nb: 1 entry, unchanged\n')
-  cluster.faults = ['acts-00000001.ndjson, line 2 is no entry']
+  cluster.faults = ['acts-00000001.ndjson, line 2 is not a valid entry']
   const other = new TestTerminal(cluster)
   t.equal(await run(other, 'audit', '--verify'), 1)
-  t.match(other.out, 'a: acts-00000001.ndjson, line 2 is no entry')
+  t.match(other.out, 'a: acts-00000001.ndjson, line 2 is not a valid entry')
 })

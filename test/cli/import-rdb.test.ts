@@ -176,7 +176,7 @@ t.test(
     )
     const { cluster, status, err } = await imported(dump)
     t.equal(status, 1)
-    t.match(err, /only database 2 was, and the dump has others: 5 \(2 keys\)/)
+    t.match(err, /only database 2 was imported, but the dump also has 5 \(2 keys\)/)
     t.strictSame(valuesOf(cluster, 'a'), ['2'])
     const chosen = await imported(dump, '--database', '5', '--prefix', 'a')
     t.strictSame([chosen.status, chosen.out, valuesOf(chosen.cluster, 'a')], [0, '1 stored, 0 refused\n', ['5']])

@@ -35,7 +35,7 @@ t.test('disks → whether they last the night, and which host needs space', asyn
     ],
     [[{ host: 'a', fullHours: 50 }], /^The disks will last the night: .* the first is full in 2 days\./, []],
     [[{ host: 'a', share: 0.97 }], /is 97 % full/, ['The disk of a is 97 % full']],
-    [[], /^No host has told yet/, []]
+    [[], /^No host has reported its disk usage/, []]
   ]
   for (const [given, sentence, titles] of cases) {
     const histories = given.map(historyOf)

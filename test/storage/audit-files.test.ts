@@ -47,7 +47,7 @@ t.test('audit files: an entry was changed, removed, added, or the last one cut o
   t.match(await faultsOf(lines.map(line => line.replace('"n":2', '"n":7'))), [/^acts-00000001.ndjson, line 3 does not follow/])
   t.match(await faultsOf(lines.toSpliced(1, 1)), [/line 2 does not follow/])
   t.match(await faultsOf(lines.toSpliced(2, 0, lines[0]!)), [/line 3 does not follow/, /line 4 does not follow/])
-  t.match(await faultsOf(lines.toSpliced(1, 1, 'x')), [/line 2 is no entry/, /line 3 does not follow/])
+  t.match(await faultsOf(lines.toSpliced(1, 1, 'x')), [/line 2 is not a valid entry/, /line 3 does not follow/])
   t.match(await faultsOf(lines.slice(0, 3)), [/the last entry is not the one that this host wrote/])
   t.match(await faultsOf(lines.toSpliced(3, 1, lines[3]!.replace('"n":4', '"n":5'))), [/the last entry/])
 

@@ -140,7 +140,7 @@ async function hashWithExpiry(reader: RdbReader, type: number): Promise<RedisVal
   return hasExpiry
     ? {
         kind: 'refused',
-        why: 'fields of the hash expire by themselves, which only whole pairs do here: store them under keys of their own'
+        why: 'the hash has fields that expire, which is not supported: store them under keys of their own'
       }
     : valueOf('hash', collected)
 }

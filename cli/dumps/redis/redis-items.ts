@@ -99,5 +99,5 @@ function bucketAndValueOf(
 
 function leftOutText(database: number, leftOut: ReadonlyMap<number, number>): string {
   const others = [...leftOut].map(([number, count]) => `${number} (${counted(count, 'key')})`).join(', ')
-  return `only database ${database} was, and the dump has others: ${others}; import each with --database, into a bucket of its own`
+  return `only database ${database} was imported, but the dump also has ${others}; import each with --database, into a bucket of its own`
 }
