@@ -65,7 +65,7 @@ function codeOf(payload: unknown): string {
 function objectOf(text: string): Readonly<Record<string, unknown>> | undefined {
   try {
     const value: unknown = JSON.parse(text)
-    return isObject(value) ? (value as Readonly<Record<string, unknown>>) : undefined
+    return isObject(value) ? value : undefined
   } catch {
     return undefined
   }
