@@ -78,7 +78,7 @@ export interface NatsBusFigures extends BusFigures {
 export class NatsBus implements Bus {
   readonly thread: ThreadAddress
   /** Set by `connect` before the bus is used. */
-  #at!: HomeConnection
+  #homeConnection!: HomeConnection
   readonly #direct: DirectLinks | undefined
   #endpoint: Endpoint | undefined
   /** Reply to requests for the endpoint's address. */
@@ -88,14 +88,14 @@ export class NatsBus implements Bus {
   readonly #inbox: Inbox
   readonly #routes: Routes
   readonly #deliver: (envelope: Envelope) => void
-  readonly #hear = (error: Error | null, message: Msg): void => this.#arrive(error, message, false)
+  readonly #onMessage = (error: Error | null, message: Msg): void => this.#arrive(error, message, false)
   #receiver: Receiver | undefined
   #closing: Promise<void> | undefined
   /** Time of the last flush, which is accurate enough for `askIntervalMs`. */
   #nowMs = 0
   /** Number of the current flush; 0: none. */
   #flush = 0
-  /** Name of the user who sent the message that is being delivered; undefined for others. */
+  /** Name of the user who sent the message that is being delivered; undefined if the sender is not a user. */
   caller: string | undefined = undefined
   #messagesOut = 0
   #batchesOut = 0
@@ -109,7 +109,7 @@ export class NatsBus implements Bus {
     this.thread = thread
     this.#options = options
     const isClient = hostOf(thread) === clientHost
-    this.#outbox = new Outbox(thread, codec, (to, frame, messages) => this.#leave(to, frame, messages), {
+    this.#outbox = new Outbox(thread, codec, (to, frame, messages) => this.#sendFrame(to, frame, messages), {
       life: randomBytes(4).readUInt32LE(),
       now: () => performance.now(),
       refused: replyTo => {
@@ -148,7 +148,7 @@ export class NatsBus implements Bus {
             if (error === null) this.#endpoint?.watch.show(message.subject, message.data)
             this.#arrive(error, message, false)
           })
-        this.#share(link)
+        this.#subscribeShared(link)
       }
     })
   }
@@ -157,7 +157,7 @@ export class NatsBus implements Bus {
   static async connect(options: NatsBusOptions): Promise<NatsBus> {
     const bus = new NatsBus(options)
     const { servers, user, password, tls, thread, others, waitForServer, name = connectionName(thread) } = options
-    bus.#at = await HomeConnection.connect({
+    bus.#homeConnection = await HomeConnection.connect({
       servers: typeof servers === 'string' ? [servers] : servers,
       user,
       password,
@@ -175,16 +175,16 @@ export class NatsBus implements Bus {
 
   /** This thread's own connection to its current server. */
   get #home(): NatsLink {
-    return this.#at.link
+    return this.#homeConnection.link
   }
 
   /**
    * If the server of this thread's own connection is about to end, connects to another one first, so that no message in flight is
    * lost.
-   * @param isGoing takes a server's name, which is its host's
+   * @param isGoing whether a server is about to end, given its name, which is also its host's name
    */
   moveHome(isGoing: (server: string) => boolean): Promise<void> {
-    return this.#at.leave(isGoing)
+    return this.#homeConnection.leave(isGoing)
   }
 
   get connected(): boolean {
@@ -199,15 +199,15 @@ export class NatsBus implements Bus {
   }
 
   #listenOn(home: NatsLink): void {
-    for (const subject of threadSubscriptions(this.#options.scheme, this.thread)) home.subscribe(subject, this.#hear)
-    this.#share(home)
+    for (const subject of threadSubscriptions(this.#options.scheme, this.thread)) home.subscribe(subject, this.#onMessage)
+    this.#subscribeShared(home)
     const toEveryone = everyHostSubscription(this.#options.scheme, this.thread)
     if (toEveryone !== undefined) home.subscribe(toEveryone, (error, message) => this.#arrive(error, message, true))
-    this.#tellAddress(home)
+    this.#announceAddress(home)
   }
 
   /** Announces the endpoint only while this thread listens, because others connect as soon as they know its address. */
-  #tellAddress(home: NatsLink): void {
+  #announceAddress(home: NatsLink): void {
     const { scheme } = this.#options
     if (this.#linkAddress === undefined) return
     home.answer(linkSubject(scheme, this.thread), this.#linkAddress)
@@ -215,15 +215,15 @@ export class NatsBus implements Bus {
   }
 
   /** Messages to any connection of a client arrive on the nearest one. */
-  #share(link: NatsLink): void {
+  #subscribeShared(link: NatsLink): void {
     const shared = sharedAddressOf(this.thread)
     if (shared === this.thread) return
-    link.subscribe(inboxSubject(this.#options.scheme, shared), this.#hear, sharedQueue)
+    link.subscribe(inboxSubject(this.#options.scheme, shared), this.#onMessage, sharedQueue)
   }
 
   /** Waits until a server knows that this thread listens. @throws {Error} if the bus is closed meanwhile */
   async ready(): Promise<void> {
-    await this.#at.ready()
+    await this.#homeConnection.ready()
   }
 
   /**
@@ -242,7 +242,7 @@ export class NatsBus implements Bus {
     })
     this.#endpoint = endpoint
     this.#linkAddress = Buffer.from(JSON.stringify(address))
-    if (this.#receiver !== undefined) this.#tellAddress(this.#home)
+    if (this.#receiver !== undefined) this.#announceAddress(this.#home)
   }
 
   /** Also lets users log in at the endpoint. @param userOf checks their credentials */
@@ -260,17 +260,17 @@ export class NatsBus implements Bus {
     return {
       subject: inboxSubject({ ...this.#options.scheme, user }, this.thread),
       isOpen: () => this.#receiver !== undefined && this.#closing === undefined,
-      take: payload => this.#take(payload, false, user)
+      take: payload => this.#takeFrame(payload, false, user)
     }
   }
 
   async #locate(to: ThreadAddress, { reach, serverOf }: DirectOptions): Promise<LinkAddress | undefined> {
-    const said = await this.#home.ask(linkSubject(this.#options.scheme, to), locateMsMax).catch(() => undefined)
-    if (said === undefined) {
+    const reply = await this.#home.ask(linkSubject(this.#options.scheme, to), locateMsMax).catch(() => undefined)
+    if (reply === undefined) {
       const server = serverOf?.(hostOf(to))
       return server && { ...server, isServer: true }
     }
-    const address = addressSaid(said)
+    const address = addressSaid(reply)
     return address && reach(address)
   }
 
@@ -292,7 +292,7 @@ export class NatsBus implements Bus {
     this.#flush = 0
   }
 
-  #leave(to: ThreadAddress, frame: Writer, messages: number): void {
+  #sendFrame(to: ThreadAddress, frame: Writer, messages: number): void {
     const route = this.#routes.to(to)
     const size = frame.position
     // A connection opened by the other end serves as well as one of our own, so there need not be two.
@@ -310,11 +310,11 @@ export class NatsBus implements Bus {
     const link = slot === undefined ? undefined : this.#direct?.linkFor(slot, this.#nowMs)
     try {
       const isFull = link !== undefined && link.unread >= limits.linkPendingBytesMax
-      const way = link === undefined || isFull ? this.#home : link
-      if (way !== this.#home && this.#endpoint?.watch.isOpen === true) this.#endpoint.watch.show(subject, frame.view())
+      const via = link === undefined || isFull ? this.#home : link
+      if (via !== this.#home && this.#endpoint?.watch.isOpen === true) this.#endpoint.watch.show(subject, frame.view())
       // A lost credit note must not look like a lost message.
-      const reply = messages === 0 ? '' : replyOf(route, this.#flush, this.#nowMs, way === this.#home)
-      way.publish(subject, reply, frame)
+      const reply = messages === 0 ? '' : replyOf(route, this.#flush, this.#nowMs, via === this.#home)
+      via.publish(subject, reply, frame)
       return true
     } catch (error) {
       this.#refused += messages
@@ -337,7 +337,7 @@ export class NatsBus implements Bus {
       const { data } = message
       const undelivered = data.length === 0 ? undeliveredBatch(message.subject) : undefined
       if (undelivered !== undefined) return receiver.unreachable(undelivered.to, undelivered.flush)
-      this.#take(data, exceptOwn, this.#options.scheme.door === 'c' ? senderOf(message.subject) : undefined)
+      this.#takeFrame(data, exceptOwn, this.#options.scheme.door === 'c' ? senderOf(message.subject) : undefined)
     } catch (thrown) {
       // This is an error in our own code, not in the data. Thrown from here, it would silently end the connection's reader.
       queueMicrotask(() => {
@@ -346,7 +346,7 @@ export class NatsBus implements Bus {
     }
   }
 
-  #take(frame: Uint8Array, exceptOwn: boolean, caller: string | undefined): void {
+  #takeFrame(frame: Uint8Array, exceptOwn: boolean, caller: string | undefined): void {
     const receiver = this.#receiver
     if (receiver === undefined) return
     this.#batchesIn++
@@ -368,7 +368,7 @@ export class NatsBus implements Bus {
       bytesIn: this.#bytesIn,
       refused: this.#refused,
       malformed: this.#inbox.malformed,
-      reconnects: this.#at.reconnects,
+      reconnects: this.#homeConnection.reconnects,
       heldBytes: this.#outbox.heldBytes,
       pendingBytes: this.#home.unread + (this.#direct?.unread ?? 0),
       directLinks: this.#direct?.size ?? 0
@@ -387,8 +387,8 @@ export class NatsBus implements Bus {
 
   async #close(): Promise<void> {
     // Messages that still arrive are refused, and their senders are told.
-    await Promise.all([this.#at.stopHearing(closeMsMax), this.#direct?.stopHearing(closeMsMax)])
+    await Promise.all([this.#homeConnection.stopHearing(closeMsMax), this.#direct?.stopHearing(closeMsMax)])
     this.flush()
-    await Promise.all([this.#at.close(closeMsMax), this.#direct?.close(closeMsMax)])
+    await Promise.all([this.#homeConnection.close(closeMsMax), this.#direct?.close(closeMsMax)])
   }
 }

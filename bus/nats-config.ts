@@ -41,14 +41,14 @@ export interface NatsConfig {
   readonly routes: readonly string[]
   /** Connection to the servers of other datacenters; undefined: there are none. */
   readonly gateway?: NatsGateway | undefined
-  /** Secrets shared by routes and gateways: the first is required, and all are shown to other servers; empty: none. */
+  /** Secrets of routes and gateways. The server requires the first from other servers, and offers them all. Empty: none. */
   readonly routeSecrets: readonly string[]
-  /** Credentials of the account between hosts, without restrictions. */
+  /** Credentials for the account that hosts use among themselves, without restrictions. */
   readonly internal: Credentials
   /** Credentials of the hosts in the account of applications, without restrictions within it. */
   readonly door: Credentials
   readonly system: Credentials
-  /** Credentials by which the host's own threads learn which subjects have subscribers; undefined: they don't. */
+  /** Credentials by which the host's own threads learn which subjects have subscribers; undefined: no such access. */
   readonly leaf?: Credentials | undefined
   /** Credentials of applications; undefined: connections without credentials count as applications. */
   readonly application: Credentials | undefined
@@ -59,7 +59,7 @@ export interface NatsConfig {
   /** Address announced to other servers and clients; undefined: the address that the server listens on. */
   readonly advertise?: string | undefined
   /**
-   * Requests of applications go to the threads of the host with the server's name. Other hosts receive none while those threads
+   * Whether requests of applications go to the threads of this server's own host. Other hosts receive none while those threads
    * listen.
    */
   readonly servesOwnClients?: boolean | undefined
@@ -145,9 +145,15 @@ function gatewayOf({ advertise, bindHost, cluster, gateway, routeSecrets, tls }:
   if (gateway === undefined) return ''
   const [routeSecret] = routeSecrets
   const shown = routeSecret === undefined ? undefined : secret(routeSecret)
-  const told = advertised('  advertise', advertise, gateway.port)
-  return gatewayText(cluster, bindHost, { ...gateway, port: port(gateway.port) }, shown, told, tlsBlock(tls, true), route =>
-    routeUrl(route, routeSecret).replace('nats-route:', 'nats:')
+  const advertiseLine = advertised('  advertise', advertise, gateway.port)
+  return gatewayText(
+    cluster,
+    bindHost,
+    { ...gateway, port: port(gateway.port) },
+    shown,
+    advertiseLine,
+    tlsBlock(tls, true),
+    route => routeUrl(route, routeSecret).replace('nats-route:', 'nats:')
   )
 }
 

@@ -155,7 +155,7 @@ export class NatsLink {
     await this.#nc.flush()
   }
 
-  /** Whether it will not reconnect any more. */
+  /** Whether the connection is closed for good. */
   get hasEnded(): boolean {
     return this.#nc.isClosed()
   }
@@ -182,7 +182,7 @@ export class NatsLink {
     this.#unread += frame.position
     this.#window += frame.position
     this.#silence?.sent()
-    if (this.#window >= windowBytes) this.#askHowFar()
+    if (this.#window >= windowBytes) this.#confirmRead()
   }
 
   readonly #reclaim = (): void => {
@@ -192,7 +192,7 @@ export class NatsLink {
   }
 
   /** A server answers a ping once it has read everything before it. */
-  #askHowFar(): void {
+  #confirmRead(): void {
     const asked = this.#window
     const connection = this.#reconnects
     this.#window = 0
@@ -231,9 +231,9 @@ export class NatsLink {
 
   /** Stops receiving, except for messages in flight. */
   async stopHearing(msMax: number): Promise<void> {
-    const heard = this.#subscriptions.splice(0)
+    const subscriptions = this.#subscriptions.splice(0)
     // If the connection is lost, nothing is in flight.
-    if (this.#connected) await this.#within(msMax, Promise.allSettled(heard.map(each => each.drain())))
+    if (this.#connected) await this.#within(msMax, Promise.allSettled(subscriptions.map(each => each.drain())))
   }
 
   /** Receives the messages in flight, then closes the connection. */
@@ -261,7 +261,7 @@ export class NatsLink {
     await this.#nc.close()
   }
 
-  /** Waits for a promise to settle, but no longer than `ms`, nor after the end of the connection, with which it may never settle. */
+  /** Waits until `done` settles, `ms` have passed, or the connection closes. After a close, `done` may never settle. */
   async #within(ms: number, done: Promise<unknown>): Promise<void> {
     let timer: NodeJS.Timeout | undefined
     const bound = new Promise<void>(resolve => {

@@ -25,8 +25,8 @@ const stopMsMax = 5_000
 const lastLinesMax = 20
 
 /**
- * Becomes nats-server, after leaving a watcher behind that waits on descriptor 3, which the host holds. A line on it: all is
- * well, go. Its end: the host is gone, however it died, so the server goes too. The watcher is a forked shell, less than 1 MB.
+ * A shell script that forks a watcher (less than 1 MB), then becomes nats-server. The watcher reads descriptor 3, which the host
+ * holds open. If a line arrives, it just exits. If the descriptor closes without one, the host has died, so it kills the server.
  */
 const startScript = `( trap '' INT HUP TERM; if read -r farewell <&3; then exit 0; fi; kill -KILL $$ ) >/dev/null 2>&1 </dev/null &
 exec "$0" -c "$1" 3<&-`
@@ -49,7 +49,7 @@ export interface NatsServerOptions {
   readonly ports: NatsPorts
   /** Route ports of other hosts as `host:port`. A few are enough, because servers tell each other about the rest. */
   readonly routes?: readonly string[]
-  /** The first is required from other servers, and all are shown to them; see `routeSecretsOf`. */
+  /** The server requires the first secret from other servers, and offers them all; see `routeSecretsOf`. */
   readonly routeSecrets?: readonly string[]
   readonly gateway?: NatsGateway | undefined
   /** Required from applications; undefined: none, on loopback only. Turns off the monitor, which could not check them. */
@@ -101,7 +101,7 @@ export class NatsServer {
   readonly #bindHost: string
   #ports: NatsPorts
   /** What `reload` can change. */
-  #now: Pick<NatsConfig, 'routes' | 'tls' | 'users'>
+  #reloadable: Pick<NatsConfig, 'routes' | 'tls' | 'users'>
   #running: Running | undefined
   /** Resolves when the last requested start or reload is done. */
   #turn: Promise<void> = Promise.resolve()
@@ -111,7 +111,7 @@ export class NatsServer {
     this.#bindHost = options.bindHost ?? '127.0.0.1'
     this.#ports = options.ports
     const { routes = [], tls, users } = options
-    this.#now = { routes, tls, users }
+    this.#reloadable = { routes, tls, users }
   }
 
   /**
@@ -195,8 +195,8 @@ export class NatsServer {
   }
 
   async #reload({ routes, tls, users }: NatsServerChange): Promise<void> {
-    const before = this.#now
-    this.#now = {
+    const before = this.#reloadable
+    this.#reloadable = {
       routes: routes ?? before.routes,
       tls: before.tls === undefined ? undefined : (tls ?? before.tls),
       users: users ?? before.users
@@ -206,12 +206,12 @@ export class NatsServer {
       await this.#writeConfig(running?.portsAsked ?? this.#ports)
       if (running !== undefined) await reloaded(running)
     } catch (error) {
-      this.#now = before
+      this.#reloadable = before
       throw error
     }
   }
 
-  /** Tells clients to switch to another server, because this one will end. It accepts no new ones after that. */
+  /** Tells clients to switch to another server, because this one will end. It accepts no new clients after that. */
   announceEnd(): void {
     this.#running?.child.kill('SIGUSR2')
   }
@@ -271,7 +271,7 @@ export class NatsServer {
       system: this.system,
       leaf: this.#leaf,
       application,
-      ...this.#now,
+      ...this.#reloadable,
       advertise,
       servesOwnClients
     }
@@ -349,9 +349,9 @@ async function portsOf(running: Running, directory: string, hasMonitor: boolean)
 
 async function readPorts(file: string, hasMonitor: boolean): Promise<NatsPorts | undefined> {
   try {
-    const said: unknown = JSON.parse(await readFile(file, 'utf8'))
-    const [client, route] = [firstPort(said, 'nats'), firstPort(said, 'cluster')]
-    const monitor = hasMonitor ? firstPort(said, 'monitoring') : 0
+    const contents: unknown = JSON.parse(await readFile(file, 'utf8'))
+    const [client, route] = [firstPort(contents, 'nats'), firstPort(contents, 'cluster')]
+    const monitor = hasMonitor ? firstPort(contents, 'monitoring') : 0
     return client === undefined || route === undefined || monitor === undefined ? undefined : { client, route, monitor }
   } catch {
     // The file does not exist yet, or is incomplete.
@@ -371,8 +371,8 @@ async function leafPortOf({ lines }: Running): Promise<Pick<NatsPorts, 'leaf'>> 
   return {}
 }
 
-function firstPort(said: unknown, what: string): number | undefined {
-  const urls = (said as Record<string, unknown>)[what]
+function firstPort(contents: unknown, what: string): number | undefined {
+  const urls = (contents as Record<string, unknown>)[what]
   return Array.isArray(urls) && typeof urls[0] === 'string' ? Number(new URL(urls[0]).port) : undefined
 }
 

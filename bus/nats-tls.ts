@@ -44,7 +44,7 @@ export function natsTls(material: TlsMaterial, servers: string | readonly string
   return { tls }
 }
 
-/** The same material for servers that must match the name in their address. */
+/** The same material without `names`, for servers whose certificate must match the name in their address. */
 export function withoutNames(material: TlsMaterial): TlsMaterial {
   return Object.create(material, { names: { value: [], enumerable: true } }) as TlsMaterial
 }

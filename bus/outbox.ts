@@ -97,7 +97,7 @@ export class Outbox {
     this.#header = Buffer.from(header.view())
   }
 
-  /** Adds the queue's size to the limit in flight, and refuses the rest at once. For senders that cannot be told later. */
+  /** For senders that cannot handle a late refusal: adds the queue's size to the credit limit, and refuses any excess at once. */
   refuseAtOnce(): void {
     this.#creditBytesMax += this.#heldBytesMax
     this.#heldBytesMax = 0
@@ -110,7 +110,7 @@ export class Outbox {
    * @throws if the message cannot be encoded or the address is invalid, which leaves the batch unchanged
    */
   add(envelope: Envelope): boolean {
-    const destination = this.#byAddress.get(envelope.to.address) ?? this.#learn(envelope.to.address)
+    const destination = this.#byAddress.get(envelope.to.address) ?? this.#addAddress(envelope.to.address)
     const isData = envelope.lane === 'data'
     if (isData && (destination.held !== undefined || !this.#hasCredit(destination))) return this.#hold(destination, envelope)
     const writer = destination.writer ?? this.#begin(destination)
@@ -121,7 +121,7 @@ export class Outbox {
       const message = Buffer.from(writer.buffer.subarray(start, writer.position))
       writer.position = start
       if (!this.#isSendable(destination, size)) return false
-      this.#leaveInPieces(destination, message)
+      this.#sendInPieces(destination, message)
       return true
     }
     const cost = isData ? costOf(size) : 0
@@ -133,7 +133,7 @@ export class Outbox {
     if (destination.messages > 0 && writer.position > limits.busMessageBytesMax) this.#splitBefore(destination, writer, start)
     destination.messages++
     destination.cost += cost
-    this.#leave(destination)
+    this.#sendBatch(destination)
     return true
   }
 
@@ -143,7 +143,7 @@ export class Outbox {
     const waiting = this.#waiting
     for (let index = 0; index < waiting.length; index++) {
       const destination = waiting[index] as Destination
-      if (destination.messages > 0) this.#leave(destination)
+      if (destination.messages > 0) this.#sendBatch(destination)
       else this.#abandon(destination)
     }
     waiting.length = 0
@@ -152,8 +152,8 @@ export class Outbox {
   /** Call after a frame has arrived: sends due acknowledgements, and messages that have credit now. */
   settle(): void {
     for (const account of this.ledger.owing()) {
-      // It may have been sent with a batch in the meantime.
-      if (this.ledger.isOwed(account)) this.#leaveNow(this.#byThread.get(account.thread) ?? this.#meet(account.thread), false)
+      // The acknowledgement may have been sent with a batch in the meantime.
+      if (this.ledger.isOwed(account)) this.#sendNow(this.#byThread.get(account.thread) ?? this.#addThread(account.thread), false)
     }
     if (this.#short.length > 0) this.flush()
   }
@@ -201,7 +201,7 @@ export class Outbox {
     return writer
   }
 
-  /** Ends a batch without messages. Once off the list, it would never be flushed. */
+  /** Discards a batch without messages. It would never be flushed once it is off `#waiting`. */
   #abandon(destination: Destination): void {
     if (destination.writer !== undefined) this.recycle(destination.writer)
     destination.writer = undefined
@@ -214,8 +214,8 @@ export class Outbox {
   }
 
   /** @param message includes its length prefix, which pieces do not need */
-  #leaveInPieces(destination: Destination, message: Buffer): void {
-    if (destination.messages > 0) this.#leave(destination)
+  #sendInPieces(destination: Destination, message: Buffer): void {
+    if (destination.messages > 0) this.#sendBatch(destination)
     const body = message.subarray(messageLengthBytes)
     this.#transfers = (this.#transfers + 1) >>> 0
     const count = pieceCountOf(body.length)
@@ -225,11 +225,11 @@ export class Outbox {
       writePiece(writer, body, this.#transfers, index)
       destination.cost = costOf(writer.position)
       destination.messages = index === count - 1 ? 1 : 0
-      this.#leave(destination)
+      this.#sendBatch(destination)
     }
   }
 
-  #leave(destination: Destination): void {
+  #sendBatch(destination: Destination): void {
     const { writer, messages, account, cost } = destination
     destination.writer = undefined
     destination.messages = 0
@@ -245,12 +245,12 @@ export class Outbox {
   }
 
   /** Sends the current batch, or a frame without messages if there is none. */
-  #leaveNow(destination: Destination, asks: boolean): void {
+  #sendNow(destination: Destination, asks: boolean): void {
     const isBegun = destination.writer !== undefined
     const writer = destination.writer ?? this.#begin(destination)
     if (!isBegun) this.#waiting.pop()
     if (asks) writer.buffer[flagsAt] = hasNote | isAsking
-    this.#leave(destination)
+    this.#sendBatch(destination)
   }
 
   #hasCredit({ account, cost }: Destination): boolean {
@@ -260,7 +260,7 @@ export class Outbox {
   /** Handles a message without credit: it is queued or refused. */
   #hold(destination: Destination, envelope: Envelope): boolean {
     const { account } = destination
-    this.#isShortOf(destination)
+    this.#markShort(destination)
     if (account === undefined || destination.stuckAt === account.progress || this.#heldBytes >= this.#heldBytesMax) return false
     const scratch = this.#scratch
     scratch.clear()
@@ -273,7 +273,7 @@ export class Outbox {
     return true
   }
 
-  #isShortOf(destination: Destination): void {
+  #markShort(destination: Destination): void {
     if (destination.isShort) return
     destination.isShort = true
     this.#short.push(destination)
@@ -290,11 +290,11 @@ export class Outbox {
       if (progress !== destination.progress) destination.asks = 0
       destination.progress = progress
       this.#release(destination, nowMs)
-      if (destination.held !== undefined) this.#isShortOf(destination)
+      if (destination.held !== undefined) this.#markShort(destination)
       if (this.#hasCredit(destination) || nowMs < destination.askedAtMs + limits.creditAskMs) continue
       destination.askedAtMs = nowMs
       destination.asks++
-      this.#leaveNow(destination, true)
+      this.#sendNow(destination, true)
     }
   }
 
@@ -313,7 +313,7 @@ export class Outbox {
     if (held.length === 0) {
       destination.held = undefined
     } else if (destination.asks > limits.creditAsksMax) {
-      // Counted instead of timed: a thread that was blocked itself has not read the answers either.
+      // Counts requests instead of time: if this thread was blocked, it has not read the answers yet.
       destination.stuckAt = account.progress
       const messages = this.#refuseHeld(destination)
       this.#options.stalled?.(destination.thread, messages)
@@ -338,35 +338,35 @@ export class Outbox {
   }
 
   #append(destination: Destination, message: Buffer): void {
-    if (message.length > limits.busMessageBytesMax) return this.#leaveInPieces(destination, message)
+    if (message.length > limits.busMessageBytesMax) return this.#sendInPieces(destination, message)
     if (destination.messages > 0 && (destination.writer?.position ?? 0) + message.length > limits.batchBytesMax) {
-      this.#leave(destination)
+      this.#sendBatch(destination)
     }
     const writer = destination.writer ?? this.#begin(destination)
     writer.raw(message)
     destination.messages++
     destination.cost += costOf(message.length)
-    if (writer.position >= limits.batchBytesMax || destination.messages >= limits.batchMessagesMax) this.#leave(destination)
+    if (writer.position >= limits.batchBytesMax || destination.messages >= limits.batchMessagesMax) this.#sendBatch(destination)
   }
 
   /** The last message does not fit in the frame: sends those before it, and starts a new batch with it. */
   #splitBefore(destination: Destination, writer: Writer, start: number): void {
     const last = Buffer.from(writer.buffer.subarray(start, writer.position))
     writer.position = start
-    this.#leave(destination)
+    this.#sendBatch(destination)
     this.#begin(destination).raw(last)
   }
 
-  #learn(address: Address): Destination {
+  #addAddress(address: Address): Destination {
     if (!addressPattern.test(address)) throw new RangeError(`${JSON.stringify(address)} is not an address: use host.thread.actor`)
-    if (this.#byAddress.size >= addressesMax || this.#byThread.size >= destinationsMax) this.#forget()
+    if (this.#byAddress.size >= addressesMax || this.#byThread.size >= destinationsMax) this.#clearCaches()
     const thread = address.slice(0, address.lastIndexOf('.')) as ThreadAddress
-    const destination = this.#byThread.get(thread) ?? this.#meet(thread)
+    const destination = this.#byThread.get(thread) ?? this.#addThread(thread)
     this.#byAddress.set(address, destination)
     return destination
   }
 
-  #meet(thread: ThreadAddress): Destination {
+  #addThread(thread: ThreadAddress): Destination {
     const destination: Destination = {
       thread,
       account: hostOf(thread) === everyHost ? undefined : this.ledger.open(thread),
@@ -384,7 +384,7 @@ export class Outbox {
     return destination
   }
 
-  #forget(): void {
+  #clearCaches(): void {
     this.flush()
     for (const destination of this.#short) this.#refuseHeld(destination)
     this.#short = []

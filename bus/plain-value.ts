@@ -66,9 +66,9 @@ for (const [form, first, ...after] of [
 const head = {
   /** Bytes of the value without its text or entries. */
   size: 0,
-  /** Length of the text; −1 if the value is none. */
+  /** Length of the text; −1 if the value is not text. */
   text: -1,
-  /** Number of entries of a list; of a map, keys and values together. */
+  /** Number of entries in a list, or of keys plus values in a map. */
   entries: 0,
   isMap: 0
 }
@@ -95,14 +95,14 @@ function readHead(buffer: Buffer, at: number, end: number): void {
   head.size += length
   if (form === fixed) return
   if (form === 0) throw new MalformedFrame('a value contains an extension', at)
-  const said = number(buffer, at + 1, length, end)
-  if (form === bytes) head.size += said
-  else if (form === text) head.text = said
-  else if (form === list) head.entries = said
+  const declared = number(buffer, at + 1, length, end)
+  if (form === bytes) head.size += declared
+  else if (form === text) head.text = declared
+  else if (form === list) head.entries = declared
   else if (form === map) {
-    head.entries = said * 2
+    head.entries = declared * 2
     head.isMap = 1
-  } else if (said !== 0) throw new MalformedFrame('a value contains an extension', at)
+  } else if (declared !== 0) throw new MalformedFrame('a value contains an extension', at)
 }
 
 /** Checks one value. @returns where it ends */

@@ -127,7 +127,7 @@ export class Reader {
     return this.buffer.latin1Slice(at, at + length)
   }
 
-  /** Reads text as `latin1` does. @param expected returned itself if this is the text, which saves a copy */
+  /** Reads text as `latin1` does. @param expected returned as it is if the text equals it, which saves a copy */
   latin1Like(expected: string): string {
     const { buffer, position } = this
     const { length } = expected

@@ -29,7 +29,7 @@ export interface RouteWatchOptions {
 
 const lookMsDefault = 15_000
 /** A route that is missing in this many consecutive checks is not merely being set up. */
-const looksMax = 3
+const checksMax = 3
 /** Reachable servers answer within this time. */
 const answerMsMax = 1_000
 
@@ -63,7 +63,7 @@ export class RouteWatch {
   constructor(options: RouteWatchOptions) {
     this.#options = options
     this.#routes = options.routes
-    this.#again()
+    this.#scheduleCheck()
   }
 
   close(): void {
@@ -71,16 +71,16 @@ export class RouteWatch {
     clearTimeout(this.#timer)
   }
 
-  #again(): void {
+  #scheduleCheck(): void {
     if (this.#isClosed) return
     this.#timer = setTimeout(() => {
-      this.#look()
+      this.#check()
         .catch((error: unknown) => !this.#isClosed && this.#options.onError(error))
-        .finally(() => this.#again())
+        .finally(() => this.#scheduleCheck())
     }, this.#options.lookMs ?? lookMsDefault)
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { members, seeds, setRoutes, onChange } = this.#options
     const all = members()
     const routed = await this.#routed()
@@ -93,7 +93,7 @@ export class RouteWatch {
       }
     }
     const sought = all.filter(
-      ({ name, route }) => this.#routes.includes(route) || (this.#missing.get(name)?.looks ?? 0) >= looksMax
+      ({ name, route }) => this.#routes.includes(route) || (this.#missing.get(name)?.looks ?? 0) >= checksMax
     )
     const routes = [...new Set([...seeds, ...sought.map(member => member.route)])]
     if (routes.length === this.#routes.length && routes.every(route => this.#routes.includes(route))) return
@@ -118,13 +118,13 @@ export class RouteWatch {
     const subject = monitorSubject(connection.info?.server_id ?? '', 'routez')
     const reply = await connection.request(subject, '', { timeout: answerMsMax })
     const { now = '', routes = [] } = reply.json<RoutePage>().data ?? {}
-    if (routes.some(route => !this.#names.has(route.remote_id))) this.#names = await this.#ask()
-    const lengthOf = (start: string): number => Math.max(0, Math.round(Date.parse(now) - Date.parse(start))) || 0
-    return new Map(routes.map(({ remote_id: id, start = '' }) => [this.#names.get(id) ?? '', lengthOf(start)]))
+    if (routes.some(route => !this.#names.has(route.remote_id))) this.#names = await this.#askNames()
+    const ageMsOf = (start: string): number => Math.max(0, Math.round(Date.parse(now) - Date.parse(start))) || 0
+    return new Map(routes.map(({ remote_id: id, start = '' }) => [this.#names.get(id) ?? '', ageMsOf(start)]))
   }
 
   /** Asks the servers for their names. Only those with a route receive the request. */
-  async #ask(): Promise<Map<string, string>> {
+  async #askNames(): Promise<Map<string, string>> {
     const { connection } = this.#options
     const names = new Map<string, string>()
     const inbox = createInbox()

@@ -5,8 +5,9 @@ import { clientHost, inboxSubject, type SubjectScheme, undeliveredSubject } from
 const routesMax = 4096
 
 /**
- * A batch on a direct link asks for a report if nothing listens, once in this time per receiving thread: with each batch, batches of one
- * would cost a third more. Batches through a nats-server always ask, since it accepts them even if the receiver is gone.
+ * On a direct link, a batch asks for a report that nothing listens at most once per interval and receiving thread. If every batch
+ * asked, single-message batches would cost a third more. Batches through a nats-server always ask, since the server accepts them
+ * even if the receiver is gone.
  */
 const askIntervalMs = 5
 
@@ -14,11 +15,11 @@ export interface Route {
   readonly subject: string
   /** Subject where the server reports that nothing listens; empty: none. */
   readonly reply: string
-  /** Where there may be a direct way. */
+  /** Slot for a direct link to the thread; undefined if there can be none. */
   readonly slot: DirectSlot | undefined
-  /** When a batch last asked for that report. */
+  /** When a batch last asked for a report that nothing listens. */
   askedAtMs: number
-  /** Since the last flush with a number, a full batch has left before its flush. */
+  /** Whether a batch was sent outside a numbered flush since the last such flush, for example because it was full. */
   isSplit: boolean
 }
 
@@ -54,8 +55,8 @@ export class Routes {
 
 /**
  * Subject for the report that nothing listens; empty: none is wanted.
- * @param flush its number; 0: it has none
- * @param isHome whether the batch goes by a nats-server
+ * @param flush number of the current flush; 0: none
+ * @param isHome whether the batch goes through a nats-server
  */
 export function replyOf(route: Route, flush: number, nowMs: number, isHome: boolean): string {
   const isWhole = flush > 0 && !route.isSplit

@@ -12,7 +12,7 @@ const othersMax = 4
 
 /**
  * The servers to try, in order: the configured ones, then further ones, each shuffled. The one being left comes last.
- * @param left `host:port`
+ * @param left `host:port` of the server being left
  */
 export function serversBeside(left: string, given: readonly string[], others: readonly string[]): string[] {
   const isLeft = (server: string): boolean => left !== '' && server.endsWith(left)
@@ -29,7 +29,7 @@ function shuffled(servers: readonly string[]): string[] {
 
 /**
  * Connects to a server that is not about to end, and subscribes there. Never rejects: if it fails, the caller stays where it is.
- * @param isGoing whether a server is about to end, by its name, which is its host's
+ * @param isGoing whether a server is about to end, given its name, which is also its host's name
  * @returns undefined if no server answers, or all attempts hit servers that are about to end
  */
 export async function connectToOther(

@@ -5,8 +5,8 @@ const tickMs = 200
 /** Ticks without a sign of life after which the server is pinged. */
 const quietTicks = 2
 /**
- * Ticks without a sign of life after which the server counts as silent. Lower: leaves a frozen server sooner, but also one that
- * is only short of CPU time.
+ * Ticks without a sign of life after which the server counts as silent. Lower: a frozen server is abandoned sooner, but so is
+ * one that is only short of CPU time.
  */
 const silentTicks = 6
 

@@ -1,6 +1,6 @@
 import { Writer } from './writer.ts'
 
-/** Number of writers kept for reuse, the largest buffer of one, and the total size of their buffers. */
+/** Limits on the writers kept for reuse: their number, the size of each buffer, and the total size of their buffers. */
 const writersMax = 512
 const bytesMax = 256 * 1024
 const bytesTotalMax = 4 * 1024 * 1024

@@ -80,7 +80,7 @@ export function undeliveredSubscription(scheme: SubjectScheme, self: ThreadAddre
  * publish there, and could do so before there were endpoints.
  */
 export function linkSubject(scheme: SubjectScheme, thread: ThreadAddress): string {
-  // Users may not publish to the inboxes of threads, which the other subject is one of.
+  // The regular subject has the form of a thread's inbox, to which users may not publish.
   if (scheme.user !== undefined) return userLinkSubject(scheme.cluster, thread)
   return `${scheme.cluster}.${scheme.door}.${thread}-link.~`
 }
@@ -109,7 +109,7 @@ function clientSubject(address: Address | ThreadAddress): string {
   return `${userInboxes(own.slice(userMark.length, end))}.${own.slice(end + 1)}`
 }
 
-/** Other tokens of clients are random digits and capital letters, or hexadecimal. */
+/** Prefix of a user's client token. Other client tokens cannot start with it: they are digits and capitals, or hexadecimal. */
 const userMark = 'u-'
 
 /** Length of `_INBOX.` and the part of an inbox's name that the NATS libraries keep for all inboxes of a process. */
@@ -117,14 +117,14 @@ const processCharacters = 19
 
 /**
  * Identifies the connection of a client by the subject at which it awaits a reply. Most libraries have one inbox for each connection,
- * `_INBOX.<token>.*`. Some use a new one for each request: those of one process begin alike.
+ * `_INBOX.<token>.*`. Some use a new inbox for each request; all inboxes of one process then share a prefix.
  */
 export function connectionInbox(reply: string): string {
   const end = reply.indexOf('.', '_INBOX.'.length)
   return end < 0 ? processInbox(reply) : reply.slice(0, end)
 }
 
-/** The beginning of the subjects at which the connection behind a reply subscribes, also if it is a user's. */
+/** Prefix of the inbox subjects of the connection that awaits this reply. It also works for a user's connection. */
 export function subscribedInbox(reply: string): string {
   const [first, own] = [reply.indexOf('.'), reply.lastIndexOf('.')]
   return own > first ? reply.slice(0, own) : reply
@@ -135,7 +135,7 @@ export function processInbox(reply: string): string {
   return reply.slice(0, processCharacters)
 }
 
-/** The same for a TypeScript client. @param address of its inbox on the bus */
+/** The inbox subject that identifies a TypeScript client. @param address the client's address on the bus */
 export function clientInbox(address: Address): string {
   return clientSubject(address)
 }
@@ -207,7 +207,7 @@ export function isSubjectTail(key: string, charactersBefore = 0): boolean {
 
 /** The parts of a request's subject. */
 export interface KvRequestSubject {
-  /** Who asks, if the subject says so. */
+  /** The requesting user, if the subject names one. */
   readonly user?: string
   readonly operation: KvOperation
   readonly bucket: string
@@ -236,7 +236,7 @@ export function changesSubject(cluster: string, bucket: string): string {
   return `${cluster}.kv.changes.${bucket}`
 }
 
-/** @returns the bucket whose changes a request asks for, and who asks; undefined if the subject is another one */
+/** @returns the bucket whose changes a request asks for, and the user; undefined for any other subject */
 export function parseChangesSubject(cluster: string, subject: string): Pick<KvRequestSubject, 'user' | 'bucket'> | undefined {
   const base = `${cluster}.kv.`
   const user = subject.startsWith(base) ? userAt(subject, base.length) : undefined
@@ -270,7 +270,7 @@ export function ringSubject(cluster: string): string {
   return `${cluster}.ring`
 }
 
-/** @param command a token: `status`, `plan`… @param user who asks; undefined with the cluster's token */
+/** @param command a token: `status`, `plan`… @param user the requesting user; undefined with the cluster's token */
 export function adminSubject(cluster: string, command: string, user?: string): string {
   return `${cluster}.admin.${user === undefined ? '' : `${userToken(user)}.`}${command}`
 }
@@ -313,8 +313,8 @@ export type RequestKind = 'kv' | 'ring' | 'admin'
 export const requestKinds: readonly RequestKind[] = Object.freeze(['kv', 'ring', 'admin'] as const)
 
 /**
- * Wildcard for all requests of a kind. @param name first tokens of their subjects: the cluster's name, or what a server replaces
- * it with
+ * Wildcard for all requests of a kind.
+ * @param name first tokens of their subjects: the cluster's name, or what a server replaces it with
  */
 export function requestWildcard(name: string, kind: RequestKind): string {
   if (kind === 'ring') return ringSubject(name)

@@ -27,19 +27,19 @@ export class SubscriptionTable<Listener> {
 
   add(subscription: Subscription<Listener>): void {
     const [map, key] = this.#placeOf(subscription.subject)
-    const there = map.get(key)
-    if (there === undefined) map.set(key, [subscription])
-    else there.push(subscription)
+    const list = map.get(key)
+    if (list === undefined) map.set(key, [subscription])
+    else list.push(subscription)
     this.#size++
   }
 
   remove(subscription: Subscription<Listener>): void {
     const [map, key] = this.#placeOf(subscription.subject)
-    const there = map.get(key)
-    const at = there?.indexOf(subscription) ?? -1
-    if (there === undefined || at < 0) return
-    there.splice(at, 1)
-    if (there.length === 0) map.delete(key)
+    const list = map.get(key)
+    const at = list?.indexOf(subscription) ?? -1
+    if (list === undefined || at < 0) return
+    list.splice(at, 1)
+    if (list.length === 0) map.delete(key)
     this.#size--
   }
 
@@ -51,14 +51,14 @@ export class SubscriptionTable<Listener> {
   /** All subscriptions that match a subject. */
   hearing(subject: string): readonly Subscription<Listener>[] {
     const exact = this.#exact.get(subject)
-    const wild = this.#wild.size === 0 ? undefined : this.#wild.get(beginOf(subject))
+    const wild = this.#wild.size === 0 ? undefined : this.#wild.get(prefixOf(subject))
     if (wild === undefined) return exact === undefined ? [] : [...exact]
     const tokens = subject.split('.')
     return [...(exact ?? []), ...wild.filter(each => covers(each.subject.split('.'), tokens))]
   }
 
   #placeOf(subject: string): [map: Map<string, Subscription<Listener>[]>, key: string] {
-    return hasWildcard(subject) ? [this.#wild, beginOf(subject)] : [this.#exact, subject]
+    return hasWildcard(subject) ? [this.#wild, prefixOf(subject)] : [this.#exact, subject]
   }
 }
 
@@ -66,6 +66,6 @@ function hasWildcard(subject: string): boolean {
   return /(?:^|\.)[*>](?:\.|$)/.test(subject)
 }
 
-function beginOf(subject: string): string {
+function prefixOf(subject: string): string {
   return subject.split('.', plainTokens).join('.')
 }

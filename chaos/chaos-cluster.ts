@@ -36,7 +36,7 @@ export class ChaosCluster {
   /** Current members as the rig sees them: started, and not told to leave. */
   members: readonly ChaosHost[]
   readonly network: Network | undefined
-  /** One for each host; none if this machine does not allow it. */
+  /** One disk for each host; none if this machine does not allow separate disks. */
   readonly disks: readonly Disk[]
   readonly #directory: string
 
@@ -158,7 +158,7 @@ export class ChaosCluster {
     }
   }
 
-  /** Sets the wall clock of a host off by this much. */
+  /** Shifts a host's wall clock by this offset. */
   setClock(number: number, offsetMs: number): void {
     writeFileSync(clockFile(this.#directory, number), String(offsetMs))
   }

@@ -7,7 +7,7 @@ import { until } from './shell.ts'
 const carillonPath = fileURLToPath(new URL('../deploy/carillon.js', import.meta.url))
 const restartDelayMs = 500
 const endMsMax = 20_000
-/** Exit statuses of a host that has left, the first time and after another start. */
+/** Exit statuses of a host that has left the cluster: 0 when it leaves, 3 if it is started again afterwards. */
 const leftStatuses: readonly string[] = ['0', '3']
 
 /** Where a host runs, and how to start programs there. */
@@ -35,7 +35,7 @@ export interface HostPlace {
   command(program: string, args: readonly string[]): { program: string; args: string[] }
 }
 
-/** Other hosts named in its settings. */
+/** The other hosts that a host's settings name. */
 export interface HostLinks {
   /** Route addresses in its own datacenter. */
   readonly join: readonly string[]
@@ -58,8 +58,8 @@ export class ChaosHost {
   #isLeaving = false
   #hasLeft = false
   #child: ChildProcess | undefined
-  #isWanted = false
-  #isAsked = false
+  #shouldRun = false
+  #isExitExpected = false
   #frozen: number[] = []
   #freezes = 0
   #restartAfterMs = restartDelayMs
@@ -129,7 +129,7 @@ export class ChaosHost {
 
   /** Starts the host, and restarts it whenever it ends, until `down`. */
   up(): void {
-    this.#isWanted = true
+    this.#shouldRun = true
     if (!isRunning(this.#child) && this.#timer === undefined) this.#launch()
   }
 
@@ -140,13 +140,13 @@ export class ChaosHost {
 
   /** Stops the host, and does not restart it. */
   async down(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
-    this.#isWanted = false
+    this.#shouldRun = false
     clearTimeout(this.#timer)
     this.#timer = undefined
     this.thaw()
     const child = this.#child
     if (isRunning(child)) {
-      this.#isAsked = true
+      this.#isExitExpected = true
       const ended = new Promise(resolve => child?.once('exit', resolve))
       child?.kill(signal)
       const force = setTimeout(() => child?.kill('SIGKILL'), endMsMax)
@@ -160,7 +160,7 @@ export class ChaosHost {
   /** Kills the host. It is restarted after the given time. */
   kill(restartAfterMs = restartDelayMs): void {
     this.#restartAfterMs = restartAfterMs
-    this.#isAsked = true
+    this.#isExitExpected = true
     this.#child?.kill('SIGKILL')
     this.thaw()
   }
@@ -201,7 +201,7 @@ export class ChaosHost {
     return JSON.parse(await this.text(path, timeoutMs)) as T
   }
 
-  /** @returns reads the sum of a metric's series */
+  /** @returns a function that sums all series of a metric */
   async metrics(): Promise<(name: string) => number> {
     const text = await this.text('/metrics')
     return name => {
@@ -247,7 +247,7 @@ export class ChaosHost {
     })
     closeSync(log)
     this.#child = child
-    this.#isAsked = false
+    this.#isExitExpected = false
     this.#starts++
     child.once('error', error => this.unaskedEnds.push({ host: name, how: error.message, atMs: performance.now() }))
     child.once('exit', (code, signal) => this.#ended(`${signal ?? code}`))
@@ -255,15 +255,15 @@ export class ChaosHost {
 
   #ended(how: string): void {
     if (this.#isLeaving && leftStatuses.includes(how)) {
-      this.#isWanted = false
+      this.#shouldRun = false
       this.#hasLeft = true
       return
     }
-    if (!this.#isAsked) this.unaskedEnds.push({ host: this.name, how, atMs: performance.now() })
-    if (!this.#isWanted) return
+    if (!this.#isExitExpected) this.unaskedEnds.push({ host: this.name, how, atMs: performance.now() })
+    if (!this.#shouldRun) return
     this.#timer = setTimeout(() => {
       this.#timer = undefined
-      if (this.#isWanted) this.#launch()
+      if (this.#shouldRun) this.#launch()
     }, this.#restartAfterMs)
     this.#restartAfterMs = restartDelayMs
   }

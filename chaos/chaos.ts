@@ -20,7 +20,7 @@ interface Inside {
   readonly seed: number
 }
 
-async function outside(options: ChaosOptions, args: readonly string[]): Promise<number> {
+async function runOutside(options: ChaosOptions, args: readonly string[]): Promise<number> {
   const directory = mkdtempSync(join(tmpdir(), 'carillon-chaos-'))
   const machine = groundOfMachine()
   const plain = 'all hosts share the loopback network (--plain)'
@@ -44,7 +44,7 @@ async function outside(options: ChaosOptions, args: readonly string[]): Promise<
   return code ?? 1
 }
 
-async function within(options: ChaosOptions, { directory, ground, seed }: Inside): Promise<number> {
+async function runInside(options: ChaosOptions, { directory, ground, seed }: Inside): Promise<number> {
   const report = new Report(options.json)
   const drawn = { ...options, seed }
   report.say(`seed ${seed}, ${options.hosts} hosts, Node ${process.version}`)
@@ -64,7 +64,8 @@ async function within(options: ChaosOptions, { directory, ground, seed }: Inside
     else await runScenario(options.scenario, given)
   } catch (error) {
     report.violate(`the run failed: ${(error as Error).stack ?? String(error)}`)
-    for (const name of existsSync(join(directory, 'logs')) ? ['host-1.log', 'host-2.log'] : []) showEnd(directory, name, report)
+    for (const name of existsSync(join(directory, 'logs')) ? ['host-1.log', 'host-2.log'] : [])
+      showLogTail(directory, name, report)
   }
   await report.end()
   clearTimeout(limit)
@@ -76,7 +77,7 @@ async function within(options: ChaosOptions, { directory, ground, seed }: Inside
   return report.violations.length === 0 ? 0 : 1
 }
 
-function showEnd(directory: string, name: string, report: Report): void {
+function showLogTail(directory: string, name: string, report: Report): void {
   const path = join(directory, 'logs', name)
   if (!existsSync(path)) return
   for (const line of readFileSync(path, 'utf8').trimEnd().split('\n').slice(-8)) report.say(`${name}: ${line}`)
@@ -93,8 +94,8 @@ async function main(): Promise<number> {
     return error.message === '' ? 0 : 2
   }
   const given = process.env[insideVariable]
-  if (given === undefined) return await outside(options, args)
-  return await within(options, JSON.parse(given) as Inside)
+  if (given === undefined) return await runOutside(options, args)
+  return await runInside(options, JSON.parse(given) as Inside)
 }
 
 process.exit(await main())

@@ -10,7 +10,7 @@ import { codeOf } from './workload.ts'
 /** I9 between datacenters: after healing, all replicas of both have to be equal within this time, with no writes owed. */
 export const bothEqualMsMax = 60_000
 const againMs = 250
-/** Timeout of a question that involves every host, including those that are down. */
+/** Timeout of a request that involves every host, including those that are down. */
 const askMsMax = 15_000
 const eachQuorumMsMax = 4_000
 

@@ -44,14 +44,14 @@ async function injectAll(
   plan: readonly PlannedFault[],
   cluster: ChaosCluster,
   spanMs: number,
-  told: (fault: PlannedFault, hosts: readonly number[]) => void
+  onInjected: (fault: PlannedFault, hosts: readonly number[]) => void
 ): Promise<void> {
   const startMs = performance.now()
   const busy = new Set<number>()
   const running: Promise<void>[] = []
   for (const fault of plan) {
     await wait(Math.max(0, fault.atMs - (performance.now() - startMs)))
-    running.push(carryOut(fault, cluster, busy, hosts => told(fault, hosts)))
+    running.push(carryOut(fault, cluster, busy, hosts => onInjected(fault, hosts)))
   }
   await wait(Math.max(0, spanMs - (performance.now() - startMs)))
   await Promise.all(running)

@@ -68,8 +68,8 @@ function drawn(kind: FaultKind, hosts: number, random: Random): Drawn {
   return draws[kind](shuffled, minority, random)
 }
 
-const befalls = (hosts: readonly number[], count: number, variant = ''): Drawn => ({ hosts, count, cuts: [], variant })
-const parts = (hosts: readonly number[], cuts: readonly Cut[], variant = ''): Drawn => ({
+const hostFault = (hosts: readonly number[], count: number, variant = ''): Drawn => ({ hosts, count, cuts: [], variant })
+const networkFault = (hosts: readonly number[], cuts: readonly Cut[], variant = ''): Drawn => ({
   hosts,
   count: hosts.length,
   cuts,
@@ -78,56 +78,63 @@ const parts = (hosts: readonly number[], cuts: readonly Cut[], variant = ''): Dr
 
 /** Draws a fault of each kind from the shuffled hosts and the size of a minority. */
 const draws: Readonly<Record<FaultKind, (hosts: readonly number[], minority: number, random: Random) => Drawn>> = Object.freeze({
-  kill: (hosts, minority) => befalls(hosts, minority),
-  nats: hosts => befalls(hosts, 1),
-  thread: (hosts, _, random) => befalls(hosts, 1, pick(['exit', 'block', 'throw'], random)),
-  pause: (hosts, _, random) => befalls(hosts, 1, pick(['both', 'host', 'nats'], random)),
-  clock: (hosts, _, random) => befalls(hosts, 1, `${Math.floor((random.next() * 2 - 1) * hourMs)} ms`),
-  'disk-full': (hosts, minority) => befalls(hosts, Math.min(minority, 2)),
-  power: (hosts, _, random) => befalls(hosts, random.next() < 0.4 ? hosts.length : 1),
+  kill: (hosts, minority) => hostFault(hosts, minority),
+  nats: hosts => hostFault(hosts, 1),
+  thread: (hosts, _, random) => hostFault(hosts, 1, pick(['exit', 'block', 'throw'], random)),
+  pause: (hosts, _, random) => hostFault(hosts, 1, pick(['both', 'host', 'nats'], random)),
+  clock: (hosts, _, random) => hostFault(hosts, 1, `${Math.floor((random.next() * 2 - 1) * hourMs)} ms`),
+  'disk-full': (hosts, minority) => hostFault(hosts, Math.min(minority, 2)),
+  power: (hosts, _, random) => hostFault(hosts, random.next() < 0.4 ? hosts.length : 1),
   partition(hosts, minority) {
     const some = hosts.slice(0, minority)
-    return parts(some, cutsBetween(some, hosts.slice(minority), 'both', 'all'))
+    return networkFault(some, cutsBetween(some, hosts.slice(minority), 'both', 'all'))
   },
   'one-way'(hosts, _, random) {
     const [first, second] = hosts as [number, number]
     return random.next() < 0.5
-      ? parts([first, second], cutsBetween([first], [second], 'away', 'all'), 'pair')
-      : parts([first], cutsBetween([first], hosts.slice(1), 'away', 'all'), 'hears, is not heard')
+      ? networkFault([first, second], cutsBetween([first], [second], 'away', 'all'), 'pair')
+      : networkFault([first], cutsBetween([first], hosts.slice(1), 'away', 'all'), 'hears, is not heard')
   },
   'non-transitive'(hosts) {
     const pair = hosts.slice(0, 2)
-    return parts(pair, cutsBetween(pair.slice(0, 1), pair.slice(1), 'both', 'all'))
+    return networkFault(pair, cutsBetween(pair.slice(0, 1), pair.slice(1), 'both', 'all'))
   },
   loss(hosts, _, random) {
     const loss = pick([4, 8, 16] as const, random)
-    return parts(hosts.slice(0, 1), cutsBetween(hosts.slice(0, 1), hosts.slice(1), 'both', loss), `one packet in ${loss}`)
+    return networkFault(hosts.slice(0, 1), cutsBetween(hosts.slice(0, 1), hosts.slice(1), 'both', loss), `one packet in ${loss}`)
   },
   links(hosts, _, random) {
-    const ways = pick(['both', 'away'] as const, random)
+    const direction = pick(['both', 'away'] as const, random)
     const loss = pick(['all', 'all', 2] as const, random)
     const others = random.next() < 0.5 ? hosts.slice(1, 2) : hosts.slice(1)
-    const cuts = cutsBetween(hosts.slice(0, 1), others, ways, loss).map(cut => ({ ...cut, isDirect: true }))
+    const cuts = cutsBetween(hosts.slice(0, 1), others, direction, loss).map(cut => ({ ...cut, isDirect: true }))
     const what = loss === 'all' ? 'nothing passes' : `one packet in ${loss} is lost`
-    return parts(hosts.slice(0, 1 + (others.length === 1 ? 1 : 0)), cuts, `${what}, ${ways === 'both' ? 'both ways' : 'one way'}`)
+    return networkFault(
+      hosts.slice(0, 1 + (others.length === 1 ? 1 : 0)),
+      cuts,
+      `${what}, ${direction === 'both' ? 'both ways' : 'one way'}`
+    )
   }
 })
 
-function cutsBetween(those: readonly number[], others: readonly number[], ways: 'both' | 'away', loss: Loss): Cut[] {
-  return those.flatMap(one =>
-    others.flatMap(other => [{ from: one, to: other, loss }, ...(ways === 'both' ? [{ from: other, to: one, loss }] : [])])
+function cutsBetween(some: readonly number[], others: readonly number[], direction: 'both' | 'away', loss: Loss): Cut[] {
+  return some.flatMap(one =>
+    others.flatMap(other => [{ from: one, to: other, loss }, ...(direction === 'both' ? [{ from: other, to: one, loss }] : [])])
   )
 }
 
-/** Injects a fault, waits, and reverts it. @param told receives the affected hosts; none if too many are under another fault */
+/**
+ * Injects a fault, waits, and reverts it.
+ * @param onInjected receives the affected hosts; none if too many are under another fault
+ */
 export async function carryOut(
   fault: PlannedFault,
   cluster: ChaosCluster,
   busy: Set<number>,
-  told: (hosts: readonly number[]) => void
+  onInjected: (hosts: readonly number[]) => void
 ): Promise<void> {
   if (fault.cuts.length > 0) {
-    told(fault.hosts)
+    onInjected(fault.hosts)
     await cluster.network?.cut(fault.cuts)
     await wait(fault.durationMs)
     return await cluster.network?.reconnect(fault.cuts)
@@ -135,7 +142,7 @@ export async function carryOut(
   const free = fault.hosts.filter(number => !busy.has(number)).slice(0, fault.count)
   // Cutting the power of all hosts only counts if none is exempt.
   const hosts = fault.kind === 'power' && free.length < fault.count ? [] : free
-  told(hosts)
+  onInjected(hosts)
   for (const number of hosts) busy.add(number)
   try {
     await Promise.all(hosts.map(number => begin(fault, cluster, number)))
@@ -181,8 +188,9 @@ function end({ kind }: PlannedFault, cluster: ChaosCluster, number: number): voi
 /** @param hosts affected hosts; empty if the fault was skipped because they were under other faults */
 export function textOf({ kind, atMs, durationMs, variant }: PlannedFault, hosts: readonly number[]): string {
   const what = variant === '' ? kind : `${kind} (${variant})`
-  const whom = hosts.length === 0 ? 'skipped: its hosts are under other faults' : hosts.map(number => `host-${number}`).join(', ')
-  return `${(atMs / 1000).toFixed(1).padStart(6)} s  ${what}, ${(durationMs / 1000).toFixed(1)} s: ${whom}`
+  const targets =
+    hosts.length === 0 ? 'skipped: its hosts are under other faults' : hosts.map(number => `host-${number}`).join(', ')
+  return `${(atMs / 1000).toFixed(1).padStart(6)} s  ${what}, ${(durationMs / 1000).toFixed(1)} s: ${targets}`
 }
 
 function shuffle(count: number, random: Random): number[] {

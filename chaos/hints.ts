@@ -4,7 +4,7 @@ import type { Report } from './report.ts'
 
 /** Time after healing within which every hint has to be delivered. */
 const deliveredMsMax = 30_000
-const againMs = 500
+const pollMs = 500
 
 interface HintCounts {
   readonly created: number
@@ -15,7 +15,7 @@ interface HintCounts {
 
 /**
  * I13: on each host created = delivered + superseded + pending, and soon after healing none is pending. Counters start with the
- * process, and hints found on its disk count as created. So this holds whatever was killed.
+ * process, and hints found on its disk count as created. So the equation holds even for hosts that were killed.
  */
 export async function checkHints(hosts: readonly ChaosHost[], report: Report): Promise<void> {
   const startMs = performance.now()
@@ -30,7 +30,7 @@ export async function checkHints(hosts: readonly ChaosHost[], report: Report): P
     const isOver = performance.now() - startMs > deliveredMsMax
     // While hints are being delivered, the counters are not read at the same moment.
     if ((pending > 0 || unbalanced.length > 0) && !isOver) {
-      await wait(againMs)
+      await wait(pollMs)
       continue
     }
     report.figure('hints', {

@@ -52,8 +52,9 @@ export function clockFile(directory: string, number: number): string {
 }
 
 /**
- * The other hosts that a host's settings name. The first host of each datacenter creates its ring, so it gets none there. The
- * very first host creates the cluster, unless it is `replaced`: then it has to find the other datacenters.
+ * The other hosts that a host's settings name. The first host of each datacenter creates its ring, so it has no hosts to join.
+ * The very first host creates the cluster and gets no gateways, unless it is `replaced`: then it has to find the other
+ * datacenters.
  */
 export function linksOf(place: HostPlace, places: readonly HostPlace[], when: 'born' | 'replaced'): HostLinks {
   const beyond = places.filter(({ dc }) => dc !== place.dc)

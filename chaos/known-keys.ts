@@ -6,10 +6,10 @@ import { codeOf } from './workload.ts'
 
 const bucket = 'known'
 const count = 20
-const againMs = 250
+const pollMs = 250
 const nameOf = (number: number): string => `k${number}`
 
-/** Stores keys that are not written again once they are in every datacenter. Each key is its own value. */
+/** Stores keys that are not written again once they are in every datacenter. Each key's value is its name. */
 export async function storeKnown(stage: Stage): Promise<void> {
   await withStore(stage, async store => {
     for (let number = 0; number < count; number++)
@@ -31,7 +31,7 @@ export function watchKnown(
   const end = new AbortController()
   const watch = async (host: ChaosHost): Promise<void> => {
     for (let number = 0; !end.signal.aborted; number = (number + 1) % count) {
-      await wait(againMs)
+      await wait(pollMs)
       try {
         const value = await readAt(host, nameOf(number))
         note(value === nameOf(number) ? 'right' : 'wrong')

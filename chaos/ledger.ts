@@ -99,8 +99,8 @@ export class Ledger {
   /**
    * For a cluster without deletes, at rest.
    * @param replicas for each host: `bucket/key` → ids of the values there
-   * @returns a line for each acknowledged write that fewer than `copies` hosts hold, or have replaced by one that had seen it
-   * (I1)
+   * @returns a line for each acknowledged write that is on fewer than `copies` hosts (I1). A host also counts if it has replaced
+   * the write with one that had seen it.
    */
   underReplicated(replicas: readonly ReadonlyMap<string, readonly string[]>[], copies: number): string[] {
     const counts = new Map<string, number>()
@@ -124,13 +124,13 @@ export class Ledger {
   #checkKey(key: string, present: readonly string[], writes: readonly [string, Write][]): string[] {
     const violations: string[] = []
     const isPresent = new Set(present)
-    const told = writes.filter(([, { fate }]) => fate === 'acknowledged')
-    const mustBeGone = this.#hiddenBy(told, [])
+    const acknowledged = writes.filter(([, { fate }]) => fate === 'acknowledged')
+    const mustBeGone = this.#hiddenBy(acknowledged, [])
     const mayBeGone = this.#hiddenBy(
       writes.filter(([id, { isDelete, fate }]) => isPresent.has(id) || (isDelete && fate !== 'refused')),
       writes
     )
-    for (const [id, { isDelete }] of told)
+    for (const [id, { isDelete }] of acknowledged)
       if (!isDelete && !isPresent.has(id) && !mayBeGone.has(id))
         violations.push(`I5: ${id} of ${key} was acknowledged and is lost; present: ${present.join(' ') || 'nothing'}`)
     for (const id of present) {

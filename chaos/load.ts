@@ -28,8 +28,8 @@ export interface LoadOptions {
 }
 
 /**
- * Clients at work. Unless all are free, half of them know every host of the load. Each of the others knows only one, and shares
- * its fate.
+ * Running clients. Unless `areFree` is set, half of them know every host of the load. Each of the others knows only one host, and
+ * fails when that host does.
  */
 export class Load {
   /** Results of clients that know every host, in the current phase. */

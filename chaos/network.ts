@@ -74,7 +74,7 @@ export class Network {
     }
   }
 
-  /** Drops packets until `mend` removes the cuts. */
+  /** Drops packets until `reconnect` removes the cuts. */
   async cut(cuts: readonly Cut[]): Promise<void> {
     for (const cut of cuts) this.#cuts.add(cut)
     await this.#apply()

@@ -23,20 +23,20 @@ export async function leaveByPlan(
   for (const host of leaving) host.mayLeave()
   let waitsFor = ''
   const isOver = async (): Promise<boolean> => {
-    const still = leaving.filter(host => !host.hasLeft)
+    const remaining = leaving.filter(host => !host.hasLeft)
     const asked = cluster.members[random.below(cluster.members.length)]!
     const { plan } = await asked.ask<PlanTold>('/api/v1/plan', askMs).catch(() => ({ plan: undefined }))
     if (plan === undefined) return false
-    if (plan === null && still.length === 0) return true
+    if (plan === null && remaining.length === 0) return true
     waitsFor = plan === null ? 'no plan is known' : plan.waits_for.join('; ')
-    if (plan === null) for (const { name } of still) await order(asked, '', { change: 'leave', host: name })
+    if (plan === null) for (const { name } of remaining) await order(asked, '', { change: 'leave', host: name })
     if (plan === null || plan.state === 'staged') await order(asked, '/commit', {})
     return false
   }
   const what = `${leaving.map(({ name }) => name).join(' and ')} leave`
   return until(what, isOver, timeoutMs).catch((error: unknown) => {
-    const still = leaving.filter(host => !host.hasLeft).map(({ name }) => name)
-    throw new Error(`${(error as Error).message}; ${still.join(', ') || 'no host'} is still there: ${waitsFor}`)
+    const remaining = leaving.filter(host => !host.hasLeft).map(({ name }) => name)
+    throw new Error(`${(error as Error).message}; ${remaining.join(', ') || 'no host'} is still there: ${waitsFor}`)
   })
 }
 

@@ -32,7 +32,7 @@ export function isWhole(explained: Explained | undefined): boolean {
 }
 
 export interface Equality {
-  /** Milliseconds until all replicas of all keys were equal, or until it was given up. */
+  /** Milliseconds until all replicas of all keys were equal, or until the wait timed out. */
   readonly tookMs: number
   /** Keys whose replicas differ or do not answer, with the details. */
   readonly unequal: ReadonlyMap<string, string>

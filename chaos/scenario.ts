@@ -110,7 +110,7 @@ interface EqualityLimit {
   readonly limitMs?: number
 }
 
-/** I9 */
+/** I9: checks that all replicas of every key become equal within the limit. */
 export async function checkEquality(
   stage: Stage,
   { sinceMs = performance.now(), limitMs = equalMsMax }: EqualityLimit = {}

@@ -24,7 +24,7 @@ export function missingProgram(...programs: readonly string[]): string | undefin
 }
 
 /**
- * Waits until `holds` returns true, and checks it repeatedly.
+ * Polls `holds` until it returns true.
  * @returns the elapsed milliseconds
  * @throws {Error} it did not become true in time
  */

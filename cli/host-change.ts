@@ -33,7 +33,7 @@ export interface HostChange {
   readonly datacenter?: string
 }
 
-const lookMs = 500
+const pollMs = 500
 const withinSecondsDefault = 3_600
 
 /** With `--wait`, exits with status 1 if the change did not complete. */
@@ -61,17 +61,17 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
           throw new UsageError('--wait and --abort need --now: for a staged change use carillon commit --wait or carillon abort')
         return stageChange(terminal, flags, cluster, { change: 'leave', host })
       }
-      const ask = (order: string) => told(cluster, change, host, order, flags.timeout)
+      const ask = (order: string) => requestChange(cluster, change, host, order, flags.timeout)
       let shown = await ask(flags.abort === true ? 'give-up' : 'begin')
       if (flags.wait !== true || flags.abort === true) return print(terminal, flags, cluster, shown)
       const endMs = terminal.clock.now() + flags.within * 1_000
-      let said = ''
+      let lastText = ''
       const isInterrupted = await interruptible(terminal, async signal => {
         while (isInProgress(shown) && !signal.aborted && terminal.clock.now() < endMs) {
           const text = textOf(shown)
-          if (flags.json !== true && text !== said) await terminal.output.write(`${text}\n`)
-          said = text
-          await pause(terminal.clock, lookMs)
+          if (flags.json !== true && text !== lastText) await terminal.output.write(`${text}\n`)
+          lastText = text
+          await pause(terminal.clock, pollMs)
           shown = await ask('tell')
         }
         return signal.aborted
@@ -101,8 +101,8 @@ async function removeDatacenter(
   await output.write(json === true ? jsonLine(cluster, shown) : `${text}\n`)
 }
 
-/** A host that has left no longer answers. That it is missing from the list of members shows that it has left. */
-async function told(
+/** A host that has left no longer answers. So if a poll fails, the list of members decides: a missing host has left. */
+async function requestChange(
   cluster: Cluster,
   { request, done }: HostChange,
   host: string,

@@ -32,7 +32,7 @@ export async function contactOf(
   const greeting = await greetingOf(server, signal)
   greeted(greeting)
   const { cluster, user, password, tls, servers } = settings
-  // Servers that were given together may replace each other. The server of any other host is only used alone.
+  // A given server may show a certificate for any of the given names. Any other server must match its own name.
   const names = servers.includes(server) ? servers.map(hostnameOf) : []
   const connection = await ClusterConnection.connect({
     servers: [server],

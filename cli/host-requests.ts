@@ -11,15 +11,13 @@ import { type Members, mayRepeat } from './repeatable-requests.ts'
 const pauseMsMin = 500
 const pauseShare = 0.05
 /** Most requests sent for one read, over all hosts. */
-const questionsMax = 5
-/**
- * While a change is unanswered, its host is probed at this interval, in milliseconds; `signMs` is how long it may take to reply.
- */
-const lookMs = 600
-const signMs = 600
+const attemptsMax = 5
+/** While a change is unanswered, its host is probed at this interval. */
+const probeIntervalMs = 600
+const probeTimeoutMs = 600
 /** Probes in a row that fail before the change is considered lost. A lower value would give up on slow hosts. */
-const signsMissedMax = 4
-const signsAtOnce = 4
+const probesMissedMax = 4
+const probesAtOnce = 4
 /** A host that answered within this time is considered up. */
 const freshMs = 1_000
 
@@ -42,18 +40,18 @@ export class HostRequests {
     return mayRepeat(name, request) ? this.#askInTurn(name, request, timeoutMs) : this.#askOnce(name, request, timeoutMs)
   }
 
-  /** The first answer counts, even from a host that was given up before. */
+  /** The first answer counts, even if it comes late, after the next host was asked. */
   async #askInTurn(name: string, request: Members, timeoutMs: number): Promise<unknown> {
     const tried = new Set<HostContact>()
     const inFlight = new Set<Promise<Answered>>()
     let pauseMs = Math.max(pauseMsMin, timeoutMs * pauseShare)
     let last = errorOf(fault('timeout', `no host answered ${name}`))
-    for (let questions = 0; questions < questionsMax || inFlight.size > 0; ) {
-      const isLast = questions >= questionsMax
+    for (let attempts = 0; attempts < attemptsMax || inFlight.size > 0; ) {
+      const isLast = attempts >= attemptsMax
       if (!isLast) {
         const host = await this.#next(tried)
         inFlight.add(this.#send(host, name, request, timeoutMs).then(outcome => ({ from: host, outcome })))
-        questions++
+        attempts++
       }
       const answers = [...inFlight].map(async each => ({ each, ...(await each) }))
       const answered = await Promise.race(isLast ? answers : [...answers, after(pauseMs)])
@@ -72,7 +70,7 @@ export class HostRequests {
 
   /** A host that has not been tried yet. After the last one it starts over, since a request may have been lost. */
   async #next(tried: Set<HostContact>): Promise<HostContact> {
-    for (const host of tried) void this.#look(host)
+    for (const host of tried) void this.#checkHost(host)
     let host = await this.#search.another(tried)
     if (host === undefined) {
       tried.clear()
@@ -84,8 +82,8 @@ export class HostRequests {
   }
 
   /** Checks whether a host that has not answered for a while is still up. */
-  async #look(host: HostContact): Promise<void> {
-    if (!(await this.#isThere(host))) this.#search.fellSilent(host)
+  async #checkHost(host: HostContact): Promise<void> {
+    if (!(await this.#isUp(host))) this.#search.fellSilent(host)
   }
 
   /** Sends the request to a single host that was up a moment ago. */
@@ -95,7 +93,7 @@ export class HostRequests {
       const host = await this.#search.another(tried)
       if (host === undefined) throw errorOf(fault('unavailable', `no host answers any more, and ${name} was not sent: try again`))
       tried.add(host)
-      if (performance.now() - host.heardMs > freshMs && !(await this.#isThere(host))) {
+      if (performance.now() - host.heardMs > freshMs && !(await this.#isUp(host))) {
         this.#search.fellSilent(host)
         continue
       }
@@ -119,28 +117,28 @@ export class HostRequests {
     }
   }
 
-  /** Resolves when the host has missed `signsMissedMax` probes in a row; never if the request ends first. */
+  /** Resolves when the host has missed `probesMissedMax` probes in a row; never if the request ends first. */
   async #silenceOf(host: HostContact, request: Promise<unknown>): Promise<'silent'> {
     let isOver = false
     const over = (): void => {
       isOver = true
     }
     request.then(over, over)
-    for (let missed = 0; missed < signsMissedMax; ) {
-      await after(lookMs)
+    for (let missed = 0; missed < probesMissedMax; ) {
+      await after(probeIntervalMs)
       if (isOver) return new Promise(() => {})
-      missed = (await this.#isThere(host)) ? 0 : missed + 1
+      missed = (await this.#isUp(host)) ? 0 : missed + 1
     }
     return 'silent'
   }
 
   /** Sends several probes at once: servers of earlier releases route a request to any host, including a silent one. */
-  #isThere(host: HostContact): Promise<boolean> {
-    const signs = Array.from({ length: signsAtOnce }, async () => {
-      const outcome = await this.#send(host, 'bucket-get', { bucket: 'default' }, signMs)
+  #isUp(host: HostContact): Promise<boolean> {
+    const probes = Array.from({ length: probesAtOnce }, async () => {
+      const outcome = await this.#send(host, 'bucket-get', { bucket: 'default' }, probeTimeoutMs)
       if ('error' in outcome && outcome.error.code === 'timeout') throw new Error('no sign')
     })
-    return Promise.any(signs).then(
+    return Promise.any(probes).then(
       () => true,
       () => false
     )

@@ -11,11 +11,11 @@ import type { SilentHost } from './silent-host.ts'
  * silent host costs more time. Lower: slow hosts are reported as silent.
  */
 const firstWaitMs = 500
-/** A host may also take this many times as long as the quickest one: from far away, all of them are slow. */
+/** A host may also take this many times as long as the quickest one, since all hosts are slow for a distant client. */
 const slowerMax = 3
-/** Hosts that are asked at once at first. The others are asked only if these are silent. */
+/** Number of hosts that are asked in parallel at first. The others are asked only if these are silent. */
 const atOnceMax = 3
-/** Most servers that are asked although they were not given, because a given server names them. */
+/** Maximum number of extra servers to try, from those that other servers name in their greetings. */
 const namedMax = 8
 
 interface Attempt {
@@ -55,7 +55,7 @@ export class HostSearch {
     const firstMs = Math.min(firstWaitMs, connectTimeoutMs)
     let next = servers.slice(0, atOnceMax)
     for (let given = servers.slice(atOnceMax); next.length > 0; given = []) {
-      this.#begin(next)
+      this.#contact(next)
       await this.#firstOf([...this.#attempts.values()], firstMs)
       if (this.contacts.length > 0) return this.#waitForOthers()
       next = [...given, ...this.#named].filter(server => !this.#attempts.has(server))
@@ -63,7 +63,7 @@ export class HostSearch {
     const attempts = [...this.#attempts.values()]
     await this.#firstOf(attempts, connectTimeoutMs - firstMs)
     if (this.contacts.length > 0) return this.#waitForOthers()
-    await this.#passOver([])
+    await this.#giveUpOnLate([])
     throw this.#failure(attempts)
   }
 
@@ -72,9 +72,9 @@ export class HostSearch {
     const untried = (): HostContact | undefined => this.contacts.find(contact => !tried.has(contact))
     const servers = this.#ringServers().slice(0, atOnceMax)
     if (untried() === undefined && servers.length > 0) {
-      const attempts = this.#begin(servers)
+      const attempts = this.#contact(servers)
       await this.#firstOf(attempts, firstWaitMs)
-      await this.#passOver(untried() === undefined ? attempts : [])
+      await this.#giveUpOnLate(untried() === undefined ? attempts : [])
     }
     return untried()
   }
@@ -83,7 +83,7 @@ export class HostSearch {
   fellSilent(contact: HostContact): void {
     const at = this.contacts.indexOf(contact)
     if (at >= 0) this.contacts.push(...this.contacts.splice(at, 1))
-    this.#tell({ server: contact.server, why: 'it answered before, but no longer does' })
+    this.#markSilent({ server: contact.server, why: 'it answered before, but no longer does' })
   }
 
   async close(): Promise<void> {
@@ -99,11 +99,11 @@ export class HostSearch {
       ...attempts.map(({ contact, beganMs }) => (contact?.heardMs ?? Number.POSITIVE_INFINITY) - beganMs)
     )
     const untilMs = Math.max(firstWaitMs, slowerMax * quickestMs) - performance.now()
-    await Promise.all(given.map(({ ended, beganMs }) => soon(ended, beganMs + untilMs)))
-    await this.#passOver(given)
+    await Promise.all(given.map(({ ended, beganMs }) => waitAtMost(ended, beganMs + untilMs)))
+    await this.#giveUpOnLate(given)
   }
 
-  #begin(servers: readonly string[]): Attempt[] {
+  #contact(servers: readonly string[]): Attempt[] {
     return servers.map(server => {
       const controller = new AbortController()
       const beganMs = performance.now()
@@ -113,7 +113,7 @@ export class HostSearch {
         beganMs,
         contact: undefined,
         error: undefined,
-        ended: contactOf(server, this.#settings, controller.signal, ({ others }) => this.#name(others)).then(
+        ended: contactOf(server, this.#settings, controller.signal, ({ others }) => this.#addNamed(others)).then(
           contact => {
             attempt.contact = contact
             this.contacts.push(contact)
@@ -128,7 +128,7 @@ export class HostSearch {
     })
   }
 
-  #name(servers: readonly string[]): void {
+  #addNamed(servers: readonly string[]): void {
     for (const server of servers) if (this.#named.size < namedMax) this.#named.add(server)
   }
 
@@ -137,11 +137,11 @@ export class HostSearch {
     const answers = attempts.map(({ ended }, index) =>
       ended.then(() => (attempts[index]!.contact === undefined ? all : undefined))
     )
-    await soon(Promise.race(answers), waitMs)
+    await waitAtMost(Promise.race(answers), waitMs)
   }
 
   /** Gives up on all hosts that have not answered yet. @param asked the hosts that are reported as silent */
-  async #passOver(asked: readonly Attempt[]): Promise<void> {
+  async #giveUpOnLate(asked: readonly Attempt[]): Promise<void> {
     const late = [...this.#attempts.values()].filter(({ contact }) => contact === undefined)
     for (const { controller } of late) controller.abort()
     await Promise.all(late.map(({ ended }) => ended))
@@ -151,11 +151,11 @@ export class HostSearch {
   #report(attempts: readonly Attempt[]): void {
     for (const { server, error, contact } of attempts) {
       if (contact !== undefined || error === undefined || (this.#isGuess && isSocketError(error))) continue
-      this.#tell({ server, why: error.message })
+      this.#markSilent({ server, why: error.message })
     }
   }
 
-  #tell(host: SilentHost): void {
+  #markSilent(host: SilentHost): void {
     if (this.silent.some(({ server }) => server === host.server)) return
     this.silent.push(host)
     this.#onSilent(host)
@@ -177,9 +177,9 @@ export class HostSearch {
     const refusal = errors.find(error => error instanceof StoreError && error.code !== 'timeout')
     if (refusal instanceof StoreError) return refusal
     const servers = attempts.map(({ server }) => server).join(', ')
-    const whys = [...new Set(errors.map(({ message }) => message))].join('; ')
-    if (errors.every(isSocketError)) return errorOf(fault('unavailable', `no server answers at ${servers}: ${whys}`))
-    const detail = `no answer from ${servers} within ${this.#settings.connectTimeoutMs} ms: ${whys}; name more hosts of the cluster, as in --servers nats://HOST:PORT,nats://OTHER:PORT`
+    const reasons = [...new Set(errors.map(({ message }) => message))].join('; ')
+    if (errors.every(isSocketError)) return errorOf(fault('unavailable', `no server answers at ${servers}: ${reasons}`))
+    const detail = `no answer from ${servers} within ${this.#settings.connectTimeoutMs} ms: ${reasons}; name more hosts of the cluster, as in --servers nats://HOST:PORT,nats://OTHER:PORT`
     return errorOf(fault('timeout', detail))
   }
 }
@@ -189,7 +189,7 @@ function isSocketError(error: Error): boolean {
   return 'syscall' in error
 }
 
-async function soon(event: Promise<unknown>, waitMs: number): Promise<void> {
+async function waitAtMost(event: Promise<unknown>, waitMs: number): Promise<void> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<void>(resolve => {
     timer = setTimeout(resolve, waitMs)

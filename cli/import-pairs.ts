@@ -25,7 +25,7 @@ export interface ImportOptions {
 export interface ImportCounts {
   stored: number
   refused: number
-  /** Pairs that were read, and texts that are none. */
+  /** Items that were read, including those that are not valid pairs. */
   read: number
 }
 
@@ -128,10 +128,10 @@ export class PairImport {
   async #write(pair: PairLine, attempt: number): Promise<void> {
     const { mode } = this.#options
     if (mode !== 'replace') return this.#put(pair, undefined, mode === 'create')
-    if (attempt === 1 && this.#mayCreate && this.#newKeys > 0.5 && (await this.#isCreated(pair))) return
+    if (attempt === 1 && this.#mayCreate && this.#newKeys > 0.5 && (await this.#tryCreate(pair))) return
     // Read again at each attempt: the previous one may have left a version, which the new context then covers.
     const found = await this.#cluster.get(pair.bucket, pair.key, this.#reading)
-    this.#saw(found === undefined)
+    this.#countKey(found === undefined)
     await this.#put(pair, found?.context, false)
   }
 
@@ -139,15 +139,15 @@ export class PairImport {
    * Creates the pair with one request instead of a read and a write.
    * @returns false if the key has a value: nothing was stored
    */
-  async #isCreated(pair: PairLine): Promise<boolean> {
+  async #tryCreate(pair: PairLine): Promise<boolean> {
     try {
       await this.#put(pair, undefined, true)
-      this.#saw(true)
+      this.#countKey(true)
       return true
     } catch (error) {
       const fault = faultOf(error)
       if (fault?.code === 'key_exists' || fault?.code === 'precondition_failed') {
-        this.#saw(false)
+        this.#countKey(false)
         return false
       }
       // An unconditional write is accepted even if fewer owners answer.
@@ -164,7 +164,7 @@ export class PairImport {
     await this.#cluster.put(bucket, key, { value, contentType, context, create, ttl }, this.#options.request)
   }
 
-  #saw(isNew: boolean): void {
+  #countKey(isNew: boolean): void {
     this.#newKeys += ((isNew ? 1 : 0) - this.#newKeys) / newKeysMemory
   }
 
@@ -174,8 +174,8 @@ export class PairImport {
    */
   #mayRetry(fault: Fault): boolean {
     const status = faultStatus[fault.code]
-    const isPassing = status === 429 || status === 503 || status === 504
-    return isPassing && (this.#options.mode === 'replace' || fault.outcome === 'refused')
+    const isTemporary = status === 429 || status === 503 || status === 504
+    return isTemporary && (this.#options.mode === 'replace' || fault.outcome === 'refused')
   }
 
   #pause(attempt: number): Promise<void> {

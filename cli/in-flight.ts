@@ -49,10 +49,10 @@ export class InFlight {
    */
   async add(work: () => Promise<void>, bytes = 0): Promise<void> {
     if (!this.#hasRoom(this.#width - 1, bytes)) {
-      do await this.#change()
+      do await this.#nextCompletion()
       while (!this.#hasRoom(this.#width * (1 - shareAtOnce), bytes))
     }
-    this.#check()
+    this.#throwIfFailed()
     this.#count += 1
     this.#bytes += bytes
     void this.#run(work, bytes)
@@ -60,14 +60,14 @@ export class InFlight {
 
   /** Resolves when some of the work in flight has completed. Rejects like `add`. */
   async oneEnded(): Promise<void> {
-    if (this.#count > 0) await this.#change()
-    this.#check()
+    if (this.#count > 0) await this.#nextCompletion()
+    this.#throwIfFailed()
   }
 
   /** Resolves when all work has completed. Rejects with the first error of any of it. */
   async drained(): Promise<void> {
-    while (this.#count > 0) await this.#change()
-    this.#check()
+    while (this.#count > 0) await this.#nextCompletion()
+    this.#throwIfFailed()
   }
 
   async #run(work: () => Promise<void>, bytes: number): Promise<void> {
@@ -77,7 +77,7 @@ export class InFlight {
     } catch (error) {
       this.#failure ??= { error }
     }
-    // One more for each that was quick doubles the width with each round; it comes to rest where half of them are slow.
+    // Each quick completion adds one, which doubles the width every round. The width settles where half of the work is slow.
     const isSlow = this.#clock.now() - beganMs > slowMs
     this.#width = isSlow ? Math.max(this.#least, this.#width - 1) : Math.min(this.#max, this.#width + 1)
     this.#count -= 1
@@ -90,11 +90,11 @@ export class InFlight {
     return this.#count <= countMax && (this.#count === 0 || this.#bytes + bytes <= inFlightBytesMax)
   }
 
-  #check(): void {
+  #throwIfFailed(): void {
     if (this.#failure !== undefined) throw this.#failure.error
   }
 
-  #change(): Promise<void> {
+  #nextCompletion(): Promise<void> {
     return new Promise(resolve => {
       this.#wake = resolve
     })

@@ -4,16 +4,14 @@ import { base64Of, bytesOfBase64, textOfBytes } from './pair-text.ts'
 const mark = 'base64:'
 
 /**
- * Prints a key on one line, in a form that commands accept as KEY. That is its text, or `base64:…` if it is not text, contains
- * characters that break a line or a screen, begins or ends with white space, or begins with `base64:` itself.
+ * Prints a key on one line, in a form that commands accept as KEY: usually its text. The form is `base64:…` if the key is not
+ * text, contains control characters or line breaks, begins or ends with white space, or begins with `base64:`.
  */
 export function keyLine(key: Uint8Array): string {
   return isPlain(key) ? textOfBytes(key) : mark + base64Of(key)
 }
 
-/**
- * The inverse: the key that KEY names. Text that begins with `base64:` but is not an output of `keyLine` is the key itself.
- */
+/** The inverse of `keyLine`. Text that begins with `base64:` but is not an output of `keyLine` is the key itself. */
 export function keyOfLine(text: string): Uint8Array {
   const bytes = text.startsWith(mark) ? bytesOfBase64(text.slice(mark.length)) : undefined
   return bytes !== undefined && keyLine(bytes) === text ? bytes : Buffer.from(text, 'utf8')

@@ -12,7 +12,7 @@ interface Place {
 /** Writes lines in order, though they are produced concurrently. */
 export class LineQueue {
   readonly #write: (text: string) => Promise<void>
-  /** Places of lines that are not written yet, the first one first. */
+  /** Places of lines that are not written yet, in output order. */
   readonly #places: Place[] = []
   #characters = 0
   /** Text of the lines that are ready to be written. */
@@ -23,7 +23,7 @@ export class LineQueue {
     this.#write = write
   }
 
-  /** Whether too many lines wait for the first one to add another. */
+  /** Whether so much output waits for the first line that no more may be added. */
   get isFull(): boolean {
     return this.#places.length >= linesHeldMax || this.#characters >= charactersHeldMax
   }

@@ -65,7 +65,7 @@ function splitAtReturns(bytes: Buffer): Buffer[] {
   if (at < 0 || at === bytes.length - 1) return [bytes]
   const lines: Buffer[] = []
   let start = 0
-  /** The first carriage return after an object, if only spaces have followed: 0 while it is missing, −1 outside. */
+  /** Position of the first carriage return after a `}`, while only white space follows; 0: none yet; −1: not after a `}`. */
   let found = -1
   for (let at = 0; at < bytes.length; at++) {
     const byte = bytes[at]!

@@ -21,7 +21,7 @@ const quorum = 2
 /**
  * All hosts of a datacenter lose their power at the same moment while both receive writes. They return with their disks, and
  * nothing is lost. Then, once it owes no writes, the datacenter is replaced by an empty one of the same name, which copies its
- * data from the other. The other one serves requests all the time. This is done for the last datacenter and for the first, which
+ * data from the other. The other one serves requests throughout. This is done for the last datacenter and for the first, which
  * founded the cluster.
  */
 export async function datacenterLost(stage: Stage): Promise<void> {
@@ -30,12 +30,12 @@ export async function datacenterLost(stage: Stage): Promise<void> {
   for (let round = 1; round <= options.rounds && report.violations.length === 0; round++) {
     const lost = cluster.datacenters.at(round % 2 === 1 ? -1 : 0)!
     const other = cluster.datacenters.find(dc => dc !== lost)!
-    await powerFails(stage, round, lost, other)
-    if (report.violations.length === 0) await isReplaced(stage, round, lost, other)
+    await losePower(stage, round, lost, other)
+    if (report.violations.length === 0) await replaceDatacenter(stage, round, lost, other)
   }
 }
 
-async function powerFails(stage: Stage, round: number, lost: string, other: string): Promise<void> {
+async function losePower(stage: Stage, round: number, lost: string, other: string): Promise<void> {
   const { cluster, report } = stage
   const hosts = cluster.hostsOf(lost)
   const load = await DatacenterLoad.start(stage, `power ${round}`)
@@ -80,8 +80,8 @@ async function checkDisks({ cluster, directory, ledger, report }: Stage, dc: str
   report.figure(`disks of ${dc}`, { registers: registered.length, lacking: lacking.length })
 }
 
-/** The datacenter must not owe any writes, since they would be lost with its disks. No client has used it since. */
-async function isReplaced(stage: Stage, round: number, lost: string, other: string): Promise<void> {
+/** The datacenter must not owe any writes, since they would be lost with its disks. So no client uses it in this phase. */
+async function replaceDatacenter(stage: Stage, round: number, lost: string, other: string): Promise<void> {
   const { cluster, report } = stage
   const hosts = cluster.hostsOf(lost)
   const load = await DatacenterLoad.start(stage, `replaced ${round}`, [other])

@@ -14,7 +14,7 @@ const apartMsMax = 3_000
 const killGapMsMin = 20_000
 const killGapMsMax = 40_000
 const deadMsMax = 5_000
-const againMs = 250
+const pollMs = 250
 /** Time limit for joining or leaving, even if hosts are killed meanwhile and the machine is busy. */
 const moveMsMax = 300_000
 
@@ -57,7 +57,7 @@ export async function resize(stage: Stage): Promise<void> {
       await wait(restMsMin + random.below(restMsMax - restMsMin))
       await moving('two have joined', () => join(stage, figures, random.below(apartMsMax)))
       await wait(restMsMin + random.below(restMsMax - restMsMin))
-      const leaving = drawnOf(cluster.members, newcomers, length => random.below(length))
+      const leaving = pickRandom(cluster.members, newcomers, length => random.below(length))
       const names = leaving.map(({ name }) => name).join(' and ')
       await moving(`${names} have left`, async () => {
         await leaveByPlan(cluster, leaving, random.fork(`plan-${figures.rounds}`), moveMsMax)
@@ -70,7 +70,7 @@ export async function resize(stage: Stage): Promise<void> {
     stop.abort()
     await killing
     await load.stop()
-    tell(stage, load, figures, tallies)
+    reportResults(stage, load, figures, tallies)
   }
   await checkHealed(stage)
 }
@@ -78,7 +78,7 @@ export async function resize(stage: Stage): Promise<void> {
 /** Starts the hosts that are not members, as new hosts with empty directories. */
 async function join({ cluster, random }: Stage, figures: Figures, apartMs: number): Promise<void> {
   const absent = cluster.hosts.filter(host => !cluster.members.includes(host))
-  const coming = drawnOf(absent, newcomers, length => random.below(length))
+  const coming = pickRandom(absent, newcomers, length => random.below(length))
   const routes = cluster.members.map(({ route }) => route)
   for (const [index, host] of coming.entries()) {
     if (index > 0) await wait(apartMs)
@@ -96,7 +96,7 @@ async function killSome({ cluster, random, report }: Stage, figures: Figures, st
   const chance = random.fork('kills')
   while (!stop.aborted) {
     const nextMs = performance.now() + killGapMsMin + chance.below(killGapMsMax - killGapMsMin)
-    while (!stop.aborted && performance.now() < nextMs) await wait(againMs)
+    while (!stop.aborted && performance.now() < nextMs) await wait(pollMs)
     const running = cluster.members.filter(({ pid }) => pid !== undefined)
     const host = running[chance.below(Math.max(1, running.length))]
     if (stop.aborted || host === undefined) continue
@@ -107,12 +107,12 @@ async function killSome({ cluster, random, report }: Stage, figures: Figures, st
   }
 }
 
-function drawnOf(hosts: readonly ChaosHost[], count: number, below: (length: number) => number): ChaosHost[] {
+function pickRandom(hosts: readonly ChaosHost[], count: number, below: (length: number) => number): ChaosHost[] {
   const left = [...hosts]
   return Array.from({ length: Math.min(count, left.length) }, () => left.splice(below(left.length), 1)[0]!)
 }
 
-function tell(
+function reportResults(
   { report, options, cluster }: Stage,
   load: Load,
   figures: Figures,

@@ -20,8 +20,8 @@ interface Counts {
 
 /**
  * Two hosts of five are down. Writes continue wherever an owner or a fallback is up, and their receipts say `sloppy`. Writes that
- * require primaries are refused if too few are up, with the needed and present numbers. When both hosts return, replicas are
- * equal within 30 s.
+ * require primaries are refused if too few are up, and the error says how many are needed and how many answered. When both
+ * hosts return, replicas are equal within 30 s.
  */
 export async function twoDown(stage: Stage): Promise<void> {
   const { cluster, report, ledger } = stage
@@ -39,7 +39,7 @@ export async function twoDown(stage: Stage): Promise<void> {
     report.say(`${down.map(number => `host-${number}`).join(' and ')} were killed`)
     await wait(noticeMs)
 
-    const write = async (kind: string, options: object, told: (key: string, outcome: unknown) => void): Promise<Counts> => {
+    const write = async (kind: string, options: object, onOutcome: (key: string, outcome: unknown) => void): Promise<Counts> => {
       const counts: Counts = { asked: 0, succeeded: 0, errors: new Map() }
       await eachOf(names, inFlight, async key => {
         const id = `${key}.${kind}`
@@ -49,12 +49,12 @@ export async function twoDown(stage: Stage): Promise<void> {
           const stored = await bucket.put(key, id, { receipt: true, ...options })
           ledger.end(id, 'acknowledged')
           counts.succeeded++
-          told(key, stored)
+          onOutcome(key, stored)
         } catch (error) {
           const isRefused = (error as QuorumUnavailable).outcome === 'refused'
           ledger.end(id, isRefused ? 'refused' : 'indeterminate', codeOf(error))
           counts.errors.set(codeOf(error), (counts.errors.get(codeOf(error)) ?? 0) + 1)
-          told(key, error)
+          onOutcome(key, error)
         }
       })
       return counts

@@ -55,7 +55,7 @@ function branches(terminal: Terminal, parent: ActorDescription, indent: string, 
   return lines
 }
 
-/** Name of the thread, without the host: all actors of a tree run on the same one. */
+/** Name of the thread, without the host: all actors of a tree run on the same host. */
 function threadOf({ thread }: ActorDescription): string {
   return thread.split('.')[1] ?? thread
 }
@@ -64,7 +64,7 @@ interface Place {
   /** Branches before the actor, and before further lines about it. */
   readonly indent: string
   readonly below: string
-  /** Thread of its supervisor. The actor’s own is only shown if it is another one. */
+  /** Thread of its supervisor. The actor’s own thread is shown only if it differs. */
   readonly thread: string
   /** Shown first, in bold. */
   readonly lead: string
@@ -77,24 +77,24 @@ function linesOf({ output }: Terminal, actor: ActorDescription, place: Place, mo
   const { indent, below, thread, lead } = place
   const parts: Part[] = [...partsOf(actor, thread), ...(more === undefined ? [] : [[more, 'dim'] as const])]
   if (lead !== '') parts.unshift([lead, 'bold'])
-  const begin = actor.children.length === 0 ? `${below}   ` : `${below}│  `
+  const continuation = actor.children.length === 0 ? `${below}   ` : `${below}│  `
   const width = widthOf(output)
   const lines: string[] = []
   let line = ''
   let used = 0
-  for (const [text, colour] of parts.flatMap(part => fitting(part, width - begin.length))) {
+  for (const [text, colour] of parts.flatMap(part => fitting(part, width - continuation.length))) {
     if (used > 0 && used + 2 + text.length > width) {
       lines.push(line)
       used = 0
     }
-    const before = used > 0 ? '  ' : lines.length === 0 ? indent : begin
+    const before = used > 0 ? '  ' : lines.length === 0 ? indent : continuation
     line = `${used > 0 ? line : ''}${before}${colour === undefined ? text : painted(output, colour, text)}`
     used += before.length + text.length
   }
   return [...lines, line]
 }
 
-/** A part that is too long for one line, such as an error, in several. */
+/** Splits a part that is too long for one line, such as an error. */
 function fitting([text, colour]: Part, width: number): Part[] {
   return text.length <= width ? [[text, colour]] : wrapped(text, width).map((line): Part => [line, colour])
 }

@@ -13,7 +13,7 @@ import { joined, labelled } from '../wrapping.ts'
 type Flags = CapacityPlan & { readonly formulae?: boolean; readonly json?: boolean }
 type Bounded = keyof typeof capacityBounds
 
-const wanted: readonly (readonly [Bounded, flags: string, description: string, QuantityUnit])[] = [
+const requiredOptions: readonly (readonly [Bounded, flags: string, description: string, QuantityUnit])[] = [
   ['keys', '--keys <N>', 'different keys, today', 'count'],
   ['keyBytes', '--key-bytes <BYTES>', 'average size of a key', 'bytes'],
   ['valueBytes', '--value-bytes <BYTES>', 'average size of a value, as stored', 'bytes'],
@@ -21,7 +21,13 @@ const wanted: readonly (readonly [Bounded, flags: string, description: string, Q
   ['writesPerSecond', '--writes-per-second <N>', 'puts and deletes per second at peak', 'count']
 ]
 
-const given: readonly (readonly [Exclude<keyof typeof capacityDefaults, 'keyOrder'>, string, string, QuantityUnit, string])[] = [
+const defaultedOptions: readonly (readonly [
+  Exclude<keyof typeof capacityDefaults, 'keyOrder'>,
+  string,
+  string,
+  QuantityUnit,
+  string
+])[] = [
   ['n', '--n <N>', 'replicas of each key', 'count', ''],
   ['r', '--r <N>', 'replicas that answer a get', 'count', ''],
   ['w', '--w <N>', 'replicas that acknowledge a put (every put still goes to all)', 'count', ''],
@@ -43,11 +49,11 @@ const given: readonly (readonly [Exclude<keyof typeof capacityDefaults, 'keyOrde
 /** Contacts no cluster. Exits with status 1 if even the largest cluster is too small. */
 export function define(command: Command, terminal: Terminal): void {
   command.description('Estimate how many hosts a load needs, and the disk, memory, CPU and network of each. Contacts no cluster.')
-  for (const [name, flags, description, unit] of wanted) {
+  for (const [name, flags, description, unit] of requiredOptions) {
     const { least, most } = capacityBounds[name]
     command.addOption(renamed(quantityOption(flags, description, unit, least, most), name).makeOptionMandatory())
   }
-  for (const [name, flags, description, unit, shown] of given) {
+  for (const [name, flags, description, unit, shown] of defaultedOptions) {
     const { least, most } = capacityBounds[name]
     const option = renamed(quantityOption(flags, description, unit, least, most), name)
     const value = capacityDefaults[name]

@@ -15,7 +15,7 @@ interface Flags {
 const daysDefault = 365
 const daysMax = 3_650
 
-/** `certificates DIR`: creates what a cluster needs for TLS if there is no authority yet. */
+/** `certificates DIR`: creates what a cluster needs for TLS, for operators who have no certificate authority of their own. */
 export function define(command: Command, terminal: Terminal): void {
   command
     .argument('<DIR>', 'output directory; an authority that it already contains is reused')

@@ -16,8 +16,8 @@ interface Flags extends PlanFlags {
 
 type Change = PlanBrief['changes'][number]
 
-const lookMs = 1_000
-const lastLooks = 5
+const pollMs = 1_000
+const finalPollsMax = 5
 const withinSecondsDefault = 86_400
 
 /** With `--wait`, exits with status 1 if a change did not complete. */
@@ -54,7 +54,7 @@ export function define(command: Command, terminal: Terminal): void {
 /** @returns whether it was interrupted */
 function follow(terminal: Terminal, flags: Flags, cluster: Cluster, { id }: PlanBrief): Promise<boolean> {
   const endMs = terminal.clock.now() + flags.within * 1_000
-  let said = ''
+  let lastText = ''
   return interruptible(terminal, async signal => {
     for (;;) {
       const plan = await briefPlan(cluster, flags.timeout)
@@ -63,27 +63,27 @@ function follow(terminal: Terminal, flags: Flags, cluster: Cluster, { id }: Plan
       if (terminal.clock.now() >= endMs)
         throw new CommandFailure(`not complete after ${flags.within} seconds, but the hosts continue`)
       const text = textOf(plan.changes, plan.waits_for)
-      if (flags.json !== true && text !== said) await terminal.output.write(`${text}\n`)
-      said = text
-      await pause(terminal.clock, lookMs)
+      if (flags.json !== true && text !== lastText) await terminal.output.write(`${text}\n`)
+      lastText = text
+      await pause(terminal.clock, pollMs)
     }
   })
 }
 
 function textOf(changes: readonly Change[], waitsFor: readonly string[]): string {
-  const turn = changes.find(({ stands }) => stands !== 'done' && stands !== 'void')
-  const through = changes.filter(({ stands }) => stands === 'done').length
+  const current = changes.find(({ stands }) => stands !== 'done' && stands !== 'void')
+  const doneCount = changes.filter(({ stands }) => stands === 'done').length
   const waits = waitsFor.length === 0 ? '' : `; waiting for ${waitsFor.join(', ')}`
-  return `${through} of ${changes.length} done${turn === undefined ? '' : `, ${changeText(turn)}`}${waits}`
+  return `${doneCount} of ${changes.length} done${current === undefined ? '' : `, ${changeText(current)}`}${waits}`
 }
 
-/** The host that answers may not know yet that the last change has ended. */
+/** The changes that did not complete. Polls a few times, because the answering host may not know yet that the last one has. */
 async function undoneOf(terminal: Terminal, flags: Flags, cluster: Cluster, plan: PlanBrief): Promise<readonly Change[]> {
-  for (let look = 1; ; look++) {
+  for (let poll = 1; ; poll++) {
     const { hosts } = await describeCluster(cluster, flags.timeout)
     const undone = plan.changes.filter(change => !isDone(change, hosts))
-    if (undone.length === 0 || look === lastLooks) return undone
-    await pause(terminal.clock, lookMs)
+    if (undone.length === 0 || poll === finalPollsMax) return undone
+    await pause(terminal.clock, pollMs)
   }
 }
 

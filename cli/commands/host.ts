@@ -39,12 +39,12 @@ function startFailure(name: string, error: unknown): unknown {
 }
 
 /** If another process started the host with a channel to it, the host stops when that process ends, however it dies. */
-function parentGone(told: (message: FaultMessage) => void): Promise<undefined> {
+function parentGone(onMessage: (message: FaultMessage) => void): Promise<undefined> {
   return new Promise(resolve => {
     if (process.channel === undefined) return
     // The parent ended while the host was starting.
     if (!process.connected) return resolve(undefined)
-    process.on('message', message => told(message as FaultMessage))
+    process.on('message', message => onMessage(message as FaultMessage))
     process.once('disconnect', () => resolve(undefined))
     process.channel.unref()
   })

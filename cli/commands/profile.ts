@@ -23,9 +23,9 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
 }
 
-/** Extra wait after the profile's seconds, in which the thread summarises the profile. */
-const lookMs = 200
-const looksMax = 150
+/** Interval between polls after the profile's time is up, while the thread summarises it. */
+const pollMs = 200
+const pollsMax = 150
 
 /**
  * Takes a CPU profile of one thread and prints it; `--out` saves the file as well. The host finishes the profile if the command
@@ -46,7 +46,7 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(timeoutOption())
   addConnectionOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
-      const profile = await taken(terminal, cluster, flags)
+      const profile = await takeProfile(terminal, cluster, flags)
       if (profile.table === null) throw new CommandFailure(`the profile failed: ${printable(profile.error)}`)
       const written = flags.out === undefined ? undefined : await writeFile(cluster, profile, flags.out, flags.timeout)
       if (flags.json === true) {
@@ -61,17 +61,17 @@ export function define(command: Command, terminal: Terminal): void {
   )
 }
 
-async function taken(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<ProfileShown> {
+async function takeProfile(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<ProfileShown> {
   const { host: named, thread, seconds, top, timeout } = flags
   const order = { thread, seconds, ...(named === undefined ? {} : { host: named }) }
   const { host, id } = shaped<ProfileShown>(await cluster.admin('profile-begin', order, timeout), 'id', 'profile-begin')
   await terminal.errors.write(`${printable(thread)} of ${host} for ${seconds} s …\n`)
   await pause(terminal.clock, seconds * 1_000)
-  for (let look = 0; look < looksMax; look++) {
+  for (let poll = 0; poll < pollsMax; poll++) {
     const profile = shaped<ProfileShown>(await cluster.admin('profile', { host, top }, timeout), 'state', 'profile')
     if (profile.id !== id) throw new CommandFailure(`another profile was started on ${host} before this one was read: try again`)
     if (profile.state !== 'running') return profile
-    await pause(terminal.clock, Math.max(lookMs, profile.left_ms))
+    await pause(terminal.clock, Math.max(pollMs, profile.left_ms))
   }
   throw new CommandFailure(`${host} did not finish the profile: see its log`)
 }

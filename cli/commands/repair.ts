@@ -17,7 +17,7 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
 }
 
-const lookMs = 250
+const pollMs = 250
 /** If no work completes for this long, repair is requested again: a restarted host has forgotten the request. */
 const askAgainMs = 10_000
 const withinSecondsDefault = 3_600
@@ -47,15 +47,15 @@ export function define(command: Command, terminal: Terminal): void {
           text: figuresText(figures)
         }))
         const endMs = terminal.clock.now() + flags.within * 1_000
-        let movedMs = terminal.clock.now()
+        let lastProgressMs = terminal.clock.now()
         try {
           while (figures.through < figures.pieces && !signal.aborted && terminal.clock.now() < endMs) {
-            await pause(terminal.clock, lookMs)
+            await pause(terminal.clock, pollMs)
             const { through } = figures
             figures = work.figures(await describeWork(cluster, flags.timeout))
-            if (figures.through !== through) movedMs = terminal.clock.now()
-            if (figures.through === figures.pieces || terminal.clock.now() < movedMs + askAgainMs) continue
-            movedMs = terminal.clock.now()
+            if (figures.through !== through) lastProgressMs = terminal.clock.now()
+            if (figures.through === figures.pieces || terminal.clock.now() < lastProgressMs + askAgainMs) continue
+            lastProgressMs = terminal.clock.now()
             await beginRepair(cluster, flags.timeout)
           }
         } finally {

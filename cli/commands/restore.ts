@@ -28,7 +28,7 @@ interface Flags extends ConnectionFlags {
 }
 
 const megabyte = 1024 * 1024
-/** Most keys that are named if they are not restored; the rest are only counted. */
+/** Maximum number of unrestored keys that are listed; the rest are only counted. */
 const refusalsShown = 100
 
 /** Counts go to standard output; keys that are not restored and progress go to standard error. */

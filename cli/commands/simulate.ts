@@ -19,7 +19,7 @@ interface Flags {
   readonly seed?: number
   readonly seeds?: readonly [number, number]
   readonly runs?: number
-  /** Lowest and highest number. */
+  /** Lowest and highest number of hosts. */
   readonly hosts?: readonly [number, number]
   readonly datacenters: number
   readonly minutes: number

@@ -32,7 +32,7 @@ export function define(command: Command, terminal: Terminal): void {
       const [about, ring, work] = await Promise.all([
         describeCluster(cluster, flags.timeout),
         describeRing(cluster, flags.timeout),
-        // If a host is slow to answer or of an earlier release, its line is omitted.
+        // If a host is slow to answer or of an earlier release, the repair line is omitted.
         describeWork(cluster, flags.timeout).catch(() => undefined)
       ])
       const isFounding = about.health?.reasons.some(({ code }) => code === 'founding')
