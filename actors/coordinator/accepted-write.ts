@@ -37,7 +37,7 @@ export function noteAccepted(
   context.send(state.door as Ref<Accepted>, accepted)
 }
 
-/** Keeps a write that was refused, if an operator may have to look into it. */
+/** Records a refused write, if an operator may need to investigate it. */
 export function noteRefusedWrite(
   terms: PutTerms,
   slots: ReplicaSlots,

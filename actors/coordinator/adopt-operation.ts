@@ -56,8 +56,8 @@ export function adopt(state: CoordinatorState, message: Adopt, context: Coordina
 }
 
 /**
- * Gives a record from another datacenter to all owners here. Replies once a quorum of the present and of the future owners has
- * flushed it. No new version is minted. An owner that is away gets the record by an exchange.
+ * Gives a record from another datacenter to all owners here. Replies once a quorum of the present owners and a quorum of the
+ * future owners have flushed it. No new version is minted. An owner that is away gets the record through an exchange.
  */
 class AdoptOperation implements RequestInFlight {
   readonly id: number

@@ -34,7 +34,7 @@ export interface OwedListed {
   readonly kind: 'owed-listed'
   /** Writes still owed, by partition and datacenter. `tag` identifies the datacenter, see `owedTagOf`. */
   readonly owed: readonly { readonly partition: number; readonly tag: number; readonly pending: number }[]
-  /** Wall-clock time of the oldest of them, for each datacenter. */
+  /** Wall-clock time of the oldest owed write, for each datacenter. */
   readonly oldest: readonly { readonly tag: number; readonly sinceMs: number }[]
   /** Counts since the thread started: created = delivered + superseded + pending. */
   readonly figures: {

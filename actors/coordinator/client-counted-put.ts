@@ -32,14 +32,14 @@ export function isClientCounted(request: StoreRequest, set: ReplicaSet, needed: 
 
 /**
  * State of a put whose client counts the acknowledgements: which of them the client has been sent, and the outcome. It outlives
- * the operation, so that a client that has received too few can ask.
+ * the operation, so that a client with too few acknowledgements can still ask for the outcome.
  */
 export class ClientCountedPut {
   readonly replyTo: Ref<PutReply>
   readonly #terms: CountedTerms
   readonly #acksTo: Ref<Message>
   /** Number of owners that have acknowledged to the client directly. */
-  #told = 0
+  #acksSent = 0
   #hasCoordinated = false
   #outcome: Written | Refused | undefined
   #isAsked = false
@@ -47,7 +47,7 @@ export class ClientCountedPut {
   constructor(terms: CountedTerms) {
     this.replyTo = terms.replyTo
     this.#terms = terms
-    // Acknowledgements belong to one client, as replies do, and take the shortest way to it from whichever host sends them.
+    // Like replies, acknowledgements belong to one client. They take the shortest path to it from whichever host sends them.
     const { address, correlation, incarnation } = terms.replyTo
     this.#acksTo = { address: sharedAddressOf(address), correlation, incarnation }
   }
@@ -64,17 +64,17 @@ export class ClientCountedPut {
     const message: Coordinated = { kind: 'coordinated', slot, needed, asked, strength, epoch, context: written }
     context.send(this.replyTo as Ref<never> as Ref<Message>, message)
     this.#hasCoordinated = true
-    this.#told++
+    this.#acksSent++
   }
 
   told(): void {
-    this.#told++
+    this.#acksSent++
   }
 
   /** @returns whether the client needs a reply: it has received too few acknowledgements, or has asked for the outcome */
   ended(outcome: Written | Refused): boolean {
     this.#outcome = outcome
-    return outcome.kind === 'refused' || this.#isAsked || !this.#hasCoordinated || this.#told < this.#terms.needed
+    return outcome.kind === 'refused' || this.#isAsked || !this.#hasCoordinated || this.#acksSent < this.#terms.needed
   }
 
   /** The client has received too few acknowledgements and asks for the outcome. */
@@ -85,19 +85,22 @@ export class ClientCountedPut {
 }
 
 /**
- * The latest direct puts, in a table with one put a slot. A newer put may overwrite an older one; to its client that looks like
- * a lost reply, and it times out.
+ * The latest client-counted puts, in a table with one put per slot. A newer put may overwrite an older one; to its client that
+ * looks like a lost reply, and it times out.
  */
 export class ClientCountedPuts {
-  readonly #places: (ClientCountedPut | undefined)[] = new Array(limits.countedPutsKept).fill(undefined)
+  readonly #slots: (ClientCountedPut | undefined)[] = new Array(limits.countedPutsKept).fill(undefined)
 
   keep(put: ClientCountedPut): void {
-    this.#places[placeOf(put.replyTo)] = put
+    this.#slots[slotOf(put.replyTo)] = put
   }
 
-  /** @param replyTo the client that asks; a client is only told about its own puts @param correlation that of the put */
+  /**
+   * @param replyTo the client that asks; a client is only told about its own puts
+   * @param correlation correlation id of the put
+   */
   of({ address, incarnation }: Ref<never>, correlation: number): ClientCountedPut | undefined {
-    const put = this.#places[placeOf({ correlation, incarnation })]
+    const put = this.#slots[slotOf({ correlation, incarnation })]
     const of = put?.replyTo
     return of?.correlation === correlation &&
       of.incarnation === incarnation &&
@@ -108,6 +111,6 @@ export class ClientCountedPuts {
 }
 
 /** Clients number their requests in sequence, so the puts of one client occupy neighbouring slots. */
-function placeOf({ correlation, incarnation }: Pick<Ref, 'correlation' | 'incarnation'>): number {
+function slotOf({ correlation, incarnation }: Pick<Ref, 'correlation' | 'incarnation'>): number {
   return (correlation + Math.imul(incarnation, 0x9e3779b1)) & (limits.countedPutsKept - 1)
 }

@@ -14,13 +14,13 @@ import { put } from './put-service.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 import { type Route, routeOf } from './request-route.ts'
 
-/** How often to check a condition again when the key was written between the check and the write. */
+/** How many times to recheck a condition if the key was written between the check and the write. */
 const conditionTriesMax = 8
 
 /**
- * Handles creates, writes with a condition and deletes without a context. It reads from a quorum first; the result decides the
- * condition, and is what the write has seen. The condition is checked once more when the dot is minted (`conditionFault`), so
- * only one of several concurrent writes succeeds.
+ * Handles creates, writes with a condition and deletes without a context. It reads from a quorum first; the result decides
+ * whether the condition holds, and is what the write has seen. The condition is checked once more when the dot is minted
+ * (`conditionFault`), so only one of several concurrent writes succeeds.
  */
 export function writeAfterRead(
   state: CoordinatorState,

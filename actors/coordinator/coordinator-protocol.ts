@@ -37,8 +37,8 @@ export interface GetRequest {
   /** How many coordinators have forwarded the request; two at most. */
   readonly hops: number
   /**
-   * How long its client waits for it altogether, in milliseconds. With the time left, this tells how long ago the client sent it.
-   * Earlier releases leave it out.
+   * The client's total timeout, in milliseconds. Together with the time left, it shows how long ago the request was sent. Earlier
+   * releases leave it out.
    */
   readonly timeoutMs?: number | undefined
   readonly replyTo: Ref<GetReply>
@@ -124,13 +124,16 @@ export interface PeekAsked extends Pick<PeekRequest, 'key' | 'slot' | 'isDigest'
 }
 
 /**
- * Handled by the coordinator: asks for the outcome of a put whose client counts acknowledgements and has received too few. The
- * reply is that of the put, under the put's number, once the outcome is known. There is no reply if this coordinator does not
+ * Handled by the coordinator: asks for the outcome of a put whose client counts acknowledgements and has received too few. Once
+ * the outcome is known, the put's reply is sent under the put's correlation id. There is no reply if this coordinator does not
  * know the put.
  */
 export interface RecallRequest {
   readonly kind: 'recall'
-  /** Correlation id of the put's `replyTo`. The recall has its own, so that its refusals can be told from those of the put. */
+  /**
+   * Correlation id of the put's `replyTo`. The recall has its own, so that its refusals can be distinguished from those of the
+   * put.
+   */
   readonly put: number
   readonly replyTo: Ref<PutReply>
 }
@@ -174,7 +177,7 @@ export interface Got {
   readonly answered: number
   readonly epoch: string
   readonly receipt: Receipt | undefined
-  /** The replicas that answered had different records, so fewer of them may have the result. */
+  /** The replicas that answered had different records, so some of them may not hold the merged result. */
   readonly differed?: boolean | undefined
 }
 
@@ -230,8 +233,8 @@ export type CoordinatorMessage =
   | ListSlow
   | RingNews
   /**
-   * From coordinators of a host whose disk is above its high-water mark, repeated while it is. `share` of the disk is in use.
-   * Earlier releases ignore it.
+   * Sent repeatedly by a host's coordinators while its disk is above the high-water mark. `share` is the used fraction of the
+   * disk. Earlier releases ignore it.
    */
   | { readonly kind: 'disk-full'; readonly host: string; readonly share: number }
   /** Timer of the coordinator: check for requests that are overdue. */

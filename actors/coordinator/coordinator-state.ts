@@ -48,10 +48,10 @@ export interface CoordinatorState {
   bytes: number
   readonly admission: RequestAdmission
   readonly limits: BucketLimits
-  /** Number of data threads of this host: rates of the host are divided by it. */
+  /** Number of data threads on this host. Per-host rates are divided among them. */
   threads: number
   nextOperation: number
-  /** Operations with lower numbers started under the previous ring, and some are still in flight; undefined: none is. */
+  /** Operations with lower numbers started under the previous ring, and some are still in flight; undefined if none are. */
   settling: number | undefined
   readonly wheel: DeadlineWheel
   readonly recent: RecentWrites
@@ -91,7 +91,7 @@ export interface CoordinatorFigures {
   readonly direct: Counter
   readonly recalled: Counter
   readonly refused: (code: string) => Counter
-  /** Of the refused requests, those that hosts sent to test each other. */
+  /** Counts the refused requests that were probes, which hosts send to test each other. */
   readonly probeRefused: (code: string) => Counter
 }
 
@@ -108,7 +108,7 @@ export interface RequestInFlight {
   heard?(slot: number, reply: GetReply, state: CoordinatorState, context: CoordinatorContext): void
   /** The replica in that slot was not reached, or did not take the message. */
   missed(slot: number, reason: UndeliveredReason | 'unreachable', state: CoordinatorState, context: CoordinatorContext): void
-  /** The operation takes unusually long: ask other replicas. */
+  /** The operation is taking unusually long: ask other replicas. */
   overdue(state: CoordinatorState, context: CoordinatorContext): void
   expired(state: CoordinatorState, context: CoordinatorContext): void
   /** Slots that have not answered yet. @param place a thread, or a host for all of its threads */
@@ -126,7 +126,7 @@ export function begin(operation: RequestInFlight, state: CoordinatorState, conte
   const nowMs = context.now()
   if (!state.isTicking) {
     state.isTicking = true
-    // Nothing left in the wheel is still in flight; this only tells it the time.
+    // Nothing left in the wheel is still in flight; this call only advances its clock.
     state.wheel.due(nowMs)
     context.after(state.wheel.slotMs, tick)
   }

@@ -44,7 +44,7 @@ export interface CoordinatorArguments {
 
 const wheelSlotMs = 10
 /** With fewer requests in flight than this, waiting times are not measured. */
-const measuredFrom = 16
+const measuredRequestsMin = 16
 const recentWritesMax = limits.coordinatorRequestsMax
 /** How long to wait for the ring keeper's reply before asking again. */
 const renewMs = ringLeaseMs
@@ -151,10 +151,10 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'disk-full':
         return state.fullHosts.heard(message.host, message.share, context.now())
       case 'renew':
-        tellOfHints(context)
+        reportHints(context)
         tellOfFullDisk(state, context)
         state.shipments.expire(context)
-        if (state.settling === undefined) tellSettled(state, context)
+        if (state.settling === undefined) reportSettled(state, context)
         return subscribe(state, context)
       case 'list-hints':
         return listHints(state, message, context)
@@ -213,7 +213,7 @@ function countersByCode(metrics: Metrics, name: string, help: string): (code: st
   }
 }
 
-/** Acknowledgements that clients have already received from the replicas themselves. */
+/** Handles acknowledgements that the replicas have already sent directly to clients. */
 function takeAcks(state: CoordinatorState, acks: readonly number[], context: CoordinatorContext): void {
   for (let at = 0; at < acks.length; at += 2) {
     const correlation = acks[at]!
@@ -236,7 +236,7 @@ function tick(state: CoordinatorState, context: CoordinatorContext): void {
   state.slow.settle(now)
   state.traced.settle(now)
   settle(state, context)
-  if (state.operations.size >= measuredFrom || state.admission.isMeasuring) state.admission.measure(now, context)
+  if (state.operations.size >= measuredRequestsMin || state.admission.isMeasuring) state.admission.measure(now, context)
   state.isTicking = state.operations.size > 0 || state.admission.isMeasuring || state.traced.isFollowing
   if (state.isTicking) context.after(state.wheel.slotMs, { kind: 'tick' })
 }
@@ -252,8 +252,8 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   const self = view.hosts.find(host => host.name === context.host)
   state.shipments.takeRing(view)
   state.threads = self?.threads ?? 1
-  // Set before vnodes start: a host that is joining, or has lost its disk, serves no reads until it has its data.
-  // A host that has left or was removed serves none either: writes by the next ring do not reach it.
+  // Set before vnodes start: a host that is joining, or has lost its disk, serves no reads until it has its data. A host that has
+  // left or was removed serves none either: writes under the next ring do not reach it.
   const served = context.resources.shared.ring
   served.epoch = view.epoch
   served.voting = `${view.epoch}/${view.moving}`
@@ -275,11 +275,14 @@ function settle(state: CoordinatorState, context: CoordinatorContext): void {
   if (state.settling === undefined) return
   for (const { id } of state.operations.values()) if (id < state.settling) return
   state.settling = undefined
-  tellSettled(state, context)
+  reportSettled(state, context)
 }
 
-/** Repeated, since a joining host fetches nothing until all threads of all hosts have settled. */
-function tellSettled(state: CoordinatorState, context: CoordinatorContext): void {
+/**
+ * Tells the gossip agent that this thread has settled. Sent repeatedly, because a joining host fetches nothing until all threads
+ * of all hosts have settled.
+ */
+function reportSettled(state: CoordinatorState, context: CoordinatorContext): void {
   if (state.ring === undefined) return
   const agent: Ref<GossipMessage> = refTo(addressOf(threadAddressOf(context.host, 'system'), 'gossip-agent'))
   context.signal(agent, { kind: 'settled', thread: context.thread, epoch: state.ring.view.epoch })
@@ -298,7 +301,7 @@ function* partitionsHere(view: RingView, self: HostView, context: CoordinatorCon
 }
 
 /** Reports stored hints to the work keeper, so that they are delivered without any request. */
-function tellOfHints(context: CoordinatorContext): void {
+function reportHints(context: CoordinatorContext): void {
   const targets = context.resources.shared.hints.targets()
   if (targets.length === 0) return
   const keeper: Ref<WorkMessage> = refTo(addressOf(threadAddressOf(context.host, 'system'), 'work-keeper'))

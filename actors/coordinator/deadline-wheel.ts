@@ -10,8 +10,8 @@ export class DeadlineWheel {
   #lastSlot = -1
 
   /**
-   * @param slotMs resolution of the wheel @param spanMs furthest deadline; ids with a later one come up after this time, and are
-   * added again
+   * @param slotMs resolution of the wheel
+   * @param spanMs furthest deadline; an id with a later one comes up early, and the caller must add it again
    */
   constructor(slotMs: number, spanMs: number) {
     this.slotMs = slotMs

@@ -27,7 +27,7 @@ import type { ReplicaSlots } from './replica-slots.ts'
 
 /**
  * Serves a get at `each_quorum`: reads from a quorum of every datacenter and merges the results.
- * @returns false if there is no other datacenter; an ordinary read then does
+ * @returns false if there is no other datacenter; an ordinary read is then enough
  */
 export function readEach(
   state: CoordinatorState,

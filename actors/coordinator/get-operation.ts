@@ -28,13 +28,13 @@ export interface GetConsumer {
 }
 
 export interface GetResult {
-  /** Canonical bytes; empty where no replica that answered knows the key. */
+  /** Canonical bytes; empty if no replica that answered knows the key. */
   readonly siblings: Uint8Array
   readonly answered: readonly Replica[]
   readonly needed: number
   /** Number of owners among the replicas that answered. */
   readonly primaries: number
-  /** Whether these had different records. */
+  /** Whether the replicas that answered had different records. */
   readonly differed: boolean
   /** When the deciding answer arrived. */
   readonly atMs: number
@@ -81,9 +81,9 @@ export class GetOperation implements RequestInFlight {
   readonly #consumer: GetConsumer
   readonly #slots: ReplicaSlots
   #digest = anyDigest
-  /** The first record that an owner sent, usually this host's own. If all replicas agree, it is the answer as it is. */
+  /** The first record that an owner sent, usually this host's own. If all replicas agree, it is returned unchanged. */
   #first: Uint8Array = nothing
-  /** Records of the replicas that differ from it, by slot. */
+  /** Records of the replicas that differ from `#first`, by slot. */
   #theirs: Map<number, Uint8Array> | undefined
   /** What the replicas have purged, by slot; undefined: none has reported anything. */
   #floors: Map<number, Floor> | undefined
@@ -106,7 +106,7 @@ export class GetOperation implements RequestInFlight {
       trace
     })
     if (this.#slots.verdict !== 'unmet') return
-    // One fallback per missing owner: whichever stood in for it is among them.
+    // One fallback per missing owner: whichever host stood in for that owner is among them.
     for (let slot = 0; slot < set.present; slot++) if (this.#slots.is(slot, 'failed')) this.#addFallback(slot)
   }
 
@@ -136,7 +136,7 @@ export class GetOperation implements RequestInFlight {
 
   #lost(slot: number, why: string, state: CoordinatorState, context: CoordinatorContext): void {
     this.#slots.failed(slot, context.recently(), why)
-    // Replace a replica that will not answer at once.
+    // This replica will not answer, so ask another one at once.
     if (slot === this.#terms.set.selfSlot) this.#askOthers(context)
     else this.#askMore(1, context)
     if (!this.#isAnswered && this.#slots.verdict === 'unmet' && this.#addFallback(this.#slots.ownerSlotOf(slot)))
@@ -230,7 +230,7 @@ export class GetOperation implements RequestInFlight {
     this.#askMore(asksAll || hasFallbacks ? this.#slots.count : needed - answered, context)
   }
 
-  /** Asks up to `count` further replicas, starting at a different one for each operation. @returns their number */
+  /** Asks up to `count` further replicas, starting at a different one for each operation. @returns how many were asked */
   #askMore(count: number, context: CoordinatorContext, isHedge = false): number {
     const { present, replicas } = this.#terms.set
     let asked = 0
@@ -269,12 +269,12 @@ export class GetOperation implements RequestInFlight {
 
   #mergedBytes(): Uint8Array {
     if (this.#theirs === undefined) return this.#first
-    const merged = this.#shown(this.#merge())
+    const merged = this.#withoutPurged(this.#merge())
     return merged.versions.length === 0 ? nothing : encodeSiblings(merged)
   }
 
   /** `merged` without versions that some replica has purged. */
-  #shown(merged: Siblings): Siblings {
+  #withoutPurged(merged: Siblings): Siblings {
     if (this.#floors === undefined) return merged
     const answers: FloorAnswer[] = []
     for (let slot = 0; slot < this.#slots.count; slot++) {
@@ -301,7 +301,7 @@ export class GetOperation implements RequestInFlight {
     if (this.#theirs === undefined) return
     const merged = this.#merge()
     // If a replica has purged some of these versions, leave the repair to an exchange, which compares the floors of both sides.
-    if (this.#shown(merged) !== merged) return
+    if (this.#withoutPurged(merged) !== merged) return
     const bytes = encodeSiblings(merged)
     for (const [slot, replica] of this.#terms.set.replicas.entries()) {
       if (!this.#slots.is(slot, 'answered') || relation(decodeSiblingsOrEmpty(this.#heldBy(slot)), merged) === 'equal') continue

@@ -20,7 +20,7 @@ export interface Reader {
   readonly request: GetRequest
   readonly startedMs: number
   readonly deadlineMs: number
-  /** Whether this get counts as unanswered on its own. It does not while an operation counts for it. */
+  /** Whether this get counts as unanswered on its own. False while an operation is counted in its place. */
   isCounted: boolean
 }
 
@@ -84,14 +84,14 @@ export class HotReads {
   readonly #keys = new Map<Key, HotKey>()
   readonly #rounds = new Set<Round>()
   /** Reads per second at which a key becomes hot. */
-  #hotFrom: number
+  #hotReadsPerSecond: number
   /** Earliest deadline of all readers. */
-  #lateFromMs = Number.POSITIVE_INFINITY
+  #earliestDeadlineMs = Number.POSITIVE_INFINITY
   #waiting = 0
 
   /** @param usualMs how long reads usually take */
   constructor(usualMs: number) {
-    this.#hotFrom = hotFrom(usualMs)
+    this.#hotReadsPerSecond = hotThreshold(usualMs)
   }
 
   get waiting(): number {
@@ -110,14 +110,14 @@ export class HotReads {
    */
   queueOf(key: Key, position: number, options: QuorumOptions): ReadQueue | undefined {
     const reads = this.#sketch.note(position)
-    if (reads * coolingFactor < this.#hotFrom) return undefined
+    if (reads * coolingFactor < this.#hotReadsPerSecond) return undefined
     let hot = this.#keys.get(key)
     if (hot === undefined) {
-      if (reads < this.#hotFrom || this.#keys.size >= limits.hotKeysMax) return undefined
+      if (reads < this.#hotReadsPerSecond || this.#keys.size >= limits.hotKeysMax) return undefined
       this.#keys.set(key, (hot = { key, position, queues: [], reads: 0, perSecond: 0 }))
     }
     hot.reads++
-    for (const queue of hot.queues) if (wantSame(queue.options, options)) return queue
+    for (const queue of hot.queues) if (haveSameQuorum(queue.options, options)) return queue
     if (hot.queues.length >= limits.hotQueuesMax) return undefined
     const queue = new ReadQueue(options)
     hot.queues.push(queue)
@@ -129,7 +129,7 @@ export class HotReads {
     if (queue.waiting.length >= limits.hotReadersMax) return false
     queue.waiting.push(reader)
     this.#waiting++
-    this.#note(reader)
+    this.#noteDeadline(reader)
     return true
   }
 
@@ -145,7 +145,7 @@ export class HotReads {
     const round = new Round(queue, readers, nowMs)
     queue.round = round
     this.#rounds.add(round)
-    for (const reader of readers) this.#note(reader)
+    for (const reader of readers) this.#noteDeadline(reader)
     return round
   }
 
@@ -159,8 +159,8 @@ export class HotReads {
 
   /** Removes and returns the readers that have timed out. Their rounds continue for the others. */
   late(nowMs: number): readonly LateReader[] {
-    if (nowMs < this.#lateFromMs) return noReaders
-    this.#lateFromMs = Number.POSITIVE_INFINITY
+    if (nowMs < this.#earliestDeadlineMs) return noReaders
+    this.#earliestDeadlineMs = Number.POSITIVE_INFINITY
     const late: LateReader[] = []
     for (const round of this.#rounds) {
       round.readers = this.#inTime(round.readers, nowMs, round.operation ?? notBegun, late)
@@ -184,12 +184,12 @@ export class HotReads {
   age(nowMs: number, usualMs: number): void {
     const ms = this.#sketch.age(nowMs)
     if (ms === 0) return
-    this.#hotFrom = hotFrom(usualMs)
+    this.#hotReadsPerSecond = hotThreshold(usualMs)
     for (const hot of this.#keys.values()) {
       hot.perSecond = Math.round((hot.reads * 1_000) / ms)
       hot.reads = 0
       hot.queues = hot.queues.filter(({ round, waiting }) => round !== undefined || waiting.length > 0)
-      const isHot = this.#sketch.readsOf(hot.position) * coolingFactor >= this.#hotFrom
+      const isHot = this.#sketch.readsOf(hot.position) * coolingFactor >= this.#hotReadsPerSecond
       if (!isHot && hot.queues.length === 0) this.#keys.delete(hot.key)
     }
   }
@@ -204,8 +204,8 @@ export class HotReads {
     for (const { queues } of this.#keys.values()) yield* queues
   }
 
-  #note({ deadlineMs }: Reader): void {
-    if (deadlineMs < this.#lateFromMs) this.#lateFromMs = deadlineMs
+  #noteDeadline({ deadlineMs }: Reader): void {
+    if (deadlineMs < this.#earliestDeadlineMs) this.#earliestDeadlineMs = deadlineMs
   }
 
   #inTime(readers: readonly Reader[], nowMs: number, read: SharedOperation, late: LateReader[]): Reader[] {
@@ -214,7 +214,7 @@ export class HotReads {
       if (reader.deadlineMs <= nowMs) late.push({ reader, read })
       else {
         inTime.push(reader)
-        this.#note(reader)
+        this.#noteDeadline(reader)
       }
     }
     return inTime
@@ -226,12 +226,12 @@ const noReaders: readonly LateReader[] = Object.freeze([])
 const noQueues: readonly ReadQueue[] = Object.freeze([])
 
 /** Little's law: reads per second times the duration of a read is the number in flight. */
-function hotFrom(usualMs: number): number {
+function hotThreshold(usualMs: number): number {
   return Math.max(limits.hotReadsPerSecondMin, (overlapMin * 1_000) / usualMs)
 }
 
 /** Durability does not affect a read, and each reader gets its own receipt. */
-function wantSame(one: QuorumOptions, other: QuorumOptions): boolean {
+function haveSameQuorum(one: QuorumOptions, other: QuorumOptions): boolean {
   return (
     one === other ||
     (one.level === other.level &&

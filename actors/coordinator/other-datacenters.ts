@@ -70,7 +70,7 @@ export class EachDatacenter {
   readonly acks: Acknowledgement[] = []
   readonly #waiting: Set<string>
   readonly #names: readonly string[]
-  /** When each datacenter had the write, or did not take it. */
+  /** When each datacenter stored the write, or failed to. */
   readonly #endedMs = new Map<string, number>()
   #missing: Fault | undefined
 

@@ -10,15 +10,15 @@ import { type CoordinatorContext, type CoordinatorState, refuse } from './coordi
 import { requestFault, routeBy } from './request-route.ts'
 import { needsOf } from './request-needs.ts'
 
-const anotherRing = Object.freeze(
+const ringChanged = Object.freeze(
   fault('unavailable', 'the ring has changed, or this host does not own the key: ask a coordinator', {
     outcome: 'refused'
   })
 )
-const toBeRepaired = Object.freeze(
+const needsRepair = Object.freeze(
   fault('unavailable', 'an owner was away recently and may need repair: ask a coordinator', { outcome: 'refused' })
 )
-const votedOn = Object.freeze(
+const needsVote = Object.freeze(
   fault('unavailable', 'the bucket is consistent, so the owners have to vote: ask the first of them', {
     outcome: 'refused',
     takesVotes: true
@@ -68,32 +68,32 @@ export function servePeekList(state: CoordinatorState, message: PeekListRequest,
 /** @returns undefined if the vnode answers */
 function answerOf(state: CoordinatorState, request: PeekRequest, context: CoordinatorContext): Peeked | Fault | undefined {
   const { key, slot, isDigest, replyTo } = request
-  const wrong = requestFault(request, context)
-  if (wrong !== undefined) return wrong
+  const refusal = requestFault(request, context)
+  if (refusal !== undefined) return refusal
   const view = state.ring?.view
-  if (state.ring === undefined || view === undefined) return anotherRing
+  if (state.ring === undefined || view === undefined) return ringChanged
   const route = routeBy(state.ring, state, key, context)
   const { partition, set, properties } = route
   // Only a vote tells whether a value is the latest.
-  if (properties.type === 'consistent') return votedOn
-  if (view.epoch !== request.epoch) return anotherRing
+  if (properties.type === 'consistent') return needsVote
+  if (view.epoch !== request.epoch) return ringChanged
   const self = set.replicas[set.selfSlot]
-  if (self?.isPresent !== true || !isDataThreadOf(self.host, partition, context.thread)) return anotherRing
-  for (const replica of set.replicas) if (replica.host.isBack) return toBeRepaired
+  if (self?.isPresent !== true || !isDataThreadOf(self.host, partition, context.thread)) return ringChanged
+  for (const replica of set.replicas) if (replica.host.isBack) return needsRepair
   // Only one of the replicas asked counts the get towards the bucket's rate.
   const excess = isDigest
     ? undefined
     : (state.limits.excess(request, properties, state.threads, context) ?? state.admission.excess(request, state))
   if (excess !== undefined) return excess
   // Only a coordinator can read from several datacenters.
-  if (request.options.level === 'each_quorum' && state.shipments.others.length > 0) return anotherRing
+  if (request.options.level === 'each_quorum' && state.shipments.others.length > 0) return ringChanged
   const needs = needsOf(request.options, route, 'read')
   if ('code' in needs) return needs
   const { needed } = needs
   const w = properties.w === 0 ? quorumOf(set.present) : properties.w
   const grade = strength(needed, w, set.present, false)
   state.figures.peeked.add()
-  // The replicas that only confirm a record serve the same get.
+  // Count the get only once: the replicas that send just a digest serve the same get.
   if (!isDigest) {
     state.figures.directGets.add()
     state.figures.buckets.count(route.bucket)

@@ -62,7 +62,7 @@ function writePeeked({ strength, slot, needed, digest, siblings }: Peeked, write
   writer.bytes(siblings)
 }
 
-/** @param isAlone whether the message holds only this reply; a marker of later versions may then follow */
+/** @param isAlone whether the message holds only this reply; later versions may then append the `takesLists` flag */
 function readPeeked(reader: Reader, isAlone: boolean): Peeked {
   const flags = reader.u8()
   const strength = at(strengths, flags & 3, reader)

@@ -27,7 +27,7 @@ import type { Replica } from '../ring/ring-index.ts'
 import { valueAfter } from '../vnode/value-update.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
-/** How often and how soon a joining host is asked again. It is announced before its threads and vnodes run. */
+/** Retry limit and pause for a joining host, which is announced before its threads and vnodes are running. */
 const joiningAttemptsMax = 20
 const joiningPauseMs = 50
 const none: readonly number[] = Object.freeze([])
@@ -61,7 +61,7 @@ export class PutOperation implements RequestInFlight {
     this.#slots = new ReplicaSlots(terms.set, terms)
     const { replicas, mayFallBack, selfSlot } = terms.set
     if (!mayFallBack) return
-    // A host that is no owner coordinates only if no owner can be reached. It is then the first to stand in for one.
+    // A host that is not an owner coordinates only if no owner can be reached. It is then the first to stand in for one.
     let self = replicas[selfSlot]?.isPresent === true ? undefined : terms.set.fallbacks.find(replica => replica.isSelf)
     for (const [slot, { isPresent, isReachable }] of replicas.entries()) {
       if (!isPresent || isReachable) continue
@@ -111,7 +111,7 @@ export class PutOperation implements RequestInFlight {
         this.#replicate(reply.siblings, context)
         return this.#ship(reply.siblings, slot, state, context)
       case 'crowded':
-        this.#giveWay(state)
+        this.#handOver(state)
         return this.#terms.detours.crowded?.(state, context, courseOf(this.#terms, this.#slots))
       case 'stored':
         if (reply.newerMs !== undefined && this.#isOutstamped(reply.newerMs, state, context)) return
@@ -159,20 +159,20 @@ export class PutOperation implements RequestInFlight {
     if (this.#siblings === undefined) return
     const unreached = this.#unreached
     this.#unreached = none
-    // One may have answered after all: a thread that was reported as unreachable may have got the first message.
-    for (const slot of unreached) if (this.#slots.is(slot, 'asked')) this.#give(slot, this.#siblings, context)
+    // A replica may have answered after all: a thread reported as unreachable may still have received the first message.
+    for (const slot of unreached) if (this.#slots.is(slot, 'asked')) this.#sendTo(slot, this.#siblings, context)
     const { startedMs, deadlineMs } = this.#terms
     if (this.#isAnswered || context.now() < fallbackAtOf(startedMs, deadlineMs)) return
     for (const slot of this.#lateOwners()) this.#standInFor(slot, context)
   }
 
   expired(state: CoordinatorState, context: CoordinatorContext): void {
-    this.#remember(context)
+    this.#leaveHints(context)
     if (!this.#isAnswered) {
       const late = this.#slots.present.verdict === 'met' ? this.#terms.others?.each?.late : undefined
       const why: Fault =
         late === undefined
-          ? timeoutFault(this.#what(), this.#terms.needed, this.#stored(), 'indeterminate')
+          ? timeoutFault(this.#operationName(), this.#terms.needed, this.#stored(), 'indeterminate')
           : { ...late, outcome: 'indeterminate' }
       this.#refuse(why, state, context)
     }
@@ -204,11 +204,11 @@ export class PutOperation implements RequestInFlight {
   #standInFor(slot: number, context: CoordinatorContext): void {
     if (this.#siblings === undefined || !this.#slots.ownerOf(slot).isPresent) return
     const standIn = this.#slots.standIn(this.#slots.ownerSlotOf(slot))
-    if (standIn >= 0) this.#give(standIn, this.#siblings, context)
+    if (standIn >= 0) this.#sendTo(standIn, this.#siblings, context)
   }
 
   /** Time is up: fallbacks keep hints for the owners that did not answer, and deliver them later. */
-  #remember(context: CoordinatorContext): void {
+  #leaveHints(context: CoordinatorContext): void {
     const { key, resolver, durability } = this.#terms
     if (this.#siblings === undefined) return
     for (const slot of this.#lateOwners()) {
@@ -222,7 +222,7 @@ export class PutOperation implements RequestInFlight {
     }
   }
 
-  #what(): string {
+  #operationName(): string {
     return this.#terms.tombstone ? 'delete' : 'write'
   }
 
@@ -242,10 +242,10 @@ export class PutOperation implements RequestInFlight {
 
   #replicate(siblings: Uint8Array, context: CoordinatorContext): void {
     this.#siblings = siblings
-    for (let slot = 0; slot < this.#slots.count; slot++) if (this.#slots.is(slot, 'idle')) this.#give(slot, siblings, context)
+    for (let slot = 0; slot < this.#slots.count; slot++) if (this.#slots.is(slot, 'idle')) this.#sendTo(slot, siblings, context)
   }
 
-  #give(slot: number, siblings: Uint8Array, context: CoordinatorContext): void {
+  #sendTo(slot: number, siblings: Uint8Array, context: CoordinatorContext): void {
     const { key, resolver, durability, direct } = this.#terms
     const replica = this.#slots.replicaAt(slot)
     if (replica === undefined) return
@@ -287,7 +287,7 @@ export class PutOperation implements RequestInFlight {
       const why: Fault =
         this.#lastFault !== undefined && (code === 'storage_full' || code === 'storage_failed')
           ? { ...this.#lastFault, outcome, needed: terms.needed, answered: this.#stored() }
-          : quorumFault(this.#what(), terms.needed, this.#stored(), terms.set, outcome)
+          : quorumFault(this.#operationName(), terms.needed, this.#stored(), terms.set, outcome)
       return this.#refuse(why, state, context)
     }
     this.#isAnswered = true
@@ -316,20 +316,20 @@ export class PutOperation implements RequestInFlight {
     const { changed } = this.#terms.detours
     const isCondition = why.code === 'precondition_failed' || why.code === 'key_exists'
     if (!isCondition || changed === undefined) return this.#refuse(why, state, context)
-    this.#giveWay(state)
+    this.#handOver(state)
     changed(state, context, courseOf(this.#terms, this.#slots))
   }
 
   #isOutstamped(newerMs: number, state: CoordinatorState, context: CoordinatorContext): boolean {
     const { outstamped } = this.#terms.detours
     if (outstamped === undefined || this.#isAnswered || this.#seen === undefined) return false
-    this.#giveWay(state)
+    this.#handOver(state)
     outstamped(newerMs, this.#seen, state, context, courseOf(this.#terms, this.#slots))
     return true
   }
 
   /** Another operation answers the client. */
-  #giveWay(state: CoordinatorState): void {
+  #handOver(state: CoordinatorState): void {
     this.#isAnswered = true
     noteAnswer(state)
     end(this, state)

@@ -32,7 +32,7 @@ export interface WriteBasis {
   readonly course?: RequestCourse
 }
 
-/** How often a write gets a later stamp because an owner has a newer version. */
+/** How many times a write may get a later stamp because an owner has a newer version. */
 const stampTriesMax = 4
 
 /** Starts the operation that answers a write. Permissions and limits were checked before. */
@@ -53,7 +53,7 @@ export function put(
   const ttlSeconds = request.kind === 'put' && request.ttlSeconds > 0 ? request.ttlSeconds : properties.ttl
   const r = properties.r === 0 ? quorumOf(set.present) : properties.r
   const startedMs = context.now()
-  const stored = storedBy(request, update, properties.compression, state, context)
+  const stored = valueToStore(request, update, properties.compression, state, context)
   const operation = new PutOperation({
     id: state.nextOperation++,
     key: request.key,
@@ -128,7 +128,7 @@ function directPut(
 const noValue: TypedValue = Object.freeze({ value: new Uint8Array(0), contentType: '' })
 const updatedValue: TypedValue = Object.freeze({ ...noValue, contentType: 'application/json' })
 
-function storedBy(
+function valueToStore(
   request: PutRequest | DeleteRequest,
   update: ValueUpdate | undefined,
   compression: Compression | undefined,

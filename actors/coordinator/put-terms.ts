@@ -75,7 +75,7 @@ export interface PutTerms {
   readonly startedMs: number
   /** What the request did before; undefined if the write is its first part. */
   readonly course: RequestCourse | undefined
-  /** How long ago the client had sent it, and how long it had waited in the mailbox, if this is its first part. */
+  /** How long ago the client sent the request, and how long it waited in the mailbox. Only used for a request's first part. */
   readonly ageMs: number
   readonly queuedMs: number
   readonly trace: RequestTrace | undefined

@@ -2,9 +2,9 @@ import type { Ref } from '../../bus/bus.ts'
 
 /**
  * Remembers recent writes, so that a message that arrives twice is carried out only once. A second dot would be a second value,
- * which could reappear after the first was replaced. A write that was refused must not be carried out after all. A write is
- * identified by its reply address and its number of hops; a client that retries on purpose uses a new number. Keeps the last
- * `max` to 2 × `max` writes, each as a 64-bit fingerprint.
+ * which could reappear after the first was replaced. A write that was refused must not be carried out when its duplicate arrives.
+ * A write is identified by its reply address and its number of hops; a client that retries on purpose uses a new correlation id.
+ * Keeps the last `max` to 2 × `max` writes, each as a 64-bit fingerprint.
  */
 export class RecentWrites {
   readonly #max: number

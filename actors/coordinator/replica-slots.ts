@@ -35,7 +35,7 @@ interface StandIn {
 export const slotsMax = 64
 
 const noStandIns: readonly StandIn[] = Object.freeze([])
-/** Times are noted as whole numbers of this many a millisecond, up to a little over half an hour. */
+/** Times are stored as whole ticks, up to a little over half an hour. */
 const ticksPerMs = 256
 const ticksMax = 2 ** 29 - 1
 
@@ -55,7 +55,7 @@ export class ReplicaSlots {
   readonly #isSloppy: boolean
   /**
    * Two small integers for each slot, so that noting the times allocates nothing. The first is its state and when that began:
-   * ticks × 4 + state. The second is when its replica was asked, and whether as a hedge: ticks × 2 + 1.
+   * ticks × 4 + state. The second is when its replica was asked: ticks × 2, plus 1 for a hedge.
    */
   readonly #marks: number[]
   #standIns: readonly StandIn[] = noStandIns
@@ -84,7 +84,7 @@ export class ReplicaSlots {
     return this.#marks.length / 2
   }
 
-  /** `unmet` comes with the first failure after which the answers cannot suffice any more. */
+  /** Becomes `unmet` as soon as a failure puts the quorum out of reach. */
   get verdict(): Verdict {
     const present = this.present.verdict
     const future = this.#future?.verdict ?? 'met'
@@ -122,7 +122,7 @@ export class ReplicaSlots {
     return this.set.replicas[this.ownerSlotOf(slot)]!
   }
 
-  /** @param isHedge others are slow */
+  /** @param isHedge whether the replica is asked because others are slow */
   asked(slot: number, nowMs = this.startedMs, isHedge = false): void {
     this.#enter(slot, asked, nowMs)
     this.#marks[2 * slot + 1] = 2 * this.#ticksAt(nowMs) + (isHedge ? 1 : 0)
@@ -141,7 +141,7 @@ export class ReplicaSlots {
     if (owner.isFuture) this.#future?.acknowledged(this.isOwner(slot), isDurable)
   }
 
-  /** @param why for people who look into a slow request */
+  /** @param why the reason, for operators who investigate a slow request */
   failed(slot: number, nowMs = this.startedMs, why = ''): void {
     this.#enter(slot, failed, nowMs)
     if (why !== '') (this.#troubles ??= new Map()).set(slot, why)
@@ -203,22 +203,22 @@ export class ReplicaSlots {
     return (this.#marks[2 * slot + 1]! >> 1) / ticksPerMs
   }
 
-  /** When it answered or failed; undefined if it has done neither. */
+  /** When the replica answered or failed; undefined if it has done neither. */
   endedMsOf(slot: number): number | undefined {
     return this.#stateOf(slot) < answered ? undefined : (this.#marks[2 * slot]! >> 2) / ticksPerMs
   }
 
-  /** Whether it was asked because others were slow. */
+  /** Whether the replica was asked because others were slow. */
   isHedge(slot: number): boolean {
     return slot >= 0 && (this.#marks[2 * slot + 1]! & 1) === 1
   }
 
-  /** Why it failed; '' if it did not. */
+  /** Why the replica failed; '' if it did not. */
   troubleOf(slot: number): string {
     return this.#troubles?.get(slot) ?? ''
   }
 
-  /** When this host's replica had made the new version, in milliseconds since the start; undefined: it has not. */
+  /** When this host's replica made the new version, in milliseconds since the start; undefined if it has not. */
   get mintedMs(): number | undefined {
     return this.#mintedTicks < 0 ? undefined : this.#mintedTicks / ticksPerMs
   }

@@ -5,7 +5,7 @@ import { QueueWait } from '../../model/queue-wait.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { CoordinatorMessage, PeekRequest, StoreRequest } from './coordinator-protocol.ts'
 
-/** Marks in the mailbox at once. There is one a tick, so they reach back further than the longest wait that matters. */
+/** Limit on marks in the mailbox. One is sent per tick, so together they span more than the longest wait that matters. */
 const marksMax = 64
 const retryAfterMs = limits.overloadRetryMs
 
@@ -36,9 +36,9 @@ interface Load {
 }
 
 /**
- * Decides which requests a coordinator accepts. Its mailbox has one queue for requests and for replies that complete others. If
- * requests wait too long there, the excess is refused, see `Admission`. Replies from replicas are always handled; work for the
- * replicas waits in their own mailboxes.
+ * Decides which requests a coordinator accepts. Its mailbox has one queue both for new requests and for the replies that complete
+ * earlier ones. If requests wait too long there, the excess is refused, see `Admission`. Replies from replicas are always
+ * handled; work for the replicas waits in their own mailboxes.
  */
 export class RequestAdmission {
   readonly #wait = new QueueWait(marksMax)
@@ -70,8 +70,8 @@ export class RequestAdmission {
   }
 
   /**
-   * How long ago the client sent the request that is handled now, in whole milliseconds: its time at the client and the door, in
-   * earlier attempts, and in the mailbox. Only the last is known if an earlier release sent it.
+   * How long ago the client sent the current request, in whole milliseconds. Includes its time at the client and the door, in
+   * earlier attempts, and in the mailbox. If an earlier release sent it, only the time in the mailbox is known.
    */
   ageMs({ timeoutMs }: StoreRequest, context: Pick<Context, 'deadlineMs' | 'recently'>): number {
     const { deadlineMs } = context
@@ -92,7 +92,7 @@ export class RequestAdmission {
 
   /**
    * Checks what this coordinator has in flight.
-   * @returns why it is refused; undefined if it is accepted
+   * @returns why the request is refused; undefined if it is accepted
    */
   excess(request: StoreRequest | PeekRequest, load: Load): Fault | undefined {
     if (load.unanswered >= limits.coordinatorRequestsMax || load.operations.size >= limits.coordinatorOperationsMax)

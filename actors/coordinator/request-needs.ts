@@ -41,7 +41,7 @@ function foundingFault(kind: string, needed: number, { hosts, foundingHosts = 0 
   return fault('quorum_unavailable', detail, { needed, answered: 0, outcome: 'refused' })
 }
 
-/** A cluster smaller than N counts on the owners it has, unless the request gives a number. */
+/** In a cluster smaller than N, the quorum is based on the owners that exist, unless the request gives a number. */
 export function neededOf(
   asked: QuorumAsked,
   properties: BucketProperties,

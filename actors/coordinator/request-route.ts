@@ -62,7 +62,7 @@ export function routeOf(
   return undefined
 }
 
-/** The key's replicas by this ring, and its bucket's properties. */
+/** The key's replicas in this ring, and its bucket's properties. */
 export function routeBy(ring: RingIndex, state: CoordinatorState, key: Key, context: CoordinatorContext): Route {
   const position = positionOf(key)
   const partition = partitionOf(position, ring.view.partitions)
@@ -104,7 +104,7 @@ export function isConditional(request: StoreRequest): boolean {
  * Chooses the host that coordinates. Any owner can, so this host does if it is one; otherwise the first reachable owner does. If
  * no owner is reachable, a fallback does, preferably this host. Writes with a condition always go to the first host in that
  * order, so that one vnode decides between them. So do all requests of consistent buckets, which take the fewest round trips if
- * one host decides; but a fallback cannot.
+ * one host decides. A fallback cannot coordinate those.
  * @returns undefined if no host can
  */
 function placeOf(state: CoordinatorState, request: StoreRequest, route: Route, context: CoordinatorContext): Replica | undefined {

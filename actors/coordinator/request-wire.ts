@@ -258,8 +258,8 @@ const undelivered: MessageCodec<UndeliveredMessage> = {
 }
 
 /**
- * Codecs for all messages between clients and coordinators. They go to `codecRegistry` without msgpack, so that no other message
- * is even decoded.
+ * Codecs for all messages between clients and coordinators. They go to `codecRegistry` without msgpack, so that other messages
+ * cannot even be decoded.
  */
 export const clientCodecs = [
   get,

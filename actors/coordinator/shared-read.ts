@@ -130,7 +130,7 @@ class RoundRead implements GetConsumer {
       state.figures.get.record((result.atMs - reader.startedMs) / 1000)
     }
     state.replyTimes.record(result.replyMs)
-    // The first has waited longest, and stands for the others.
+    // The first reader has waited longest, so it represents the others.
     const [first] = readers
     const ms = result.atMs - (first?.startedMs ?? result.atMs)
     if (first !== undefined && ms >= state.slow.fromMs)

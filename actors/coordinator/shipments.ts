@@ -27,7 +27,7 @@ interface Shipment {
   readonly partition: number
   readonly digest: number
   readonly deadlineMs: number
-  /** By datacenter; undefined once it has answered. */
+  /** One leg per datacenter; undefined once that datacenter has answered. */
   readonly to: (Leg | undefined)[]
   readonly minter: HostView
   readonly watcher: ShipmentWatcher | undefined
@@ -43,14 +43,14 @@ interface Leg {
 const shipmentsMax = 2_048
 /** A shipment that is not answered within this time is left to the replication agent as well. */
 const shipMsMax = 2_000
-/** After this many failures in a row, only one shipment in `pausedShare` is sent to a datacenter until one succeeds. */
+/** After this many failures in a row, only one shipment in `pausedSendsOneIn` is sent to a datacenter until one succeeds. */
 const failuresBeforePause = 16
-const pausedShare = 64
+const pausedSendsOneIn = 64
 
 /**
  * Sends new versions to the other datacenters at once, and clears the owed notes of those that arrived. This is only an
  * optimisation: a write that is not confirmed stays noted, and the replication agent delivers it. Records and timers are
- * therefore not kept here, and a datacenter that is away costs a write only its note.
+ * therefore not kept here, and if a datacenter is away, the only cost to a write is its note.
  */
 export class Shipments {
   readonly #inFlight = new Map<number, Shipment>()
@@ -165,7 +165,7 @@ export class Shipments {
   }
 
   #isPaused(dc: string): boolean {
-    return (this.#failures.get(dc) ?? 0) >= failuresBeforePause && ++this.#tries % pausedShare !== 0
+    return (this.#failures.get(dc) ?? 0) >= failuresBeforePause && ++this.#tries % pausedSendsOneIn !== 0
   }
 
   #miss(id: number, shipment: Shipment, slot: number, why: string): void {

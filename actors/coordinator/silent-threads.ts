@@ -1,9 +1,9 @@
 import { hostOf, type ThreadAddress } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
 
-/** How long to avoid a thread after the bus found that it does not listen. By then gossip knows whether its host is up. */
-const passedOverMs = 2_000
-/** Reports of the same thread within this time count as one: each batch that is sent to a dead host brings one. */
+/** How long to avoid a thread after the bus found that it is not listening. By then gossip knows whether its host is up. */
+const avoidMs = 2_000
+/** Reports of the same thread within this time count as one: each batch that is sent to a dead host causes a report. */
 const reportMs = 10
 
 /**
@@ -13,26 +13,26 @@ const reportMs = 10
 export class SilentThreads {
   readonly #untilMs = new Map<ThreadAddress, number>()
   /** Threads that were reported again, and when. */
-  readonly #again = new Map<ThreadAddress, number>()
+  readonly #reportedAgain = new Map<ThreadAddress, number>()
 
   get isAny(): boolean {
     return this.#untilMs.size > 0
   }
 
-  /** @returns whether to tell the operations now; otherwise `reported` names the thread again */
+  /** @returns whether to tell the operations now; if false, `reported` returns the thread later */
   note(thread: ThreadAddress, nowMs: number): boolean {
     if (this.#untilMs.size >= limits.hostsMax) this.#untilMs.clear()
-    const isNews = nowMs + passedOverMs - (this.#untilMs.get(thread) ?? 0) >= reportMs
-    this.#untilMs.set(thread, nowMs + passedOverMs)
-    if (!isNews) this.#again.set(thread, nowMs)
+    const isNews = nowMs + avoidMs - (this.#untilMs.get(thread) ?? 0) >= reportMs
+    this.#untilMs.set(thread, nowMs + avoidMs)
+    if (!isNews) this.#reportedAgain.set(thread, nowMs)
     return isNews
   }
 
   /** Threads that were reported again since the last call, and only a moment ago. */
   reported(nowMs: number): ThreadAddress[] {
-    if (this.#again.size === 0) return []
-    const recent = [...this.#again].filter(([, atMs]) => nowMs - atMs < 2 * reportMs).map(([thread]) => thread)
-    this.#again.clear()
+    if (this.#reportedAgain.size === 0) return []
+    const recent = [...this.#reportedAgain].filter(([, atMs]) => nowMs - atMs < 2 * reportMs).map(([thread]) => thread)
+    this.#reportedAgain.clear()
     return recent
   }
 

@@ -13,8 +13,8 @@ const secondsBounds: readonly number[] = Object.freeze([
 export class ValueCompression {
   readonly #stored: Counter
   readonly #plain: Counter
-  readonly #small: Counter
-  readonly #left: Counter
+  readonly #compressed: Counter
+  readonly #uncompressed: Counter
   readonly #seconds: Histogram
 
   constructor(metrics: Metrics) {
@@ -24,27 +24,27 @@ export class ValueCompression {
       metrics.counter('compressed_bytes_total', 'Bytes of compressed values, before and after compression', { form })
     this.#stored = bytes('stored')
     this.#plain = bytes('plain')
-    this.#small = values('smaller')
-    this.#left = values('left')
+    this.#compressed = values('smaller')
+    this.#uncompressed = values('left')
     const about = 'Time to compress one value'
     this.#seconds = metrics.histogram('compression_seconds', about, secondsBounds)
   }
 
-  /** @param clock of the thread, in ms @returns `given` itself if the value is stored uncompressed */
+  /** @param clock the thread's clock, in ms @returns `given` itself if the value is stored uncompressed */
   toStore(given: TypedValue, compression: Compression | undefined, clock: { now(): number }): TypedValue {
     if (compression !== 'deflate') return given
     if (!isDeflatable(given.value)) {
-      this.#left.add()
+      this.#uncompressed.add()
       return given
     }
     const startedMs = clock.now()
     const smaller = deflated(given)
     this.#seconds.record((clock.now() - startedMs) / 1000)
     if (smaller === undefined) {
-      this.#left.add()
+      this.#uncompressed.add()
       return given
     }
-    this.#small.add()
+    this.#compressed.add()
     this.#plain.add(given.value.length)
     this.#stored.add(smaller.value.length)
     return smaller

@@ -38,8 +38,8 @@ import type { SystemResources } from '../ring/system-resources.ts'
 
 /**
  * Keeps the member list and the bucket table equal on all hosts, and detects failed hosts. In each period it probes one member.
- * If there is no reply, it asks others to probe the member too. Only if they fail as well is it suspected, and it then has time
- * to refute. News travels with the probes.
+ * If there is no reply, it asks others to probe the member too. If they fail as well, the member is suspected, and has time to
+ * refute the suspicion. News travels with the probes.
  * @see Das, Gupta, Motivala: SWIM (DSN 2002); Dadgar et al.: Lifeguard (DSN 2018); van Renesse, Minsky, Hayden: A Gossip-Style
  * Failure Detection Service (1998); DeCandia et al., Dynamo (SOSP 2007), section 4.8
  */
@@ -95,7 +95,7 @@ export const gossipAgent: Behaviour<GossipState, GossipMessage, undefined, Syste
 function emptyState(known: ClusterState | undefined, context: GossipContext): GossipState {
   const { resources } = context
   const isFounder = known === undefined && !resources.joins
-  const isMember = known !== undefined && isOf(known, context)
+  const isMember = known !== undefined && belongsTo(known, context)
   return {
     cluster: isFounder
       ? { id: clusterId(context), ...resources.birthShape }
@@ -176,7 +176,7 @@ function clusterId(context: GossipContext): string {
  * Whether this host is one of the members that it remembers, or was alone then. If not, its identity has changed, and it must
  * ask to be let in like any new host.
  */
-function isOf(known: ClusterState, { resources: { self } }: GossipContext): boolean {
+function belongsTo(known: ClusterState, { resources: { self } }: GossipContext): boolean {
   return known.members.every(member => isGone(member.state) || member.name === self.name) || known.members.some(isThis)
   function isThis(member: Member): boolean {
     return member.uid === self.uid
@@ -202,21 +202,21 @@ function firstMembers(known: ClusterState | undefined, context: GossipContext): 
   const { resources } = context
   const { self } = resources
   const before = known?.members.find(member => member.uid === self.uid)
-  const alone = known !== undefined && before === undefined && isOf(known, context)
+  const alone = known !== undefined && before === undefined && belongsTo(known, context)
   const incarnation = Math.max(self.incarnation, (before?.incarnation ?? 0) + 1)
   const founds = known === undefined && !resources.joins
   const seat = founds ? freeSeat([], self) : before?.seat
   const standing = before?.standing ?? (founds || alone ? 'up' : 'joining')
   const row = {
     ...self,
-    ...keptOf(before),
+    ...keptFieldsOf(before),
     ...(resources.asksFirst === true ? { asksFirst: true } : {}),
     incarnation,
     heartbeat: 0,
     ...(seat === undefined ? {} : { seat })
   }
   const own = withStanding(row, standing)
-  if (known === undefined || !isOf(known, context)) return [own]
+  if (known === undefined || !belongsTo(known, context)) return [own]
   const others = known.members.filter(member => member.uid !== self.uid)
   const first = before !== undefined && isGone(before.state) ? withState(own, before.state) : own
   return [first, ...others.map(member => (alone ? withState(member, 'removed') : member))]
@@ -226,7 +226,7 @@ function firstMembers(known: ClusterState | undefined, context: GossipContext): 
  * The fields of a host's row that do not come from its configuration. The weight is one of them, because the ring only changes
  * together with the data.
  */
-function keptOf(before: Member | undefined): Partial<Member> {
+function keptFieldsOf(before: Member | undefined): Partial<Member> {
   if (before === undefined) return {}
   const { weight, ticket, removing, replaces, nextWeight, isWaiting, place, planned, plan } = before
   const kept = { weight, ticket, removing, replaces, nextWeight, isWaiting, place, planned, plan }
@@ -330,7 +330,7 @@ function hear(state: GossipState, gist: Gist, context: GossipContext): void {
 function round(state: GossipState, context: GossipContext): void {
   const { periodMs } = context.resources.gossip
   const lateMs = context.now() - state.roundDueMs
-  if (lateMs > periodMs / 2) overslept(state, lateMs, context)
+  if (lateMs > periodMs / 2) handleLateRound(state, lateMs, context)
   state.heartbeat++
   knockAtDoor(state, context)
   if (state.cluster !== undefined) {
@@ -357,7 +357,7 @@ function askAgain(state: GossipState, context: GossipContext): void {
 }
 
 /** This thread was blocked, so replies that are missing prove nothing. */
-function overslept(state: GossipState, lateMs: number, context: GossipContext): void {
+function handleLateRound(state: GossipState, lateMs: number, context: GossipContext): void {
   state.health.add(1)
   forgetProbes(state)
   for (const { suspicion } of state.suspected.values()) suspicion.postpone(lateMs)

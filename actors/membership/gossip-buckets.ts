@@ -17,7 +17,7 @@ import { publish } from './gossip-view.ts'
 
 type SetBucket = Extract<GossipMessage, { kind: 'set-bucket' }>
 
-/** Number of hosts that are told at once of a bucket's new properties. The others hear of them through these. */
+/** Number of hosts that are sent a bucket's new properties at once. The other hosts learn them through gossip. */
 const bucketFanOut = 32
 /** After this time, every host that is up has heard of a removal and has it on disk. */
 const removalKnownMs = 600_000
@@ -29,7 +29,7 @@ export function setBucket(state: GossipState, message: SetBucket, context: Gossi
   const isRemoval = message.cleared !== undefined && Object.keys(properties).length === 0
   if (isRemoval && (known === undefined || known.removal !== undefined)) return context.send(replyTo, { kind: 'bucket-set' })
   const dropped = isRemoval ? removalsToDrop(state, context) : droppedOf(state.table)
-  const why = typeof dropped === 'number' ? placeFault(state, known, isRemoval) : dropped
+  const why = typeof dropped === 'number' ? bucketLimitFault(state, known, isRemoval) : dropped
   if (why !== undefined) return context.send(replyTo, { kind: 'refused', fault: why, epoch: '' })
   const entry: BucketEntry = {
     version: (known?.version ?? 0) + 1,
@@ -44,9 +44,9 @@ export function setBucket(state: GossipState, message: SetBucket, context: Gossi
   context.send(replyTo, { kind: 'bucket-set' })
 }
 
-function placeFault(state: GossipState, known: BucketEntry | undefined, isRemoval: boolean): Fault | undefined {
-  const hasPlace = isRemoval || (known !== undefined && known.removal === undefined)
-  if (hasPlace || bucketsWithProperties(state.table).length < bucketsMax) return undefined
+function bucketLimitFault(state: GossipState, known: BucketEntry | undefined, isRemoval: boolean): Fault | undefined {
+  const needsNoRoom = isRemoval || (known !== undefined && known.removal === undefined)
+  if (needsNoRoom || bucketsWithProperties(state.table).length < bucketsMax) return undefined
   const detail = `the limit of ${bucketsMax} buckets with their own properties is reached: use the defaults, or remove the properties of another bucket`
   return fault('bad_request', detail, { limit: bucketsMax })
 }
@@ -84,11 +84,11 @@ export function ageRemovals(state: GossipState, context: GossipContext): void {
 
 function tellSome(state: GossipState, table: GossipState['table'], context: GossipContext): void {
   const gist = gistOf(state, context)
-  let told = 0
+  let sent = 0
   for (const member of state.members.members) {
-    if (told === bucketFanOut) break
+    if (sent === bucketFanOut) break
     if (!isLivingOther(state, member.uid, context)) continue
-    told++
+    sent++
     context.signal(agentOf(member.name), { kind: 'gossip-table', gist, table, wantsReply: false })
   }
 }

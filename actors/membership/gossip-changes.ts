@@ -55,8 +55,8 @@ export function promise(state: GossipState, moving: Change, arrival: string, con
 }
 
 /**
- * Withdraws the removal of a host that turns out to be alive. Forgets a completed removal once all hosts use the ring without
- * it.
+ * Withdraws the removal of a host that turns out to be alive. Forgets a completed removal once all hosts use the ring without the
+ * removed host.
  */
 export function takeBack(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
@@ -64,9 +64,9 @@ export function takeBack(state: GossipState, context: GossipContext): void {
   const members = ringRowsOf(state)
   const subject = state.members.get(self.removing)
   const isGoneForAll = (subject === undefined || isGone(subject.state)) && haveAllSeen(members, membershipEpoch(members))
-  const lives = subject !== undefined && !isGone(subject.state) && subject.state !== 'down'
-  if (!isGoneForAll && !lives) return
-  if (lives)
+  const isAlive = subject !== undefined && !isGone(subject.state) && subject.state !== 'down'
+  if (!isGoneForAll && !isAlive) return
+  if (isAlive)
     context.log.warn(
       { member: subject.name, uid: subject.uid },
       'a host that was declared dead is alive: its removal is withdrawn'
@@ -79,9 +79,10 @@ export function takeBack(state: GossipState, context: GossipContext): void {
 
 /**
  * If another change now comes before the one in progress, the promises made for it must no longer bind any host. This host
- * therefore starts its change over with a later ticket. Otherwise two changes could wait for each other for ever: this host for
- * one that lost its disk, and that host's successor for its turn. The same applies after a restart, because what this host knows
- * of the others may be outdated. A joining host does so too if joins bind the others.
+ * therefore starts its change over with a later ticket. Otherwise two changes could wait for each other for ever. This host would
+ * wait for one that lost its disk, while that host's successor waits for its turn. The same applies after a restart, because what
+ * this host knows of the others may be outdated. A joining host also starts over if joins bind the other hosts, which they do if
+ * any bucket is consistent.
  */
 export function takeTurn(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
@@ -108,13 +109,13 @@ export function takeTurn(state: GossipState, context: GossipContext): void {
 export function unready({ kind, subject, by }: Change, members: readonly Member[]): readonly Member[] {
   const wanted = arrivalOf(membershipEpoch(members), subject.uid)
   const removed = beingRemoved(members)
-  const isNobody = (member: Member): boolean =>
+  const isExempt = (member: Member): boolean =>
     isGone(member.state) ||
     member.standing === 'drained' ||
     removed.has(member.uid) ||
     (member.standing === 'joining' && member !== by) ||
     (kind === 'join' && member.name === by.name && member !== by && member.state === 'down')
-  return members.filter(member => !isNobody(member) && member.arrived !== wanted)
+  return members.filter(member => !isExempt(member) && member.arrived !== wanted)
 }
 
 /** Whether all hosts that coordinate writes use the ring of this epoch. */
@@ -198,7 +199,7 @@ export function withoutPlan(self: Member): Member {
 
 /**
  * This host has lost its disk and joins again. The host that let it in may not have known the latest incarnation of its former
- * self. It takes a higher one, since that tells the others which of the two is the later.
+ * self. This host takes a higher incarnation, so that the others can tell which of the two is newer.
  */
 export function outliveFormerSelf(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)

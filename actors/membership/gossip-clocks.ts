@@ -8,11 +8,11 @@ import { type GossipContext, type GossipState, type Heard, isLivingOther } from 
  */
 
 /** How long to use the last reading of a host that is down. After that, this host's own clock may have been adjusted. */
-const witnessMsMax = 600_000
+const readingAgeMsMax = 600_000
 
 const own: ClockOffset = Object.freeze({ offsetMs: 0, errorMs: 0 })
 
-/** @param askedMs when the earliest request was sent that this may be the reply to */
+/** @param askedMs send time of the earliest request that this reply may answer */
 export function readClock(state: GossipState, heard: Heard, theirMs: number, askedMs: number, context: GossipContext): void {
   const nowMs = context.now()
   heard.clock = betterReading(heard.clock, clockReading(theirMs, context.wallMs(), nowMs - askedMs, nowMs))
@@ -42,7 +42,7 @@ export function clocksOf(state: GossipState, context: GossipContext): readonly H
   for (const [uid, { clock }] of state.heard) {
     if (clock === undefined) continue
     if (isLivingOther(state, uid, context)) living.add(uid)
-    else if (state.members.get(uid)?.state !== 'down' || context.now() - clock.atMs > witnessMsMax) continue
+    else if (state.members.get(uid)?.state !== 'down' || context.now() - clock.atMs > readingAgeMsMax) continue
     uids.push(uid)
     offsets.push(clock)
   }

@@ -50,13 +50,13 @@ export function passToDatacenter(
   message: GossipMessage,
   context: GossipContext
 ): Fault | undefined {
-  const able = state.members.members.find(
+  const recipient = state.members.members.find(
     ({ dc, uid, state: said }) => dc === subject.dc && said === 'up' && isLivingOther(state, uid, context)
   )
-  if (able === undefined) {
+  if (recipient === undefined) {
     const detail = `only a host of datacenter ${subject.dc} can remove ${subject.name}, and none is up: start one, or if all of ${subject.dc} is gone for good, run carillon remove --datacenter ${subject.dc}`
     return fault('unavailable', detail)
   }
-  context.signal<GossipMessage>(agentOf(able.name) as Ref<GossipMessage>, message)
+  context.signal<GossipMessage>(agentOf(recipient.name) as Ref<GossipMessage>, message)
   return undefined
 }

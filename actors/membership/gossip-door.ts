@@ -13,7 +13,7 @@ type Of<K extends SwimMessage['kind']> = Extract<SwimMessage, { kind: K }>
 
 /** Approximate number of hosts that reply to a new host. */
 const answersWanted = 4
-/** How long a founder that is alone asks whether it belongs to another cluster. */
+/** How long a lone founder keeps asking whether it belongs to another cluster. */
 const founderMs = 60_000
 
 /** The address on which every gossip agent listens, so that a host that knows no other can find them. */
@@ -43,11 +43,11 @@ export function takeHello(state: GossipState, { member, founded, formerly }: Of<
   const holders = others.filter(other => other.name === member.name && other.uid !== member.uid && !isGone(other.state))
   if (founded && (holders.length === 0 || state.isFounder)) return
   // A member that asks again is not new: it may have lost its knowledge of the cluster.
-  const unspoken = wireRefusal(
+  const incompatibility = wireRefusal(
     member.version,
     others.filter(other => other.uid !== member.uid && !isGone(other.state)).map(other => other.version)
   )
-  if (unspoken !== undefined) return turnAway(state, member, unspoken, context)
+  if (incompatibility !== undefined) return turnAway(state, member, incompatibility, context)
   const refuse = (why: string, holder: Member): void => {
     refused(state, 'name-taken', context)
     if (isFirst(state, `name ${member.uid}`))

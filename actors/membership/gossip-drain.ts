@@ -27,9 +27,9 @@ export function drain(state: GossipState, context: GossipContext): void {
     drain.epoch = ''
     return
   }
-  const areHeard = drain.epoch === epoch && drain.unheard.size === 0
-  if (areHeard && drain.hints === 0) return leave(state, context)
-  if (!areHeard && drain.epoch === epoch && context.now() < drain.untilMs) return
+  const haveAllReplied = drain.epoch === epoch && drain.unheard.size === 0
+  if (haveAllReplied && drain.hints === 0) return leave(state, context)
+  if (!haveAllReplied && drain.epoch === epoch && context.now() < drain.untilMs) return
   drain.epoch = epoch
   drain.untilMs = context.now() + answerMs
   drain.unheard.clear()
@@ -54,12 +54,12 @@ function leave(state: GossipState, context: GossipContext): void {
 }
 
 /**
- * Announces that this host has left; hosts that know it confirm it. When all do, this host can stop. A removed host stops at
- * once.
+ * Announces that this host has left; each host that learns of it sends a confirmation. Once all have confirmed, this host can
+ * stop. A removed host stops at once.
  */
 export function sayFarewell(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
-  // Together with other removed hosts, it could otherwise keep acknowledging writes that no member ever receives.
+  // If it kept running, it and other removed hosts could acknowledge writes that no member ever receives.
   if (self.state === 'removed') {
     save(state, context)
     return context.resources.left?.()

@@ -16,7 +16,7 @@ type Of<K extends GossipMessage['kind']> = Extract<GossipMessage, { kind: K }>
 /** Starts or cancels the departure of this host. */
 export function takeLeave(state: GossipState, { order, replyTo }: Of<'leave'>, context: GossipContext): void {
   const self = selfOf(state, context)
-  if (order === 'give-up' && self.standing === 'leaving' && isOfPlan(state, self))
+  if (order === 'give-up' && self.standing === 'leaving' && isStartedByPlan(state, self))
     return refuse(
       replyTo,
       fault('bad_request', `${self.name} is leaving as part of a plan: run carillon abort to cancel it`),
@@ -42,11 +42,11 @@ export function takeLeave(state: GossipState, { order, replyTo }: Of<'leave'>, c
   } else if (order === 'begin' && self.standing === 'joining') {
     return refuse(replyTo, fault('bad_request', `${self.name} is still joining: wait until it is up`), context)
   }
-  tell(state, self.uid, replyTo, context)
+  replyWithStatus(state, self.uid, replyTo, context)
 }
 
 /** Whether the current plan started this host's change. */
-function isOfPlan(state: GossipState, { planned }: Member): boolean {
+function isStartedByPlan(state: GossipState, { planned }: Member): boolean {
   return planned !== undefined && planIn(ringRowsOf(state))?.plan.id === planned
 }
 
@@ -68,16 +68,16 @@ export function takeRemove(state: GossipState, message: Of<'remove'>, context: G
     const why = passToDatacenter(state, subject, message, context)
     return why === undefined ? undefined : refuse(replyTo, why, context)
   }
-  const seesTo = seerOf(members, self, subject)
-  if (seesTo !== undefined) {
+  const responsible = responsibleHostFor(members, self, subject)
+  if (responsible !== undefined) {
     // Two hosts that each consider the other responsible would forward the request for ever.
     if (isPassedOn === true)
       return refuse(
         replyTo,
-        fault('unavailable', `${seesTo.name} is responsible for removing ${name}: try again when gossip has spread`),
+        fault('unavailable', `${responsible.name} is responsible for removing ${name}: try again when gossip has spread`),
         context
       )
-    return context.signal<GossipMessage>(agentOf(seesTo.name) as Ref<GossipMessage>, { ...message, isPassedOn: true })
+    return context.signal<GossipMessage>(agentOf(responsible.name) as Ref<GossipMessage>, { ...message, isPassedOn: true })
   }
   const isOwn = self.removing === subject.uid && !isGone(subject.state)
   if (order === 'give-up') {
@@ -99,16 +99,16 @@ export function takeRemove(state: GossipState, message: Of<'remove'>, context: G
     }
     publish(state, context)
   }
-  tell(state, subject.uid, replyTo, context)
+  replyWithStatus(state, subject.uid, replyTo, context)
 }
 
 /**
  * The other host that must handle the request to remove `subject`; undefined if this one does. Two hosts may have announced the
  * same removal before they heard of each other; both then continue with it.
  */
-function seerOf(members: readonly Member[], self: Member, subject: Member): Member | undefined {
+function responsibleHostFor(members: readonly Member[], self: Member, subject: Member): Member | undefined {
   const changes = changesOf(members)
-  // If another host is about to replace it, that host is responsible for declaring it dead.
+  // If another host is about to replace the subject, that host is responsible for declaring it dead.
   const successor = changes.find(({ kind, replaced }) => kind === 'replace' && replaced === subject)?.by
   if (successor !== undefined && successor.state !== 'down') return successor === self ? undefined : successor
   const by = changes.filter(({ kind, subject: moved }) => kind === 'remove' && moved === subject).map(change => change.by)
@@ -128,7 +128,7 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member): Fault 
   return tooFew(state, subject)
 }
 
-function tell(state: GossipState, uid: number, replyTo: Ref<ChangeReply>, context: GossipContext): void {
+function replyWithStatus(state: GossipState, uid: number, replyTo: Ref<ChangeReply>, context: GossipContext): void {
   const members = ringRowsOf(state)
   const member = state.members.get(uid)!
   const own = changesOf(members).find(

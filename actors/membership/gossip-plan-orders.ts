@@ -17,8 +17,8 @@ import { agentOf, type GossipContext, type GossipState, isLivingOther, selfOf, r
 import { sendRows } from './gossip-sync.ts'
 import { publish } from './gossip-view.ts'
 
-/** Number of hosts that are told of a plan at once. The others hear of it through these. */
-const tellsMax = 32
+/** Number of hosts that are told of a plan at once. The others hear of it through gossip. */
+const planFanOut = 32
 
 type Of<K extends GossipMessage['kind']> = Extract<GossipMessage, { kind: K }>
 
@@ -46,7 +46,7 @@ export function takePlanOrder(state: GossipState, message: Of<'plan'>, context: 
     publish(state, context)
     tellOthers(state, self, context)
   }
-  tell(state, replyTo, context)
+  replyWithPlan(state, replyTo, context)
 }
 
 /** The host that will keep a new plan: this one if it is up, otherwise another that is. */
@@ -59,7 +59,7 @@ function keeperToBe(state: GossipState, self: Member, { order, isPassedOn }: Of<
 /** Tells other hosts at once, because the operator's next request may go to any of them. */
 function tellOthers(state: GossipState, { uid }: Member, context: GossipContext): void {
   const others = state.members.members.filter(member => isLivingOther(state, member.uid, context))
-  for (const { name } of others.slice(0, tellsMax)) sendRows(state, name, [uid], [], context)
+  for (const { name } of others.slice(0, planFanOut)) sendRows(state, name, [uid], [], context)
 }
 
 function keeperIsDown({ name }: Member): Fault {
@@ -101,7 +101,7 @@ function carryOut(
     case 'commit': {
       if (plan.isCommitted) return undefined
       // Some changes may be done already: a keeper that lost power may have forgotten that the plan was committed.
-      const changes = plan.changes.filter(change => !hasCome(state, change))
+      const changes = plan.changes.filter(change => !isDone(state, change))
       const why = whyNotPlanned(changes, settingOf(state))
       if (why !== undefined) return why
       context.log.info({ plan: plan.id, changes: changes.length }, 'committed a plan')
@@ -163,10 +163,10 @@ function stage(
 }
 
 /**
- * Whether the change is done and its host is still a member. A host that is gone may have been meant otherwise, so the operator
- * is asked.
+ * Whether the change is done and its host is still a member. If the host is gone, that may not be what the operator intended, so
+ * the operator must decide.
  */
-function hasCome(state: GossipState, change: StagedChange): boolean {
+function isDone(state: GossipState, change: StagedChange): boolean {
   const member = state.members.get(change.uid)
   return member !== undefined && !isGone(member.state) && progressOf(change, ringRowsOf(state)) === 'done'
 }
@@ -206,13 +206,13 @@ function submit(
 function changeOf(state: GossipState, wanted: WantedChange): StagedChange | Fault {
   const uidOf = (name: string): number | undefined => named(ringRowsOf(state), name)?.uid
   const uid = uidOf(wanted.host)
-  if (uid === undefined) return unknown(state, wanted.host)
+  if (uid === undefined) return unknownHostFault(state, wanted.host)
   switch (wanted.kind) {
     case 'weight':
       return { kind: 'weight', uid, weight: wanted.weight }
     case 'replace': {
       const old = named(ringRowsOf(state), wanted.replaced)
-      if (old === undefined) return unknown(state, wanted.replaced)
+      if (old === undefined) return unknownHostFault(state, wanted.replaced)
       return { kind: 'replace', uid, replaced: old.uid, isDead: old.state === 'down' }
     }
     default:
@@ -226,7 +226,7 @@ function named(members: readonly Member[], name: string): Member | undefined {
     .sort((a, b) => b.incarnation - a.incarnation || b.uid - a.uid)[0]
 }
 
-function unknown(state: GossipState, name: string): Fault {
+function unknownHostFault(state: GossipState, name: string): Fault {
   const known = ringRowsOf(state)
     .filter(member => !isGone(member.state))
     .map(member => member.name)
@@ -235,7 +235,7 @@ function unknown(state: GossipState, name: string): Fault {
   return fault('not_found', `there is no host ${named} in this datacenter: there are ${known.join(', ')}`)
 }
 
-function tell(state: GossipState, replyTo: Ref<PlanReply>, context: GossipContext): void {
+function replyWithPlan(state: GossipState, replyTo: Ref<PlanReply>, context: GossipContext): void {
   const members = ringRowsOf(state)
   if (state.cluster === undefined) return
   context.send(replyTo, {

@@ -14,21 +14,21 @@ import { type GossipContext, type GossipState, selfOf, ringRowsOf } from './goss
  */
 export function proceedWithPlan(state: GossipState, context: GossipContext): void {
   if (isGone(selfOf(state, context).state)) return
-  keepPlan(state, context)
-  takeBackPlanned(state, context)
+  dropObsoletePlan(state, context)
+  revertPlanned(state, context)
   const members = ringRowsOf(state)
   const self = selfOf(state, context)
   const kept = planIn(members)
   if (kept === undefined || kept.plan.isPaused || self.planned === kept.plan.id) return
   const turn = turnIn(kept, members)
   if (turn?.uid !== self.uid || progressOf(turn, members) !== 'waiting') return
-  const row = begun(state, self, turn)
+  const row = startedRow(state, self, turn)
   if (row === undefined) return
   setSelf(state, { ...row, ticket: ticketOf(members), arrived: '', planned: kept.plan.id }, context)
   context.log.info({ uid: self.uid, plan: kept.plan.id, change: turn.kind }, 'this host has started its part of a plan')
 }
 
-function keepPlan(state: GossipState, context: GossipContext): void {
+function dropObsoletePlan(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
   if (self.plan === undefined) return
   const { plan } = self
@@ -49,19 +49,19 @@ export function dropPlan(state: GossipState, self: Member, context: GossipContex
 }
 
 /** If the plan was aborted or its keeper is gone, reverts this host's change, unless the ring has already changed. */
-function takeBackPlanned(state: GossipState, context: GossipContext): void {
+function revertPlanned(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
   if (self.planned === undefined) return
   const members = ringRowsOf(state)
   const { planned } = self
   if (members.some(({ plan, state }) => plan?.id === planned && plan?.isCommitted && !isGone(state))) return
-  const row = tookBack(self)
+  const row = revertedRow(self)
   setSelf(state, row, context)
   if (row.incarnation !== self.incarnation)
     context.log.info({ uid: self.uid, plan: self.planned }, 'this host has reverted its part of a plan that no longer exists')
 }
 
-function tookBack(self: Member): Member {
+function revertedRow(self: Member): Member {
   const rest = withoutPlan(self)
   if (rest.standing === 'leaving') return withStanding(renewed(rest), 'up')
   if (rest.standing === 'joining') return waiting(rest)
@@ -71,7 +71,7 @@ function tookBack(self: Member): Member {
 }
 
 /** @returns the host's row with the change started; undefined if it cannot start yet, in which case `waitsFor` tells why */
-function begun(state: GossipState, self: Member, change: StagedChange): Member | undefined {
+function startedRow(state: GossipState, self: Member, change: StagedChange): Member | undefined {
   if (state.cluster === undefined || !state.isSettled) return undefined
   const { isWaiting: _, ...rest } = self
   switch (change.kind) {

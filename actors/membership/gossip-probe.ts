@@ -21,7 +21,7 @@ const relaysMax = 3
 /** Extra probes per round, for members that others doubt. */
 const doubtsPerRound = 8
 /** Extra probes per round, for members that only other hosts can reach. */
-const cutsPerRound = 4
+const cutOffPerRound = 4
 /** Every this many rounds, one of the members that are down is probed, because it may be back. */
 const roundsPerKnock = 2
 
@@ -37,12 +37,12 @@ export function probeRound(state: GossipState, round: number, context: GossipCon
     () => context.random()
   )
   if (turn !== undefined) probe(state, turn, undefined, context)
-  if (round % roundsPerKnock === 0) knock(state, context)
-  knockAtCut(state, context)
+  if (round % roundsPerKnock === 0) probeDownMember(state, context)
+  probeCutOff(state, context)
   probeDoubts(state, context)
 }
 
-function knock(state: GossipState, context: GossipContext): void {
+function probeDownMember(state: GossipState, context: GossipContext): void {
   const steps = Math.floor(context.random() * state.down.size)
   let at = 0
   for (const uid of state.down) {
@@ -58,8 +58,8 @@ function knock(state: GossipState, context: GossipContext): void {
  * Checks whether members that could not be reached directly are reachable again, a few per round and without help from others.
  * Repair waits for this.
  */
-function knockAtCut(state: GossipState, context: GossipContext): void {
-  for (const uid of [...state.cutOff].slice(0, cutsPerRound)) {
+function probeCutOff(state: GossipState, context: GossipContext): void {
+  for (const uid of [...state.cutOff].slice(0, cutOffPerRound)) {
     // Moves the member to the end, for the next round.
     state.cutOff.delete(uid)
     if (isDirect(state.heard.get(uid)) || !isLivingOther(state, uid, context)) continue
@@ -83,8 +83,8 @@ export function probeDoubts(state: GossipState, context: GossipContext): void {
 }
 
 /**
- * @param origin the host that asked for this probe, if any @param isKnock a missing reply proves nothing, and no other host is
- * asked to help
+ * @param origin the host that asked for this probe, if any
+ * @param isKnock if true, a missing reply proves nothing, and no other host is asked to help
  */
 function probe(
   state: GossipState,
@@ -230,7 +230,7 @@ export function noAnswer(state: GossipState, sequence: number, context: GossipCo
   const probe = state.probes.get(sequence)
   if (probe === undefined) return
   probe.isUnheard = true
-  if (probe.origin !== undefined) return over(state, sequence, probe, context)
+  if (probe.origin !== undefined) return endProbe(state, sequence, probe, context)
   if (probe.isKnock) state.probes.delete(sequence)
   else if (probe.relays === 0) probeLate(state, sequence, context)
   else settle(state, sequence, probe, context)
@@ -238,15 +238,15 @@ export function noAnswer(state: GossipState, sequence: number, context: GossipCo
 
 /** Ends the probe early if the bus found no receiver and none of the other hosts got a reply either. */
 function settle(state: GossipState, sequence: number, probe: Probe, context: GossipContext): void {
-  if (probe.isUnheard && probe.relays > 0 && probe.nacks >= probe.relays) over(state, sequence, probe, context)
+  if (probe.isUnheard && probe.relays > 0 && probe.nacks >= probe.relays) endProbe(state, sequence, probe, context)
 }
 
 export function probeOver(state: GossipState, sequence: number, context: GossipContext): void {
   const probe = state.probes.get(sequence)
-  if (probe !== undefined) over(state, sequence, probe, context)
+  if (probe !== undefined) endProbe(state, sequence, probe, context)
 }
 
-function over(state: GossipState, sequence: number, probe: Probe, context: GossipContext): void {
+function endProbe(state: GossipState, sequence: number, probe: Probe, context: GossipContext): void {
   state.probes.delete(sequence)
   if (probe.origin !== undefined) {
     context.signal(probe.origin, { kind: 'gossip-nack', gist: gistOf(state, context), target: probe.uid })

@@ -15,7 +15,7 @@ export interface ClusterShape {
   readonly partitions: number
   /** Default N. */
   readonly replicas: number
-  /** Number of hosts that found the cluster. Not set if it was not configured, or once a ring has had that many hosts. */
+  /** Number of founding hosts. Not set if it was not configured, or once a ring has had that many hosts. */
   readonly foundingHosts?: number | undefined
 }
 
@@ -81,7 +81,10 @@ export type SwimMessage =
       readonly name: string
       readonly replyTo: Ref<SwimMessage>
     }
-  /** `wallMs` is the wall clock of the probed host. It is not set if another host forwards the reply, or by earlier releases. */
+  /**
+   * `wallMs` is the wall clock of the probed host. It is missing if another host forwards the reply, and in replies from earlier
+   * releases.
+   */
   | { readonly kind: 'gossip-ack'; readonly gist: Gist; readonly target: number; readonly wallMs?: number }
   /** The target did not reply to a relayed probe. */
   | { readonly kind: 'gossip-nack'; readonly gist: Gist; readonly target: number }
@@ -158,7 +161,8 @@ export type GossipMessage =
   /** From the transfer agent: everything that this host will own in the future ring has arrived. For `epoch` see `arrivalOf`. */
   | { readonly kind: 'arrived'; readonly epoch: string }
   /**
-   * From a coordinator of this host: its thread has no requests in flight that started under a ring other than that of `epoch`.
+   * From a coordinator of this host: its thread has no requests in flight that started under any ring but the one with this
+   * `epoch`.
    */
   | { readonly kind: 'settled'; readonly thread: ThreadAddress; readonly epoch: string }
   /** Timers of the gossip agent. */

@@ -7,8 +7,8 @@ import { type GossipContext, type GossipState, hasSettled, publishSoon, selfOf, 
 
 /**
  * Handles a replacement on the host that is being replaced. When all other hosts have their data, this one stops serving reads,
- * and only then announces that it is ready too. So no client reads stale data here while the successor already gets writes. If
- * the successor goes silent, reads are served again.
+ * and only then announces that it is ready too. This way, no client reads stale data here while the successor already gets
+ * writes. If the successor goes silent, reads are served again.
  * @returns whether this host has stopped serving reads, or is about to
  */
 export function closeForSuccessor(state: GossipState, self: Member, moving: Change | undefined, context: GossipContext): boolean {
@@ -37,8 +37,9 @@ export function takePlaceOf(state: GossipState, self: Member, replaced: Member, 
 }
 
 /**
- * Another host has taken this one's place. It only has to hand over the data that it keeps for others, as when it leaves. It
- * announces that once all hosts know of the other: one that heard of this row alone would use a ring without either of them.
+ * Another host has taken this one's place. This host only has to hand over the data that it keeps for others, as when it leaves.
+ * It announces that it is drained only once all hosts know of its successor. A host that heard of this row alone would use a ring
+ * without either of them.
  */
 export function yieldPlace(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
@@ -55,9 +56,9 @@ export function yieldPlace(state: GossipState, context: GossipContext): void {
 }
 
 /**
- * Forgets a replacement once the replaced host is gone and all hosts use the ring without it. One that was declared dead is
- * removed as soon as all others know that this host has its place. If the replacement has become impossible, it is cancelled, and
- * this host waits again.
+ * Forgets a replacement once the replaced host is gone and all hosts use the ring without it. A replaced host that was declared
+ * dead is removed as soon as all others know that this host has its place. If the replacement has become impossible, it is
+ * cancelled, and this host waits again.
  */
 export function endReplacement(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)

@@ -107,7 +107,7 @@ export function suspect(state: GossipState, uid: number, accuser: number, contex
   setRow(state, withState(member, 'suspect'), state.members.row(uid)?.about, context, accuser)
 }
 
-/** The suspicion's time may be over. */
+/** Marks the member as down if the suspicion has expired; otherwise sets the timer again. */
 export function suspicionOver(state: GossipState, uid: number, incarnation: number, context: GossipContext): void {
   const suspected = state.suspected.get(uid)
   const member = state.members.get(uid)
@@ -173,8 +173,8 @@ function takeClaim(
   context: GossipContext
 ): void {
   if (known.state === 'down') {
-    // Both hosts consider it down, and the other has heard its latest state, which no host can repeat. Accept that row, or the
-    // two would keep different rings.
+    // Both hosts consider it down, and the sender has a later row, which the member can no longer announce. Accept that row, or
+    // the two hosts would keep different rings.
     if (member.state === 'down') return compareMembers(known, member) < 0 ? setRow(state, member, about, context) : undefined
     if (member.incarnation === known.incarnation) return
   }

@@ -26,7 +26,7 @@ export interface Heard {
   atMs: number
   /** Number of direct probes in a row that only succeeded through other hosts. */
   misses: number
-  /** Since when the member is reached directly, or only through others. Only shown to operators. */
+  /** When the member last became reachable directly, or only through others. Only shown to operators. */
   reachedSinceMs: number
   /** Until this time the member counts as recently back, see `HostView.isBack`; 0 if it does not. */
   backUntilMs: number
@@ -117,7 +117,7 @@ export interface GossipState {
    * otherwise ''.
    */
   ownArrival: string
-  /** The ticket under which a change that this host leads had its turn; 0: none had; −1: not checked since the start. */
+  /** Ticket of this host's own change when its turn came; 0 if no change has had its turn; −1 if not checked since startup. */
   ledTicket: number
   /** While this host gives up its place: the epoch under which its threads stop serving reads; otherwise ''. */
   closing: string
@@ -283,7 +283,7 @@ export function hearBeat(state: GossipState, beat: Beat, isOwn: boolean, context
   state.recent.push(uid)
 }
 
-/** Whether this has not been logged before. */
+/** True only the first time it is called with `what`, so that each message is logged once. */
 export function isFirst(state: GossipState, what: string): boolean {
   if (state.said.has(what) || state.said.size >= saidMax) return false
   state.said.add(what)

@@ -17,15 +17,15 @@ const syncMsPerMember = 15
 /** Sends news to a few random hosts, until it has been sent often enough. */
 export function spread(state: GossipState, context: GossipContext): void {
   state.isSpreading = false
-  const told = new Set<number>()
-  for (let tries = 0; tries < 4 * fanOut && told.size < fanOut && state.news.size > 0; tries++) {
+  const recipients = new Set<number>()
+  for (let tries = 0; tries < 4 * fanOut && recipients.size < fanOut && state.news.size > 0; tries++) {
     const uid = state.order.any(context.random())
-    if (uid === undefined || told.has(uid) || !isLivingOther(state, uid, context)) continue
-    told.add(uid)
+    if (uid === undefined || recipients.has(uid) || !isLivingOther(state, uid, context)) continue
+    recipients.add(uid)
     const member = state.members.get(uid) as Member
     context.signal(agentOf(member.name), { kind: 'gossip-news', gist: gistOf(state, context) })
   }
-  if (state.news.size === 0 || told.size === 0) return
+  if (state.news.size === 0 || recipients.size === 0) return
   state.isSpreading = true
   context.after(context.resources.gossip.periodMs / 5, { kind: 'spread' })
 }

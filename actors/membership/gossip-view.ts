@@ -47,46 +47,46 @@ export function publish(state: GossipState, context: GossipContext): void {
 function seenMembers(state: GossipState, context: GossipContext): SeenMember[] {
   const now = context.now()
   const { members } = state.members
-  const twins = twinsOf(members)
+  const duplicates = duplicateNamesOf(members)
   const removed = beingRemoved(members)
   return members.map(member => {
     const isSelf = member.uid === context.resources.self.uid
     const heard = state.heard.get(member.uid)
-    const isReplaced = twins.has(member.name) && successorOf(member, members) !== undefined
-    const isBack = isSelf ? isBackItself(state, context) : (heard?.backUntilMs ?? 0) > now
+    const isReplaced = duplicates.has(member.name) && successorOf(member, members) !== undefined
+    const isBack = isSelf ? isSelfBack(state, context) : (heard?.backUntilMs ?? 0) > now
     const isRemoving = removed.has(member.uid)
     return { ...member, seenState: seenStateOf(member, isReplaced), isBack, isDirect: isDirect(heard), isReplaced, isRemoving }
   })
 }
 
 /** Names that more than one member has. */
-function twinsOf(members: readonly Member[]): ReadonlySet<string> {
+function duplicateNamesOf(members: readonly Member[]): ReadonlySet<string> {
   const names = new Set<string>()
-  const twins = new Set<string>()
+  const duplicates = new Set<string>()
   for (const { name, state } of members) {
     if (isGone(state)) continue
-    if (names.has(name)) twins.add(name)
+    if (names.has(name)) duplicates.add(name)
     names.add(name)
   }
-  return twins
+  return duplicates
 }
 
 function seenStateOf(member: Member, isReplaced: boolean): HostState {
   return isReplaced && !isGone(member.state) ? 'down' : member.state
 }
 
-function isBackItself(state: GossipState, context: GossipContext): boolean {
-  return state.isReturning && !isLongAgo(state, context)
+function isSelfBack(state: GossipState, context: GossipContext): boolean {
+  return state.isReturning && !hasReturnExpired(state, context)
 }
 
-function isLongAgo(state: GossipState, context: GossipContext): boolean {
+function hasReturnExpired(state: GossipState, context: GossipContext): boolean {
   return context.now() - state.startedMs >= context.resources.gossip.backMs
 }
 
 /** After a while, hosts that came back are treated like all others; so is this one. */
 export function forgetReturns(state: GossipState, context: GossipContext): void {
   const now = context.now()
-  if (state.isReturning && isLongAgo(state, context)) {
+  if (state.isReturning && hasReturnExpired(state, context)) {
     state.isReturning = false
     state.isViewStale = true
   }

@@ -7,14 +7,14 @@ import { planOfText, planText } from '../../model/staged-plan.ts'
 import type { Beat, Gist, RowDigest, SwimMessage } from './gossip-protocol.ts'
 
 /**
- * Binary codecs for the frequent messages between gossip agents. A tag must never change. Later versions add fields at the end
- * of a message or of a row; each row has its length.
+ * Binary codecs for the frequent messages between gossip agents. A tag must never change. Later versions add fields at the end of
+ * a message or of a row; each row starts with its length.
  */
 const standingShift = 3
 const hasSeen = 32
 const hasArrived = 64
-const waits = 1
-const asks = 2
+const flagWaiting = 1
+const flagAsksFirst = 2
 const isEpoch = /^[0-9a-f]{8}$/
 /** Minimum sizes of a brief, a beat and a row. A message that claims more of them than would fit is invalid. */
 const briefBytesMin = 11
@@ -125,7 +125,7 @@ function writeMember(member: Member, writer: Writer): void {
 /** Fields that were added with plans. */
 function writeChange(member: Member, writer: Writer): void {
   const { replaces, nextWeight, isWaiting, place, asksFirst, planned, plan } = member
-  writer.u8((isWaiting === true ? waits : 0) | (asksFirst === true ? asks : 0))
+  writer.u8((isWaiting === true ? flagWaiting : 0) | (asksFirst === true ? flagAsksFirst : 0))
   writer.u32(replaces ?? 0)
   writer.f64(nextWeight ?? 0)
   writer.varint(planned ?? 0)
@@ -143,8 +143,8 @@ function readChange(reader: Reader): Partial<Member> {
   // A plan in the format of a later release is ignored.
   const plan = planOfText(text)
   return {
-    ...((flags & waits) === 0 ? {} : { isWaiting: true }),
-    ...((flags & asks) === 0 ? {} : { asksFirst: true }),
+    ...((flags & flagWaiting) === 0 ? {} : { isWaiting: true }),
+    ...((flags & flagAsksFirst) === 0 ? {} : { asksFirst: true }),
     ...(replaces === 0 ? {} : { replaces }),
     ...(nextWeight > 0 ? { nextWeight } : {}),
     ...(planned === 0 ? {} : { planned }),

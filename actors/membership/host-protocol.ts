@@ -20,7 +20,10 @@ export type HostMessage =
   | { readonly kind: 'describe-host'; readonly brief?: boolean | undefined; readonly replyTo: Ref<HostReply> }
   /** Returns the metrics of all threads as Prometheus text. The reply is `host-metrics`. */
   | { readonly kind: 'collect-metrics'; readonly replyTo: Ref<HostReply> }
-  /** Returns the latest figures of this host, at most `samplesMax` of each, or only those of now. The reply is `host-history`. */
+  /**
+   * Returns the latest figures of this host, at most `samplesMax` of each, or only the current values if `isLive`. The reply is
+   * `host-history`.
+   */
   | { readonly kind: 'read-history'; readonly samplesMax: number; readonly isLive: boolean; readonly replyTo: Ref<HostReply> }
   /** Finds entries of the host's audit. The reply is `host-audit`, or `refused` if it cannot be read. Earlier releases do not answer. */
   | { readonly kind: 'read-audit'; readonly query: AuditQuery; readonly replyTo: Ref<HostReply> }
@@ -28,7 +31,7 @@ export type HostMessage =
   | { readonly kind: 'check-audit'; readonly replyTo: Ref<HostReply> }
   /** Changes the levels of the host's log, or only reads them. The reply is `log-levels`. Earlier releases do not answer. */
   | ({ readonly kind: 'change-log-levels'; readonly replyTo: Ref<HostReply> } & LogLevelsChange)
-  /** Finds lines among the latest ones of the host's log. The reply is `host-log`. Earlier releases do not answer. */
+  /** Searches the latest lines of the host's log. The reply is `host-log`. Earlier releases do not answer. */
   | { readonly kind: 'read-log'; readonly query: LogQuery; readonly replyTo: Ref<HostReply> }
   /** Passed on to the gossip agent. Earlier releases do not answer. */
   | DescribeReach
@@ -58,14 +61,14 @@ export type HostMessage =
   | { readonly kind: 'order-actor'; readonly actor: string; readonly order: ActorOrder; readonly replyTo: Ref<HostReply> }
   /**
    * Records actors for some time. The reply is `recording-state`, or `refused` if there is no such actor, or a recording is
-   * running. Earlier releases answer to none of these four.
+   * running. Earlier releases do not answer any of the four recording messages.
    */
   | ({ readonly kind: 'begin-recording'; readonly replyTo: Ref<HostReply> } & RecordingRequest)
   /** Describes the last recording. The reply is `recording-state`, or `refused` if there is none. */
   | { readonly kind: 'describe-recording'; readonly replyTo: Ref<HostReply> }
-  /** Ends the recording. The reply is as before. @param discards also forget it */
+  /** Ends the recording. The reply is the same as for `describe-recording`. `discards`: also delete the recording. */
   | { readonly kind: 'end-recording'; readonly discards: boolean; readonly replyTo: Ref<HostReply> }
-  /** Reads a part of its file. The reply is `recording-piece`, or `refused` if it is gone or still running. */
+  /** Reads a part of the recording's file. The reply is `recording-piece`, or `refused` if it is gone or still running. */
   | { readonly kind: 'read-recording'; readonly id: string; readonly offset: number; readonly replyTo: Ref<HostReply> }
   /** Describes the machine: disk, memory, limits. The reply is `host-machine`. Earlier releases do not answer. */
   | { readonly kind: 'describe-machine'; readonly replyTo: Ref<HostReply> }
@@ -107,7 +110,7 @@ export type HostReply =
 export interface HostConnections {
   /** Routes of its nats-server to those of its datacenter; null if it has none of its own, or the server does not answer. */
   readonly routes: readonly PeerConnection[] | null
-  /** Direct links from its threads. There are none to hosts with which it has little to do. */
+  /** Direct links from its threads. There are none to hosts that it rarely talks to. */
   readonly links: readonly PeerConnection[]
 }
 
@@ -132,7 +135,7 @@ export interface HostReadiness {
   readonly serves: boolean
 }
 
-/** The last CPU profile of a host, of one of its threads. */
+/** A host's last CPU profile, which covers one thread. */
 export interface ProfileState {
   readonly id: string
   readonly thread: string
@@ -150,7 +153,7 @@ export interface ProfileState {
 
 export interface RecordingRequest {
   readonly seconds: number
-  /** `NAME`, `THREAD.NAME`, or the beginning of one followed by `*`; none: all but the vnodes. */
+  /** `NAME`, `THREAD.NAME`, or a prefix followed by `*`. If empty, all actors except the vnodes are recorded. */
   readonly actors: readonly string[]
   readonly bytesMax: number
 }
@@ -160,7 +163,7 @@ export interface RecordingState {
   readonly id: string
   readonly state: 'running' | 'done'
   readonly left_ms: number
-  /** Recorded so far. */
+  /** Bytes recorded so far. */
   readonly bytes: number
   /** `THREAD.NAME` of each actor that was recorded from the beginning. */
   readonly actors: readonly string[]

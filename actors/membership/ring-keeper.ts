@@ -150,7 +150,8 @@ function byName(a: SeenMember, b: SeenMember): number {
 }
 
 /**
- * A host whose name another has taken must not receive that one's messages. It is listed under a name on which no actor listens.
+ * If another host has taken a member's name, their messages must not be mixed up. The member is therefore listed under a name on
+ * which no actor listens.
  */
 function viewNameOf({ name, uid, isReplaced }: SeenMember): string {
   return isReplaced ? `${name.slice(0, nameCharactersMax - 9)}-${hexWord(uid)}` : name

@@ -56,8 +56,8 @@ const orderMs = 30_000
 
 /**
  * Worker for `scale/CLUSTER`, on the one host that leads. It checks how busy all hosts are, then requests another host or lets
- * one leave. The decision itself is pure (`model/autoscale/autoscale.ts`). The ring is changed by plans that it submits, never
- * beside an operator's. A host first leaves the ring, and is stopped only after that.
+ * one leave. The decision itself is pure (`model/autoscale/autoscale.ts`). It changes the ring by submitting plans, but never
+ * while an operator's plan exists. A host first leaves the ring, and is stopped only after that.
  */
 export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
   kind: 'autoscaler',
@@ -100,7 +100,7 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
       case 'judge':
         return message.look === state.looks ? judge(state, context) : undefined
       case 'host-load':
-        return take(state, message, context)
+        return takeLoad(state, message, context)
       case 'plan-told':
         return takeTold(state.plans, message)
       case 'refused':
@@ -147,7 +147,7 @@ function measure(state: ScaleState, context: ScaleContext): void {
   context.after(periodMs / 2, { kind: 'judge', look: state.looks })
 }
 
-function take(state: ScaleState, { sample }: Extract<HostReply, { kind: 'host-load' }>, context: ScaleContext): void {
+function takeLoad(state: ScaleState, { sample }: Extract<HostReply, { kind: 'host-load' }>, context: ScaleContext): void {
   const name = state.asked.get(context.correlation)
   const host = state.cluster?.view.hosts.find(one => one.name === name)
   if (name === undefined || host === undefined) return
@@ -163,8 +163,8 @@ function judge(state: ScaleState, context: ScaleContext): void {
   const { view, table } = state.cluster
   for (const name of state.samples.keys()) if (!view.hosts.some(host => host.name === name)) state.samples.delete(name)
   const watched = watchPlan(state.plans, state.args.job, context)
-  takeFate(state, watched, view, context)
-  takeAway(state, view, context)
+  followPlan(state, watched, view, context)
+  stopDepartedHost(state, view, context)
   const silent = new Set(state.asked.values())
   const { defaults } = context.resources
   const seen: Observation = {
@@ -212,7 +212,7 @@ function carryOut(state: ScaleState, { step, why, host }: Decision, present: num
  * Learns from a plan in progress which host is leaving, even if another autoscaler submitted it. Learns from a completed plan
  * whether to try again.
  */
-function takeFate(state: ScaleState, { ended }: WatchedPlan, { hosts }: RingView, context: ScaleContext): void {
+function followPlan(state: ScaleState, { ended }: WatchedPlan, { hosts }: RingView, context: ScaleContext): void {
   const { job } = state.args
   const { own } = state.plans
   if (own?.change.kind === 'leave' && hosts.some(({ name }) => name === own.host)) state.leaving = own.host
@@ -228,11 +228,14 @@ function takeFate(state: ScaleState, { ended }: WatchedPlan, { hosts }: RingView
     return context.log.warn(about, `the autoscaler's plan was aborted: it will not submit another like it for ${minutes} min`)
   }
   context.log.warn(about, "the autoscaler's plan failed: the host that should have joined is gone")
-  rest(state, context)
+  coolDown(state, context)
 }
 
-/** Has a host stopped once it is no longer a member. This includes hosts that an operator or an earlier autoscaler has let go. */
-function takeAway(state: ScaleState, { hosts }: RingView, context: ScaleContext): void {
+/**
+ * Requests that a host be stopped once it is no longer a member. This includes hosts that an operator or an earlier autoscaler
+ * has let go.
+ */
+function stopDepartedHost(state: ScaleState, { hosts }: RingView, context: ScaleContext): void {
   if (state.leaving === '') {
     state.leaving = hosts.find(({ standing }) => standing === 'leaving' || standing === 'drained')?.name ?? ''
     return
@@ -261,9 +264,9 @@ function refused(state: ScaleState, why: string, context: ScaleContext): void {
     state.plans.fates.refused.add()
     state.leaving = ''
   }
-  rest(state, context)
+  coolDown(state, context)
 }
 
-function rest(state: ScaleState, context: ScaleContext): void {
+function coolDown(state: ScaleState, context: ScaleContext): void {
   state.memory = { ...state.memory, wanted: undefined, restUntilMs: context.now() + state.settings.cooldownMs }
 }

@@ -10,7 +10,7 @@ export type PlanTold = Extract<PlanReply, { kind: 'plan-told' }>
 /** How long to wait for a reply from the gossip agent of this host. */
 const answerMs = 5_000
 /** News of the plan may arrive before news of its results. So this many checks in a row must find it aborted. */
-const abortLooks = 2
+const abortChecks = 2
 
 /** What the autoscaler knows about plans. */
 export interface PlanWatch {
@@ -56,7 +56,7 @@ export function askForPlan<M extends { readonly kind: string }, R>(
   context: Context<M, R>
 ): void {
   watch.told = undefined
-  say({ what: 'tell' }, correlation, context)
+  sendOrder({ what: 'tell' }, correlation, context)
 }
 
 /**
@@ -69,10 +69,10 @@ export function submitPlan<M extends { readonly kind: string }, R>(
   correlation: number,
   context: Context<M, R>
 ): void {
-  say({ what: 'submit', change }, correlation, context)
+  sendOrder({ what: 'submit', change }, correlation, context)
 }
 
-function say<M extends { readonly kind: string }, R>(order: PlanOrder, correlation: number, context: Context<M, R>): void {
+function sendOrder<M extends { readonly kind: string }, R>(order: PlanOrder, correlation: number, context: Context<M, R>): void {
   const to: Ref<GossipMessage> = refTo(addressOf(context.thread, 'gossip-agent'))
   context.send(to, { kind: 'plan', order, replyTo: context.replyRef<PlanReply>(correlation) }, answerMs)
 }
@@ -84,7 +84,7 @@ export function takeTold(watch: PlanWatch, told: PlanTold): void {
   if (seen.kind === 'own' && watch.own?.id !== seen.plan.id) watch.own = seen.plan
 }
 
-/** Determines whose plan there is, and the outcome of the autoscaler's own. Must be called once per check. */
+/** Determines whose plan exists, if any, and the outcome of the autoscaler's own. Must be called once per check. */
 export function watchPlan<M extends { readonly kind: string }, R>(
   watch: PlanWatch,
   job: string,
@@ -104,7 +104,7 @@ export function watchPlan<M extends { readonly kind: string }, R>(
   if (own === undefined) return { text }
   const fate = fateOf(own, told.members)
   watch.aborts = fate === 'aborted' ? watch.aborts + 1 : 0
-  if (fate === 'open' || (fate === 'aborted' && watch.aborts < abortLooks))
+  if (fate === 'open' || (fate === 'aborted' && watch.aborts < abortChecks))
     return { text: text ?? `the outcome of its plan for ${own.host} is not known yet` }
   watch.own = undefined
   watch.aborts = 0

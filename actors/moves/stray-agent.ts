@@ -100,7 +100,7 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
     if (before === undefined) state.partitions = straysOf(cluster, self)
     const { clearing } = state
     // A bucket's n may have been raised, so that this host owns the partition again.
-    if (clearing !== undefined && !isStray(cluster, clearing.partition, self)) return passOver(state, context)
+    if (clearing !== undefined && !isStray(cluster, clearing.partition, self)) return skipPartition(state, context)
     if (clearing !== undefined && isAnswer(state, context)) return askPage(state, clearing, context)
     proceed(state, context)
   },
@@ -137,7 +137,7 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
     const nowMs = context.now()
     state.deliveries.expire(nowMs)
     if (state.cluster === undefined && state.startedMs < nowMs - attemptMs) return end(state, 'again', context)
-    if (state.question !== undefined && state.question.askedMs < nowMs - attemptMs) return passOver(state, context)
+    if (state.question !== undefined && state.question.askedMs < nowMs - attemptMs) return skipPartition(state, context)
     proceed(state, context)
   },
 
@@ -172,7 +172,7 @@ function isAnswer(state: StrayState, context: StrayContext): boolean {
 }
 
 /** A step failed for a reason unrelated to the owners. Leaves the partition to a later run. */
-function passOver(state: StrayState, context: StrayContext): void {
+function skipPartition(state: StrayState, context: StrayContext): void {
   state.failed++
   state.clearing = undefined
   state.question = undefined
@@ -180,8 +180,8 @@ function passOver(state: StrayState, context: StrayContext): void {
 }
 
 /**
- * Sends what may be sent. Once the owners have the current page, has it erased. If nothing is in flight, starts with the next
- * partition.
+ * Sends as much as the limits allow. Once the owners have the current page, asks the vnode to erase it. If nothing is in flight,
+ * starts with the next partition.
  */
 function proceed(state: StrayState, context: StrayContext): void {
   const { deliveries, clearing, cluster } = state
@@ -190,7 +190,7 @@ function proceed(state: StrayState, context: StrayContext): void {
   if (failures >= failuresMax) return end(state, 'again', context)
   deliveries.proceed(context)
   if (deliveries.waiting > 0 || deliveries.inFlight > 0 || state.question !== undefined) return
-  if (clearing !== undefined) return pageGiven(state, clearing, context)
+  if (clearing !== undefined) return pageDelivered(state, clearing, context)
   const partition = state.partitions.pop()
   if (partition === undefined) return end(state, failures > 0 ? 'again' : 'done', context)
   if (!isStray(cluster, partition, state.self)) return proceed(state, context)
@@ -233,11 +233,11 @@ function takePage(state: StrayState, page: Extract<VnodeReply, { kind: 'page' }>
   }
   clearing.after = page.next
   clearing.isLast = page.next === undefined
-  for (const { key, siblings } of page.pairs) give(state, cluster, clearing.partition, key, siblings)
+  for (const { key, siblings } of page.pairs) deliver(state, cluster, clearing.partition, key, siblings)
   proceed(state, context)
 }
 
-function give(state: StrayState, placement: Placement, partition: number, key: Key, siblings: Uint8Array): void {
+function deliver(state: StrayState, placement: Placement, partition: number, key: Key, siblings: Uint8Array): void {
   const left = ownersOf(placement, partition, key)
   if (left.length === 0) return state.deliveries.skipped()
   const { resolver } = propertiesOf(placement.table, bucketOf(key), placement.defaults)
@@ -264,7 +264,7 @@ function arrived(state: StrayState, context: StrayContext): void {
 }
 
 /** All deliveries of the page have ended. */
-function pageGiven(state: StrayState, clearing: Clearing, context: StrayContext): void {
+function pageDelivered(state: StrayState, clearing: Clearing, context: StrayContext): void {
   const { token, settled } = clearing
   if (settled.length === 0) return turnPage(state, clearing, context)
   const strays = settled.splice(0)
@@ -292,7 +292,7 @@ function turnPage(state: StrayState, clearing: Clearing, context: StrayContext):
 
 /** A request or a delivery was not handled. */
 function refused(state: StrayState, isOverloaded: boolean, context: StrayContext): void {
-  if (isAnswer(state, context)) return passOver(state, context)
+  if (isAnswer(state, context)) return skipPartition(state, context)
   state.deliveries.refused(isOverloaded, context)
   proceed(state, context)
 }

@@ -93,15 +93,15 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
         state.resolvers = resolversIn(message.table, context)
         state.budget.allow(message.view.pace)
         plan(state, context)
-        if (state.isChecking) look(state, context)
+        if (state.isChecking) runChecks(state, context)
         return read(state, context)
       case 'renew':
         // The gossip agent may not have been ready for the first message.
         if (state.hasArrived && state.view?.moving !== 0) tellArrived(state, context)
-        if (state.isChecking) look(state, context)
+        if (state.isChecking) runChecks(state, context)
         return subscribe(state.view, context)
       case 'describe-transfer':
-        return context.send(message.replyTo, told(state))
+        return context.send(message.replyTo, progressOf(state))
       case 'retry': {
         const run = state.active.get(message.run)
         if (run !== undefined) fetch(state, run, context)
@@ -111,7 +111,7 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
         state.isHeld = false
         return read(state, context)
       case 'check':
-        return look(state, context)
+        return runChecks(state, context)
       case 'checking':
       case 'checked':
         return checked(state, message, context)
@@ -149,8 +149,8 @@ function plan(state: TransferState, context: TransferContext): void {
   const { view } = state
   const self = view?.hosts.findIndex(host => host.name === context.host) ?? -1
   if (view === undefined || self < 0 || view.moving === 0) return
-  // Wait until every host writes to the future ring too. Otherwise a write could miss both the copy and the future owners. It is
-  // unknown to which ring an unreachable host writes.
+  // Wait until every host writes to the future ring too. Otherwise a write could miss both the copy and the future owners. There
+  // is no way to know which ring an unreachable host writes to.
   if (view.hosts.some(host => takesPart(host, view) && host.seen !== view.epoch)) return
   if (!hasSources(view)) return
   const isStuck = !state.hasArrived && [...state.sources].some(source => isLostSource(view, source))
@@ -191,10 +191,10 @@ function proceed(state: TransferState, context: TransferContext): void {
   if (checked.length === 0 || !canBeCompared(view)) return arrive(state, context)
   state.isChecking = true
   state.checks.begin(checked, state.arrival, context)
-  look(state, context)
+  runChecks(state, context)
 }
 
-function look(state: TransferState, context: TransferContext): void {
+function runChecks(state: TransferState, context: TransferContext): void {
   if (state.budget.waitMs(context.now()) !== Number.POSITIVE_INFINITY) state.checks.look(state.view, state.table, context)
 }
 
@@ -207,7 +207,7 @@ function checked(state: TransferState, message: TransferCheckReply, context: Tra
   if (!state.isChecking || !state.checks.heard(message, context)) return
   if (message.kind === 'checked') state.pairs += message.pulled
   if (state.checks.left === 0) arrive(state, context)
-  else look(state, context)
+  else runChecks(state, context)
 }
 
 function arrive(state: TransferState, context: TransferContext): void {
@@ -279,7 +279,7 @@ function hold(state: TransferState, waitMs: number, context: TransferContext): v
   context.after(waitMs, { kind: 'go-on' })
 }
 
-/** The vnode here fetches the page itself, so that records take the shortest way. */
+/** The vnode here fetches the page itself, so that records take the shortest path. */
 function askFor(source: HostView, run: Run, state: TransferState, context: TransferContext): void {
   watch(run, context)
   const self = state.view?.hosts.find(host => host.name === context.host)
@@ -315,7 +315,7 @@ function replied(state: TransferState, run: Run, reply: VnodeReply, context: Tra
     case 'pull-missed':
       return later(run, context)
     case 'intake-lost':
-      return again(run, context)
+      return startOver(run, context)
     case 'intake-changed':
       run.hasChanged = true
       return fetch(state, run, context)
@@ -325,13 +325,13 @@ function replied(state: TransferState, run: Run, reply: VnodeReply, context: Tra
   }
 }
 
-function told({ arrival, waiting, active, checks, pairs, budget, hasArrived }: TransferState): TransferTold {
+function progressOf({ arrival, waiting, active, checks, pairs, budget, hasArrived }: TransferState): TransferTold {
   const runs = hasArrived ? 0 : waiting.length + active.size + checks.left
   return { kind: 'transfer', arrival, runs, pairs, bytes: budget.bytes, bytesPerSecond: budget.measuredBytesPerSecond }
 }
 
 /** Starts the run over with the first page. */
-function again(run: Run, context: TransferContext): void {
+function startOver(run: Run, context: TransferContext): void {
   run.after = undefined
   later(run, context)
 }
@@ -342,7 +342,7 @@ function damaged(run: Run, context: TransferContext): void {
   // Without the owner's floors, deleted keys that this host still has are not dropped. Nothing else is lost.
   context.log.warn({ partition, source }, 'an owner has damaged records that were not repaired: ignoring its floors')
   run.isWithoutFloors = true
-  again(run, context)
+  startOver(run, context)
 }
 
 /** @param upTo last key that the vnode handled; it may be before the end of the page */

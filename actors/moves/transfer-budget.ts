@@ -3,7 +3,7 @@ import type { TransferPace } from '../ring/ring-view.ts'
 /** A smaller transfer does not show how fast a host is. */
 const measuredBytesMin = 64 * 1024
 
-/** Limits how fast a host fetches partitions, and measures how fast it did. All times are from the thread's clock. */
+/** Limits how fast a host fetches partitions, and measures the actual speed. All times are from the thread's clock. */
 export class TransferBudget {
   #pace: TransferPace | undefined
   /** Nothing is fetched before this time. */

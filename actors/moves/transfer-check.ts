@@ -55,7 +55,7 @@ export const transferCheck: Behaviour<CheckState, CheckMessage, TransferCheckArg
     const messenger = new ExchangeMessenger(context, refTo(address), (again, why) => end(state, again, why, context))
     const run = new ExchangeRun(messenger, { view, table, self, peer, arrival })
     const state: CheckState = { args, messenger, run }
-    tell(state, context)
+    reportRunning(state, context)
     run.begin()
     return state
   },
@@ -63,7 +63,7 @@ export const transferCheck: Behaviour<CheckState, CheckMessage, TransferCheckArg
   receive(state, message, context) {
     switch (message.kind) {
       case 'tell':
-        return tell(state, context)
+        return reportRunning(state, context)
       case 'vnode-request-timeout':
       case 'ask-again':
       case 'go-on':
@@ -80,7 +80,7 @@ export const transferCheck: Behaviour<CheckState, CheckMessage, TransferCheckArg
   summary: ({ args, run, messenger }) => ({ source: args.source, arrival: args.arrival, ...run.figures, bytes: messenger.bytes })
 }
 
-function tell({ args }: CheckState, context: CheckContext): void {
+function reportRunning({ args }: CheckState, context: CheckContext): void {
   context.signal(agentOf(context), { kind: 'checking', id: args.id })
   context.after(checkRenewMs, { kind: 'tell' })
 }

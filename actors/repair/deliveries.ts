@@ -14,7 +14,7 @@ export interface Delivery {
   readonly siblings: Uint8Array
   /** Identifies the record to the vnode that keeps it. */
   readonly digest: number
-  /** Hosts that must store the record; undefined in place of one that has. */
+  /** Hosts that must store the record. An entry becomes undefined once that host has stored it. */
   readonly left: (HostView | undefined)[]
 }
 
@@ -106,11 +106,11 @@ export class Deliveries<D extends Delivery> {
     this.#failuresInRow++
   }
 
-  /** Sends what may be sent now. */
+  /** Sends as many waiting records as the limits allow. */
   proceed(context: DeliveryContext): void {
     const nowMs = context.now()
     while (this.#waiting.length > 0 && this.#inFlight.size < this.#terms.inFlightMax && this.#pausedUntilMs <= nowMs) {
-      this.#give(this.#waiting.shift() as Attempt<D>, nowMs, context)
+      this.#send(this.#waiting.shift() as Attempt<D>, nowMs, context)
     }
   }
 
@@ -131,7 +131,7 @@ export class Deliveries<D extends Delivery> {
   }
 
   /**
-   * A delivery was refused. If the receiver is overloaded, it is sent again after a pause, which grows. Otherwise the record
+   * A delivery was refused. If the receiver is overloaded, the delivery is retried after a growing pause. Otherwise the record
    * stays here, and a later run delivers it.
    */
   refused(isOverloaded: boolean, context: DeliveryContext): void {
@@ -145,7 +145,7 @@ export class Deliveries<D extends Delivery> {
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, context.now() + restMs)
   }
 
-  /** Nothing listens at that thread: gives up what it was sent. */
+  /** Gives up the deliveries that were sent to a thread that is not listening. */
   unreachable(thread: ThreadAddress): void {
     this.#failWhere(({ delivery: { left, partition } }) =>
       left.some(host => host !== undefined && threadOf(vnodeAddressOf(host, partition)) === thread)
@@ -166,7 +166,7 @@ export class Deliveries<D extends Delivery> {
     this.skipped()
   }
 
-  #give(attempt: Attempt<D>, nowMs: number, context: DeliveryContext): void {
+  #send(attempt: Attempt<D>, nowMs: number, context: DeliveryContext): void {
     const id = this.#nextId++
     const { delivery } = attempt
     attempt.count++

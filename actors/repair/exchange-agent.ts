@@ -59,7 +59,7 @@ function figures({ run, messenger }: AgentState): WorkFigures {
   return { trees, differing, repaired: pulled + pushed, pulled, pushed, purged, failed, bytes: messenger?.bytes ?? 0 }
 }
 
-/** The run uses the ring and the bucket properties known now. If the peer knows others, it refuses. */
+/** The run uses the ring and the bucket properties known now. The peer refuses if its own differ. */
 function begin(state: AgentState, { view, table }: RingKeeperReply, context: AgentContext): void {
   const self = selfIn(state, context)
   const peer = hostsOfAll(view).find(host => host.name === state.args.subject)
@@ -85,8 +85,8 @@ function end(state: AgentState, again: boolean, why: Fault | undefined, context:
   const facts = { job: args.job, fence: args.fence, ...ended }
   if (why !== undefined) {
     // Nothing is wrong if the peer does not know the new ring yet or is busy: a later run retries.
-    const isPassing = why.code === 'unavailable' || why.code === 'overloaded'
-    context.log[isPassing ? 'info' : 'warn']({ ...facts, code: why.code }, `the exchange ended early: ${why.detail}`)
+    const isTransient = why.code === 'unavailable' || why.code === 'overloaded'
+    context.log[isTransient ? 'info' : 'warn']({ ...facts, code: why.code }, `the exchange ended early: ${why.detail}`)
   } else if (pulled + pushed + failed > 0) context.log.info(facts, 'the exchange repaired replicas')
   endWork(state, ended, again ? 'again' : 'done', context, state.isPart && why === undefined)
 }

@@ -59,7 +59,7 @@ export class ExchangeMessenger implements ExchangePort {
   #question: Question | undefined
   #questions = 0
   #tookMs = 0
-  #goOn: (() => void) | undefined
+  #resume: (() => void) | undefined
   /** Bytes moved so far, in both directions. */
   bytes = 0
 
@@ -93,7 +93,7 @@ export class ExchangeMessenger implements ExchangePort {
   }
 
   wait(delayMs: number, done: () => void): void {
-    this.#goOn = done
+    this.#resume = done
     this.#context.after(delayMs, { kind: 'go-on' })
   }
 
@@ -127,9 +127,9 @@ export class ExchangeMessenger implements ExchangePort {
         if (this.#question?.id === message.question) this.#ask(this.#question)
         return
       case 'go-on': {
-        const goOn = this.#goOn
-        this.#goOn = undefined
-        goOn?.()
+        const resume = this.#resume
+        this.#resume = undefined
+        resume?.()
       }
     }
   }

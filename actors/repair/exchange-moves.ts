@@ -47,7 +47,7 @@ export class ExchangeMoves {
   readonly #wanted = new ExchangeQueue()
   readonly #given = new ExchangeQueue()
   /** Digests of records from the peer. A record here with the same digest need not be sent back. */
-  readonly #came = new Map<Key, number>()
+  readonly #receivedDigests = new Map<Key, number>()
 
   constructor(port: ExchangePort, figures: ExchangeFigures, { self, peer, table, classes, givesFirst }: MoveTerms) {
     this.#port = port
@@ -79,7 +79,7 @@ export class ExchangeMoves {
 
   /** Call when nothing is in flight: forgets the digests of earlier batches. */
   rest(): void {
-    this.#came.clear()
+    this.#receivedDigests.clear()
   }
 
   /** Moves all records of a tree. */
@@ -96,7 +96,8 @@ export class ExchangeMoves {
       reply => {
         if (reply.kind !== 'records') return done()
         this.#putBack(this.#wanted, portions, reply.taken)
-        for (const { pairs } of reply.records) for (const [key, siblings] of pairs) this.#came.set(key, digestOf(siblings))
+        for (const { pairs } of reply.records)
+          for (const [key, siblings] of pairs) this.#receivedDigests.set(key, digestOf(siblings))
         this.#mergeHere(reply.records, () => this.#port.pause(sizeOfMessage(reply), done))
       }
     )
@@ -141,9 +142,9 @@ export class ExchangeMoves {
     portions.forEach(({ share, numbers }, index) => {
       const isOf = ({ partition, n }: Share): boolean => partition === share.partition && n === share.n
       const asked = numbers.slice(0, taken[index] ?? 0)
-      const told = new Set(records.filter(isOf).flatMap(({ pairs }) => pairs.map(([key]) => treeHashOf(key))))
+      const sent = new Set(records.filter(isOf).flatMap(({ pairs }) => pairs.map(([key]) => treeHashOf(key))))
       const more = richer?.filter(([partition, n]) => isOf({ partition, n })).flatMap(([, , hashes]) => decodeWords(hashes))
-      const isSettled = (hash: number): boolean => told.has(hash) && more?.includes(hash) === false
+      const isSettled = (hash: number): boolean => sent.has(hash) && more?.includes(hash) === false
       this.#wanted.add(
         share,
         asked.filter(hash => !isSettled(hash))
@@ -152,12 +153,12 @@ export class ExchangeMoves {
   }
 
   #isNews([key, siblings]: readonly [Key, Uint8Array]): boolean {
-    return this.#came.get(key) !== digestOf(siblings)
+    return this.#receivedDigests.get(key) !== digestOf(siblings)
   }
 
   /**
-   * Queues again what did not fit into the message. If nothing was moved, it never would fit, so it is left to the next
-   * exchange.
+   * Queues again what did not fit into the message. If nothing was moved at all, a retry would not help, so the rest is left to
+   * the next exchange.
    */
   #putBack(queue: ExchangeQueue, portions: readonly Portion[], taken: readonly (number | undefined)[]): void {
     const { left, hasMoved } = leftOf(portions, taken)

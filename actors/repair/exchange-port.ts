@@ -30,7 +30,7 @@ export interface ExchangeFigures {
   /** Records that were merged here, and at the peer. */
   pulled: number
   pushed: number
-  /** Keys that had been purged on one side, and now are on the other. */
+  /** Keys that had been purged on one side, and are now purged on the other too. */
   purged: number
   /** Records that could not be merged, because they are damaged here or were refused. */
   failed: number

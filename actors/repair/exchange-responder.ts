@@ -138,13 +138,13 @@ function compareRoots(
     const detail = `${host} takes partitions over for another ring (${arrival}): try again when gossip has spread`
     return reply({ kind: 'exchange-refused', fault: fault('unavailable', detail) })
   }
-  const meant = partitions === undefined ? undefined : decodeWords(partitions)
+  const requested = partitions === undefined ? undefined : decodeWords(partitions)
   const all = isAcross
-    ? sharesAcross(view, classes, self, meant ?? [])
+    ? sharesAcross(view, classes, self, requested ?? [])
     : arrival === undefined
       ? sharesOf(view, classes, self, peer)
       : gainedShares(view, classes, peer, self)
-  const shares = meant === undefined ? all : sharesWithin(all, meant)
+  const shares = requested === undefined ? all : sharesWithin(all, requested)
   state.vnodes.ask(rootAsks(self, shares, classes), { inFlightMax: asksAtOnce, timeoutMs: rootsMs }, context, replies => {
     const roots = rootsOf(shares, replies, classes)
     if (digestOfRoots(roots) === digest) reply({ kind: 'roots-same' })

@@ -37,8 +37,8 @@ interface OpenTree {
   readonly high: number
   readonly low: number
   /**
-   * Whether keys are being written. Differences may then only be in flight, so they are checked again before their keys are
-   * listed.
+   * Whether keys are being written. Differences may then just be writes in flight, so they are checked again before their keys
+   * are listed.
    */
   isBusy: boolean
   /** Leaves of a busy tree that differed at the first check. */

@@ -56,8 +56,9 @@ export function sharesAcross(
 }
 
 /**
- * For two hosts, one of which was away until recently: the partitions for which the other is the first owner that was there in
- * the meantime. All other owners have what the host missed. If each sends a share of it, little remains to be compared later.
+ * The partitions to compare when one of two hosts has just come back. They are those for which the other host is the first owner
+ * that stayed up. All other owners have what the returning host missed. If each sends a share of it, little remains to be
+ * compared later.
  * @returns undefined if both hosts were away, or neither was
  */
 export function partOfReturned(view: RingView, one: HostView, other: HostView): readonly number[] | undefined {

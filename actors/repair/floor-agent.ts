@@ -50,7 +50,7 @@ const correlations = slots * phases.length
 const wantedCorrelation = 1
 const firstRound = 2
 const roundsMax = 4
-const looksMax = 64
+const partitionsPerLookMax = 64
 const phaseMs = 15_000
 const sweepMs = 60_000
 
@@ -119,13 +119,13 @@ function subscribe(view: RingView | undefined, context: AgentContext): void {
 
 function takeRing(state: AgentState, view: RingView): void {
   // Rounds in progress assume that the members have not changed.
-  if (state.view === undefined || epochOfAll(state.view) !== epochOfAll(view) || !isStill(view))
+  if (state.view === undefined || epochOfAll(state.view) !== epochOfAll(view) || !isStable(view))
     for (const round of state.rounds.values()) round.give('the ring is changing')
   state.view = view
 }
 
 /** Whether no partition is moving and all members are up. */
-function isStill(view: RingView): boolean {
+function isStable(view: RingView): boolean {
   if ((view.others ?? []).some(({ isMoving, owners }) => isMoving || owners.some(own => own.length === 0))) return false
   return view.moving === 0 && view.future.length === 0 && awayOf(view).length === 0
 }
@@ -154,7 +154,7 @@ function look(state: AgentState, context: AgentContext): void {
     let led = state.led.get(partition)
     if (led === undefined)
       state.led.set(partition, (led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, why: '' }))
-    if (led.dueMs > nowMs || ++looks > looksMax) continue
+    if (led.dueMs > nowMs || ++looks > partitionsPerLookMax) continue
     const host = view.hosts[self]!
     const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(host, partition))
     const replyTo = context.replyRef<VnodeReply>(wantedCorrelation)
@@ -168,7 +168,7 @@ function look(state: AgentState, context: AgentContext): void {
  */
 function leads(view: RingView, partition: number, self: number): boolean {
   const { dc = '' } = view.hosts[self] ?? {}
-  // If there are several datacenters, one of them leads for the owners in all.
+  // If there are several datacenters, the first by name leads for the owners in all of them.
   return preferenceOf(view.owners, partition, 1)[0] === self && (view.others ?? []).every(other => dc < other.dc)
 }
 
@@ -184,7 +184,7 @@ function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wan
     led.why = ''
     return
   }
-  if (!isStill(view)) {
+  if (!isStable(view)) {
     const away = awayOf(view).map(host => `${host.name} (${host.state})`)
     led.why = away.length === 0 ? 'the ring is changing' : `hosts are down or suspected: ${away.join(', ')}`
     return
@@ -247,7 +247,7 @@ function settle(state: AgentState, id: number, round: FloorRound, context: Agent
 function guard(state: AgentState, message: Extract<FloorAgentMessage, { kind: 'ask-guard' }>, context: AgentContext): void {
   const { view } = state
   const self = view?.hosts.find(host => host.name === context.host)
-  if (view === undefined || self === undefined || epochOfAll(view) !== message.epoch || !isStill(view)) {
+  if (view === undefined || self === undefined || epochOfAll(view) !== message.epoch || !isStable(view)) {
     const why = fault('unavailable', `${context.host} has a different view of the members, or some of them are down`, {
       outcome: 'refused'
     })

@@ -32,7 +32,7 @@ const askMs = 10_000
  *     raise     all owners keep the floor, flushed, unless a change makes it wrong
  *     sweep     all owners erase the tombstones that the floor covers
  *
- * Any failure ends the round without harm: floors that were raised are true, and the rest are left to a later round.
+ * Any failure ends the round without harm: floors that were raised remain valid, and the rest are left to a later round.
  * @see docs/decisions/0009-tombstones-by-floors.md
  */
 export class FloorRound {

@@ -112,7 +112,7 @@ function takePage(state: HandoffState, page: Extract<VnodeReply, { kind: 'hints'
   if (cluster === undefined || !kept.isPage(context)) return
   const partition = kept.took(page.next)
   for (const { key, siblings } of page.pairs) {
-    const left = placesOf(cluster, state.target, partition, key)
+    const left = recipientsOf(cluster, state.target, partition, key)
     const { resolver } = propertiesOf(cluster.table, bucketOf(key), cluster.defaults)
     if (left.length === 0) kept.deliveries.skipped()
     else kept.deliveries.add({ partition, key, siblings, digest: digestOf(siblings), resolver, left })
@@ -125,7 +125,7 @@ function takePage(state: HandoffState, page: Extract<VnodeReply, { kind: 'hints'
  * gain the key are included, because they may already have read the partition from it. If it does not own the key, the present
  * owners get the hint. Empty if one of these hosts cannot be reached.
  */
-function placesOf({ view, table, defaults }: RingKeeperReply, target: number, partition: number, key: Key): HostView[] {
+function recipientsOf({ view, table, defaults }: RingKeeperReply, target: number, partition: number, key: Key): HostView[] {
   const { n } = propertiesOf(table, bucketOf(key), defaults)
   const owners = preferenceOf(view.owners, partition, n)
   const future = view.future.length === 0 ? owners : preferenceOf(view.future, partition, n)

@@ -20,15 +20,15 @@ interface Position {
   readonly after: Key | undefined
 }
 
-/** Correlation ids of requests for lists: this one plus the number of the thread. */
+/** The correlation id of a request for a list is this value plus the thread's number. */
 const listsFrom = 1
 /** After this many failures in a row, the receiver is considered unavailable. */
 const failuresMax = 128
 
 /**
  * Writes that this host keeps for another host or datacenter, and their delivery. The data threads list the partitions that have
- * some, and the vnodes return them page by page. Only one page is requested at a time, once the writes of the previous one were
- * sent, so that a long backlog does not gather in memory.
+ * some, and the vnodes return them page by page. Only one page is requested at a time, after the previous one has been sent, so
+ * that a long backlog does not pile up in memory.
  */
 export class KeptWrites<M extends Message, D extends Delivery> {
   readonly deliveries: Deliveries<D>
@@ -79,7 +79,7 @@ export class KeptWrites<M extends Message, D extends Delivery> {
   }
 
   /**
-   * Sends what may be sent. If nothing is waiting, requests the next page.
+   * Sends as much as the limits allow. If nothing is waiting, requests the next page.
    * @param pageOf the request for a page @returns undefined while there is work in progress
    */
   proceed<R extends Message>(

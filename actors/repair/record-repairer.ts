@@ -53,8 +53,8 @@ const writeSlot = slots - 1
 /**
  * Repairs damaged records. It asks all other owners for the key, merges their replies, and sends the result to the vnode. There
  * is one repairer per data thread. A quorum would not be enough: this replica may have completed the quorum of a write together
- * with any one of the others. If there is no other owner, the damaged record is lost. If an owner is away, the key is dropped,
- * and its vnode reports it again later.
+ * with any one of the others. If there is no other owner, the damaged record is lost. If an owner is away, the repair is skipped,
+ * and the vnode reports the key again later.
  * @see docs/decisions/0008-corrupt-records.md
  */
 export const recordRepairer: Behaviour<RepairerState, RepairerMessage, undefined, StoreResources> = {
@@ -129,7 +129,7 @@ function begin(state: RepairerState, view: RingView, { partition, key }: RepairW
   const owners = preferenceOf(view.owners, partition, properties.n).flatMap(index => view.hosts[index] ?? [])
   const target = isHint ? targetOfHint(key) : undefined
   const others = owners.filter(host => host.name !== context.host && host.uid !== target)
-  // Wait for an owner that is away: it may be the only one that knows the key. A ring without owners is not ready yet.
+  // Try again later if an owner is away: it may be the only one that knows the key. A ring without owners is not ready yet.
   if (owners.length === 0 || !others.every(isReachable)) return
   const id = state.nextAttempt++
   const missing = new Set(others.keys())
