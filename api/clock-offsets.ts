@@ -12,7 +12,7 @@ export interface ClockShown {
   readonly clock_error_ms: number | null
 }
 
-/** Describes a clock that is off by more than hosts may differ; undefined if it is not, or if the offset is unknown. */
+/** Describes a clock whose offset exceeds the tolerance; undefined if the offset is within it or unknown. */
 export function clockApartText({ clock_offset_ms: offsetMs, clock_error_ms: errorMs }: Partial<ClockShown>): string | undefined {
   if (typeof offsetMs !== 'number' || typeof errorMs !== 'number' || !isClockApart({ offsetMs, errorMs })) return undefined
   return `${(Math.abs(offsetMs) / 1_000).toFixed(1)} s ${offsetMs > 0 ? 'ahead of' : 'behind'} the others`

@@ -6,7 +6,7 @@ import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
 export type HealthCode =
   /** Some partitions have fewer reachable owners than a quorum: requests for their keys are refused. */
   | 'no_quorum'
-  /** Some hosts that found the cluster have not joined yet: see the setting `foundingHosts`. */
+  /** Some founding hosts have not joined yet: see the setting `foundingHosts`. */
   | 'founding'
   /** A host is suspected or down. */
   | 'host_away'
@@ -35,7 +35,7 @@ export interface ClusterHealth {
 
 /**
  * A cluster is healthy when every partition has a quorum, every host is up, and every host answers requests.
- * @param unready why a host does not answer requests properly, by host name; hosts without an entry do, or did not report
+ * @param unready why a host does not answer requests properly, by host name; a host without an entry is fine, or sent no report
  * @param clocks the hosts' wall clocks, by uid
  */
 export function clusterHealthOf(

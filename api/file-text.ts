@@ -1,6 +1,6 @@
 /**
  * Decodes a small text file, saved as UTF-8 or UTF-16, with or without a byte-order mark. Line endings become line feeds.
- * @throws {Error} it is no such text; the message says how to fix it
+ * @throws {Error} the bytes are not such text; the message says how to fix it
  */
 export function textOfFileBytes(bytes: Uint8Array): string {
   // ASN.1, the binary format of certificates and keys, begins with a sequence and its length.
@@ -13,12 +13,12 @@ export function textOfFileBytes(bytes: Uint8Array): string {
   }
 }
 
-/** Extracts PEM from such a text. PEM copied from a YAML file is indented, which PEM parsers reject. */
+/** Removes the indentation from PEM text, which PEM parsers reject. PEM copied from a YAML file is indented. */
 export function pemOfText(text: string): string {
   return /^[ \t]+-----BEGIN /m.test(text) ? text.replaceAll(/^[ \t]+/gm, '') : text
 }
 
-/** Without a byte-order mark, zero bytes decide: text has none, and the files read here begin with ASCII. */
+/** Without a byte-order mark, zero bytes indicate UTF-16: UTF-8 text has none, and the files read here begin with ASCII. */
 function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if (first === 0xff && second === 0xfe) return 'utf-16le'
   if (first === 0xfe && second === 0xff) return 'utf-16be'

@@ -19,13 +19,13 @@ export const probeTerms = Object.freeze({
   /** Interval between gets on each data thread. Shorter: failures are detected sooner, but an idle host uses more CPU. */
   getEveryMs: 2_000,
   /**
-   * Interval between puts, each of which costs a flush on the disks of its owners. After a failure it is the interval of gets.
+   * Interval between puts, each of which costs a flush on the disks of its owners. After a failure, `getEveryMs` applies.
    */
   putEveryMs: 10_000,
   /** Interval while a host starts and no probe has succeeded yet, so that it becomes ready as soon as possible. */
   firstEveryMs: 100,
   timeoutMs: 2_000,
-  /** Failures in a row that count, since a single one may be a pause of the machine. */
+  /** Failures in a row that count as a fault. A single failure may only be a pause of the machine. */
   failuresMin: 2,
   /** An overloaded host still answers. If it refuses every probe for this long, it counts as failed. */
   overloadedMsMax: 30_000,
@@ -76,7 +76,7 @@ export class HostProbe {
   readonly #startedMs: number
   #isClosed = false
   /** Time at which the log reported failing requests; undefined if it has not. */
-  #toldMs: number | undefined
+  #loggedMs: number | undefined
 
   /** @param threads data threads of this host */
   constructor(options: {
@@ -152,7 +152,7 @@ export class HostProbe {
       if (this.#isClosed) return
       this.#failed(series, error, partition === undefined || hasQuorum(quorumIn(view, partition)))
     }
-    this.#tell()
+    this.#logChange()
     this.#next(series, this.#pauseOf(series))
   }
 
@@ -183,29 +183,29 @@ export class HostProbe {
     if (isOverloaded && nowMs - (series.wellMs ?? this.#startedMs) < probeTerms.overloadedMsMax) return
     series.failures++
     if (series.failures < probeTerms.failuresMin) return
-    const isOwn = couldAnswer && !answersOfHost.has(code)
+    const isOwn = couldAnswer && !workingHostCodes.has(code)
     series.fault = { thread: `data-${series.index}`, operation: series.operation, detail, isOwn }
   }
 
   /** Logs once when failures begin and once when they end, however many threads are affected. */
-  #tell(): void {
+  #logChange(): void {
     const [first, ...others] = this.faults
     const nowMs = this.#clock.now()
     if (first === undefined) {
-      if (this.#toldMs === undefined || !this.isTried) return
-      this.#log.info({ seconds: Math.round((nowMs - this.#toldMs) / 1000) }, 'this host answers requests again')
-      this.#toldMs = undefined
+      if (this.#loggedMs === undefined || !this.isTried) return
+      this.#log.info({ seconds: Math.round((nowMs - this.#loggedMs) / 1000) }, 'this host answers requests again')
+      this.#loggedMs = undefined
       return
     }
-    if (this.#toldMs !== undefined || nowMs - this.#startedMs < probeTerms.startMsMax) return
-    this.#toldMs = nowMs
+    if (this.#loggedMs !== undefined || nowMs - this.#startedMs < probeTerms.startMsMax) return
+    this.#loggedMs = nowMs
     const { thread, operation, detail } = first
     this.#log.error({ thread, operation, others: others.length, error: detail }, 'this host does not answer requests properly')
   }
 }
 
 /** Codes with which the coordinator reports that it works, but lacks something. */
-const answersOfHost: ReadonlySet<string> = new Set(['quorum_unavailable', 'storage_full', 'storage_failed'])
+const workingHostCodes: ReadonlySet<string> = new Set(['quorum_unavailable', 'storage_full', 'storage_failed'])
 
 function succeeded(series: Series, nowMs: number): void {
   series.wellMs = nowMs

@@ -97,7 +97,7 @@ export function stringifyWithBigints(value: unknown): string | undefined {
       replaced += 1
       return digits
     })
-    // Otherwise a text in the value equals our marker, so another marker is tried.
+    // If the counts differ, a string in the value looks like the marker, so another marker is tried.
     if (replaced === bigints) return exact
   }
 }
@@ -150,13 +150,13 @@ function visit(text: string, visitor: Visitor): void {
   }
 }
 
-/** @param told receives a function that builds the path, because the path is rarely needed */
-function visitScalars(text: string, told: (path: () => string, scalar: string) => void): void {
+/** @param onScalar receives a function that builds the path, because the path is rarely needed */
+function visitScalars(text: string, onScalar: (path: () => string, scalar: string) => void): void {
   const names: (string | number | undefined)[] = []
   visit(text, {
     open: name => void names.push(name),
     close: () => void names.pop(),
-    scalar: (name, scalar) => told(() => pathOf([...names, name]), scalar)
+    scalar: (name, scalar) => onScalar(() => pathOf([...names, name]), scalar)
   })
 }
 

@@ -13,8 +13,8 @@ export interface Reading {
   /** Newest first; empty if there is no value, or it was deleted or has expired. */
   readonly versions: readonly Sibling[]
   /**
-   * Token of the versions seen; undefined if no replica knows the key. A deleted key has one, too: a put with it follows the
-   * delete.
+   * Context token of the versions seen; undefined if no replica knows the key. A deleted key has one, too, so that a put can
+   * follow the delete.
    */
   readonly context: string | undefined
   /** The ETag with its quotes; undefined if no replica knows the key. */

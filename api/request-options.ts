@@ -28,13 +28,13 @@ export class OptionsReader {
   #any = false
   /** Milliseconds; 0 if the request sets none. */
   timeoutMs = 0
-  /** Seconds; `limits.ttlSecondsMax` for ever; 0 if the request sets none and the bucket decides. */
+  /** Seconds; `limits.ttlSecondsMax` if the value never expires; 0 if the request sets none and the bucket decides. */
   ttlSeconds = 0
 
   /**
    * @param name in lower case, without the door's prefix
    * @param shownAs name as the user wrote it
-   * @returns whether the parameter exists
+   * @returns whether the name is a known option; a fault if its value is invalid
    */
   take(name: string, value: string, shownAs: string): boolean | Fault {
     switch (name) {

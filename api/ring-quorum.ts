@@ -44,6 +44,6 @@ export function partitionsAtRisk(ring: Owned): number {
 /** Progress of founding the cluster; undefined if it is complete, or no number of hosts was set. */
 export function foundingText({ hosts, foundingHosts }: RingView): string | undefined {
   if (foundingHosts === undefined) return undefined
-  const there = hosts.filter(({ standing }) => standing !== 'joining').length
-  return `${there} of the ${foundingHosts} hosts that found this cluster ${there === 1 ? 'has' : 'have'} joined`
+  const joined = hosts.filter(({ standing }) => standing !== 'joining').length
+  return `${joined} of the ${foundingHosts} hosts that found this cluster ${joined === 1 ? 'has' : 'have'} joined`
 }

@@ -131,7 +131,7 @@ class BenchThread implements Receiver {
 
   unreachable(): void {}
 
-  #tell(number: number, correlation: number): void {
+  #sendPut(number: number, correlation: number): void {
     this.#bus.send({
       to: { address: addressOf(this.#data.peer, 'vnode-17'), correlation, incarnation: 3 },
       lane: 'data',
@@ -156,7 +156,7 @@ class BenchThread implements Receiver {
       while (sent - this.#acknowledged < unacknowledgedMax) {
         // One turn of the event loop, with as many messages as a busy thread would send.
         for (let round = 0; round < 512; round += batch) {
-          for (let index = 0; index < batch; index++) this.#tell(sent++, 2)
+          for (let index = 0; index < batch; index++) this.#sendPut(sent++, 2)
           this.#bus.flush()
         }
         await new Promise<void>(resolve => setImmediate(resolve))
@@ -174,8 +174,8 @@ class BenchThread implements Receiver {
       })
     }
     const elapsedMs = performance.now() - start
-    // Fewer than `acknowledgeEvery` messages are left unacknowledged. Fill them up, so that the next run starts from zero.
-    while (sent % acknowledgeEvery !== 0) this.#tell(sent++, 2)
+    // Some messages are left unacknowledged. Pad to a multiple of `acknowledgeEvery`, so that the next run starts from zero.
+    while (sent % acknowledgeEvery !== 0) this.#sendPut(sent++, 2)
     this.#bus.flush()
     while (sent > this.#acknowledged) {
       await new Promise<void>(resolve => {
@@ -203,7 +203,7 @@ class BenchThread implements Receiver {
           return
         }
         startedAt[slot] = now
-        this.#tell(slot, 1)
+        this.#sendPut(slot, 1)
       }
       this.#onAcks = () => {
         if (open > 0) return
@@ -219,7 +219,7 @@ class BenchThread implements Receiver {
       }
       for (let slot = 0; slot < inFlight; slot++) {
         startedAt[slot] = performance.now()
-        this.#tell(slot, 1)
+        this.#sendPut(slot, 1)
       }
       this.#bus.flush()
     })

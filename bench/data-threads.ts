@@ -124,7 +124,7 @@ class WireBus implements Bus {
 
 /**
  * The data threads of three hosts, all in this thread: real coordinators, vnodes, mailboxes and frames, with stores in memory. A
- * client sends requests and counts the replies, and allocates next to nothing. So an operation allocates here what it allocates
+ * client sends requests and counts the replies, and allocates next to nothing. So an operation allocates as much here as
  * on the three real threads together, except for storage.
  */
 export class DataThreads {

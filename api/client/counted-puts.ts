@@ -4,18 +4,18 @@ import type { Acked, Coordinated } from '../../actors/vnode/ack-protocol.ts'
 import { Quorum } from '../../model/quorum.ts'
 
 /**
- * With more requests in flight than this, coordinators count the acknowledgements: three messages per put then cost more than
- * they save.
+ * Once this many requests are in flight, coordinators count the acknowledgements. Three messages per put would then cost more
+ * than they save.
  */
 export const inFlightMax = 8
-/** Before usual times are known, the coordinator is asked for the outcome of a put after this many milliseconds. */
+/** How long to wait before asking the coordinator for the outcome of a put, until the usual time of puts is known. */
 const usualMsAtFirst = 25
 /** The coordinator is asked after this many times the usual time of a put, but no earlier than the minimum. */
 const slowTimes = 4
 const slowMsMin = 50
 /** After this many puts in a row that were stored but whose acknowledgements were lost, the client stops counting for a while. */
 const lossesMax = 3
-/** How long coordinators count the acknowledgements then, in milliseconds. */
+/** How long the client stops counting and leaves it to the coordinators, in milliseconds. */
 const restMs = 10_000
 const slotsMax = 31
 
@@ -40,7 +40,7 @@ export class CountedPut {
     return { kind: 'written', context, strength, answered: this.#answers, epoch, receipt: undefined }
   }
 
-  /** The owner that minted the dot reports how many acknowledgements are needed. Others may arrive earlier. */
+  /** The owner that minted the dot reports how many acknowledgements are needed. Other acknowledgements may arrive first. */
   #begin(ack: Coordinated): void {
     const { needed, asked } = ack
     if (needed < 1 || needed > asked || this.#answers > asked) return
@@ -84,7 +84,7 @@ export class CountedPuts {
     this.#times.record(tookMs)
   }
 
-  /** Records that the coordinator was asked. */
+  /** Records that acknowledgements were late, so the coordinator was asked for the outcome. */
   late(): void {
     this.#times.record(this.slowMs)
   }

@@ -20,7 +20,7 @@ const ownersMax = 8
  */
 type Outcome = 'waiting' | 'agreed' | 'differ' | 'too-few'
 
-/** One get that the client asks the owners itself: the first for the record, further ones for its digest. */
+/** One get that the client sends to the owners itself. It asks the first owner for the record, and the others for its digest. */
 export class DirectRead {
   readonly owners: Coordinator[]
   readonly epoch: string

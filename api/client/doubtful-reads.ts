@@ -12,8 +12,8 @@ interface DoubtfulRead {
 }
 
 /**
- * Remembers reads in which a number may have been rounded, by the context or ETag that a later write returns. A put that replaces
- * such a value is then checked in the same way as `update`.
+ * Remembers reads in which a number may have been rounded, by the context or ETag that a later write sends back. A put that
+ * replaces such a value is then checked in the same way as `update`.
  */
 export class DoubtfulReads {
   readonly #reads = new Map<string, DoubtfulRead>()

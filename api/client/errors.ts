@@ -20,7 +20,7 @@ export class StoreError extends Error {
   get needed(): number | undefined {
     return this.fault.needed
   }
-  /** Replies that it had received when it gave up. */
+  /** Replies that the request had received when it failed. */
   get answered(): number | undefined {
     return this.fault.answered
   }
@@ -44,7 +44,9 @@ export class StoreError extends Error {
   get outcome(): 'refused' | 'indeterminate' | undefined {
     return this.fault.outcome
   }
-  /** For failures that hosts keep: names the request in `carillon slow`, and in logs if it is traced. */
+  /**
+   * Id of the request in `carillon slow`, and in logs if it is traced. Set for failures that hosts keep, and for traced requests.
+   */
   get requestId(): string | undefined {
     return this.fault.requestId
   }

@@ -1,4 +1,4 @@
-/** A range of missing numbers, although later ones have arrived. Both ends are included. */
+/** A range of event numbers that were published but have not arrived. Both ends are included. */
 interface Hole {
   readonly first: number
   readonly last: number
@@ -27,7 +27,7 @@ export interface Counted {
   readonly publisher: string
   readonly host: string
   readonly interruptions: number
-  /** When the latest of them ended, in wall-clock time of this client; undefined if unknown. */
+  /** When the latest interruption ended, in wall-clock time of this client; undefined if unknown. */
   readonly interruptedMs: number | undefined
   /** Number of the bucket's events that it has published; undefined if unknown. */
   readonly count: number | undefined
@@ -109,7 +109,7 @@ export class EventLedger {
     const publisher = count === undefined ? this.#publishers.get(id) : this.#publisherOf(id, count)
     if (publisher === undefined) return
     if (count !== undefined) this.#expect(publisher, count)
-    // Its first report may come after an interruption that this watch has already missed events in.
+    // A publisher's first report may describe an interruption during which this watch already missed events.
     const { interruptions: before } = publisher
     const isNew = before === undefined ? interruptedMs > this.#startMs : interruptions > before
     if (isNew) publisher.wasInterrupted ??= { fromMs: publisher.heardMs }
@@ -146,11 +146,11 @@ export class EventLedger {
     return publisher.isSilent
   }
 
-  /** @param before number of events that it had published when it was first seen */
+  /** @param before number of events that the publisher had sent when it was first seen */
   #publisherOf(id: string, before: number): Publisher {
     const known = this.#publishers.get(id)
     if (known !== undefined) return known
-    // Most of them ended long ago. Afterwards all publishers count as new, so nothing is reported as missing.
+    // Most known publishers ended long ago. Afterwards all publishers count as new, so nothing is reported as missing.
     if (this.#publishers.size >= publishersMax) this.restart(this.#nowMs)
     const isFirst = this.#tick - this.#startTick < firstTicks
     const publisher: Publisher = {
@@ -168,7 +168,7 @@ export class EventLedger {
     return publisher
   }
 
-  /** Marks all missing numbers up to `last`. */
+  /** Records all numbers from the next expected one up to `last` as missing. */
   #expect(publisher: Publisher, last: number): void {
     const { next, holes, heardMs } = publisher
     if (last < next) return

@@ -28,7 +28,7 @@ export interface Found<T> {
   readonly etag: string
   /** Consistency that the reply guarantees. */
   readonly consistency: Strength
-  /** Present if the read asked for one. */
+  /** Present if the read asked for a receipt. */
   readonly receipt: Receipt | undefined
 }
 
@@ -39,7 +39,7 @@ export interface Stored {
   readonly consistency: Strength
   /** Replicas that had acknowledged when the reply was sent. */
   readonly answered: number
-  /** Present if the write asked for one. */
+  /** Present if the write asked for a receipt. */
   readonly receipt: Receipt | undefined
 }
 
@@ -47,7 +47,7 @@ export interface Stored {
 export interface Reading {
   /** Newest first; empty if there is no visible value. */
   readonly versions: readonly Sibling[]
-  /** Deleted keys have one, too. Undefined if no replica knows the key. */
+  /** A deleted key has a context, too. Undefined if no replica knows the key. */
   readonly context: CausalContext | undefined
 }
 

@@ -2,13 +2,13 @@ import { ReplyTimes } from '../../actors/coordinator/reply-times.ts'
 
 /** A host counts as slow after this share of the request's timeout at the latest. */
 const shareMax = 0.25
-/** Otherwise after this many times the usual response time, within these bounds, whatever the timeout is. */
-const usualTimes = 4
+/** A host normally counts as slow after this many times the usual response time, within the bounds below. */
+const slowFactor = 4
 const slowMsMin = 500
 const slowMsMax = 2_000
 const usualMsAtFirst = 25
-/** After this many times the usual time, and at least this long, a write checks whether its host is still up. */
-const lookMsMin = 100
+/** Minimum wait before a write checks whether its host is still up. The wait is normally `slowFactor` times the usual time. */
+const hostCheckMsMin = 100
 
 /**
  * Decides after how long a host counts as slow. That depends on how fast hosts usually answer: if all of them are slow, asking
@@ -24,12 +24,12 @@ export class HedgeDelay {
 
   /** Time after which a write checks whether its host is still up, in milliseconds. */
   get lookMs(): number {
-    return Math.max(usualTimes * this.#times.usualMs, lookMsMin)
+    return Math.max(slowFactor * this.#times.usualMs, hostCheckMsMin)
   }
 
   /** @param waits how many hosts the request has already found slow; each wait is twice as long as the last */
   msFor(timeoutMs: number, waits: number): number {
-    const usualMs = Math.min(Math.max(usualTimes * this.#times.usualMs, slowMsMin), slowMsMax)
+    const usualMs = Math.min(Math.max(slowFactor * this.#times.usualMs, slowMsMin), slowMsMax)
     return Math.min(timeoutMs * shareMax, usualMs * 2 ** waits)
   }
 }

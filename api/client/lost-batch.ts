@@ -6,7 +6,7 @@ import type { Coordinator } from './routes.ts'
 export interface LostBatch {
   /** Requests to an actor of that thread. */
   readonly asks: readonly Request[]
-  /** Gets that ask the owner there, among others. */
+  /** Gets that ask owners directly, one of which is on that thread. */
   readonly direct: readonly Request[]
   /** Requests to its coordinator that certainly had no effect: gets, and writes that were in the batch. */
   readonly lost: readonly Request[]

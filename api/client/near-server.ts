@@ -6,8 +6,8 @@ const loopback = new Set(['127.0.0.1', 'localhost', '[::1]'])
 
 /**
  * Address of a host's own nats-server, according to the ring.
- * @returns undefined if the host is unknown. Also if it names a loopback address, but the client reached the cluster over another
- * one: the address would mean the client's own machine, which must not receive the credentials
+ * @returns undefined if the host is unknown, or if it has a loopback address while the client uses other addresses. That would be
+ * the client's own machine, which must not receive the credentials
  */
 export function nearServerOf(
   view: RingView | undefined,
@@ -18,7 +18,7 @@ export function nearServerOf(
   return url === undefined || url === '' ? undefined : reachable({ url }, settings)
 }
 
-/** An address that the cluster names, with this client's credentials; undefined as above. */
+/** An address that the cluster names, with this client's credentials; undefined if unusable, see `nearServerOf`. */
 export function reachable(
   { url }: LinkAddress,
   { servers, user, password }: Pick<ClientSettings, 'servers' | 'user' | 'password'>

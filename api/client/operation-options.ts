@@ -14,7 +14,7 @@ interface CommonOptions {
   readonly receipt?: boolean | undefined
   /** Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined
-  /** W3C trace context of the caller's span: `00-TRACE-SPAN-FLAGS`. The hosts' spans belong below it. */
+  /** W3C trace context of the caller's span: `00-TRACE-SPAN-FLAGS`. The hosts' spans become its children. */
   readonly traceparent?: string | undefined
 }
 
@@ -76,7 +76,7 @@ const none: QuorumOptions = Object.freeze({})
 /** Checks the options and converts them. @throws {BadRequest} names the option, its value and what was expected */
 export function readQuorum(options: ReadOptions | undefined): QuorumOptions {
   if (options === undefined) return none
-  if (!asksQuorum(options, optionNames.get)) return none
+  if (!setsQuorum(options, optionNames.get)) return none
   return {
     ...commonOf(options),
     replicas: replicasOf('r', options.r, 1),
@@ -87,7 +87,7 @@ export function readQuorum(options: ReadOptions | undefined): QuorumOptions {
 /** @throws {BadRequest} */
 export function writeQuorum(options: WriteOptions | undefined, names: readonly string[]): QuorumOptions {
   if (options === undefined) return none
-  if (!asksQuorum(options, names)) return none
+  if (!setsQuorum(options, names)) return none
   return {
     ...commonOf(options),
     replicas: replicasOf('w', options.w, 1),
@@ -133,13 +133,13 @@ export function wholeNumber(name: string, value: unknown, min: number, max: numb
   return value
 }
 
-/** Options that do not affect the quorum. Most requests have no others, and share one object. */
-const otherNames: readonly string[] = ['context', 'timeoutMs', 'traceparent', 'ifMatch', 'create', 'ttl', 'contentType']
+/** Options that do not affect the quorum. Most requests set only these, and so share the empty `QuorumOptions`. */
+const nonQuorumNames: readonly string[] = ['context', 'timeoutMs', 'traceparent', 'ifMatch', 'create', 'ttl', 'contentType']
 
 /** @throws {BadRequest} names the first unknown option */
-function asksQuorum(options: object, names: readonly string[]): boolean {
+function setsQuorum(options: object, names: readonly string[]): boolean {
   checkNames(options, names)
-  for (const name in options) if (!otherNames.includes(name)) return true
+  for (const name in options) if (!nonQuorumNames.includes(name)) return true
   return false
 }
 

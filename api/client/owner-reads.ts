@@ -33,7 +33,10 @@ export interface OwnerReadsOptions {
   answer(request: Request, answer: Answer): void
 }
 
-/** Gets. Those of one key share a read, which asks the key's owners, or a coordinator if they differ, are slow or down. */
+/**
+ * Runs gets. Gets of the same key share a read, which asks the key's owners. If the owners differ, are slow or are down, the read
+ * goes to a coordinator.
+ */
 export class OwnerReads {
   readonly #options: OwnerReadsOptions
   readonly #direct: DirectReads | undefined
@@ -48,7 +51,7 @@ export class OwnerReads {
   }
 
   begin(request: Request, nowMs: number): void {
-    // A traced get has questions of its own, which carry its trace.
+    // A traced get never shares a read, because its messages have to carry its trace.
     const isAlone = this.#direct === undefined || request.traceparent !== undefined
     if (isAlone || !this.#shared.waits(request)) this.#read(request, nowMs)
     else this.#options.wait(request, Math.min(request.deadlineMs, nowMs + this.#direct.hedgeMs))
@@ -80,7 +83,7 @@ export class OwnerReads {
     this.#options.answer(request, direct.got())
   }
 
-  /** The time to wait has passed. @returns false if the request neither waits for another read nor asks owners */
+  /** The request's wait has expired. @returns false if the request neither waits for another read nor asks owners */
   due(request: Request, nowMs: number): boolean {
     const { direct } = request
     if (request.isWaiting) {

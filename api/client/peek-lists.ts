@@ -6,8 +6,8 @@ import type { Request } from './request.ts'
 import type { Coordinator } from './routes.ts'
 import type { TurnFlush } from './turn-flush.ts'
 
-/** Number of questions for one owner that are sent at once, before the end of the turn. */
-const worthSending = 32
+/** Once a list for one owner has this many questions, it is sent without waiting for the end of the turn. */
+const earlySendSize = 32
 /** Most lists that are remembered until their owner replies. */
 const rememberedMax = 1024
 
@@ -31,7 +31,7 @@ interface PeekListsOptions {
 export class PeekLists {
   readonly #options: PeekListsOptions
   readonly #askCoordinator: (request: Request) => void
-  /** A short list, because the requests of a turn share owners. */
+  /** Lists that are not sent yet. There are few, because the requests of a turn share owners. */
   #open: PeekList[] = []
   readonly #sent = new IdTable<readonly Request[]>()
   readonly #sendAll = (): void => {
@@ -61,7 +61,7 @@ export class PeekLists {
 
   /** Sends long lists early, so that owners can start while the turn continues. Call it between two gets. */
   sendMany(): void {
-    for (const { asked } of this.#open) if (asked.length >= worthSending) return this.#options.flush.now()
+    for (const { asked } of this.#open) if (asked.length >= earlySendSize) return this.#options.flush.now()
   }
 
   /** An owner replied. @param number number of the list */
@@ -88,7 +88,7 @@ export class PeekLists {
       asked,
       replyTo: { ...replyTo, correlation: number } as never
     }
-    // Some lists are never answered. Their gets have long been sent elsewhere.
+    // Some lists are never answered. Their gets were sent elsewhere long ago.
     if (this.#sent.size >= rememberedMax) this.#sent.clear()
     this.#sent.set(number, requests)
     if (!bus.send({ to: owner.to, lane: 'data', budgetMs: timeoutMs, traceparent: undefined, message })) this.lost(number)

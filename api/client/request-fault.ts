@@ -24,8 +24,8 @@ function faultOf(request: Request, code: Code, why: string, outcome: 'refused' |
 }
 
 /**
- * For a conditional write that was sent again and found the key changed. Its first attempt was only presumed lost, so the change
- * may be its own.
+ * Marks the fault as indeterminate if a resent conditional write found the key changed. The first attempt was only presumed lost,
+ * so it may have caused the change.
  */
 export function ownDoubt(request: Request, why: Fault): Fault {
   const isCondition = why.code === 'precondition_failed' || why.code === 'key_exists'
@@ -33,7 +33,7 @@ export function ownDoubt(request: Request, why: Fault): Fault {
   return { ...why, detail: `${why.detail}; this may be the write itself, which was sent twice`, outcome: 'indeterminate' }
 }
 
-/** Names the request in its error, if hosts know it: they keep failures of this kind, or it is traced. */
+/** Adds the request's id to its error if hosts can look it up: they keep failures of this kind, or the request is traced. */
 export function identifyFailure({ message, to, traceparent }: Request, error: Error): void {
   if (!(error instanceof StoreError) || to !== undefined || error.requestId !== undefined) return
   if (isTrouble(error.code) || traceparent !== undefined)

@@ -76,8 +76,8 @@ export class Request extends Waiting {
   }
 
   /**
-   * Gives another attempt a new number. For a write, a coordinator would take a known number for a duplicate of the same message.
-   * For a get, late answers from owners to the old number are ignored.
+   * Gives the next attempt a new number. A coordinator would treat a write with a known number as a duplicate. For a get, late
+   * answers from owners to the old number are ignored.
    */
   renumber(correlation: number): void {
     const request = this.message as StoreRequest

@@ -2,14 +2,14 @@ import type { Fault, FaultCode } from '../../model/fault.ts'
 
 /** Most attempts of a request that certainly had no effect. */
 export const setbacksMax = 4
-/** How many of them may be refusals by a coordinator: more requests do not help an overloaded host. */
+/** How many of those attempts may be refusals by a coordinator: more requests do not help an overloaded host. */
 export const refusalsMax = 2
 export const troublesOfOneHost: readonly FaultCode[] = ['storage_full', 'storage_failed', 'corrupt_record']
 /** First delay before a retry. It doubles each time, and is randomised between half and all of it. */
 const retryDelayMs = 8
 /**
- * Most further coordinators that a get asks because earlier ones are slow. Each wait is twice as long as the last, so 60 s allow
- * for no more.
+ * Most extra coordinators that a get asks because earlier ones are slow. Each wait is twice as long as the last, so no more fit
+ * into 60 s.
  */
 export const hedgesMax = 7
 /**

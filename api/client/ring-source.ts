@@ -5,12 +5,9 @@ import { limits } from '../../model/limits.ts'
 import type { Cancellable, Clock } from '../../runtime/clock.ts'
 import { errorOf, type StoreError } from './errors.ts'
 
-/**
- * Interval at which the ring is refreshed without a reason. It is shorter while a host cannot be reached, so that its return is
- * noticed.
- */
-const calmIntervalMs = 15_000
-const alertIntervalMs = 1_000
+/** Interval of routine refreshes of the ring. It is shorter while a host cannot be reached, so that its return is noticed. */
+const routineIntervalMs = 15_000
+const degradedIntervalMs = 1_000
 const retryMsMin = 50
 const retryMsMax = 1_000
 
@@ -51,18 +48,18 @@ function noRing(why: string): StoreError {
 export class RingSource {
   readonly #clock: Clock
   readonly #ask: () => Promise<RingView>
-  readonly #learnt: (view: RingView) => void
+  readonly #onChanged: (view: RingView) => void
   #view: RingView | undefined = undefined
   #asking: Promise<void> | undefined = undefined
   #failures = 0
   #timer: Cancellable | undefined = undefined
   #closed = false
 
-  /** @param learnt called with each ring that differs from the previous one */
-  constructor(clock: Clock, ask: () => Promise<RingView>, learnt: (view: RingView) => void) {
+  /** @param onChanged called with each ring that differs from the previous one */
+  constructor(clock: Clock, ask: () => Promise<RingView>, onChanged: (view: RingView) => void) {
     this.#clock = clock
     this.#ask = ask
-    this.#learnt = learnt
+    this.#onChanged = onChanged
   }
 
   /**
@@ -89,7 +86,7 @@ export class RingSource {
       const known = this.#view
       this.#view = view
       if (known === undefined || known.epoch !== view.epoch || known.revision !== view.revision || view.revision === undefined)
-        this.#learnt(view)
+        this.#onChanged(view)
     } catch (error) {
       this.#failures += 1
       throw error
@@ -101,6 +98,6 @@ export class RingSource {
 
   #intervalMs(): number {
     if (this.#failures > 0) return Math.min(retryMsMin * 2 ** (this.#failures - 1), retryMsMax)
-    return this.#view?.hosts.every(host => isReachable(host)) === true ? calmIntervalMs : alertIntervalMs
+    return this.#view?.hosts.every(host => isReachable(host)) === true ? routineIntervalMs : degradedIntervalMs
   }
 }

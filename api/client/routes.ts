@@ -9,7 +9,7 @@ const penaltyMsMax = 8_000
 const lastAnswersMs = 2_000
 
 /**
- * How many requests of one turn go to the same host although others could take them. Higher: fewer, fuller batches and less CPU
+ * Most requests of one turn that go to the same host when others could take them. Higher: fewer, fuller batches and less CPU
  * per request. Lower: bursts are spread over the hosts.
  */
 const togetherMax = 128
@@ -25,7 +25,7 @@ export class Coordinator {
   isDown: boolean
   /** When the broker last reported that nothing listens there. */
   goneMs = Number.NEGATIVE_INFINITY
-  /** Whether its host has had all its data for a while, by the ring. */
+  /** Whether the ring shows that its host has had all its data for a while. */
   isSettled: boolean
   /** Number of the latest flush that carries a message for it. */
   lastFlush = 0
@@ -37,12 +37,12 @@ export class Coordinator {
   takesLists = false
   /** When it was last sent a message that makes the broker report whether it listens. */
   lookedMs = Number.NEGATIVE_INFINITY
-  /** 0: in good standing. */
+  /** Time until which requests avoid it; 0 if it is in good standing. */
   avoidedUntilMs = 0
   #penaltyMs = penaltyMsMin
-  /** Its answers do not call others back. */
+  /** Whether its thread is about to end. If so, an answer from it does not lift the penalty. */
   #isEnding = false
-  /** When a request first found the host down; undefined: it is not. */
+  /** When a request first found the host down; undefined if the host is not down. */
   #foundDownMs: number | undefined
 
   constructor(host: HostView, partition: number) {
@@ -54,7 +54,7 @@ export class Coordinator {
     this.isSettled = !host.isBack && !host.isReplaced
   }
 
-  /** Counts what leaves with that flush. @param requests infinite: no further request is to join it */
+  /** Counts the requests sent to it with that flush. @param requests infinity marks the batch as full */
   leaves(flush: number, requests = 1): void {
     if (flush !== this.lastFlush) {
       this.lastFlush = flush
@@ -91,8 +91,8 @@ export class Coordinator {
   }
 
   /**
-   * Whether a request sent at `sentMs` will get no answer. A host that stops in order first reports that it is down, then answers
-   * what it has in flight.
+   * Whether a request sent at `sentMs` will get no answer. A host that stops cleanly first reports that it is down, then answers
+   * its requests in flight.
    */
   hasLost(sentMs: number, nowMs: number): boolean {
     this.#foundDownMs = this.isDown ? (this.#foundDownMs ?? nowMs) : undefined
@@ -115,7 +115,7 @@ function isDown({ state }: HostView): boolean {
   return state === 'down' || state === 'left' || state === 'removed'
 }
 
-/** Which coordinator to ask for a partition, by one view of the ring. */
+/** Chooses the coordinator for a partition, according to one view of the ring. */
 export class Routes {
   readonly view: RingView
   readonly #coordinators: Map<ThreadAddress, Coordinator>
@@ -124,8 +124,8 @@ export class Routes {
   #turn = 0
 
   /**
-   * @param before the routes by an earlier view: what is known of its coordinators is kept
-   * @param preferredHost asked wherever it is an owner
+   * @param before the routes of an earlier view: what is known of its coordinators is kept
+   * @param preferredHost host that is asked first for the partitions that it owns
    */
   constructor(view: RingView, before: Routes | undefined, preferredHost: string | undefined) {
     this.view = view
@@ -153,7 +153,7 @@ export class Routes {
   }
 
   /**
-   * @param inOrder the first owner that can be asked; else the owners take turns
+   * @param inOrder true: pick the first owner that can be asked; false: the owners take turns
    * @param failed the coordinator that failed this request: asked again only if there is no other
    * @param flush number of the next flush: hosts that get a batch with it are preferred
    * @returns an owner in good standing; else any reachable owner, then any reachable host; undefined if there is none

@@ -18,7 +18,7 @@ export interface ServerCredentials {
 const pingIntervalMs = 5_000
 const pingsUnansweredMax = 2
 /** Number of successive checks without an answer after which a connection is closed. */
-const looksUnansweredMax = 3
+const checksUnansweredMax = 3
 
 /** Why a connection ended. */
 export type ConnectionEnd = 'connection-lost' | 'server-silent'
@@ -43,7 +43,7 @@ export class ServerConnection {
       this.#silence.stop()
       return this.#isSilent ? 'server-silent' : 'connection-lost'
     })
-    this.leaving = new Promise(resolve => void this.#follow(resolve))
+    this.leaving = new Promise(resolve => void this.#watchForShutdown(resolve))
   }
 
   /** @throws {Error} no server answers in time, or it refuses the credentials */
@@ -128,7 +128,7 @@ export class ServerConnection {
    */
   look(): boolean {
     const answers = this.#unanswered === 0
-    if (this.#unanswered >= looksUnansweredMax) this.#giveUp()
+    if (this.#unanswered >= checksUnansweredMax) this.#giveUp()
     else {
       this.#unanswered += 1
       this.flush().catch(() => {
@@ -154,7 +154,7 @@ export class ServerConnection {
     await this.#nc.drain().catch(() => this.close())
   }
 
-  async #follow(leaving: () => void): Promise<void> {
+  async #watchForShutdown(leaving: () => void): Promise<void> {
     for await (const { type } of this.#nc.status()) if (type === 'ldm') leaving()
   }
 }

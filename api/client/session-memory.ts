@@ -3,7 +3,7 @@ import type { Key } from '../../model/key.ts'
 import { KeyQueue } from './key-queue.ts'
 
 /**
- * Default and highest number of keys that a session remembers. Beyond it, keys that have not been used for long are forgotten.
+ * Default and highest number of keys that a session remembers. Beyond it, keys that were not used recently are forgotten.
  */
 export const sessionKeysDefault = 10_000
 export const sessionKeysMax = 10_000_000
@@ -40,7 +40,7 @@ export class SessionMemory {
     return seen.context
   }
 
-  /** Records a write by the context after it. */
+  /** Records the context that a write returned. */
   remember(key: Key, context: CausalContext): void {
     const seen = this.#keys.get(key)
     if (seen !== undefined) {

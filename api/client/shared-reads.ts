@@ -25,9 +25,9 @@ interface SharedRead<R> {
 }
 
 /**
- * Lets reads of one key share the queries to its owners. A read that arrives while some are in flight waits for the next one, and
- * never joins one that has started. So every write acknowledged before a read arrived is visible to the query that serves it. The
- * argument is in docs/decisions/0015-hot-keys.md.
+ * Lets reads of one key share the queries to its owners. A read that arrives while `runningMax` queries are in flight waits for
+ * the next query, and never joins one that has started. So every write acknowledged before a read arrived is visible to the query
+ * that serves it. The argument is in docs/decisions/0015-hot-keys.md.
  */
 export class SharedReads<R extends SharedRead<R>> {
   readonly #keys = new Map<Key, KeyReads<R>>()
@@ -55,7 +55,8 @@ export class SharedReads<R extends SharedRead<R>> {
   }
 
   /**
-   * @returns the read that serves all waiting ones, as its `followers`: the one with the most time left; undefined if none waits
+   * Picks the waiting read with the most time left, and makes the others its `followers`.
+   * @returns that read; undefined if none is waiting
    */
   next(reads: KeyReads<R>): R | undefined {
     const { waiting } = reads

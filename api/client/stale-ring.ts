@@ -4,19 +4,19 @@ const intervalMsMax = 5_000
 
 /** Reports that the ring may be outdated, at a limited rate. */
 export class StaleRing {
-  readonly #tell: (() => void) | undefined
-  #toldAtMs = Number.NEGATIVE_INFINITY
+  readonly #onStale: (() => void) | undefined
+  #reportedAtMs = Number.NEGATIVE_INFINITY
   #intervalMs = 0
 
-  constructor(tell: (() => void) | undefined) {
-    this.#tell = tell
+  constructor(onStale: (() => void) | undefined) {
+    this.#onStale = onStale
   }
 
   doubted(nowMs: number): void {
-    if (this.#tell === undefined || nowMs - this.#toldAtMs < this.#intervalMs) return
-    this.#toldAtMs = nowMs
+    if (this.#onStale === undefined || nowMs - this.#reportedAtMs < this.#intervalMs) return
+    this.#reportedAtMs = nowMs
     this.#intervalMs = Math.min(Math.max(this.#intervalMs * 2, intervalMsMin), intervalMsMax)
-    this.#tell()
+    this.#onStale()
   }
 
   /** The ring has changed. */

@@ -12,8 +12,8 @@ const pauseMsMin = 50
 const pauseMsSpread = 100
 /** When a server freezes, all its clients leave it at once. Each waits for a random part of this time. */
 const spreadMs = 200
-/** Time until all servers know of a subscription at another one. */
-const knownMs = 250
+/** Time for a new subscription to reach all servers. */
+const propagationMs = 250
 /** Time for a server that the client leaves to deliver its remaining messages. */
 const lingerMs = 500
 /** Most announced shutdowns that are remembered. */
@@ -128,11 +128,11 @@ export class StandingConnection {
   /** @returns false if the server stopped or fell silent meanwhile */
   async #moveTo(next: ServerConnection): Promise<boolean> {
     this.#options.opened(next)
-    const isHeard = await Promise.race([next.flush().then(() => true), wait(answerMsMax).then(() => false)]).catch(() => false)
-    if (!isHeard || this.#isClosed) return false
+    const isFlushed = await Promise.race([next.flush().then(() => true), wait(answerMsMax).then(() => false)]).catch(() => false)
+    if (!isFlushed || this.#isClosed) return false
     // Requests can already use the new connection.
     if (this.#current === undefined) this.#use(next)
-    await wait(knownMs)
+    await wait(propagationMs)
     const before = this.#current === next ? undefined : this.#current
     if (!next.isOpen || this.#isClosed) {
       this.#use(before)
@@ -163,8 +163,8 @@ export class StandingConnection {
       const server = await firstToGreet(wanted)
       if (server === undefined) return undefined
       wanted = wanted.filter(each => each !== server)
-      // Servers that were given together may replace each other. The server of any other host is only accepted under its own
-      // name.
+      // A configured server may present a certificate for any of the configured names. Any other server is only accepted under
+      // its own name.
       const names = servers.includes(server) ? servers.flatMap(each => hostnameOf(each) ?? []) : []
       const shown = { ...credentials, tls: tls && { ...tls, names } }
       const found = await ServerConnection.open([server], shown, answerMsMax).catch(() => undefined)

@@ -63,7 +63,7 @@ export interface StoreCoreOptions {
 
 export type PutOf = Omit<PutRequest, 'kind' | 'options' | 'hops' | 'replyTo'>
 export type DeleteOf = Omit<DeleteRequest, 'kind' | 'options' | 'hops' | 'replyTo'>
-/** Requests on keys, by one of the ways to send them. */
+/** Operations on keys, sent by the core directly or through a session. */
 export type KeyStore = Pick<StoreCore, 'get' | 'put' | 'delete' | 'view'>
 /** Each member of a union without its `replyTo`. */
 export type WithoutReplyTo<M> = M extends unknown ? Omit<M, 'replyTo'> : never
@@ -116,7 +116,7 @@ export class StoreCore implements Receiver {
     this.#preferredHost = options.preferredHost
     this.#beginSpan = options.beginSpan
     this.#self = addressOf(bus.thread, 'store')
-    // After a restart, a host's door has the same address. This number distinguishes replies to the previous one.
+    // After a restart, a host's door has the same address. This number tells replies to the old door from new ones.
     this.#incarnation = 1 + Math.floor(options.random() * (incarnations - 1))
     this.#stale = new StaleRing(options.onStale === undefined ? undefined : () => options.onStale?.())
     this.#attempts = new Attempts({
@@ -166,7 +166,7 @@ export class StoreCore implements Receiver {
   }
 
   /**
-   * @param put a bus that encodes at once reads its `value` before this returns; still, do not change it until the reply
+   * @param put do not change its `value` until the reply, even though a bus may encode it before this returns
    * @throws {StoreError} its `outcome` says whether the write may have been stored
    */
   put(put: PutOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
@@ -208,7 +208,7 @@ export class StoreCore implements Receiver {
   /**
    * Asks any actor, once. `replyTo` is added here.
    * @returns its single reply; rejects if that is `refused`
-   * @throws {StoreError} `Unavailable` if nothing listens at that thread, among others
+   * @throws {StoreError} for example `Unavailable` if nothing listens at that thread
    */
   ask<R extends Message = Message>(to: Ref<never>, message: { readonly kind: string }, timeoutMs: number): Promise<R> {
     const refusal = this.#refusal()

@@ -50,7 +50,7 @@ export interface StoreSettings {
 export interface SessionOptions {
   /** Number of keys that the session remembers; default 10,000. */
   readonly keysMax?: number | undefined
-  /** Continues the session with this token, of any client at any door. */
+  /** Token of a session to continue. It may come from any client at any door. */
   readonly token?: string | undefined
 }
 
@@ -67,7 +67,9 @@ export interface Session {
 
 /** Buckets through which one client sees its own writes, and never older values than before. Created by `Store.session`. */
 export interface ClientSession extends Session {
-  /** Stands for what the session has written and read so far: at most 128 characters, for another client that continues it. */
+  /**
+   * Summary of what the session has written and read, in at most 128 characters. Another client can continue the session with it.
+   */
   readonly token: string
 }
 
@@ -118,7 +120,7 @@ export class Store implements Session {
     checkNames(options, ['keysMax', 'token'])
     const keysMax =
       options.keysMax === undefined ? sessionKeysDefault : wholeNumber('keysMax', options.keysMax, 1, sessionKeysMax)
-    const seen = sessionGiven(options.token)
+    const seen = sessionFromToken(options.token)
     const { nowMs, pause } = this.#forBuckets
     const store = new SessionStore(this.#ports.core, seen, { isCoordinated: false, keysMax, nowMs, pause })
     const ports = { ...this.#forBuckets, core: store }
@@ -134,8 +136,8 @@ export class Store implements Session {
   /**
    * Registers a merge function. Reads in buckets whose property `merge` has this name then return its result instead of concurrent
    * values, and write it back.
-   * @param merge gets the values, newest first, and returns one. With the URL of a module whose default export is such a function, it
-   * runs in a thread of its own, and is ended if it takes too long
+   * @param merge gets the values, newest first, and returns one. It may also be the URL of a module whose default export is such
+   * a function. The function then runs in its own thread, and is stopped if it takes too long
    * @throws {BadRequest} an argument or option is not valid
    */
   resolver<T>(name: string, merge: MergeSource<T>, options: ResolverOptions = {}): void {
@@ -194,7 +196,7 @@ export class Store implements Session {
   }
 }
 
-function sessionGiven(token: unknown): SeenSession {
+function sessionFromToken(token: unknown): SeenSession {
   const session = new SeenSession(true)
   if (token === undefined) return session
   if (typeof token !== 'string' || !isSessionToken(token)) throw bad('token', token, 'the token of a session')

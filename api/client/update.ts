@@ -26,7 +26,7 @@ export const updateAttemptsDefault = 64
 export const updateAttemptsMax = 1_000
 const pauseMsMax = 2_000
 /** Longest pause as a multiple of the time of an attempt. It is enough for a hundred clients that change one key continuously. */
-const pauseTimes = 128
+const pauseFactorMax = 128
 
 /** Access to the key for `update`. */
 export interface UpdatedKey<T> {
@@ -43,7 +43,7 @@ export interface UpdatedKey<T> {
 
 export type Change<T> = (value: T | undefined) => T | undefined | Promise<T | undefined>
 
-const asUsual: QuorumOptions = Object.freeze({})
+const defaultQuorum: QuorumOptions = Object.freeze({})
 /**
  * Asking for a receipt makes a coordinator handle the read. It merges the replicas, repairs stale ones, and applies the bucket's
  * resolver.
@@ -65,7 +65,7 @@ export async function update<T>(
 ): Promise<Updated<T> | undefined> {
   for (let attempts = 1; ; attempts += 1) {
     const startedMs = key.nowMs()
-    let { got, reading } = await key.read(attempts === 1 ? asUsual : byCoordinator)
+    let { got, reading } = await key.read(attempts === 1 ? defaultQuorum : byCoordinator)
     if (reading.versions.length > 1 && attempts === 1) ({ got, reading } = await key.read(byCoordinator))
     const isNew = reading.versions.length === 0
     const value = await change(isNew ? undefined : await oneOf(key, reading, merge))
@@ -81,16 +81,16 @@ export async function update<T>(
 }
 
 /**
- * Each lost attempt first doubles the longest pause, which adapts it to the number of writers. Later the pause shrinks again, so
- * that the writer that has lost most often gets its turn soonest.
+ * At first, each lost attempt doubles the longest pause, which adapts it to the number of writers. Later the pause shrinks again,
+ * so that the writer that has lost most often gets its turn soonest.
  */
 function pauseMsOf(attempts: number, tookMs: number): number {
-  return Math.min(tookMs * Math.min(2 ** attempts, pauseTimes / attempts), pauseMsMax)
+  return Math.min(tookMs * Math.min(2 ** attempts, pauseFactorMax / attempts), pauseMsMax)
 }
 
 /**
- * Equal values are not merged silently: two writers that each changed 5 to 6 on two sides of a partition leave 6 and 6, but the
- * count is 7.
+ * Equal values are not merged silently: two writers that each changed 5 to 6 on two sides of a network split leave 6 and 6,
+ * but the count is 7.
  * @throws {TooManySiblings}
  */
 async function oneOf<T>(key: UpdatedKey<T>, reading: Reading, given: UpdateOptions<T>['merge']): Promise<T> {

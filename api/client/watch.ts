@@ -13,10 +13,13 @@ export interface StoreEvent {
 }
 
 /**
- * Why events may be missing. `connection-lost`: the client's connection was closed. `server-silent`: it was open, but its server
- * did not answer. `events-lost`: events of `hosts` did not arrive. `host-interrupted`: `hosts` had lost their own connection; a
- * write that ended as indeterminate meanwhile may be stored without an event. `host-silent`: `hosts`, which publish events, do
- * not answer; reported once, when that begins.
+ * Why events may be missing:
+ * - `connection-lost`: the client's connection was closed.
+ * - `server-silent`: the connection was open, but its server did not answer.
+ * - `events-lost`: events of `hosts` did not arrive.
+ * - `host-interrupted`: `hosts` had lost their own connection. A write that ended as indeterminate meanwhile may be stored
+ * without an event.
+ * - `host-silent`: `hosts`, which publish events, do not answer. Reported once, when the silence begins.
  */
 export type GapReason = 'connection-lost' | 'server-silent' | 'events-lost' | 'host-interrupted' | 'host-silent'
 
@@ -56,15 +59,15 @@ export interface NumberedEvent {
  * @returns undefined if it is not an event, or of a kind that only a later version knows
  */
 export function eventOf(data: Uint8Array): NumberedEvent | undefined {
-  let told: Readonly<Record<string, unknown>>
+  let parsed: Readonly<Record<string, unknown>>
   try {
-    told = JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString('utf8')) as Readonly<
+    parsed = JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString('utf8')) as Readonly<
       Record<string, unknown>
     >
   } catch {
     return undefined
   }
-  const { bucket, key, key_base64: encoded, publisher, number, ...fields } = told ?? {}
+  const { bucket, key, key_base64: encoded, publisher, number, ...fields } = parsed ?? {}
   const { op, content_type: contentType, context } = fields
   if (typeof bucket !== 'string' || (op !== 'put' && op !== 'delete')) return undefined
   const shownKey =

@@ -12,7 +12,7 @@ import { eventOf, type GapReason, type NumberedEvent, type StoreEvent, type Watc
 const tickMs = 1_000
 /** Most buckets in one request to the publishers. */
 const bucketsAskedMax = 64
-/** Most events of earlier versions that a watch remembers to detect duplicates. */
+/** Most unnumbered events, published by earlier releases, that a watch remembers to detect duplicates. */
 const unnumberedMax = 10_000
 
 interface Watch {
@@ -29,7 +29,7 @@ interface Watch {
 
 export interface WatchesOptions {
   readonly cluster: string
-  /** The user of the cluster that the client is; undefined for others. */
+  /** The user as whom the client connects; undefined if it does not connect as a user. */
   readonly user?: string | undefined
   /** The current connection, and whether messages may be missing on it. */
   readonly place: () => { readonly current: ServerConnection | undefined; readonly isInterrupted: boolean }
@@ -50,7 +50,7 @@ export class Watches {
   readonly #connections = new Set<ServerConnection>()
   /** Subject for the replies of publishers. An additional token distinguishes requests. */
   readonly #inbox: string
-  readonly #hearsAnswers = new WeakSet<ServerConnection>()
+  readonly #subscribedToReplies = new WeakSet<ServerConnection>()
   #timer: NodeJS.Timeout | undefined = undefined
 
   constructor(options: WatchesOptions) {
@@ -91,7 +91,7 @@ export class Watches {
     const nowMs = Date.now()
     for (const watch of [...this.#watches]) {
       watch.ledger.restart(nowMs)
-      tell(watch, fromMs, nowMs, why, [])
+      reportGap(watch, fromMs, nowMs, why, [])
     }
     this.#askCounts()
   }
@@ -111,7 +111,7 @@ export class Watches {
   #listen(watches: readonly Watch[], connection: ServerConnection): void {
     if (watches.length === 0) return
     // A publisher announces its end only once, possibly before this connection has asked it.
-    this.#hearAnswers(connection)
+    this.#subscribeToReplies(connection)
     for (const watch of watches) {
       const subjects = eventSubscriptions(this.#options.cluster, watch.bucket)
       watch.subscriptions.set(
@@ -119,8 +119,8 @@ export class Watches {
         subjects.map(subject =>
           connection.subscribe(subject, (error, message) => {
             if (error !== null) return watch.queue.end(this.#options.errorOf(error, subject))
-            const told = eventOf(message.data)
-            if (told !== undefined && isNew(watch, told)) watch.queue.push(told.event)
+            const numbered = eventOf(message.data)
+            if (numbered !== undefined && isNew(watch, numbered)) watch.queue.push(numbered.event)
           })
         )
       )
@@ -144,7 +144,7 @@ export class Watches {
     const nowMs = Date.now()
     for (const watch of [...this.#watches]) {
       const missing = watch.ledger.tick(nowMs)
-      if (missing !== undefined) tell(watch, missing.fromMs, nowMs, missing.why, missing.hosts)
+      if (missing !== undefined) reportGap(watch, missing.fromMs, nowMs, missing.why, missing.hosts)
     }
     this.#askCounts()
   }
@@ -154,7 +154,7 @@ export class Watches {
     const { current } = this.#options.place()
     const buckets = new Set([...this.#watches].flatMap(({ bucket, options }) => (options.onGap === undefined ? [] : [bucket])))
     if (current === undefined || !current.isOpen || buckets.size === 0) return
-    this.#hearAnswers(current)
+    this.#subscribeToReplies(current)
     const names = [...buckets]
     for (let at = 0; at < names.length; at += bucketsAskedMax) {
       const question = Buffer.from(JSON.stringify({ buckets: names.slice(at, at + bucketsAskedMax) }))
@@ -162,9 +162,9 @@ export class Watches {
     }
   }
 
-  #hearAnswers(connection: ServerConnection): void {
-    if (this.#hearsAnswers.has(connection)) return
-    this.#hearsAnswers.add(connection)
+  #subscribeToReplies(connection: ServerConnection): void {
+    if (this.#subscribedToReplies.has(connection)) return
+    this.#subscribedToReplies.add(connection)
     connection.subscribe(`${this.#inbox}.*`, (error, message) => {
       if (error === null) this.#counted(message)
     })
@@ -205,7 +205,13 @@ function isNew({ ledger, unnumbered }: Watch, { event, publisher, number }: Numb
   return true
 }
 
-function tell({ bucket, options, readyMs }: Watch, fromMs: number, toMs: number, why: GapReason, hosts: readonly string[]): void {
+function reportGap(
+  { bucket, options, readyMs }: Watch,
+  fromMs: number,
+  toMs: number,
+  why: GapReason,
+  hosts: readonly string[]
+): void {
   const { onGap } = options
   if (readyMs === undefined || onGap === undefined) return
   const from = new Date(Math.min(Math.max(fromMs, readyMs), toMs))
@@ -216,10 +222,10 @@ function tell({ bucket, options, readyMs }: Watch, fromMs: number, toMs: number,
 function countsOf(data: Uint8Array): EventCounts | undefined {
   if (data.length === 0) return undefined
   try {
-    const said = JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString('utf8')) as Readonly<
+    const parsed = JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString('utf8')) as Readonly<
       Record<string, unknown>
     >
-    const { publisher, host, interruptions, interrupted_ms_ago: interruptedMsAgo, buckets, ended } = said
+    const { publisher, host, interruptions, interrupted_ms_ago: interruptedMsAgo, buckets, ended } = parsed
     if (typeof publisher !== 'string' || typeof host !== 'string' || typeof buckets !== 'object' || buckets === null)
       return undefined
     return {

@@ -11,20 +11,20 @@ const methods: readonly HTTPMethods[] = ['GET', 'HEAD', 'POST', 'PUT', 'DELETE',
 export function methodsOf(app: FastifyInstance): () => void {
   const known = new Map<string, Set<string>>()
   app.addHook('onRoute', route => {
-    let of = known.get(route.url)
-    if (of === undefined) known.set(route.url, (of = new Set()))
+    let allowed = known.get(route.url)
+    if (allowed === undefined) known.set(route.url, (allowed = new Set()))
     for (const method of [route.method].flat()) {
-      of.add(method)
+      allowed.add(method)
       // Fastify adds HEAD itself, but only after this hook.
-      if (method === 'GET' && route.exposeHeadRoute !== false) of.add('HEAD')
+      if (method === 'GET' && route.exposeHeadRoute !== false) allowed.add('HEAD')
     }
   })
   return () => {
-    for (const [url, of] of [...known]) {
+    for (const [url, allowed] of [...known]) {
       if (url.includes('*')) continue
-      const others = methods.filter(method => !of.has(method))
+      const others = methods.filter(method => !allowed.has(method))
       if (others.length === 0) continue
-      const allow = [...of].sort().join(', ')
+      const allow = [...allowed].sort().join(', ')
       app.route({
         method: [...others],
         url,

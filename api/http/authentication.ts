@@ -35,8 +35,8 @@ export function declareNeeds(app: FastifyInstance): void {
 }
 
 /**
- * Checks who sends a request and whether they may, before anything else, even for paths that do not exist.
- * @param cluster its name, by which certificates name it
+ * Authenticates and authorizes each request before anything else, even for paths that do not exist.
+ * @param cluster name of the cluster, as it appears in certificates
  * @param refused is called for each refusal, with the access of the user if there is one
  */
 export function requireAccess(
@@ -74,7 +74,10 @@ function isOpen(request: IncomingMessage): boolean {
 
 export { missing as credentialsMissing }
 
-/** The bucket in the path, and the prefix in the query. One that is given twice counts as none, which needs the whole bucket. */
+/**
+ * The bucket in the path, and the prefix in the query. A prefix that is given twice counts as none, so the user needs access to
+ * the whole bucket.
+ */
 function namedIn({ params, query }: FastifyRequest): Named {
   const { bucket } = (params ?? {}) as Readonly<Record<string, unknown>>
   const { prefix, encoding } = (query ?? {}) as Readonly<Record<string, unknown>>
@@ -92,7 +95,7 @@ class UserConnections {
     })
   }
 
-  /** A connection may carry requests of several users, as behind a proxy. It ends as soon as one of them may not go on. */
+  /** Behind a proxy, one connection may carry requests of several users. It is closed when any of them is removed or changed. */
   add(socket: Socket, access: Access): void {
     const seen = this.#open.get(socket)
     if (seen !== undefined) return void seen.add(access)

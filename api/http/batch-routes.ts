@@ -40,7 +40,7 @@ export function batchRoutes(app: FastifyInstance, door: Door): void {
       // All operations belong to the same session.
       const store = storeFor(levels.put, door.core)
       const batch = { door, store, levels, terms, results, url: request.url }
-      await Promise.all(operations.map((text, index) => carryOut(batch, text, index)))
+      await Promise.all(operations.map((text, index) => runOperation(batch, text, index)))
       tellSession(reply, levels.put, door.core)
       return reply.header('content-type', 'application/json; charset=utf-8').send(results.toString())
     }
@@ -76,7 +76,7 @@ interface Batch {
   readonly url: string
 }
 
-async function carryOut({ door, store, levels, terms, results, url }: Batch, text: string, index: number): Promise<void> {
+async function runOperation({ door, store, levels, terms, results, url }: Batch, text: string, index: number): Promise<void> {
   const operation = batchOperationOf(text, terms)
   if (isFault(operation)) return addFault(results, index, operation)
   const { kind, key } = operation.action

@@ -25,10 +25,10 @@ export function clusterRoutes(app: FastifyInstance, door: Door): void {
 function probeRoutes(app: FastifyInstance, { admin, readiness }: Door): void {
   app.get<{ Querystring: { ready?: string } }>('/healthz', { schema: describeCluster.healthz }, (request, reply) => {
     // For probes without a token: the reply only says whether the host is ready, not what is missing.
-    const isWell = request.query.ready === undefined || readiness().serves
-    const status = request.query.ready === undefined ? 'alive' : isWell ? 'ready' : 'not ready'
+    const isOk = request.query.ready === undefined || readiness().serves
+    const status = request.query.ready === undefined ? 'alive' : isOk ? 'ready' : 'not ready'
     return reply
-      .code(isWell ? 200 : 503)
+      .code(isOk ? 200 : 503)
       .header('content-type', json)
       .send(JSON.stringify({ status }))
   })
@@ -107,26 +107,26 @@ function viewRoutes(app: FastifyInstance, { admin }: Door): void {
   )
 }
 
-/** `leave` and `removal` can be asked about (GET), begun (POST) and taken back (DELETE). */
+/** `leave` and `removal` can be queried (GET), started (POST) and cancelled (DELETE). */
 function changeRoutes(app: FastifyInstance, { admin }: Door): void {
   for (const change of ['leave', 'removal'] as const) {
     const path = `/api/v1/hosts/:host/${change}`
     const describe = describeCluster[change]
-    const told = async (request: { readonly params: { readonly host: string } }, order: ChangeOrder): Promise<string> => {
+    const runOrder = async (request: { readonly params: { readonly host: string } }, order: ChangeOrder): Promise<string> => {
       const { host } = request.params
       return JSON.stringify(await (change === 'leave' ? admin.leave(host, order) : admin.remove(host, order)))
     }
     app.get<HostNamed>(path, { schema: describe.tell }, async (request, reply) =>
-      reply.header('content-type', json).send(await told(request, 'tell'))
+      reply.header('content-type', json).send(await runOrder(request, 'tell'))
     )
     app.post<HostNamed>(path, { schema: describe.begin }, async (request, reply) =>
       reply
         .code(202)
         .header('content-type', json)
-        .send(await told(request, 'begin'))
+        .send(await runOrder(request, 'begin'))
     )
     app.delete<HostNamed>(path, { schema: describe.giveUp }, async (request, reply) =>
-      reply.header('content-type', json).send(await told(request, 'give-up'))
+      reply.header('content-type', json).send(await runOrder(request, 'give-up'))
     )
   }
 

@@ -67,7 +67,7 @@ const decodeRaw = promisify(inflateRaw)
 async function undo(bytes: Buffer, coding: Coding, maxOutputLength: number): Promise<Buffer | Fault | undefined> {
   const decode = coding === 'deflate' && !hasZlibHeader(bytes) ? decodeRaw : decoders[coding]
   try {
-    // With `info` set, the result has another type than the declared Buffer.
+    // With `info` set, the result is an object instead of the declared Buffer.
     const { buffer, engine } = (await decode(bytes, { maxOutputLength, info: true })) as unknown as {
       buffer: Buffer
       engine: Zlib

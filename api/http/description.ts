@@ -6,7 +6,7 @@ const uiPrefix = '/docs'
 const headersPassedOn = ['content-type', 'content-security-policy', 'location', 'cache-control', 'etag', 'last-modified']
 
 /**
- * Documents the routes that are added afterwards, in `/openapi.json` and as pages below `/docs`. Call it before them.
+ * Documents the routes that are added afterwards, in `/openapi.json` and as pages below `/docs`. Call it before the first route.
  */
 export function describeApi(app: FastifyInstance, settings: HttpSettings, version: string): void {
   const routes: RouteOptions[] = []

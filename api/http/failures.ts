@@ -14,7 +14,7 @@ export function answerFailures(app: FastifyInstance, log: Log): void {
   app.setErrorHandler((error: FastifyError | StoreError, request, reply) => {
     const why = error instanceof StoreError ? error.fault : faultOf(error)
     const isUnexpected = why.code === 'internal'
-    // What is logged can be found by the id in the reply.
+    // A logged error needs an id, so that the reply can point to its log entry.
     const isLogged = isUnexpected || isUnreadable(error)
     const requestId = why.requestId ?? request.trace?.id ?? (isLogged ? randomUUID() : undefined)
     const about = { route: request.routeOptions.url, request: requestId }
@@ -37,7 +37,9 @@ export function answerFailures(app: FastifyInstance, log: Log): void {
   })
 }
 
-/** Logs a value that this door could not decompress, since no other part has. A refused write was already logged by its host. */
+/**
+ * Logs a value that this door could not decompress, since nothing else logs it. A refused write was already logged by its host.
+ */
 export function noteUnreadable(error: Error, url: string, log: Log, requestId: string | undefined): void {
   if (isUnreadable(error))
     log.error({ path: shownPath(url), error: error.message, request: requestId }, 'a stored value cannot be read')
@@ -48,13 +50,13 @@ function isUnreadable(error: Error): boolean {
 }
 
 /**
- * For a body that was not read completely. It reports the limit that applies to the request, not the point where reading stopped.
+ * The fault for a body that is too large. It reports the limit that applies to the request, not the point where reading stopped.
  */
 export function bodyFault(request: FastifyRequest, { batchBytesMax, pairBytesMax }: HttpSettings): Fault {
   const isBatch = request.routeOptions.bodyLimit === batchBytesMax
   const limit = isBatch ? batchBytesMax : pairBytesMax
   const what = isBatch ? 'a batch may have' : 'key and value together may have'
-  // The length of an encoded body is not the one that the limit applies to.
+  // The limit applies to the decoded body, so the length of an encoded one is not reported.
   const size = Number(request.headers['content-encoding'] === undefined ? request.headers['content-length'] : undefined)
   const detail = `the body is too large, as ${what} ${limit} bytes: split the ${isBatch ? 'batch' : 'value'}`
   return fault('too_large', detail, Number.isFinite(size) ? { limit, size, outcome: 'refused' } : { limit, outcome: 'refused' })

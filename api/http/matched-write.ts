@@ -29,7 +29,10 @@ export function writeOnCondition(operation: OperationTerms, write: Write): Promi
 
 type TimedWrite = (ifMatch: string, isAbsent: boolean) => Promise<Written>
 
-/** `If-Match`. A refusal names the present ETag. If the list contains it, it becomes the condition of the next attempt. */
+/**
+ * Handles `If-Match`. A refusal names the present ETag. If that ETag is in the list, it becomes the condition of the next
+ * attempt.
+ */
 async function ifOneOf({ ifMatch, digests }: OperationTerms, write: TimedWrite): Promise<Written> {
   let digest = ifMatch
   for (let triesLeft = triesMax; ; triesLeft--) {
@@ -47,8 +50,8 @@ async function ifOneOf({ ifMatch, digests }: OperationTerms, write: TimedWrite):
 }
 
 /**
- * `If-None-Match`. The first attempt is refused with the present ETag. If that one may be replaced, the next attempt replaces
- * exactly it.
+ * Handles `If-None-Match`. The first attempt is always refused, which reveals the present ETag. Unless that ETag is in the list,
+ * it becomes the condition of the next attempt.
  */
 async function unlessOneOf(digests: readonly string[], write: TimedWrite): Promise<Written> {
   let ifMatch = noDigest

@@ -22,7 +22,7 @@ export const noDigest = 'none'
 
 /** Options of one operation from query and headers. The key comes from the path or the body. */
 export interface OperationTerms {
-  /** Who asks, and for what: `keyIn` checks each key. */
+  /** The caller, and whether it reads or writes. `keyIn` checks each key against both. */
   readonly caller: Caller
   readonly use: KeyUse
   readonly bucket: string
@@ -40,9 +40,9 @@ export interface OperationTerms {
   readonly create: boolean
   /** All digests in an `If-None-Match` other than `*`; undefined if there is none. */
   readonly unlessDigests: readonly string[] | undefined
-  /** Trace context that goes on with the request. */
+  /** Trace context to pass on with the request. */
   readonly traceparent: string | undefined
-  /** What the client has written and read before, if it sends that along. */
+  /** What the client has written and read before, if the request has a session token. */
   readonly session: Session | undefined
 }
 
@@ -117,7 +117,7 @@ export function storeFor({ session }: OperationTerms, core: KeyStore): KeyStore 
   return session === undefined ? core : new SessionStore(core, session, timing)
 }
 
-/** Gives the client its new token. */
+/** Sets the header with the session's new token. */
 export function tellSession(reply: FastifyReply, { session }: OperationTerms, { view }: KeyStore): void {
   if (session !== undefined && view !== undefined) reply.header(sessionHeader, tokenOf(session, datacenterOf(view)))
 }

@@ -10,7 +10,7 @@ type Done = (error: Error | null, body?: Buffer) => void
 
 /**
  * Passes bodies to the routes as decoded bytes, never longer than the route's `bodyLimit`.
- * @param finish the last step; default: the bytes unchanged
+ * @param finish converts the decoded body; default: no change
  */
 export function takeBodies(
   app: FastifyInstance,

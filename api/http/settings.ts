@@ -11,7 +11,7 @@ export interface HttpSettings {
   readonly batchBytesMax: number
   /** Token that clients have to send; empty: no credentials are required. */
   readonly token: string
-  /** Name of the cluster, by which certificates name it. */
+  /** Name of the cluster, as it appears in certificates. */
   readonly cluster: string
   /** Origins whose pages may call this door, or `*` for any; empty: only its own. */
   readonly corsOrigins: readonly string[]
@@ -26,7 +26,7 @@ export interface HttpSettings {
   readonly eventStreamsMax: number
   /** Most open connections, see `ConnectionLimit`. */
   readonly connectionsMax: number
-  /** Time from the start of a connection or request until its headers, and until its whole body have arrived. */
+  /** Time limits for the headers and for the whole request to arrive, counted from the start of the connection or request. */
   readonly headersTimeoutMs: number
   readonly wholeRequestTimeoutMs: number
 }
@@ -61,15 +61,15 @@ export const httpSettingsDefault: HttpSettings = Object.freeze({
 })
 
 export const headerBytesMax = 16 * 1024
-/** Longer than a proxy keeps an idle connection, usually 60 s, so that it never reuses one that is being closed. */
+/** Longer than a proxy's idle timeout, usually 60 s, so that the proxy never reuses a connection that is being closed. */
 export const keepAliveTimeoutMs = 65_000
 /**
- * A connection on which nothing moves for this long is closed, even in the middle of a reply: the client does not read, or is gone.
- * Streams and waiting requests send something more often.
+ * A connection without traffic for this long is closed, even in the middle of a reply: the client does not read, or is gone.
+ * Streams and waiting requests send data more often than this.
  */
 export const silentTimeoutMs = 120_000
 
-/** JSON around a key and a value: names, quotes, a context, and each byte of the key written as `\\u0000`. */
+/** JSON around a key and a value: names, quotes, a context, and each byte of the key written as `\u0000`. */
 const jsonOverheadBytes = 64 * 1024
 
 /** Most bytes that are read from the body of a single operation. */

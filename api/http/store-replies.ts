@@ -30,7 +30,7 @@ export function readBody(shownKey: string, got: Got, reading: Reading): string {
   return reading.versions.length === 0 ? notFoundBody(shownKey, got.receipt) : foundBody(shownKey, reading, got.receipt)
 }
 
-/** The member `siblings` after others; empty if there is only one value. */
+/** The member `siblings`, with a leading comma; empty if there is only one value. */
 export function siblingsMember(reading: Reading): string {
   return reading.versions.length > 1 ? `,"siblings":${siblingsArray(reading)}` : ''
 }

@@ -4,14 +4,14 @@ import type { FastifyInstance } from 'fastify'
 
 /** Most bytes of a refused body that are read and discarded. The connection of a longer one is closed. */
 export const discardedBytesMax = 64 * 1024 * 1024
-/** Time limit for all of it, below that of a whole request. */
+/** Time limit for discarding a body; shorter than the timeout of a whole request. */
 const discardMsMax = 25_000
-/** Time limit without any further byte. */
+/** Discarding stops if no byte arrives for this long. */
 const discardIdleMs = 2_000
 
 /**
  * A refusal is often sent before the request's body has arrived completely. If the connection closed right then, the client's
- * system would discard the reply along with its unsent data. So the reply is sent at once, but ends only when the body has.
+ * system would discard the reply along with its unsent data. So the reply is sent at once, but ends only after the body is read.
  * @see RFC 9112, section 9.6
  */
 export function readRefusedBodies(app: FastifyInstance): void {

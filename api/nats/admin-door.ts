@@ -46,9 +46,9 @@ export class AdminDoor {
     readonly admin: Admin
     readonly log: Log
     readonly audit?: Audit | undefined
-    /** How clients prove to the nats-server that they may ask. */
+    /** How clients authenticate to the nats-server. */
     readonly identity?: 'token' | 'none'
-    /** What a user may do; undefined if there is none with this name. */
+    /** What a user may do; undefined if no user has this name. */
     readonly accessOf?: (user: string) => Access | undefined
   }) {
     const { connection, requestPrefix, cluster = requestPrefix, host = '' } = options

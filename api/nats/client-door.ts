@@ -37,7 +37,7 @@ export interface ClientDoorOptions {
    * What the sender of the current message may do; undefined if it is a user who was removed. Default: everything.
    */
   accessOfSender?(): Access | undefined
-  /** A user was refused keys. @param inbox where the client awaits replies */
+  /** Called when a user is denied access to keys. @param inbox where the client awaits replies */
   refused?(user: string, act: string, inbox: string): void
   /** Monotonic milliseconds. */
   now(): number
@@ -51,7 +51,8 @@ const replyAddress = /^client\.[A-Za-z0-9_-]{1,64}\.[A-Za-z0-9_-]{1,64}$/
 /**
  * Receives binary batches from TypeScript clients and sends them replies. It is registered with the actors of a data thread as
  * the gateway `client`. Only gets, puts, deletes, peeks and recalls for this thread's coordinator pass, and every field is
- * validated. So applications cannot reach another actor, or have replies sent anywhere but to their own inbox.
+ * validated. Requests for changes go to the feed server. So applications cannot reach another actor, or have replies sent
+ * anywhere but to their own inbox.
  */
 export class ClientDoor implements Receiver {
   readonly #bus: Bus
@@ -183,7 +184,7 @@ export class ClientDoor implements Receiver {
     if (kind === 'peek-list') return undefined
     const nowMs = this.#options.now()
     const place = threadOf(replyTo.address)
-    // It is answered under the number of its put.
+    // A recall gets no reply of its own: it is answered under the number of its put.
     if (kind === 'recall') return this.limits.excessOfMore(user, place, nowMs)
     const bytes = value instanceof Uint8Array ? value.length : 0
     const about = { id: idOf(replyTo), bytes, deadlineMs: nowMs + limits.requestTimeoutMsDefault }

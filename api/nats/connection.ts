@@ -14,8 +14,8 @@ export interface Incoming {
 }
 
 /**
- * The headers of a message. Use this instead of `message.headers`, which parses them at that moment, and throws for names that the
- * library refuses but NATS passes on. An exception there would end the reader of the connection, and so all later requests.
+ * The headers of a message. Use this instead of `message.headers`, which parses them on access and throws for names that NATS
+ * accepts but the library refuses. That exception would stop the reader of the connection, and so all later requests.
  */
 export function headersOf(message: { readonly headers?: MsgHdrs | undefined }): MsgHdrs | undefined | Fault {
   try {

@@ -33,7 +33,7 @@ export const waitedTooLong = Object.freeze(
     retryAfterMs: limits.overloadRetryMs
   })
 )
-/** A single attempt elsewhere. If all hosts are overloaded, more attempts would add to the load. */
+/** Allows one retry at another host. If all hosts are overloaded, more attempts would add to the load. */
 const attemptsOverloadedMax = 2
 
 /** @param startedMs time of arrival on the connection; the message may have waited in the door's mailbox since */
@@ -48,7 +48,7 @@ export function serve(state: State, { subject, headers, data, reply }: Incoming,
   if (why !== undefined) refuse(state, endpoint, reply, why, context)
 }
 
-/** Sends a request to a coordinator, if its user may use the key. @returns why that is not possible */
+/** Sends a request to a coordinator, if its user may use the key. @returns a fault if the request was not sent */
 export function begin(
   state: State,
   request: KvRequest,
@@ -84,7 +84,7 @@ function refusalOfUser(state: State, user: string, { action }: KvRequest, reply:
   return userRefusal(state, { user, reply }, action.kind, action.kind === 'get' ? 'read' : 'write', action.key)
 }
 
-/** @param keys a key, or the beginning of several */
+/** @param keys a key, or a key prefix */
 export function userRefusal(
   { args }: State,
   { user, reply }: { readonly user: string; readonly reply: string },
@@ -99,7 +99,7 @@ export function userRefusal(
   return why
 }
 
-/** Each attempt gets a new number. A coordinator would take a write with a known number for a duplicate of the same message. */
+/** Each attempt gets a new number. A coordinator would treat a write with a known number as a duplicate. */
 function attempt(state: State, request: Omit<Pending, 'correlation'>, leftMs: number, context: DoorContext): void {
   const correlation = state.correlation >= 0xffff_ffff ? 1 : state.correlation + 1
   state.correlation = correlation
@@ -185,7 +185,7 @@ function pauseRead(state: State, correlation: number, pending: Pending, read: Se
   else context.after(waitMs, { kind: 'read-again', pending: correlation })
 }
 
-/** @param correlation of the read that was not sufficient */
+/** @param correlation number of the read whose reply did not cover the session */
 export function readAgain(state: State, correlation: number, context: DoorContext): void {
   const pending = state.pending.get(correlation)
   if (pending === undefined) return
@@ -193,7 +193,7 @@ export function readAgain(state: State, correlation: number, context: DoorContex
   attempt(state, pending, pending.deadlineMs - context.now(), context)
 }
 
-/** As its coordinator names it. */
+/** Id of the request, the same as its coordinator uses. */
 function idOf({ correlation, trace }: Pending, context: DoorContext): string {
   return requestIdOf(context.replyRef(correlation), trace?.traceparent)
 }

@@ -45,10 +45,10 @@ export class EndpointDoor implements DoorConnection, EndpointRequests {
   readonly #options: EndpointDoorOptions
   readonly #allowed: readonly (readonly string[])[]
   /**
-   * Subjects that applications use, and the ones under which this host's threads receive them, mapped as by the host's
-   * nats-server.
+   * Subject patterns that applications use, with the kind of request. `take` maps them to this host's own subjects, as the host's
+   * nats-server does.
    */
-  readonly #heard: readonly { readonly tokens: readonly string[]; readonly kind: RequestKind }[]
+  readonly #requestPatterns: readonly { readonly tokens: readonly string[]; readonly kind: RequestKind }[]
   readonly #own: string
   /** Listeners by the subject that they subscribe to. */
   readonly #listeners = new Map<string, Listener>()
@@ -58,7 +58,7 @@ export class EndpointDoor implements DoorConnection, EndpointRequests {
     this.#options = options
     this.#own = ownRequests(requestPrefix, host)
     this.#allowed = applicationPermissions(cluster, requestPrefix, host).publish.map(subject => subject.split('.'))
-    this.#heard = requestKinds.map(kind => ({ kind, tokens: requestWildcard(cluster, kind).split('.') }))
+    this.#requestPatterns = requestKinds.map(kind => ({ kind, tokens: requestWildcard(cluster, kind).split('.') }))
   }
 
   // ---- for the door
@@ -88,7 +88,7 @@ export class EndpointDoor implements DoorConnection, EndpointRequests {
     return inbox.test(subject)
   }
 
-  /** The same for a user, who may publish and hear less. */
+  /** The same interface for a user, who may publish and subscribe to fewer subjects. */
   requestsOf(user: User): EndpointRequests {
     const { cluster, requestPrefix, host } = this.#options
     const { publish } = userPermissions(user, cluster, requestPrefix, host)
@@ -104,12 +104,12 @@ export class EndpointDoor implements DoorConnection, EndpointRequests {
   take({ subject, reply, headers, payload }: EndpointRequest): boolean {
     const { cluster, connection } = this.#options
     const tokens = subject.split('.')
-    const heard = this.#heard.find(each => covers(each.tokens, tokens))
-    const listener = this.#listeners.get(heard === undefined ? subject : requestWildcard(this.#own, heard.kind))
+    const matched = this.#requestPatterns.find(each => covers(each.tokens, tokens))
+    const listener = this.#listeners.get(matched === undefined ? subject : requestWildcard(this.#own, matched.kind))
     if (listener === undefined || listener.subscription.isClosed() || listener.subscription.isDraining()) return false
     const head = headers ?? nothing
     const place = {
-      subject: Buffer.from(heard === undefined ? subject : this.#own + subject.slice(cluster.length)),
+      subject: Buffer.from(matched === undefined ? subject : this.#own + subject.slice(cluster.length)),
       reply: Buffer.from(reply),
       sid: 0,
       hdr: headers === undefined ? -1 : head.length,

@@ -2,8 +2,8 @@
 const bucketsMax = 10_000
 
 /**
- * Numbers the events of each bucket from 1. A forgotten bucket continues with a higher number than it ever had. Watchers take the
- * gap for lost events, which is a false alarm but never a missed loss.
+ * Numbers the events of each bucket from 1. A forgotten bucket continues with a higher number than it ever had. Watchers report
+ * the gap as lost events, which is a false alarm but never a missed loss.
  */
 export class EventNumbers {
   readonly #max: number

@@ -13,7 +13,7 @@ import { faultReply } from './kv-reply.ts'
 
 /** Most buckets in one request. */
 const bucketsAskedMax = 64
-/** Most watchers that are notified when this publisher ends. Beyond it, those that asked first are not. */
+/** Most watchers that are notified when this publisher ends. Beyond it, those that asked least recently are forgotten. */
 const watchersMax = 4_096
 /** A watcher that has sent no request for this long is considered gone. */
 const watcherMsMax = 10_000
@@ -60,7 +60,7 @@ interface State {
   lost: number
   /** Number of times that the connection was lost. */
   interruptions: number
-  /** When the latest of them began or ended. */
+  /** When the latest interruption began or ended. */
   interruptedMs: number
 }
 
@@ -102,7 +102,7 @@ export const eventPublisher: Behaviour<State, EventPublisherMessage, EventPublis
         context.send(context.self, { kind: 'counts-asked', reply, data })
       }
     })
-    void follow(state, context)
+    void trackInterruptions(state, context)
     context.metrics.observe('events_lost_total', 'Events of accepted writes that could not be published', () => state.lost)
     return state
   },
@@ -152,10 +152,10 @@ function gather(state: State, accepted: Accepted, context: PublisherContext): vo
 function publish(state: State, context: PublisherContext): void {
   const { waiting } = state
   state.waiting = []
-  for (const accepted of waiting) tell(state, accepted, context)
+  for (const accepted of waiting) publishOne(state, accepted, context)
 }
 
-function tell(state: State, accepted: Accepted, context: PublisherContext): void {
+function publishOne(state: State, accepted: Accepted, context: PublisherContext): void {
   const { connection, cluster, interest } = state.args
   const bucket = bucketOf(accepted.key)
   // Counted first, so that an unpublished event leaves a gap in the numbers.
@@ -171,7 +171,7 @@ function tell(state: State, accepted: Accepted, context: PublisherContext): void
 }
 
 /** Runs until the connection is closed. */
-async function follow(state: State, context: PublisherContext): Promise<void> {
+async function trackInterruptions(state: State, context: PublisherContext): Promise<void> {
   for await (const { type } of state.args.connection.status()) {
     if (type === 'disconnect') state.interruptions += 1
     if (type === 'disconnect' || type === 'reconnect') state.interruptedMs = context.now()
@@ -193,7 +193,7 @@ function remember({ watchers }: State, reply: string, watcher: Watcher): void {
 function countsOf(state: State, buckets: readonly string[], hasEnded: boolean, context: PublisherContext): Uint8Array {
   const counts = Object.fromEntries(buckets.map(bucket => [bucket, state.numbers.lastOf(bucket)]))
   const { id, interruptions, interruptedMs } = state
-  const said = {
+  const report = {
     publisher: id,
     host: context.host,
     interruptions,
@@ -201,7 +201,7 @@ function countsOf(state: State, buckets: readonly string[], hasEnded: boolean, c
     buckets: counts,
     ...(hasEnded ? { ended: true } : {})
   }
-  return textEncoder.encode(JSON.stringify(said))
+  return textEncoder.encode(JSON.stringify(report))
 }
 
 function answer(

@@ -21,14 +21,14 @@ export type KvAction =
   | ({ readonly kind: 'delete' } & DeleteOf)
 
 export interface KvRequest {
-  /** Who asks, if the subject says so. */
+  /** The user named in the subject, if any. */
   readonly user?: string | undefined
   readonly action: KvAction
   readonly options: QuorumOptions
   /** Timeout in milliseconds; 0: the door's default. */
   readonly timeoutMs: number
   readonly shows: Shown
-  /** What the client has written and read before, if it sends that along. */
+  /** What the client has written and read before, if the request has a session token. */
   readonly session: Session | undefined
   /** W3C trace context, as the client sent it. */
   readonly traceparent: string | undefined

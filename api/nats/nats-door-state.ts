@@ -27,15 +27,15 @@ export interface NatsDoorArguments {
   readonly version: string
   readonly pairBytesMax: number
   readonly requestTimeoutMs: number
-  /** Limits of each client. Replies end the requests that count towards them. */
+  /** Limits of each client. A request counts towards them until it is answered. */
   readonly limits: ClientLimits
   /** The load of each client, by the inbox of its connection: see `connectionInbox`. */
   readonly clients: LoadCounts
   /** Trace contexts of requests; undefined: they are ignored. */
   readonly traces?: DoorTraces | undefined
-  /** What a user may do; undefined if there is none with this name. */
+  /** What a user may do; undefined if no user has this name. */
   accessOf?(user: string): Access | undefined
-  /** A user was refused keys. @param inbox where the client awaits replies */
+  /** Called when a user is denied access to keys. @param inbox where the client awaits replies */
   refused?(user: string, act: string, inbox: string): void
 }
 

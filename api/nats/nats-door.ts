@@ -149,7 +149,7 @@ function subscribe(state: State, context: DoorContext): void {
   const ring = told(reply => ({ kind: 'ring-asked', reply }))
   const place = { connection, cluster, requestPrefix, host: context.host }
   const rings = new RequestQueue({ ...place, kind: 'ring', take: (error, _, message) => ring(error, message) })
-  // Requests for the ring are answered even without one. Other requests are better served by another host meanwhile.
+  // Requests for the ring are answered even before it is known. Until then, other requests are better served by another host.
   rings.open()
   state.queues.push(rings, new RequestQueue({ ...place, kind: 'kv', take: kv }))
   for (const verb of serviceVerbs) {

@@ -5,8 +5,8 @@ import type { DoorConnection } from './connection.ts'
 
 /**
  * Number of subscriptions that all hosts together hold in place of a host that does not answer. A nats-server distributes
- * requests by subscription, and a frozen host keeps its own. More of these leave it a smaller share, but cost the server a little
- * more per request.
+ * requests by subscription, and a frozen host keeps its own. Higher: the frozen host gets a smaller share, but each request costs
+ * the server a little more.
  */
 export const standInShares = 32
 
@@ -43,17 +43,17 @@ export class RequestQueue {
 
   /** Starts accepting requests to any host. Idempotent. */
   open(): void {
-    this.#stand(this.#options.requestPrefix)
+    this.#subscribeOnce(this.#options.requestPrefix)
   }
 
   /**
-   * Call with each new view of the ring. The first view lets the thread serve clients of its own nats-server, as it knows no
-   * replicas before.
+   * Call with each new view of the ring. The thread serves clients of its own nats-server only after the first view, because it
+   * knows no replicas before that.
    */
   follow({ hosts }: Pick<RingView, 'hosts'>): void {
     const { connection, requestPrefix, host, kind } = this.#options
     this.open()
-    this.#stand(ownRequests(requestPrefix, host))
+    this.#subscribeOnce(ownRequests(requestPrefix, host))
     this.#presence ??= connection.subscribe(presenceSubject(requestPrefix, host, kind), {
       callback: (error, { reply = '' }) => {
         if (error === null && reply !== '') connection.publish(reply, '')
@@ -90,7 +90,7 @@ export class RequestQueue {
     return this.#presence === undefined ? all : [this.#presence, ...all]
   }
 
-  #stand(name: string): void {
+  #subscribeOnce(name: string): void {
     if (!this.#standing.has(name)) this.#standing.set(name, [this.#subscribe(name)])
   }
 

@@ -77,7 +77,7 @@ export class RequestRelay {
 
   /**
    * Call when the threads are about to end for good. Forwarding starts at once, and lasts until `close`. Resolves once the server
-   * knows.
+   * has the subscriptions.
    */
   async hold(): Promise<void> {
     if (this.#state === 'watching') this.#state = 'holding'
@@ -121,7 +121,7 @@ export class RequestRelay {
     const callback = (error: Error | null, message: Msg): void => {
       if (error === null) this.#forward(message.subject.slice(own.length), message)
     }
-    // A thread that hangs still has its subscription.
+    // A thread that hangs still has its subscription, so many are needed to leave it only a small share.
     this.#subscriptions = kinds.flatMap(kind =>
       Array.from({ length: standInShares }, () =>
         connection.subscribe(requestWildcard(own, kind), { queue: requestGroup(cluster, requestPrefix, kind), callback })
@@ -209,8 +209,8 @@ export class RequestRelay {
       return await this.#options.connection.request(subject, '', { timeout: answerMsMax })
     } catch (error) {
       // The error of a request wraps its cause.
-      const isHeard = ![error, (error as Error).cause].some(each => each instanceof errors.NoRespondersError)
-      return isHeard ? 'silent' : 'no responders'
+      const hasResponders = ![error, (error as Error).cause].some(each => each instanceof errors.NoRespondersError)
+      return hasResponders ? 'silent' : 'no responders'
     }
   }
 
