@@ -1,8 +1,8 @@
 /*
  * How soon is a dead host detected, how often is a live one taken for dead, and what does it cost? Runs the gossip agents of
  * whole clusters on virtual time, and counts the bytes that the bus would send.
- *   node build/bench/membership.js [--hosts 10,100,1000] [--seconds 60] [--seed 1] [--parts deaths,heal,restart,losses] [--losses 0.01,0.05,0.1]
- *     [--quick] [--json]
+ *   node build/bench/membership.js [--hosts 10,100,1000] [--seconds 60] [--seed 1] [--parts deaths,heal,restart,losses]
+ *     [--losses 0.01,0.05,0.1] [--quick] [--json]
  * --parts: what to measure. For large clusters, run one part at a time.
  * --quick: fewer parts, and only one death
  */
@@ -137,7 +137,7 @@ function falseAlarmsAt(hosts: number, loss: number): Row['wrong'][number] {
   const suspected = new Set<string>()
   const downs = new Set<string>()
   cluster.onOpinion = ({ uid, state, atMs }) => {
-    // Many hosts report the same suspicion almost at once. Count it once in 10 seconds.
+    // Many hosts report the same suspicion almost at once. Count it at most once every 10 seconds.
     const id = `${uid} ${Math.floor(atMs / 10_000)}`
     if (state === 'suspect') suspected.add(id)
     if (state === 'down') downs.add(id)

@@ -12,7 +12,7 @@ export class AddressCache {
   readonly #addresses: (Address | undefined)[] = new Array(slots).fill(undefined)
   /** The thread part of each entry of `#addresses`. */
   readonly #homes: (ThreadAddress | undefined)[] = new Array(slots).fill(undefined)
-  /** Seed of the thread that was read last, see `actor`. */
+  /** Hash of the thread address that was read last. Pass it to `actor` as the seed. */
   seed = 0
 
   /**

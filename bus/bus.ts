@@ -16,7 +16,7 @@ export interface Message {
 }
 
 /**
- * A reference to an actor, with a correlation number by which the receiver recognizes the subject of a message. The type
+ * A reference to an actor, with a correlation number that tells the receiver what a message refers to. The type
  * parameter lists the messages that the receiver accepts.
  */
 export interface Ref<in M extends Message = never> {
@@ -94,7 +94,7 @@ export interface Bus {
   send(envelope: Envelope): boolean
   /**
    * Sends everything that is queued, one batch for each receiving thread.
-   * @param number from 1; passed to `unreachable` if a batch does not arrive
+   * @param number identifies this flush, counting from 1; passed to `unreachable` if a batch does not arrive
    */
   flush(number?: number): void
   readonly connected: boolean
@@ -106,8 +106,8 @@ export interface Bus {
 }
 
 /**
- * Used in place of a host, it addresses the thread of that name on every reachable host. A host that knows no others finds them
- * this way.
+ * Wildcard for the host part of an address: it selects the named thread on every reachable host. A host that knows no others
+ * uses it to find them.
  */
 export const everyHost = 'all'
 
@@ -155,7 +155,7 @@ const anyConnection = 'each'
 /**
  * The shared address of a client that is connected to several hosts under different names. A message to it is delivered by the
  * connection nearest to the sender.
- * @param address of one connection, or of an actor there
+ * @param address the address of one connection, or of an actor on it
  * @returns `address` itself if the client has a single connection
  */
 export function sharedAddressOf<A extends Address | ThreadAddress>(address: A): A {

@@ -1,7 +1,7 @@
 import { hostOf, type ThreadAddress } from './bus.ts'
 import { clientHost } from './subject.ts'
 
-/** Name of the connections of applications that give none. */
+/** Connection name for applications that do not set one. */
 export const unnamedClient = 'carillon client'
 
 /** Name of a connection, shown in the server's monitoring. */

@@ -9,8 +9,8 @@ import type { Writer } from './writer.ts'
  *   peer account  u32, the receiver's account that `taken` refers to; 0: unknown
  *   taken         u32, total received on that account
  * All values are totals, so the next note makes up for one that is lost, duplicated or reordered.
- * The note has the form of a message to an actor `credit`, which does not exist. So earlier versions, which ignore the frame's flags,
- * skip it.
+ * The note has the form of a message to an actor `credit`, which does not exist. So earlier versions, which ignore the frame's
+ * flags, skip it.
  */
 const notePrefix = Buffer.from([
   // Length of the rest, control lane, name of the actor, plain codec; then a map with `kind` and one more entry.
@@ -40,12 +40,12 @@ export class CreditAccount {
   taken = 0
   /** The other side also keeps an account. Otherwise arrivals are unknown, and nothing is limited. */
   isMutual = false
-  /** Number of updates about what has arrived. */
+  /** Rises with each update about what has arrived, so that the outbox can detect a stall. */
   progress = 0
   /** The other side's account, and its total sent; 0: unknown. */
   peer = 0
   seen = 0
-  /** The total that the other side was last told has arrived. */
+  /** The value of `seen` that was last acknowledged to the other side. */
   told = 0
   /** The other side has asked for an acknowledgement. */
   isAsked = false
@@ -72,7 +72,7 @@ export class CreditLedger {
 
   /**
    * @param firstId differs for each life of the thread
-   * @param accountsMax above it, no accounts are opened for threads that only send to this one
+   * @param accountsMax once this limit is reached, no accounts are opened for threads that only send to this one
    * @param tellAfterBytes after this much has arrived, an acknowledgement is sent even if there is nothing else to send
    */
   constructor(firstId: number, accountsMax: number, tellAfterBytes: number) {
@@ -91,7 +91,7 @@ export class CreditLedger {
     return account
   }
 
-  /** Closes all accounts. Later ones get new ids, which tells the other sides. */
+  /** Closes all accounts. Later accounts get new ids, so the other sides notice that the counts have restarted. */
   clear(): void {
     this.#accounts.clear()
     this.#owing = []
@@ -113,10 +113,10 @@ export class CreditLedger {
       if (this.#accounts.size >= this.#accountsMax) return
       account = this.open(sender)
     }
-    if (account.peer !== id) this.#meet(account, id, sent)
+    if (account.peer !== id) this.#resetPeer(account, id, sent)
     else if (((sent - account.seen) | 0) > 0) account.seen = sent
     if (peer === account.id) {
-      // Ignore values that fall or exceed what was sent: the note is late or invalid.
+      // Ignore a total that has gone down, or that exceeds what was sent: the note is late or invalid.
       const left = (account.sent - taken) >>> 0
       if (left < account.inFlight) {
         account.taken = taken
@@ -144,8 +144,8 @@ export class CreditLedger {
     return account.isAsked || (account.seen - account.told) >>> 0 >= this.#tellAfterBytes
   }
 
-  /** The thread has restarted, or this is its first note. Whatever was sent to an earlier life no longer counts as in flight. */
-  #meet(account: CreditAccount, id: number, sent: number): void {
+  /** The other thread has restarted, or this is its first note. Whatever was sent before no longer counts as in flight. */
+  #resetPeer(account: CreditAccount, id: number, sent: number): void {
     account.peer = id
     account.seen = sent
     account.told = 0

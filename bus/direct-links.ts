@@ -12,13 +12,13 @@ export interface LinkAddress {
   readonly user?: string | undefined
   readonly password?: string | undefined
   /**
-   * The thread runs a release without endpoints. This is its host's nats-server, which at least reports at once if the thread
-   * does not listen.
+   * True if the thread runs a release without endpoints. The address is then that of its host's nats-server, which at least
+   * reports at once if the thread is not listening.
    */
   readonly isServer?: boolean
 }
 
-/** Parses the address that a thread announced. @returns undefined if it is none */
+/** Parses the address that a thread announced. @returns undefined if it is not a valid address */
 export function addressSaid(said: Uint8Array): LinkAddress | undefined {
   try {
     const { url, user, password } = (JSON.parse(Buffer.from(said).toString()) ?? {}) as Partial<Record<string, unknown>>
@@ -41,7 +41,7 @@ const idleMsMax = 30_000
 const idleCheckMs = 10_000
 /** Detects the loss of idle connections. Traffic reveals it sooner. */
 const pingIntervalMs = 1_500
-/** Number of threads remembered. Above it, all are forgotten. */
+/** Maximum number of threads that are tracked. Above this limit, all are forgotten. */
 const slotsMax = 4096
 
 /** State of the connection to one thread. */
@@ -95,7 +95,7 @@ export class DirectLinks {
   readonly #options: DirectLinksOptions
   readonly #slots = new Map<ThreadAddress, DirectSlot>()
   /** Unused connections to silent threads that are still closing. */
-  readonly #left = new Set<NatsLink>()
+  readonly #retiring = new Set<NatsLink>()
   #open = 0
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
@@ -135,7 +135,7 @@ export class DirectLinks {
   linkFor(slot: DirectSlot, nowMs: number): NatsLink | undefined {
     const { link } = slot
     slot.usedAtMs = nowMs
-    if (link === undefined) this.#wanted(slot, nowMs)
+    if (link === undefined) this.#openIfDue(slot, nowMs)
     return link
   }
 
@@ -170,10 +170,10 @@ export class DirectLinks {
     clearInterval(this.#timer)
     const links = this.#links()
     for (const slot of this.#slots.values()) slot.link = undefined
-    await Promise.all([...links.map(link => link.close(flushMsMax)), ...[...this.#left].map(link => link.close(0))])
+    await Promise.all([...links.map(link => link.close(flushMsMax)), ...[...this.#retiring].map(link => link.close(0))])
   }
 
-  #wanted(slot: DirectSlot, nowMs: number): void {
+  #openIfDue(slot: DirectSlot, nowMs: number): void {
     if (++slot.batches < batchesBefore || slot.isOpening || nowMs < slot.retryAtMs || this.#isClosed) return
     if (this.#open >= this.#options.linksMax) return
     this.#open++
@@ -242,9 +242,9 @@ export class DirectLinks {
 
   /** Closes a connection once its remaining answers have arrived, since the other end may be slow rather than frozen. */
   async #retire(link: NatsLink): Promise<void> {
-    this.#left.add(link)
+    this.#retiring.add(link)
     await link.retire()
-    this.#left.delete(link)
+    this.#retiring.delete(link)
   }
 
   #lost(slot: DirectSlot): void {
@@ -255,9 +255,9 @@ export class DirectLinks {
   #closeIdle(): void {
     const nowMs = performance.now()
     for (const slot of this.#slots.values()) {
-      // After an upgrade the thread may have an endpoint.
-      const lastsSince = slot.isServer ? slot.openedAtMs : slot.usedAtMs
-      if (lastsSince + idleMsMax < nowMs) this.#drop(slot)
+      // A link to a nats-server expires even if it is in use: the thread may have been upgraded and have an endpoint by now.
+      const sinceMs = slot.isServer ? slot.openedAtMs : slot.usedAtMs
+      if (sinceMs + idleMsMax < nowMs) this.#drop(slot)
     }
   }
 

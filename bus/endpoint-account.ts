@@ -17,7 +17,7 @@ export interface EndpointAccount {
   readonly mayWatch?: boolean
   /** Request handling for any NATS client; undefined: only frames are accepted. */
   readonly requests?: EndpointRequests | undefined
-  /** Whether connections may go on. They may not once their user was removed or changed. Default: always. */
+  /** Whether connections may stay open. False once their user has been removed or changed. Default: always true. */
   isCurrent?(): boolean
 }
 
@@ -41,7 +41,7 @@ export interface EndpointRequests {
   take(request: EndpointRequest): boolean
 }
 
-/** The bytes are valid only during the call. */
+/** A request of a NATS client. Its bytes are valid only during the call to `take`. */
 export interface EndpointRequest {
   readonly subject: string
   /** '' if no reply is expected. */

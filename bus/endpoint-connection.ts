@@ -26,8 +26,8 @@ export interface EndpointConnectionOptions {
 /** Ticks within which the other end must authenticate. */
 const loginTicksMax = 10
 /**
- * Ticks without any data from the other end: after `quietTicks` it is pinged, after `silentTicks` no frames are sent to it, after
- * `deadTicks` the connection is closed.
+ * Limits on ticks without any data from the other end. After `quietTicks` it is pinged. After `silentTicks` no frames are sent to
+ * it. After `deadTicks` the connection is closed.
  */
 const quietTicks = 2
 const silentTicks = 4
@@ -45,7 +45,7 @@ export class EndpointConnection implements LinkCommands {
   static readonly tickMs = 500
   readonly #options: EndpointConnectionOptions
   readonly #parser = new LinkParser(this)
-  /** By the ids that the other end chose. */
+  /** Subscriptions of this connection, by the ids that the other end chose. */
   readonly #subscriptions = new Map<string, Subscription<EndpointConnection>>()
   /** The other end's subscription for undelivered messages: the prefix of its subject, and its id. */
   #undelivered = { prefix: '', id: '' }
@@ -62,7 +62,7 @@ export class EndpointConnection implements LinkCommands {
   /** Callbacks that wait for the answer to a PING. */
   readonly #asking: (() => void)[] = []
   #hasEnded = false
-  /** As the other end introduced itself; '' if it has no name. */
+  /** Name that the other end gave in CONNECT; '' if it gave none. */
   #name = ''
   readonly #address: string
   /** The first inboxes to which the other end has subscribed, as `inboxOf` returns them. */
@@ -141,7 +141,7 @@ export class EndpointConnection implements LinkCommands {
     for (let round = 0; round < 2 && !this.#hasEnded; round++) await this.#answered()
   }
 
-  /** Ends it because too many are open. */
+  /** Closes this connection because too many are open. */
   giveWay(): void {
     this.#refuse('maximum connections exceeded')
   }

@@ -12,7 +12,7 @@ import { SubscriptionTable } from './subscription-table.ts'
 
 /** How long connected clients may take to switch to another route. */
 const farewellMsMax = 1_000
-/** Clients that are remembered after they have disconnected. */
+/** Maximum number of inboxes for which the client is remembered after it has disconnected. */
 const goneMax = 256
 
 export interface EndpointOptions {
@@ -44,7 +44,7 @@ export class Endpoint {
   readonly #accounts: EndpointAccount[] = []
   #userAccount: (user: string, password: string) => EndpointAccount | undefined = () => undefined
   readonly #connections = new Set<EndpointConnection>()
-  /** Those that have not shown their credentials yet, oldest first. */
+  /** Connections that have not authenticated yet, oldest first. */
   readonly #newcomers = new Set<EndpointConnection>()
   readonly #subscriptions = new SubscriptionTable<EndpointConnection>()
   /** Covers all direct links of the thread, including those that it opened itself. */
@@ -96,7 +96,7 @@ export class Endpoint {
     this.#userAccount = accountOf
   }
 
-  /** Closes the connections of users who were removed or changed. They may log in again with what they have now. */
+  /** Closes the connections of users who were removed or changed. They may log in again with their current credentials. */
   checkUsers(): void {
     for (const connection of this.#connections) connection.checkUser()
   }
@@ -124,7 +124,7 @@ export class Endpoint {
   }
 
   /**
-   * The client that awaits replies at this inbox, or did so until lately; undefined if it is not known here.
+   * The client that awaits replies at this inbox, or did until recently; undefined if it is not known here.
    * @param inbox `_INBOX.<token>`
    */
   clientAt(inbox: string): ConnectedClient | undefined {

@@ -27,7 +27,7 @@ const replyToOtherThread = 64
 const hasReplyIncarnation = 128
 
 const traceparentCharactersMax = 64
-/** Longest budget that is sent. More than a day is as good as none, and the limit keeps the field short. */
+/** Longest budget that is sent. More than a day is as good as no deadline, and the limit keeps the field short. */
 const budgetMsMax = 86_400_000
 
 /**
@@ -145,10 +145,10 @@ function readReplyTo(
     const name = reader.position
     reader.raw(reader.u8())
     const thread = addresses.thread(reader)
-    const behind = reader.position
+    const afterThread = reader.position
     reader.position = name
     address = addresses.actor(reader, thread, addresses.seed)
-    reader.position = behind
+    reader.position = afterThread
   }
   const correlation = reader.varint()
   const incarnation = (flags & hasReplyIncarnation) === 0 ? 0 : reader.varint()

@@ -3,8 +3,8 @@ import { Writer } from './codec.ts'
 import { noteBytes } from './credit.ts'
 
 /*
- * A frame: magic u8, version u8, flags u8 (below), the sender's thread (u8 length, text), the credit note if flagged, then messages to
- * the end. Earlier versions ignore the flags, so everything that a flag announces must be something that they skip.
+ * A frame: magic u8, version u8, flags u8 (below), the sender's thread (u8 length, text), the credit note if flagged, then
+ * messages to the end. Earlier versions ignore the flags, so they must be able to skip anything that a flag announces.
  */
 export const magic = 0xca
 export const version = 1

@@ -80,7 +80,7 @@ export class HomeConnection {
 
   /**
    * If the server is about to end, connects to another one first, so that no message in flight is lost.
-   * @param isGoing takes a server's name, which is its host's
+   * @param isGoing whether the server with this name is about to end; a server is named after its host
    */
   async leave(isGoing: (server: string) => boolean): Promise<void> {
     const before = this.#link
@@ -94,7 +94,7 @@ export class HomeConnection {
     )
   }
 
-  /** The server has announced that it is about to end. */
+  /** Switches to another server, since this one has announced that it is about to end. */
   #leaveBehind(before: NatsLink): Promise<void> {
     return this.#move(before, async () => {
       await wait(Math.random() * spreadMs)
@@ -119,7 +119,7 @@ export class HomeConnection {
       await this.#retire(before)
     }
     this.#isMoving = false
-    if (!this.#link.connected) void this.#seek(this.#link)
+    if (!this.#link.connected) void this.#failOver(this.#link)
   }
 
   /** Stops receiving, except for messages in flight. Pending output is still sent. */
@@ -150,7 +150,7 @@ export class HomeConnection {
         onStatus: ({ type, detail }) => {
           if (link === undefined || link !== this.#link) return
           if (type === 'disconnected') lost()
-          if (type === 'disconnected' || type === 'silent') void this.#seek(link)
+          if (type === 'disconnected' || type === 'silent') void this.#failOver(link)
           if (type === 'leaving' && this.#options.others !== undefined) void this.#leaveBehind(link)
           if (type !== 'closed' && type !== 'silent' && type !== 'leaving') onStatus({ type, detail })
         },
@@ -171,7 +171,7 @@ export class HomeConnection {
   }
 
   /** The server is silent or gone: switches to another one, unless it recovers first. */
-  async #seek(left: NatsLink): Promise<void> {
+  async #failOver(left: NatsLink): Promise<void> {
     if (this.#options.others === undefined || this.#isMoving || this.#isClosed) return
     this.#isMoving = true
     let pauseMs = left.connected ? 0 : lostMs
@@ -187,7 +187,7 @@ export class HomeConnection {
       if (this.#isAway(left)) await wait(pauseMs * (0.5 + Math.random() / 2))
     }
     this.#isMoving = false
-    if (!this.#link.connected) void this.#seek(this.#link)
+    if (!this.#link.connected) void this.#failOver(this.#link)
   }
 
   #replace(left: NatsLink, next: NatsLink): void {

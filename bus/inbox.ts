@@ -7,7 +7,7 @@ import { hasNote, isAsking, isPiece, magic, version } from './frame.ts'
 import { PieceCollector } from './pieces.ts'
 import { clientHost } from './subject.ts'
 
-/** After this many malformed messages, the rest of a frame is dropped. An error for each byte would block the thread for seconds. */
+/** The rest of a frame is dropped after this many malformed messages. An error per byte would block the thread for seconds. */
 const malformedInFrameMax = 16
 
 /** Decodes the frames that a thread receives. */
@@ -30,7 +30,7 @@ export class Inbox {
   /**
    * @param onMalformed called for each frame or message that is dropped
    * @param fromClientsOnly accept only frames of application clients, and reply only to their sender
-   * @param ledger of the `Outbox`; undefined: credit notes are ignored
+   * @param ledger the ledger of the `Outbox`; if undefined, credit notes are ignored
    */
   constructor(
     self: ThreadAddress,

@@ -58,7 +58,7 @@ export class Interest {
     return false
   }
 
-  /** Resolves once the server has closed the connection as well. It logs an error if its last lines are not read. */
+  /** Resolves once the server has closed the connection as well. The server logs an error if its last lines are not read. */
   async close(): Promise<void> {
     this.#isClosed = true
     clearTimeout(this.#timer)

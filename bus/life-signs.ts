@@ -2,8 +2,8 @@ import type { Socket } from 'node:net'
 import type { NatsConnection } from 'nats'
 
 /**
- * Detects whether the other end of a connection is alive. Signs of life are received bytes, and sent bytes that it accepts after
- * others had to wait.
+ * Detects whether the other end of a connection is alive. There are two signs of life: bytes arrive from it, or it accepts more
+ * bytes after output had queued up.
  */
 export class LifeSigns {
   readonly #nc: NatsConnection

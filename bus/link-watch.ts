@@ -31,7 +31,7 @@ export class LinkWatch {
   show(subject: string, payload: Uint8Array, headers?: Uint8Array): void {
     if (this.#watchers.size === 0) return
     const tokens = subject.split('.')
-    // A watcher that reads too slowly is removed while it is served.
+    // A watcher that reads too slowly is removed during delivery, so iterate over a copy.
     for (const [watcher, pattern] of [...this.#watchers]) {
       if (covers(pattern, tokens)) watcher.listener.deliver(watcher, subject, headers, payload)
     }

@@ -39,7 +39,7 @@ export interface MemoryNetworkOptions {
    * message objects.
    */
   readonly encode?: boolean
-  /** Milliseconds on the clock of `schedule`, by which messages wait for credit. Default: the machine's clock. */
+  /** Time in ms on the clock of `schedule`, used to time out waits for credit. Default: the machine's clock. */
   readonly now?: () => number
   /**
    * Limits on data in flight to one receiver, and on data that waits for credit; default `limits`. They have no effect without
@@ -259,7 +259,7 @@ export class MemoryNetwork {
 
   /**
    * The threads switch to another route, as when a direct link opens or breaks. Half of the batches in flight between them are
-   * lost with the old one.
+   * lost with the old route, and the others arrive late.
    */
   #overtake({ link, from, to }: Batch): void {
     for (const batch of link.inFlight) {

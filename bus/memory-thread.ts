@@ -131,7 +131,7 @@ export class MemoryBus implements Bus {
     this.#end.dispatch(this.thread, to, cargo, isSplit ? undefined : this.#flush)
   }
 
-  /** @internal a batch has arrived */
+  /** @internal Delivers a batch that has arrived. */
   take(cargo: Cargo): void {
     const receiver = this.#receiver
     if (receiver === undefined) return
@@ -152,7 +152,7 @@ export class MemoryBus implements Bus {
     if (this.#open) this.#receiver?.unreachable(thread, flush)
   }
 
-  /** @internal dead: nothing goes in or out any more */
+  /** @internal Simulates the death of the thread: nothing goes in or out any more. */
   abandon(): void {
     this.#open = false
     this.#outbox?.drop()

@@ -10,7 +10,7 @@ const systemFolders = ['/usr/sbin', '/usr/local/sbin', '/usr/local/bin', '/opt/h
 const checkoutFolder = fileURLToPath(new URL('../../.setup/bin', import.meta.url))
 const versionMin = [2, 9] as const
 const answerMsMax = 5_000
-/** The first patch of a minor release without the flaws of `isStoppable`; later minor releases never had them. */
+/** For each minor release, the first patch that fixes the flaws described at `isStoppable`. Later minors never had them. */
 const soundPatches: Readonly<Record<string, number>> = { '2.11': 17, '2.12': 8 }
 
 export interface NatsBinary {
@@ -26,8 +26,8 @@ export function ownNatsFolder(environment: NodeJS.ProcessEnv = process.env): str
 }
 
 /**
- * Finds nats-server: the given path, else the first recent enough one on the PATH, in the system's folders, or in the folder of
- * `carillon setup`. One without known flaws comes before all others.
+ * Finds nats-server. Unless a path is given, searches the PATH, the system's folders, and the folder of `carillon setup`. Takes
+ * the first program that is recent enough, but prefers one without known flaws.
  * @param given a path that must work; there is no fallback
  * @param path the PATH to search
  * @throws {Error} if there is none or all are too old; the message says what to do

@@ -21,7 +21,7 @@ export interface BenchOptions {
   readonly tls?: TlsOptions | undefined
   readonly cluster?: string | undefined
   readonly startCluster?: (() => Promise<StartedCluster>) | undefined
-  /** Other systems to measure, by name. They add other modes of this store to the report, and a NATS request as a yardstick. */
+  /** Other systems to measure, by name. With peers, the report also has more modes of this store, and a NATS yardstick. */
   readonly peers?: Readonly<Record<string, OpenTarget>> | undefined
   /** Finish within two minutes, peers included, with fewer loads and as many short rounds as fit. */
   readonly quick?: boolean | undefined
@@ -31,7 +31,7 @@ export interface BenchOptions {
   readonly ops?: readonly BenchOperation[] | undefined
   /** Numbers of operations in flight. Default: 1, 64, 256; for a quick run 1, 64; for a sustained load 256. */
   readonly inFlight?: readonly number[] | undefined
-  /** Start this many operations per second, whatever is in flight (open loop). Default: 0, a closed loop. */
+  /** Start this many operations per second, however many are in flight (open loop). Default: 0, a closed loop. */
   readonly rate?: number | undefined
   /** Size of the values, in bytes. Default: 100. */
   readonly valueBytes?: number | undefined
@@ -132,7 +132,7 @@ function runOf({ quick = false, sustainedMinutes, seconds, rounds, warmUpSeconds
   return 'sustained'
 }
 
-/** Number of keys that the memory table of a data thread cannot hold at once, rounded up to ten thousands. */
+/** Enough keys to overflow the memory table of a data thread, rounded up to a multiple of 10,000. */
 function keysBeyondMemoryTable(valueBytes: number): number {
   const pairBytes = capacityConstants.memoryEntryBytes.value + keysOf(1)[0]!.length + valueBytes
   return Math.ceil(limits.memoryTableBytesMax / pairBytes / 10_000) * 10_000

@@ -11,7 +11,7 @@ export interface RoundFigures {
   readonly servers_cpu_us_per_op: number | null
 }
 
-/** The element whose figure is the median; the lower of the middle two in an even number of elements. */
+/** The element whose figure is the median; the lower of the middle two if the count is even. */
 export function medianBy<T>(list: readonly T[], figure: (each: T) => number): T {
   if (list.length === 0) throw new RangeError('an empty list has no median')
   return list.toSorted((a, b) => figure(a) - figure(b))[Math.floor((list.length - 1) / 2)]!

@@ -10,7 +10,7 @@ const waitMsMax = 3_000
 
 /**
  * Wait until the systems have done the work that the last round left behind: moving logs, compacting revisions, hashing trees.
- * @param msMax gives up after this time, since a busy machine may never be idle
+ * @param msMax how long to wait at most, since a busy machine may never be idle
  */
 export async function untilIdle(
   targets: readonly Pick<Target, 'processes'>[],

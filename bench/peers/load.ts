@@ -29,7 +29,7 @@ export const loadClock: LoadClock = {
 /** Maximum number of operations in flight in an open loop. At the limit, new ones start late. */
 const openInFlightMax = 65_536
 
-/** Run a load. Operations that end after its time are waited for, but not counted. */
+/** Run a load. Operations still in flight when the time is up are waited for, but count only if they fail. */
 export function drive(
   work: Work,
   load: Load,

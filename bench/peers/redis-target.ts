@@ -3,7 +3,7 @@ import { RespConnection } from './resp-connection.ts'
 import { RespError, type RespReply } from './resp.ts'
 import { OperationFailure, type Target, type TargetMode, type TargetProcess } from './target.ts'
 
-/** Names of the modes, which the targets refer to. */
+/** Names of the modes. The rules in `targets.ts` select rows by mode name. */
 export const perClient = 'connection per client'
 export const shared = 'shared connection'
 

@@ -17,7 +17,7 @@ export interface PeerRecipe<T> {
   readonly ports: number
   /** Returns the processes to run, and may write their configuration to the folder. */
   commands(ports: readonly number[], folder: string): Promise<readonly PeerCommand[]>
-  /** Connects to the peer once it is ready, which `running.wait` helps to detect. If it fails, it must close its connections. */
+  /** Waits for the peer with `running.wait`, then connects to it. Must close its own connections if it fails. */
   open(ports: readonly number[], running: RunningPeer): Promise<T>
 }
 
@@ -27,7 +27,7 @@ export interface RunningPeer {
   /** Stop all processes and remove the folder. */
   stop(): Promise<void>
   /**
-   * Call `check` again and again until it returns a value. If it rejects, it is called again too.
+   * Poll `check` until it returns a value. A rejection is retried as well.
    * @param what what `check` waits for, as a noun for the error message
    * @throws {Error} a process has exited, the benchmark was interrupted, or the wait timed out
    */

@@ -120,7 +120,7 @@ export class RespConnection {
   }
 }
 
-/** Settle a promise with whatever the reply is. */
+/** Make a callback that resolves a promise with the reply, or rejects it on an error or failure. */
 export function settleWith(resolve: (reply: RespReply) => void, reject: (error: Error) => void): TakeReply {
   return reply => (reply instanceof RespError || reply instanceof OperationFailure ? reject(reply) : resolve(reply))
 }

@@ -30,7 +30,7 @@ export interface RoundsPlan {
   readonly load: Load
   /** Name of the load in progress messages, such as '64 in flight'. */
   readonly loadName: string
-  /** Skip rounds that would end after this time of the load's clock, except for the first one. */
+  /** Deadline on the load's clock. Rounds that would end later are skipped, but the first one always runs. */
   readonly endMs?: number | undefined
   /** Longest wait for all processes to become idle before a round. */
   readonly idleWaitMsMax?: number | undefined

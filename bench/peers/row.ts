@@ -11,7 +11,7 @@ export interface BenchRow {
   readonly mode: string
   /** Guarantees of its operations. */
   readonly promise: string
-  /** The same as data; only for this store, and if known. */
+  /** The guarantees in structured form. Present only for this store, and only if they are known. */
   readonly promised?: Guarantees
   readonly op: RowOperation
   /** Number of operations in flight; null in an open loop. */

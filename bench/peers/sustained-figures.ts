@@ -56,7 +56,7 @@ export class LoadIntervals implements LoadObserver {
     this.#recorder.failed(error, atMs)
   }
 
-  /** End the load after this time. @returns its complete intervals */
+  /** End the load. @param seconds how long it lasted @returns its complete intervals */
   end(seconds: number): readonly LoadInterval[] {
     const filled = Math.min(this.#count, Math.floor(seconds / this.#seconds + roundingSlack))
     while (this.#complete.length < filled) this.#finish()

@@ -1,7 +1,7 @@
 /** Operation that a row of the report measures. `request` is a NATS request and its reply, the yardstick for latencies. */
 export type RowOperation = 'put' | 'get' | 'mixed' | 'request'
 
-/** Guarantees of this store's operations that the targets depend on. */
+/** Guarantees of this store's operations that the performance targets depend on. */
 export interface Guarantees {
   readonly replicas: number
   /** Replicas that a get waits for. */
@@ -17,7 +17,7 @@ export interface TargetMode {
   readonly name: string
   /** Guarantees of its operations, as text for the report: 'W=2, flushed'. */
   readonly promise: string
-  /** The same as data; only for this store, and undefined if unknown. */
+  /** The guarantees in structured form. Only for this store; undefined if unknown. */
   readonly promised?: Guarantees | undefined
   /** Store a value. The report counts errors by their `code`. */
   readonly put?: (key: string, value: Uint8Array) => Promise<unknown>

@@ -23,7 +23,7 @@ interface TargetRule {
   readonly bounds: Bounds
 }
 
-/** `must` is the floor, `goal` what the store should reach. */
+/** `must` is the worst acceptable ratio; `goal` is the ratio that the store should reach. */
 interface Bounds {
   /** True if higher ratios are better, false if lower ones are. */
   readonly atLeast: boolean
@@ -43,7 +43,7 @@ export interface JudgedTarget {
   readonly ratio: number | null
   readonly min: number | null
   readonly max: number | null
-  /** `met`: the goal is reached; `must met`: only the floor is. */
+  /** `met`: the goal is reached; `must met`: only the `must` bound is reached. */
   readonly outcome: 'met' | 'must met' | 'missed' | 'not measured'
   /** Why the target was not measured; '' if it was. */
   readonly why: string
@@ -104,7 +104,7 @@ function atMost(must: number, goal: number): Bounds {
   return { atLeast: false, must, goal }
 }
 
-/** Targets for throughput at 64 and 256 operations in flight, the two loads that fill the machine. */
+/** Targets for throughput at 64 and 256 operations in flight, the two loads that saturate the machine. */
 function throughput(what: string, own: RowSelector, other: RowSelector, at64: Bounds, at256: Bounds): TargetRule[] {
   const shared = { what, own, other, figure: 'throughput' } as const
   return [

@@ -6,11 +6,11 @@ export function uniformKeys(count: number, random: () => number): KeyChooser {
   return () => Math.floor(random() * count)
 }
 
-/** Largest Zipf skew, at which five of six choices are the first key. */
+/** Largest Zipf skew, at which five out of six choices hit the first key. */
 export const zipfMax = 3
 
 /**
- * Choose the key of rank i with a probability proportional to 1 / i^theta. Rejection-inversion takes one or two draws a key.
+ * Choose the key of rank i with a probability proportional to 1 / i^theta. Rejection-inversion takes one or two draws per key.
  * @param theta 0 < theta ≤ `zipfMax`; 0.99 is what YCSB uses
  * @see Hörmann, Derflinger, Rejection-inversion to generate variates from monotone discrete distributions (ACM TOMACS 1996)
  */

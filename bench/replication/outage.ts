@@ -11,7 +11,7 @@ export interface Outage {
   readonly failed: number
   /** Longest time after the kill without any acknowledged write. */
   readonly gapMs: number
-  /** The same before the kill, without the first half of that time, in which the system warms up. */
+  /** Longest such gap before the kill. The first half of those writes is ignored as warm-up. */
   readonly usualGapMs: number
 }
 

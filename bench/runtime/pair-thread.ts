@@ -14,7 +14,7 @@ import { runThread } from '../../runtime/worker-thread.ts'
 
 /** One of two threads that send pings to each other. Its actor answers each ping with another one. */
 export interface PairThreadConfig {
-  /** Names of this host and of the other thread. */
+  /** Name of this thread's host. `other` names the other thread and its host. */
   readonly host: string
   readonly other: { readonly host: string; readonly thread: string }
   readonly bus:

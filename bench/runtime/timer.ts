@@ -10,8 +10,8 @@ await ask('What does a timer cost an actor, if it is cancelled and if it fires?'
     const clock = new VirtualClock()
     const system = startSystem(clock, [benchActorSpec('a', {}), benchActorSpec('b', {})])
     const ref = system.lookup<BenchMessage>('a')!
-    // Pending timers, like those of requests with a long deadline. They belong to another actor, so as not to use up the limit of
-    // the measured one.
+    // Pending timers, like those of requests with a long deadline. They belong to another actor, so that they do not count
+    // against the measured actor's timer limit.
     system.send(system.lookup<BenchMessage>('b')!, { kind: 'set', count: pending, delayMs: 1e9 })
     clock.advance(1)
     const rounds = (operations: number, kind: 'set' | 'set-and-cancel', advanceMs: number): void => {

@@ -27,10 +27,11 @@ export type BackgroundWork = 'gossip' | 'ring' | 'exchanges' | 'handoffs' | 'flo
 
 /** Size of an exchange without differences: both messages with their frames. See docs/repair.md. */
 const exchangeBytes = 180
-/** Only every second round asks a vnode without tombstones, since its pause ends just after a round. */
+/** A vnode without tombstones is asked only every second round, since its pause ends just after a round. */
 const roundsPerFloorRequest = 2
 /**
- * Per data thread and second. Every two seconds a thread renews its subscription to the ring, and confirms that it uses the ring.
+ * Ring messages per data thread and second. Every two seconds a thread renews its subscription to the ring, and confirms that it
+ * uses the ring.
  */
 const ringMessages = 1
 /** How often a client requests the ring: while all hosts are up, and while one is down. */

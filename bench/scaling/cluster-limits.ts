@@ -21,9 +21,7 @@ export interface ClusterLimit {
 
 /** Same as `max_payload` in `bus/nats-config.ts`. */
 const payloadBytesMax = 1_048_576
-/**
- * Same as `routesMax` in `bus/nats-bus.ts`. Beyond it a thread drops all that it knows about other threads, and learns it again.
- */
+/** Same as `routesMax` in `bus/routes.ts`. Above this limit, a thread drops all its cached routes and builds them again. */
 const destinationsMax = 4096
 /** Under writes, an exchange compares each differing tree twice, 0.3 s apart. */
 const exchangeSeconds = 0.6

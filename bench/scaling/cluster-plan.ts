@@ -67,7 +67,7 @@ export function shareOf({ hosts, replicas, partitions }: Pick<ClusterPlan, 'host
   return (partitions * Math.min(replicas, hosts)) / hosts
 }
 
-/** @returns the plan @throws {RangeError} if no cluster can be like this */
+/** @returns the plan, unchanged @throws {RangeError} if it describes an impossible cluster */
 export function checkedPlan(plan: ClusterPlan): ClusterPlan {
   const integers = {
     hosts: plan.hosts,

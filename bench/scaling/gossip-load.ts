@@ -20,7 +20,7 @@ export interface GossipLoad {
   readonly bytesPerJoin: number
 }
 
-/** Head of a frame: magic, version, flags, and length of the sender's name. See `bus/outbox.ts`. */
+/** Head of a frame: magic, version, flags, and length of the sender's name. See `bus/frame.ts`. */
 const frameBytes = 4
 const codec = codecRegistry(wireCodecs)
 
@@ -47,7 +47,7 @@ export function gossipLoad(hosts: number): GossipLoad {
   }
 }
 
-/** Expected number of distinct members among `heard` random ones. */
+/** Expected number of distinct members in `heard` random draws. */
 function beatsIn(heard: number, others: number): number {
   if (others <= 1) return Math.min(heard, others)
   return Math.min(limits.gossipBeatsMax, others * (1 - (1 - 1 / others) ** heard))

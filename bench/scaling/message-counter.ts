@@ -11,7 +11,7 @@ export type Topic = 'requests' | 'gossip' | 'ring' | 'repair'
 export interface TopicCount {
   /** Messages from one thread to another, within a host or between hosts. */
   messages: number
-  /** The part of them that goes from host to host, or to or from the client. */
+  /** Messages between two hosts, or between a host and the client. */
   between: number
   /** Encoded size of `between`, if each message has its own frame. Does not include the overhead of NATS. */
   bytesBetween: number
@@ -50,7 +50,7 @@ const ringKinds: ReadonlySet<string> = new Set([
   'describe-cluster',
   'cluster'
 ])
-/** Head of a frame: magic, version, flags, and length of the sender's name. See `bus/outbox.ts`. */
+/** Head of a frame: magic, version, flags, and length of the sender's name. See `bus/frame.ts`. */
 const frameBytes = 4
 
 /** Counts the messages between threads of a simulation. */

@@ -23,7 +23,7 @@ export interface Prediction {
   readonly bounds: Readonly<Record<Bottleneck, number>>
   /** Share of the hosts' CPU that background work takes. */
   readonly fixedShare: number
-  /** The same while a host is down. */
+  /** Share of the hosts' CPU that background work takes while a host is down. */
   readonly fixedShareAway: number
   /** Load of the fullest host, divided by the mean. */
   readonly unevenness: number
@@ -37,7 +37,7 @@ const coresPerNatsCore = 4
 /**
  * Predicts the throughput of a cluster of equal hosts from service times measured on a small one. The fullest host decides: its
  * CPU, less the background work, is divided by the cost of an operation.
- * @throws {RangeError} if no cluster can be like the plan
+ * @throws {RangeError} if the plan describes an impossible cluster
  */
 export function predict(plan: ClusterPlan, times: ServiceTimes): Prediction {
   checkedPlan(plan)

@@ -53,7 +53,7 @@ export function destinationsHit(messages: number, destinations: number): number 
   return destinations * (1 - (1 - 1 / destinations) ** messages)
 }
 
-/** Messages sent in one turn, if its batches to `destinations` hold `perBatch` on average. The inverse of `destinationsHit`. */
+/** Messages sent in one turn, given the number of destinations and the mean batch size. Inverts `destinationsHit`. */
 export function messagesOfTurn(perBatch: number, destinations: number): number {
   let [low, high] = [perBatch, perBatch * destinations * 4]
   for (let step = 0; step < 60; step++) {
@@ -89,7 +89,7 @@ export function requestLoad(kind: OperationKind, plan: ClusterPlan, times: Servi
   const routed =
     (messages.toPeers / perBatch) * (1 - nearShare(peers)) + (messages.withClient / clientPerBatch) * (1 - nearShare(plan.hosts))
   const baseline = atMeasurement(kind, plan, times)
-  // Costs that do not depend on batches grow with the number of messages, so with N and R.
+  // Costs that do not depend on batches grow with the number of messages, and therefore with N and R.
   const growth = total / baseline.messages
   const part = (whole: number, each: number): number => Math.max(0, whole - each * baseline.batches) * growth + each * batches
   const copies = kind === 'put' ? Math.min(plan.replicas, plan.hosts) : 1

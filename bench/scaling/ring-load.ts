@@ -5,7 +5,7 @@ import { type ClusterPlan, shareOf } from './cluster-plan.ts'
 /** A host holds at most its share times this factor, plus one partition. Same as `loadFactorMax` in `model/placement.ts`. */
 const loadFactorMax = 1.1
 
-/** Average number of other hosts that share a partition with a host. Each partition has N − 1 other owners, of n − 1 hosts. */
+/** Average number of other hosts that share a partition with a host. Each partition has N − 1 other owners among n − 1 hosts. */
 export function peersOf(plan: Pick<ClusterPlan, 'hosts' | 'replicas' | 'partitions'>): number {
   const others = plan.hosts - 1
   if (others <= 1) return others

@@ -21,7 +21,7 @@ interface Panel {
   readonly unit: string
   readonly isLogarithmic: boolean
   readonly lines: readonly Line[]
-  /** Measured values, panelText as dots. */
+  /** Measured values, drawn as dots. */
   readonly dots: readonly Line[]
 }
 

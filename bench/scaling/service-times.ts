@@ -1,4 +1,4 @@
-/** CPU of one operation in µs, summed over all processes of a kind. */
+/** CPU time of one operation in µs, summed over all processes of the same kind. */
 export interface OperationTimes {
   readonly client: number
   /** All host processes involved. */

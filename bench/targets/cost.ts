@@ -9,8 +9,8 @@ import { askTargets, say, type TargetSetting } from './setting.ts'
 /*
  * `node build/bench/targets/cost.js [--quick] [--pairs 1000000] [--data DIR] [--json]`
  * Runs two clusters of three hosts, one with few pairs and one with many, and measures them alternately. Keys are chosen
- * uniformly, so those of the larger cluster do not fit into its caches. CPU includes hosts and nats-servers, until all writes are
- * in the tables, less what they use when idle.
+ * uniformly, so those of the larger cluster do not fit into its caches. The CPU time of hosts and nats-servers is counted until
+ * all writes are in the tables. What they use when idle is subtracted.
  */
 const pairsFew = 10_000
 const pairsFewQuick = 2_000

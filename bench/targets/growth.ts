@@ -76,7 +76,7 @@ await askTargets('How much disk, memory and start time does a host with a millio
       from_to_mb: `${short(before.anonymousMb)} … ${short(after.anonymousMb)}`
     })
   )
-  // After a kill a host scans its table when it starts.
+  // A host that was killed scans its table when it restarts.
   const killed = many.cluster.hosts.at(-1)!
   await killed.stop('SIGKILL')
   killed.start()

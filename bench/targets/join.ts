@@ -47,7 +47,7 @@ await askTargets('How fast does a joining host get its data, and how much slower
   judgeTails(bench, 'a host joins', joining, loadText(peak))
 })
 
-/** Joins a host without load. Uses a copy of the pairs, since the join under load needs the originals. */
+/** Adds a host to a cluster without load. Uses a copy of the pairs, since the join under load needs the originals. */
 async function joinWithoutLoad(setting: TargetSetting, folder: string): Promise<Transfer> {
   const first = await storedPairs(setting, setting.pairs)
   await first.stop()
@@ -62,7 +62,7 @@ async function joinWithoutLoad(setting: TargetSetting, folder: string): Promise<
   return transfer
 }
 
-/** Joins a host. Measures the time from when the others see it until it is up. */
+/** Adds a host to the cluster. Measures the time from when the others see the new host until it is up. */
 async function joinHost(stored: StoredPairs): Promise<Transfer> {
   const { cluster } = stored
   const host = cluster.join()

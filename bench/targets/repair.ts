@@ -8,7 +8,7 @@ import { until } from './waiting.ts'
 /*
  * `node build/bench/targets/repair.js [--quick] [--pairs 1000000] [--differing 1000] [--data DIR] [--json]`
  * Runs three real hosts. One is down while some keys are written, and there is no fourth host to store hints for it. After it
- * restarts, all bytes of exchanges between any two hosts count, until a full comparison finds no more differences.
+ * restarts, the bytes of all exchanges between any two hosts are counted until a full comparison finds no more differences.
  */
 const differingDefault = 1_000
 const differingQuick = 200
@@ -39,7 +39,7 @@ await askTargets('How many bytes does it take to repair a replica that missed wr
   const written = keys.filter((_, index) => index % stride === 0).slice(0, differing)
   for (const key of written) await bucket.put(key, value(), { timeoutMs: 20_000 })
   await wait(settleMs)
-  // The metrics of the host that was down restart at zero, so only the others' count as the starting point.
+  // The metrics of the host that was down restart at zero, so the baseline includes only the other hosts.
   const before = { bytes: await sumOf(sentBytes), repaired: await sumOf(repairedKeys) }
   const repairedSince = async (): Promise<number> => (await cluster.metric(repairedKeys)) - before.repaired
   downHost.start()

@@ -21,9 +21,9 @@ export interface TargetSetting {
 }
 
 /**
- * Runs a benchmark that checks targets. Its options are `--quick`, `--pairs N` (default 1,000,000), `--seconds S` (3), `--rounds
- * N` (3) and `--data DIR`. With `--data`, the clusters' data stay in that folder, so that the next benchmark need not store the
- * pairs again. Without it they are in a temporary folder.
+ * Runs a benchmark that checks targets. Its options are `--quick`, `--pairs N` (default 1,000,000), `--seconds S` (3),
+ * `--rounds N` (3) and `--data DIR`. With `--data`, the clusters' data is kept in that folder, so that the next benchmark need
+ * not store the pairs again. Otherwise a temporary folder is used.
  */
 export async function askTargets(
   question: string,

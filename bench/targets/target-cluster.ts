@@ -35,7 +35,7 @@ export class TargetCluster {
   /**
    * @param basePort first port of an earlier start with the same data; by default free ports are chosen
    * @param program `deploy/carillon.js` of another build; by default this build runs
-   * @param token of the cluster; by default it needs none
+   * @param token the cluster's token; by default it needs none
    */
   static async start(data: string, hosts: number, basePort?: number, program?: string, token = ''): Promise<TargetCluster> {
     const base = basePort ?? (await claimBasePort(hosts + 1))

@@ -21,7 +21,7 @@ export class TargetHost {
   readonly #join: readonly string[]
   /** Program for the next start. Set it to `deploy/carillon.js` of another build to mix versions. */
   program = carillonPath
-  /** Token of the cluster; '': it needs none. */
+  /** Token of the cluster; '' if it needs none. */
   readonly #token: string
   #child: ChildProcess | undefined
   #startedMs = 0

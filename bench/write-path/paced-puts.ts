@@ -9,7 +9,7 @@ export interface Paced {
   readonly p99Ms: number
 }
 
-/** At a fixed rate, time between two checks for puts that are due. */
+/** How often to check for puts that are due, if the rate is fixed. */
 const tickMs = 5
 
 /** Runs a number of puts with a limited number in flight. With a rate, no put starts before it is due. */
