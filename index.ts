@@ -6,9 +6,10 @@ import type { Host, HostOptions } from './deploy/host.ts'
  */
 
 /**
- * Run a host in this process: see docs/typescript.md. Its parts are loaded on the first call, so that a mere client does without them.
+ * Run a host in this process: see docs/typescript.md. The host's modules are loaded on the first call, so that a program that is
+ * only a client never loads them.
  * @throws {ConfigurationError} a setting is wrong
- * @throws {HostStartError} the data directory is in use, a port is taken, nats-server is missing …: its `code` and message say so
+ * @throws {HostStartError} the data directory is in use, a port is taken, nats-server is missing, etc.: see its `code`
  */
 export async function startHost(options?: HostOptions): Promise<Host> {
   const host = await import('./deploy/host.ts')

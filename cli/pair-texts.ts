@@ -1,7 +1,7 @@
 import { valuesOf } from './json-values.ts'
 import { linesOf, type Line } from './ndjson-lines.ts'
 
-/** Most bytes at the beginning that are searched for the end of the first line. */
+/** How many bytes to search for the end of the first line. */
 const headBytesMax = 64 * 1024
 
 /**
@@ -23,11 +23,11 @@ export async function* pairTexts(chunks: AsyncIterable<Uint8Array>, bytesMax: nu
     head = (head + Buffer.from(next.value).toString('latin1')).trimStart()
   }
   const all = joined(parts, text)
-  yield* isOverLines(head) ? valuesOf(all, bytesMax) : linesOf(all, bytesMax)
+  yield* isMultilineJson(head) ? valuesOf(all, bytesMax) : linesOf(all, bytesMax)
 }
 
-/** Whether objects span several lines: a line of NDJSON begins and ends an object. */
-function isOverLines(head: string): boolean {
+/** Whether the file is a JSON array or has objects that span several lines. In NDJSON, the first line is a whole object. */
+function isMultilineJson(head: string): boolean {
   const end = head.indexOf('\n')
   const first = (end < 0 ? head : head.slice(0, end)).trimEnd()
   return first.startsWith('[') || (end >= 0 && first.startsWith('{') && /[{[,]$/.test(first))

@@ -19,11 +19,11 @@ export interface PlanFlags extends ConnectionFlags {
 const planTimeoutMsMin = 20_000
 
 export async function describePlan(cluster: Cluster, timeoutMs: number): Promise<PlanShown | null> {
-  const { plan } = shaped<{ plan: PlanShown | null }>(await cluster.admin('plan', {}, longer(timeoutMs)), 'plan', 'plan')
+  const { plan } = shaped<{ plan: PlanShown | null }>(await cluster.admin('plan', {}, planTimeoutMs(timeoutMs)), 'plan', 'plan')
   return plan
 }
 
-/** The plan without the figures that many hosts would have to be asked for. */
+/** The plan without the figures that require querying many hosts. */
 export async function briefPlan(cluster: Cluster, timeoutMs: number): Promise<PlanBrief | null> {
   return shaped<{ plan: PlanBrief | null }>(await cluster.admin('plan', { brief: true }, timeoutMs), 'plan', 'plan').plan
 }
@@ -35,11 +35,11 @@ export async function stageChange(
   cluster: Cluster,
   change: Readonly<Record<string, unknown>>
 ): Promise<void> {
-  const reply = await cluster.admin('plan.stage', change, longer(flags.timeout))
+  const reply = await cluster.admin('plan.stage', change, planTimeoutMs(flags.timeout))
   await printPlan(terminal, flags, cluster, shaped<{ plan: PlanShown | null }>(reply, 'plan', 'plan.stage').plan)
 }
 
-function longer(timeoutMs: number): number {
+function planTimeoutMs(timeoutMs: number): number {
   return Math.max(timeoutMs, planTimeoutMsMin)
 }
 

@@ -7,7 +7,7 @@ import type { ClientEnvironment, Terminal, TextSink } from './terminal.ts'
 /** The terminal of this process. @param environment the variables of the process, read by the program's composition root */
 export function processTerminal(environment: Readonly<Record<string, string | undefined>>): Terminal {
   // The reader of our output may stop early, as `head` does.
-  process.stdout.on('error', endOfReader)
+  process.stdout.on('error', exitOnBrokenPipe)
   const isPlain = (environment['NO_COLOR'] ?? '') !== '' || environment['TERM'] === 'dumb'
   return {
     input: process.stdin,
@@ -30,7 +30,7 @@ export function processTerminal(environment: Readonly<Record<string, string | un
   }
 }
 
-function endOfReader(error: NodeJS.ErrnoException): void {
+function exitOnBrokenPipe(error: NodeJS.ErrnoException): void {
   if (error.code !== 'EPIPE') throw error
   process.exit(0)
 }

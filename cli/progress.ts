@@ -30,7 +30,7 @@ export async function startProgress(
   totalUnits: number,
   figures: () => ProgressFigures
 ): Promise<Progress> {
-  if (terminal.errors.columns === 0) return lines(terminal, title, figures)
+  if (terminal.errors.columns === 0) return progressAsLines(terminal, title, figures)
   const { default: progress } = await import('cli-progress')
   const bar = new progress.SingleBar({
     format: totalUnits > 0 ? `${title} {bar} {percentage} %  {text}` : `${title}  {text}`,
@@ -62,7 +62,7 @@ export async function startProgress(
   }
 }
 
-function lines(terminal: Terminal, title: string, figures: () => ProgressFigures): Progress {
+function progressAsLines(terminal: Terminal, title: string, figures: () => ProgressFigures): Progress {
   let writing: Promise<void> = Promise.resolve()
   const say = (line: string): void => {
     writing = writing.then(() => terminal.errors.write(`${line}\n`))
@@ -78,10 +78,10 @@ function lines(terminal: Terminal, title: string, figures: () => ProgressFigures
 }
 
 function every(clock: Clock, intervalMs: number, run: () => void): () => void {
-  let timer = clock.after(intervalMs, again)
-  function again(): void {
+  let timer = clock.after(intervalMs, tick)
+  function tick(): void {
     run()
-    timer = clock.after(intervalMs, again)
+    timer = clock.after(intervalMs, tick)
   }
   return () => timer.cancel()
 }

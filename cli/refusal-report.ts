@@ -3,10 +3,10 @@ import { printable } from '../api/printable.ts'
 
 const keyCharactersShown = 200
 /**
- * Refusals with the same cause and a readable key are listed up to this many. Without a readable key the file itself is at fault,
- * and one line is enough.
+ * How many refusals with the same cause are listed, if their keys are readable. Without a readable key the file itself is at
+ * fault, and one line is enough.
  */
-const toldWithKeyMax = 20
+const listedWithKeyMax = 20
 const numbersShownMax = 10
 
 interface Cause {
@@ -33,7 +33,7 @@ export class RefusalReport {
     const kind = why.split(':', 1)[0]!
     const cause = this.#causes.get(kind) ?? { firstLine: line, told: 0, untold: 0, numbers: [] }
     this.#causes.set(kind, cause)
-    if (cause.told < (key === undefined ? 1 : toldWithKeyMax)) {
+    if (cause.told < (key === undefined ? 1 : listedWithKeyMax)) {
       cause.told += 1
       return this.#say(text)
     }

@@ -7,7 +7,7 @@ const idempotent: ReadonlySet<string> = new Set(['repair', 'restore-open', 'rest
 
 /**
  * Whether an admin request may be carried out by several hosts, possibly much later by one that was frozen. Changes of a plan or
- * a bucket may not: someone else may have changed it again by then.
+ * a bucket may not: another request may have changed it again by then.
  */
 export function mayRepeat(name: string, request: Members): boolean {
   if (readings.has(name) || idempotent.has(name)) return true

@@ -55,17 +55,17 @@ function greetingIn(line: string, server: string, hostname: string): Greeting | 
     const { server_name: host, connect_urls: urls } = JSON.parse(line.slice(5)) as Record<string, unknown>
     const scheme = server.startsWith('tls://') ? 'tls://' : 'nats://'
     const others = Array.isArray(urls) ? urls.filter(url => typeof url === 'string').map(url => `${scheme}${url}`) : []
-    return { host: typeof host === 'string' ? host : '', others: others.filter(other => isForClient(other, hostname)) }
+    return { host: typeof host === 'string' ? host : '', others: others.filter(other => isUsableByClient(other, hostname)) }
   } catch {
     return undefined
   }
 }
 
 /**
- * A loopback address means the client's own machine, unless the client itself connected over loopback. That machine must not
- * receive the credentials.
+ * Whether the client may use an address that the server announced. A loopback address qualifies only if the client connected over
+ * loopback. Otherwise it points to the client's own machine, which must not receive the credentials.
  */
-function isForClient(other: string, hostname: string): boolean {
+function isUsableByClient(other: string, hostname: string): boolean {
   return URL.canParse(other) && (loopback.test(hostname) || !loopback.test(hostnameOf(other)))
 }
 

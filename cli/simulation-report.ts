@@ -11,7 +11,7 @@ const shrinkRunsMax = 400
 const traceTailLines = 60
 const violationsShown = 5
 
-/** Members that tools rely on: see docs/cli.md. */
+/** The outcome for JSON output. Tools rely on its fields: see docs/cli.md. */
 export function reportOf({ traceHash, healedMs, violations, course, ...figures }: Outcome): Record<string, unknown> {
   return {
     ...figures,
@@ -29,7 +29,7 @@ export function reportOf({ traceHash, healedMs, violations, course, ...figures }
   }
 }
 
-/** @param keys those of the consistent bucket that could not be checked */
+/** @param keys number of keys in the consistent bucket that could not be checked */
 export function undecidedText(keys: number): string {
   return `${counted(keys, 'consistent key')} NOT CHECKED, because of too many possible orders`
 }
@@ -77,17 +77,17 @@ function tailOf(scenario: Scenario, key: string, untilMs: number): string[] {
 /** Shrinks the scenario, reports progress, and prints the result. */
 export async function printShrunk(terminal: Terminal, scenario: Scenario): Promise<void> {
   await terminal.errors.write(`shrinking, with at most ${shrinkRunsMax} runs …\n`)
-  const told: Promise<void>[] = []
+  const pendingWrites: Promise<void>[] = []
   const result = shrink(scenario, {
     run: candidate => runScenario(candidate),
     runsMax: shrinkRunsMax,
     onStep: ({ faults, clients, hosts, fromMs, untilMs }, runs) => {
       const seconds = (untilMs - fromMs) / 1000
       const line = `run ${runs}: ${faults.length} faults, ${clients.length} clients, ${hosts} hosts, ${seconds} s\n`
-      told.push(terminal.errors.write(line))
+      pendingWrites.push(terminal.errors.write(line))
     }
   })
-  await Promise.all(told)
+  await Promise.all(pendingWrites)
   const faults = result.scenario.faults.map(fault => `  ${faultText(fault)}\n`).join('')
   await terminal.errors.write(`after ${result.runs} runs:\n${faults}${result.violation.invariant}: ${result.violation.text}\n`)
   await terminal.errors.write('Save the next line to a file, and run it with --scenario FILE:\n')

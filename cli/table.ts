@@ -23,7 +23,7 @@ const borderless = Object.freeze({
 const gap = borderless.middle.length
 /** Least width of a column whose cells are wrapped. */
 const wrappedColumnMin = 24
-/** The first columns say what a row is about, and stay. */
+/** Number of leading columns that always stay in the table, because they identify the row. */
 const keptColumns = 2
 
 type Cells = readonly (readonly (string | number)[])[]
@@ -32,8 +32,9 @@ type Paint = (cell: string, column: number) => string
 
 /**
  * Rows under headings, in columns, with a newline at the end. Cells are escaped for the screen; `paint` colours a cell
- * afterwards. A table that is wider than the screen is changed until it fits, without losing anything: columns with the same value
- * in each row become a line below it, the widest text is wrapped, or the table is split into several, each with the first column.
+ * afterwards. A table that is wider than the screen is made to fit without losing anything. Columns with the same value in each
+ * row become a line below it, and the widest text is wrapped. If necessary, the table is split into several, each with the first
+ * column.
  */
 export async function tableOf(
   sink: TextSink,
@@ -71,7 +72,7 @@ export async function tableOf(
   return `${tables.join('\n')}${sameText(headings, same, cells, width)}`
 }
 
-/** As many columns with the same value in all rows as have to go until the others fit: empty ones first, then the widest. */
+/** Picks columns with the same value in all rows to leave out, until the rest fit: empty ones first, then the widest. */
 function sameColumns(widths: readonly number[], cells: Texts, width: number): number[] {
   let left = widthIn(widths, [...widths.keys()])
   const [first, ...others] = cells

@@ -3,12 +3,12 @@ import type { Clock } from '../runtime/clock.ts'
 import type { Cluster, ClusterOptions } from './cluster.ts'
 import type { Screen } from './screen.ts'
 
-/** What one run of a command uses of its surroundings: the streams and signals of the process, or of a test. */
+/** The environment in which a command runs: the streams and signals of the process, or of a test. */
 export interface Terminal {
   readonly input: AsyncIterable<Uint8Array>
   readonly output: TextSink
   readonly errors: TextSink
-  /** For commands that show a changing picture. Undefined if the output or the input is no terminal. */
+  /** For commands that show a changing picture. Undefined if the output or the input is not a terminal. */
   readonly screen?: Screen | undefined
   readonly clock: Clock
   /** Values of the environment, for flags that are not given. */

@@ -92,7 +92,7 @@ subjectKeyIdentifier = hash
 }
 
 interface Wanted {
-  /** Name of its files, without `.pem`. */
+  /** File name of the certificate, without `.pem`. */
   readonly name: string
   readonly subject: string
   readonly usages: string

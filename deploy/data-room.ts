@@ -5,12 +5,13 @@ import { dirname, join, resolve } from 'node:path'
 import { HostStartError } from './host-start-error.ts'
 
 /**
- * Disk space that is reserved, and freed when a host starts on a full disk: the log of the last run has to be moved to the table
- * before anything can be read. Higher: more of a small disk is unused. Lower: a start after many writes may run out of space.
+ * Reserved disk space, freed when a host starts on a full disk. A start needs space, because it moves the log of the last run to
+ * the table before anything can be read. Higher: more of a small disk is unused. Lower: a start after many writes may run out of
+ * space.
  */
 const reserveBytes = 8 * 1024 * 1024
 /** The reserve is only created if this much space remains free. */
-const roomBesideMin = 4 * reserveBytes
+const freeBesidesReserveMin = 4 * reserveBytes
 /** With less free space, a start would fail half-way. */
 const startBytesMin = 1024 * 1024
 
@@ -47,7 +48,7 @@ export function prepareData(directory: string, option = '--data'): boolean {
 /** Reserves space for the next start, if there is enough. The host also runs without it. */
 export async function keepReserve(directory: string): Promise<void> {
   const path = join(directory, reserveName)
-  if (existsSync(path) || freeBytes(directory) < reserveBytes + roomBesideMin) return
+  if (existsSync(path) || freeBytes(directory) < reserveBytes + freeBesidesReserveMin) return
   // Random, since zeros take no space on a file system that compresses.
   await writeFile(path, randomBytes(reserveBytes), { mode: 0o600 }).catch(() => rm(path, { force: true }))
 }

@@ -97,7 +97,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     async command(name, argument) {
       if (name === 'fault' && faulty !== undefined && faultyBus !== undefined) return inject(argument as Fault, faulty, faultyBus)
       if (name === 'keys') return encryption?.use(argument as readonly Uint8Array[], opened, settings.threads)
-      if (isTold(name, argument, { settings, users, room: resources.shared.room })) return undefined
+      if (applyHostChange(name, argument, { settings, users, room: resources.shared.room })) return undefined
       if (operations.knows(name)) return operations.command(name, argument)
       if (name !== 'close') return answerOf(name, { bus, door, endpoint, loads: resources.shared.loads })
       await close()
@@ -131,8 +131,8 @@ interface Told {
   readonly room: HostRoom
 }
 
-/** Takes what has changed on the host. @returns whether the command was such news */
-function isTold(name: string, argument: unknown, { settings, users, room }: Told): boolean {
+/** Applies a change of the certificate, the users or the disk space. @returns false if the command is none of these */
+function applyHostChange(name: string, argument: unknown, { settings, users, room }: Told): boolean {
   if (name === 'tls') renewTls(settings, argument as TlsMaterial)
   else if (name === 'users') users.renew(argument as readonly User[])
   else if (name === 'room') room.fullShare = argument as number
@@ -147,7 +147,7 @@ interface Answering {
   readonly loads: RequestLoads
 }
 
-/** Carries out a command that the thread takes at any time. */
+/** Answers a query about the thread's links or load. */
 function answerOf(name: string, { bus, door, endpoint, loads }: Answering): unknown {
   switch (name) {
     case 'links':

@@ -2,7 +2,7 @@ import { logDirectory } from '../storage/table.ts'
 import { bytesIn } from '../storage/table-map.ts'
 import { askHost } from './host-question.ts'
 
-/** Pause between two lines. Together with the time of a request to a host it stays below two seconds. */
+/** Pause between two lines. Even with the request to each host, a line appears at least every two seconds. */
 const everyMs = 1_200
 const answerMsMax = 300
 /** Shorter logs are recovered too quickly to be worth a message. */

@@ -40,7 +40,7 @@ export interface DevOptions {
   readonly say: (line: string) => void
 }
 
-/** Options without a default. The defaults suit several hosts on one machine. */
+/** `DevOptions` as the caller gives them. Omitted ones get defaults that suit several hosts on one machine. */
 export type DevGiven = Pick<DevOptions, 'hosts' | 'data' | 'basePort' | 'token'> & Partial<DevOptions>
 
 export interface DevHost {
@@ -94,7 +94,7 @@ export class DevCluster {
   readonly #unwanted = new Set<string>()
   #isStopping = false
   /** Why a host ended before it was ready for the first time. */
-  #stillborn: string | undefined
+  #startFailure: string | undefined
   #isReady = false
 
   constructor(options: DevOptions) {
@@ -140,7 +140,7 @@ export class DevCluster {
     for (const host of this.hosts) {
       while (!(await isReady(host, names, this.#processes.get(host.name)?.pid, this.#options.token))) {
         if (this.#isStopping) return
-        if (this.#stillborn !== undefined) throw new Error(this.#stillborn)
+        if (this.#startFailure !== undefined) throw new Error(this.#startFailure)
         if (systemClock.now() > deadlineMs)
           throw new Error(`${host.name} is not ready after ${waitMs / 1000} s: its log is above`)
         await wait(readyPollMs)
@@ -158,7 +158,7 @@ export class DevCluster {
   /** Stops some hosts cleanly, and does not restart them. */
   async stopHosts(names: readonly string[]): Promise<void> {
     for (const name of names) this.#unwanted.add(name)
-    await Promise.all(names.map(name => ended(this.#processes.get(name))))
+    await Promise.all(names.map(name => terminate(this.#processes.get(name))))
   }
 
   /** Handles a request of a host's autoscaler. A host that leaves ends by itself; new hosts are started here, one at a time. */
@@ -179,7 +179,7 @@ export class DevCluster {
     const others = this.hosts.filter(other => other.name !== host.name && other.dc === host.dc)
     // The first host creates the cluster. The others join any peer that answers.
     const isFirst = host === this.#places.find(other => other.dc === host.dc)
-    const beyond = this.hosts.filter(other => other.dc !== host.dc)
+    const remote = this.hosts.filter(other => other.dc !== host.dc)
     const flags = {
       name: host.name,
       data: host.data,
@@ -200,8 +200,8 @@ export class DevCluster {
             // All hosts share one disk, so another host would not add space.
             'autoscale-disk': 0
           }),
-      ...(beyond.length === 0 ? {} : { dc: host.dc, 'gateway-port': host.gatewayPort }),
-      ...gatewaysOf(host, isFirst, beyond),
+      ...(remote.length === 0 ? {} : { dc: host.dc, 'gateway-port': host.gatewayPort }),
+      ...gatewaysOf(host, isFirst, remote),
       ...settings,
       ...(isFirst || others.length === 0 ? {} : { join: others.map(other => `127.0.0.1:${other.routePort}`).join(',') })
     }
@@ -228,7 +228,7 @@ export class DevCluster {
       child.once('exit', (code, signal) => {
         if (this.#unwanted.has(host.name)) return
         if (!this.#isReady) {
-          this.#stillborn ??= `${host.name} ended (${signal ?? code}) before the cluster was ready: see its messages above`
+          this.#startFailure ??= `${host.name} ended (${signal ?? code}) before the cluster was ready: see its messages above`
           return
         }
         if (code === 0 && hasLeft(host)) {
@@ -253,7 +253,7 @@ const noFiles = Object.fromEntries(
 
 const carillonPath = fileURLToPath(new URL('./carillon.js', import.meta.url))
 
-function ended(child: ChildProcess | undefined): Promise<void> {
+function terminate(child: ChildProcess | undefined): Promise<void> {
   return new Promise(resolve => {
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return resolve()
     const force = setTimeout(() => child.kill('SIGKILL'), stopMsMax)
@@ -265,7 +265,7 @@ function ended(child: ChildProcess | undefined): Promise<void> {
   })
 }
 
-/** A host that ended cleanly is restarted as well, unless it has left the cluster. */
+/** Whether the host has left the cluster. Any other host is restarted, even after a clean exit. */
 function hasLeft({ name, data }: DevHost): boolean {
   const rows =
     clusterFileIn(data)
@@ -279,17 +279,17 @@ function isMember(host: DevHost): boolean {
   return clusterFileIn(host.data).load() !== undefined && !hasLeft(host)
 }
 
-/** The data of a host that left is kept, but moved away to make room for the next host. */
+/** An unused path for the data of a host that left. The data is kept there, to make room for the next host. */
 function freeName(path: string): string {
   let number = 1
   while (existsSync(`${path}-${number}`)) number++
   return `${path}-${number}`
 }
 
-/** The very first host creates the cluster, and learns of the others when they join. */
-function gatewaysOf({ dc }: DevHost, isFirst: boolean, beyond: readonly DevHost[]): Readonly<Record<string, string>> {
-  if (beyond.length === 0 || (isFirst && beyond.every(other => other.dc > dc))) return {}
-  return { 'gateway-join': beyond.map(other => `${other.dc}@127.0.0.1:${other.gatewayPort}`).join(',') }
+/** The `gateway-join` flag of a host. The very first host needs none: it creates the cluster, and the others join it. */
+function gatewaysOf({ dc }: DevHost, isFirst: boolean, remote: readonly DevHost[]): Readonly<Record<string, string>> {
+  if (remote.length === 0 || (isFirst && remote.every(other => other.dc > dc))) return {}
+  return { 'gateway-join': remote.map(other => `${other.dc}@127.0.0.1:${other.gatewayPort}`).join(',') }
 }
 
 function portsOf({ name, httpPort, natsPort, routePort, monitorPort, gatewayPort }: DevHost): WantedPort[] {
@@ -310,7 +310,7 @@ async function isReady(host: DevHost, names: readonly string[], pid: number | un
     const { hosts } = (await askHost(host.httpPort, '/api/v1/cluster', token, askMsMax)).json as {
       hosts: readonly { name: string; pid: number; state: string }[]
     }
-    // All of our hosts also need to be on its ring, because a joining host is one replica fewer.
+    // All of our hosts also need to be on its ring, because a host that is still joining does not count as a replica.
     const isUp = (name: string): boolean => hosts.some(each => each.name === name && each.state === 'up')
     return names.every(isUp) && hosts.some(each => each.name === host.name && each.pid === pid)
   } catch {
@@ -335,7 +335,7 @@ export async function runDev(given: DevGiven): Promise<void> {
     }
   })
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(name, signal)
-  const forget = watchLauncher(process.env, signal)
+  const stopWatching = watchLauncher(process.env, signal)
   let progress: DevProgress | undefined
   const launched = (): void => {
     options.say(`Starting ${cluster.hosts.length === 1 ? 'one host' : `${cluster.hosts.length} hosts`} …`)
@@ -343,15 +343,15 @@ export async function runDev(given: DevGiven): Promise<void> {
   }
   try {
     await Promise.race([cluster.start(launched), signalled]).finally(() => progress?.end())
-    if (!isSignalled) tell(cluster, options, systemClock.now() - startedMs)
+    if (!isSignalled) printWelcome(cluster, options, systemClock.now() - startedMs)
     await signalled
   } finally {
-    forget()
+    stopWatching()
     await cluster.stop()
   }
 }
 
-function tell({ hosts }: DevCluster, { say, data, token }: DevOptions, tookMs: number): void {
+function printWelcome({ hosts }: DevCluster, { say, data, token }: DevOptions, tookMs: number): void {
   const [first] = hosts
   if (first === undefined) return
   const what = hosts.length === 1 ? '1 host' : `${hosts.length} hosts`

@@ -23,7 +23,7 @@ export function doorConnection(settings: CommonSettings, name: string): Promise<
   })
 }
 
-/** Closes a connection once its server has read everything, or does not answer. */
+/** Closes a connection once its server has read everything, or after `flushMsMax` without an answer. */
 export async function closeFlushed(connection: NatsConnection): Promise<void> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<void>(resolve => {

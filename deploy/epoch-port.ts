@@ -33,18 +33,18 @@ export function serveEpochs(port: MessagePort, thread: string, take: () => Epoch
 /** The data thread's side: the `renew` of its `CountingDotClock`. It retries until it gets an epoch. */
 export function epochSource(port: MessagePort, log: Log): (take: (epoch: Epoch) => void) => void {
   let waiting: ((epoch: Epoch) => void) | undefined
-  let isTold = false
+  let isErrorLogged = false
   let takenMs = Number.NEGATIVE_INFINITY
   port.on('message', (answer: EpochAnswer) => {
     if ('epoch' in answer) {
       const take = waiting
       waiting = undefined
-      isTold = false
+      isErrorLogged = false
       takenMs = systemClock.now()
       return take?.(answer.epoch)
     }
-    if (!isTold) log.error({ error: answer.error }, 'a new epoch cannot be saved: single dots are minted until it can')
-    isTold = true
+    if (!isErrorLogged) log.error({ error: answer.error }, 'a new epoch cannot be saved: single dots are minted until it can')
+    isErrorLogged = true
     setTimeout(() => port.postMessage('take'), retryMs).unref()
   })
   port.unref()

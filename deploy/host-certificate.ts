@@ -11,7 +11,7 @@ import { copyForServer, removeOtherCopies } from './server-tls-files.ts'
 import { renewTls } from './thread-settings.ts'
 import { TlsRenewal } from './tls-renewal.ts'
 
-/** A host's certificate at every port and connection that uses it. It is renewed while the host runs. */
+/** Supplies a host's certificate to all its ports and connections, and applies renewals while the host runs. */
 export class HostCertificate {
   /** Certificate for connections of the main thread, and for threads that start. */
   readonly material: TlsMaterial

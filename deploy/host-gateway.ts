@@ -1,7 +1,7 @@
 import { gatewayNameOf, type NatsGateway } from '../bus/nats-gateway.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
 
-/** Undefined if the settings name no other datacenter. */
+/** The gateway of the host's nats-server; undefined if neither `gateway.port` nor `gateway.join` is set. */
 export function gatewayOf({
   dc,
   gatewayPort,
@@ -17,8 +17,9 @@ export function gatewayOf({
 }
 
 /**
- * First token of the subjects under which application requests reach this host. Requests from clients of its own nats-server use
- * one for the datacenter, because a gateway would forward them to another datacenter if nothing here listened.
+ * First token of the subjects under which application requests reach this host. If the host's own nats-server has a gateway, the
+ * token is specific to the datacenter. Otherwise the gateway would forward requests to another datacenter whenever nothing here
+ * listened.
  */
 export function requestPrefixOf(settings: HostSettings): string {
   const { cluster, dc, busServers } = settings

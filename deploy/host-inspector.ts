@@ -24,28 +24,28 @@ import type { ActorDescription, Behaviour, Context, SupervisorSpec } from '../ru
 
 /** Functions of the main thread that the inspector uses. They answer in a later turn. */
 export interface HostInspection {
-  describe(told: (tree: ActorDescription) => void): void
-  metrics(told: (text: string) => void): void
-  /** Reports the latest figures of the host, at most `samplesMax` of each, or only those of now. */
-  history(samplesMax: number, isLive: boolean, told: (shown: HistoryShown) => void): void
+  describe(report: (tree: ActorDescription) => void): void
+  metrics(report: (text: string) => void): void
+  /** Reports the latest figures of the host, at most `samplesMax` of each, or only the current ones if `isLive`. */
+  history(samplesMax: number, isLive: boolean, report: (shown: HistoryShown) => void): void
   /** What operators did at this host. */
   readonly audit: Pick<HostAudit, 'find' | 'check'>
   /** @returns the levels of all parts */
   logLevels(change: LogLevelsChange): readonly PartLevel[]
   /** Finds lines among the latest ones of the host's log. */
   log(query: LogQuery): LinesFound
-  /** Reports how the host is connected to others. @param isWhole otherwise only connections that are missing */
-  connections(isWhole: boolean, told: (connections: HostConnections) => void): void
+  /** Reports how the host is connected to others. @param isWhole if false, only missing connections are reported */
+  connections(isWhole: boolean, report: (connections: HostConnections) => void): void
   /** The busiest clients, buckets and keys of the host. */
   busiest(): BusiestShown
   /** Reports whether the host can serve requests, according to its probes. */
-  readiness(told: (readiness: HostReadiness) => void): void
+  readiness(report: (readiness: HostReadiness) => void): void
   /** Facts about the machine: disk, memory, limits. */
   machine(): MachineFacts
   /** Reports the host's load so far. */
-  load(told: (sample: LoadSample) => void): void
-  /** Requests that hosts are started or removed. @param told receives the reason for a refusal, or undefined on success */
-  scale(order: ScaleOrder, told: (why: string | undefined) => void): void
+  load(report: (sample: LoadSample) => void): void
+  /** Requests that hosts are started or removed. @param report receives the reason for a refusal, or undefined on success */
+  scale(order: ScaleOrder, report: (why: string | undefined) => void): void
   /** The host has left its cluster or was removed, so it stops cleanly. */
   left(): void
   readonly profiles: HostProfiles
@@ -60,8 +60,8 @@ export interface HostProfiles {
   piece(id: string, offset: number): ProfilePiece | Fault
 }
 
-/** Sent instead of the tree if none was requested. */
-const nothingMore = {
+/** Fields of a description without children, such as the one that is sent if no tree was requested. */
+const leafFields = {
   kind: 'host',
   state: 'running',
   restarts: 0,
@@ -79,7 +79,7 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
     switch (message.kind) {
       case 'describe-host':
         if (message.brief === true) {
-          const tree: ActorDescription = { ...nothingMore, name: host, thread: context.thread, incarnation: context.incarnation }
+          const tree: ActorDescription = { ...leafFields, name: host, thread: context.thread, incarnation: context.incarnation }
           return context.resources.readiness(readiness =>
             context.send(message.replyTo, { kind: 'host-description', host, tree, readiness })
           )
@@ -197,7 +197,7 @@ function refused(why: Fault): HostReply {
 /** The host's nats-server in its supervision tree. */
 export function serverDescription(host: string, pid: number | undefined): ActorDescription {
   const thread = `${host}.main.host`
-  return { ...nothingMore, name: 'nats-server', kind: 'process', thread, incarnation: 0, summary: { pid: pid ?? null } }
+  return { ...leafFields, name: 'nats-server', kind: 'process', thread, incarnation: 0, summary: { pid: pid ?? null } }
 }
 
 export const mainTree: SupervisorSpec = {

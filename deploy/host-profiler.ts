@@ -38,7 +38,7 @@ export class HostProfiler {
   readonly #done: Counter
   readonly #failed: Counter
   #last: Profile | undefined = undefined
-  #forgetting: Cancellable | undefined = undefined
+  #expiryTimer: Cancellable | undefined = undefined
   #isClosed = false
 
   constructor(options: HostProfilerOptions) {
@@ -82,22 +82,22 @@ export class HostProfiler {
     this.#last = profile
     log.info({ id, thread, seconds }, 'a CPU profile has started')
     this.#options.profile(thread, { seconds }).then(
-      taken => this.#taken(profile, taken),
-      (error: unknown) => this.#broken(profile, error)
+      taken => this.#onTaken(profile, taken),
+      (error: unknown) => this.#onFailed(profile, error)
     )
     return this.#shown(profile, 0)
   }
 
   /** State of the last profile. @param rowsMax most functions in its table */
   state(rowsMax: number): ProfileState | Fault {
-    if (this.#last === undefined) return this.#none()
+    if (this.#last === undefined) return this.#notFound()
     return this.#shown(this.#last, rowsMax)
   }
 
   /** @returns at most `limits.profilePieceBytes` of the file; nothing at its end */
   piece(id: string, offset: number): ProfilePiece | Fault {
     const last = this.#last
-    if (last === undefined || last.id !== id) return this.#none()
+    if (last === undefined || last.id !== id) return this.#notFound()
     if (last.state === 'failed') return fault('unavailable', `the profile ${id} failed: ${last.error}`)
     if (last.state === 'running') return fault('unavailable', `the profile ${id} is still running: try again when it is done`)
     if (last.file === undefined) {
@@ -113,14 +113,14 @@ export class HostProfiler {
     this.#forget()
   }
 
-  #taken(profile: Profile, { table, file, fileBytes }: ThreadProfile): void {
+  #onTaken(profile: Profile, { table, file, fileBytes }: ThreadProfile): void {
     if (this.#isClosed) return
     Object.assign(profile, { table, file, fileBytes, state: 'done' })
     this.#done.add()
     this.#keepForAWhile()
   }
 
-  #broken(profile: Profile, error: unknown): void {
+  #onFailed(profile: Profile, error: unknown): void {
     if (this.#isClosed) return
     profile.state = 'failed'
     profile.error = errorText(errorOf(error))
@@ -130,16 +130,16 @@ export class HostProfiler {
   }
 
   #keepForAWhile(): void {
-    this.#forgetting = this.#options.clock.after(limits.profileKeptMs, () => this.#forget())
+    this.#expiryTimer = this.#options.clock.after(limits.profileKeptMs, () => this.#forget())
   }
 
   #forget(): void {
-    this.#forgetting?.cancel()
-    this.#forgetting = undefined
+    this.#expiryTimer?.cancel()
+    this.#expiryTimer = undefined
     this.#last = undefined
   }
 
-  #none(): Fault {
+  #notFound(): Fault {
     const { host } = this.#options
     return fault(
       'not_found',

@@ -10,8 +10,9 @@ import { portProblem, type WantedPort } from './port-check.ts'
 /** How errors name settings: as a program writes them, or as flags. */
 export type Spelling = 'name' | 'flag'
 
-/** Address space of a thread for its heap and stack, and for memory that grows while the host runs. */
+/** Address space for each thread's heap and stack, in bytes. */
 const threadAddresses = 640 * 2 ** 20
+/** Address space for memory that grows while the host runs, in bytes. */
 const growthAddresses = 2 ** 30
 
 /** Number of data threads of the host. */

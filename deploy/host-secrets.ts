@@ -29,8 +29,9 @@ export function secretsOf(host: HostSettings): readonly string[] {
 }
 
 /**
- * Texts that the nats-servers show each other, derived from the secrets without revealing them. A server requires the first. It
- * also shows the former one, so that it connects to servers that still require that. Empty if there is no secret.
+ * Credentials that the nats-servers present to each other, derived from the cluster secrets without revealing them. A server
+ * requires the first. It also presents the one for the former secret, so that it can connect to servers that still require that
+ * one. Empty if there is no secret.
  */
 export function routeSecretsOf({ cluster, clusterSecret }: Pick<HostSettings, 'cluster' | 'clusterSecret'>): readonly string[] {
   return clusterSecret
@@ -47,7 +48,7 @@ export function certificateSecretOf({ tlsClients, clusterSecret, token }: HostSe
   return tlsClients === 'certificate' && token !== '' ? clusterSecret.split('\n').at(-1)! || token : ''
 }
 
-/** Users as a nats-server has to know them. */
+/** The users for the configuration of a nats-server, with their certificate tokens if clients need certificates. */
 export function withCertificates(host: HostSettings, users: readonly User[]): readonly NatsUser[] {
   const secret = certificateSecretOf(host)
   return secret === '' ? users : users.map(user => ({ ...user, certificateToken: certificateToken(secret, user) }))
@@ -63,7 +64,7 @@ export function textOfFile(path: string, key: string): string {
   }
 }
 
-/** The same without blocking other work. */
+/** Like `textOfFile`, but asynchronous. */
 export async function readTextOfFile(path: string, key: string): Promise<string> {
   try {
     checkSize((await stat(path)).size)

@@ -45,7 +45,7 @@ export function isPlain(error: unknown): error is Error {
   return error instanceof Error && error.constructor === Error
 }
 
-/** Adds the original cause if it says more. */
+/** Wraps an error as a `HostStartError`. The message of its cause is appended unless it is already included. */
 export function startErrorOf(code: HostStartCode, error: Error): HostStartError {
   const { message, cause } = error
   const sentence = cause instanceof Error && !message.includes(cause.message) ? `${message}: ${cause.message}` : message

@@ -18,14 +18,14 @@ export interface StoreWay {
 /** The store that a host offers to its embedding program. Only one is open at a time, and it closes with the host. */
 export class HostStore {
   readonly #host: HostSettings
-  readonly #way: () => StoreWay
+  readonly #access: () => StoreWay
   #store: Promise<Store> | undefined
   #isClosed = false
 
-  /** @param way called when a store is opened */
-  constructor(host: HostSettings, way: () => StoreWay) {
+  /** @param access called when a store is opened */
+  constructor(host: HostSettings, access: () => StoreWay) {
     this.#host = host
-    this.#way = way
+    this.#access = access
   }
 
   /** The open store, or a new one. @throws {StoreError} the host has ended, or its cluster does not answer */
@@ -42,7 +42,7 @@ export class HostStore {
     return opening
   }
 
-  /** Closes it for good. Requests in flight end as `Unavailable`. */
+  /** Closes the store permanently. Requests in flight end as `Unavailable`. */
   async close(): Promise<void> {
     this.#isClosed = true
     const store = await this.#store?.catch(() => undefined)
@@ -52,7 +52,7 @@ export class HostStore {
   #connect(closed: () => void): Promise<Store> {
     const { cluster, name, requestTimeoutMs, pairBytesMax, token } = this.#host
     const application = token === '' ? { user: undefined, password: undefined } : { user: 'app', password: token }
-    const { servers, credentials, tls } = this.#way()
+    const { servers, credentials, tls } = this.#access()
     const settings = clientSettings({ servers, cluster, timeoutMs: requestTimeoutMs, pairBytesMax, ...credentials })
     return connectWith({ ...settings, tls }, { preferredHost: name, application, closed })
   }

@@ -48,7 +48,7 @@ const smallHeap = { resourceLimits: { maxYoungGenerationSizeMb: 6 } }
 export interface HostPlace {
   readonly common: CommonSettings
   readonly table: HostTable
-  /** The present key of the records, then those that only decrypt; empty: records are not encrypted. */
+  /** The current encryption key for records, then those that only decrypt; empty: records are not encrypted. */
   recordKeys(): readonly Uint8Array[]
   /** Address at which other hosts and application clients reach this one. */
   readonly route: string
@@ -197,7 +197,7 @@ export class HostThreads {
     }
   }
 
-  /** The result of the thread that probes the others. */
+  /** The host's readiness, as reported by the api thread, which probes the others. */
   async readiness(): Promise<HostReadiness> {
     try {
       return (await this.#group.thread('api')?.command('readiness', undefined, readinessMsMax)) as HostReadiness
@@ -210,7 +210,7 @@ export class HostThreads {
     return [...(await this.#group.metrics()), this.#relays?.metrics() ?? [], this.#metrics.snapshot()]
   }
 
-  /** Sends a command to all threads that serve clients. @returns the answers of those that are not busy for too long */
+  /** Sends a command to all threads that serve clients. @returns the answers that arrive in time */
   async answers<T>(command: 'load' | 'links'): Promise<readonly T[]> {
     const serving = this.#group.threads().filter(({ name, state }) => state === 'running' && name !== 'system')
     const heard = await Promise.all(serving.map(thread => thread.command(command, undefined, answerMsMax).catch(() => undefined)))
@@ -259,27 +259,31 @@ export class HostThreads {
     await this.#tellRunning('users', users)
   }
 
-  /** Lets clients write or not. @param fullShare see `HostRoom` @throws a thread did not answer */
+  /**
+   * Tells the data threads whether the disk is too full for writes.
+   * @param fullShare see `HostRoom`
+   * @throws a thread did not answer
+   */
   async tellRoom(fullShare: number): Promise<void> {
     this.#fullShare = fullShare
     const running = this.#group.threads().filter(({ name, state }) => name.startsWith('data-') && state === 'running')
     await Promise.all(running.map(thread => thread.command('room', fullShare)))
   }
 
-  /** Makes the data threads encrypt under the first of these keys. @returns whether all of their records are */
+  /** Makes the data threads encrypt under the first of these keys. @returns whether all records use it */
   async useKeys(keys: readonly Uint8Array[]): Promise<boolean> {
     const threads = this.#group.threads().filter(({ name }) => name.startsWith('data-'))
     if (threads.some(({ state }) => state !== 'running')) return false
     return (await Promise.all(threads.map(thread => thread.command('keys', keys)))).every(isDone => isDone === true)
   }
 
-  /** Starting threads are told when they run. */
+  /** Sends a command to the running threads. A thread that is still starting gets it later, from `#replaced`. */
   async #tellRunning(command: 'tls' | 'users', argument: unknown): Promise<void> {
     const running = this.#group.threads().filter(thread => thread.state === 'running')
     await Promise.all(running.map(thread => thread.command(command, argument)))
   }
 
-  /** Certificate, users and room may have changed since the replacement got its settings. */
+  /** Updates a restarted thread: certificate, users and disk space may have changed since it got its settings. */
   #replaced(name: string): void {
     const thread = this.#group.thread(name)
     const room = name.startsWith('data-') && this.#fullShare > 0 ? this.#fullShare : undefined

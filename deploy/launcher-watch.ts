@@ -3,25 +3,26 @@ import { readFileSync } from 'node:fs'
 type Environment = Readonly<Record<string, string | undefined>>
 
 /** Interval at which the launcher is checked, in milliseconds. A check takes microseconds. */
-const lookMs = 250
+const pollMs = 250
 /** npm scripts that run as long as npm itself. */
-const lasting: ReadonlySet<string | undefined> = new Set(['start', 'npx'])
+const longRunningScripts: ReadonlySet<string | undefined> = new Set(['start', 'npx'])
 const shells = /^(?:sh|dash|bash|ash|busybox|zsh|ksh)$/
 
 /**
- * npm starts a command through a shell, and forwards SIGTERM only to that shell. The shell ends, but the command would continue.
+ * Watches the npm process that started this one. npm starts a command through a shell, and forwards SIGTERM only to that shell.
+ * The shell ends, but the command would keep running.
  * @param ended called once, when npm or its shell has ended
  * @returns a function that stops watching
  */
 export function watchLauncher(environment: Environment, ended: () => void): () => void {
-  if (!lasting.has(environment['npm_lifecycle_event'])) return () => {}
+  if (!longRunningScripts.has(environment['npm_lifecycle_event'])) return () => {}
   const parent = process.ppid
-  const above = shellParentOf(parent)
+  const grandparent = shellParentOf(parent)
   const timer = setInterval(() => {
-    if (process.ppid === parent && (above === undefined || shellParentOf(parent) === above)) return
+    if (process.ppid === parent && (grandparent === undefined || shellParentOf(parent) === grandparent)) return
     clearInterval(timer)
     ended()
-  }, lookMs)
+  }, pollMs)
   timer.unref()
   return () => clearInterval(timer)
 }

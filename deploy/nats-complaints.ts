@@ -5,8 +5,8 @@ import type { Metrics } from '../runtime/metrics.ts'
 
 const characterMax = 400
 /**
- * A host that cannot be reached, or a connection that ended before it began. Gossip already reports the first, and it is normal
- * while all hosts start together. The second is how threads and clients find out whether this server answers.
+ * Matches an unreachable host, or a connection that was closed during the TLS handshake. Gossip already reports the first, and it
+ * is normal while all hosts start together. The second is how threads and clients find out whether this server answers.
  */
 const harmless = /^Error (?:trying to connect|connecting) to .*connection refused$|TLS handshake error: EOF$/
 
@@ -16,14 +16,14 @@ const keyAdvice =
   'a client sent a key with a leading, trailing or double dot in a subject, which NATS does not deliver: send the key as base64url in the header Carillon-Key'
 
 /**
- * Credentials or a certificate that the server refused, with the client's address and the kind of its connection. Other errors of
+ * Matches refused credentials or a refused certificate, with the client's address and the kind of its connection. Other errors of
  * a handshake come from health checks that only connect.
  */
 const refusal =
   /^(\S+:\d+) - ([clrg])id:\d+ - (?:"[^"]*" - )?(authentication error|Authorization Violation|TLS (?:\w+ )?handshake error: .*certificate.*)/i
 const doors: Readonly<Record<string, string>> = Object.freeze({ c: 'nats', l: 'nats', r: 'route', g: 'route' })
 
-/** What a client may not do although its credentials are right. The name is missing on some servers. */
+/** Matches a permissions violation by a client with valid credentials. Some servers omit the user name. */
 const violation =
   /^(\S+:\d+) - cid:\d+ - (?:"[^"]*" - )?(Publish|Subscription) Violation - (?:User "([^"]*)", )?.*?Subject "([^"]*)"/
 

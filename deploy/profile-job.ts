@@ -1,7 +1,7 @@
 import { limits } from '../model/limits.ts'
 import { type CpuProfile, profileTableOf, type ProfileTable } from '../runtime/cpu-profile.ts'
 
-/** Folder of the compiled files. Places in a profile are relative to it. */
+/** Folder of the compiled files. Source locations in a profile are relative to it. */
 const home = new URL('..', import.meta.url).href
 
 /** Runs on a thread of the job pool. */

@@ -65,8 +65,8 @@ export interface Host {
    */
   store(): Promise<Store>
   /**
-   * Reads the files of `tls` and the keys for records now. The host also reads files every few seconds. Unusable ones change
-   * nothing, and the log gives the reason.
+   * Reloads the TLS files and the encryption keys for records now. The host also rereads files every few seconds. Unusable files
+   * change nothing, and the log gives the reason.
    */
   renewCertificate(): Promise<void>
   /** Completes requests in flight, flushes everything and closes. Idempotent. */
@@ -76,7 +76,7 @@ export interface Host {
 /**
  * Time between the announcement of the stop and the stop itself. Clients move to other hosts while this one still serves them.
  */
-const farewellMs = 1_000
+const stopNoticeMs = 1_000
 
 /** One host of the ring: a process with its threads and its nats-server. */
 export class RunningHost implements Host {
@@ -210,7 +210,7 @@ export class RunningHost implements Host {
       encryption?.follow(threads)
       this.#disk = await watchDisk(this.#settings, table, threads, this.#log, this.#metrics)
     } catch (error) {
-      await this.#letGo().catch(() => {})
+      await this.#closeParts().catch(() => {})
       throw error
     }
     this.#reserve = keepReserve(this.#settings.data).catch(() => {})
@@ -238,30 +238,30 @@ export class RunningHost implements Host {
 
   async #stop(): Promise<void> {
     this.#log.info({}, 'the host stops')
-    await this.#takeLeave()
+    await this.#announceStop()
     await this.#store.close()
     this.#reports?.close()
     await this.#certificate?.stop()
     await this.#encryption?.stop()
     await this.#system?.stop()
     const counters = await this.#threads?.stop()
-    await this.#letGo()
+    await this.#closeParts()
     if (counters !== undefined) closeIdentity(this.#identity, counters)
     this.#lock.release()
     this.#log.info({}, 'the host has stopped')
   }
 
-  async #takeLeave(): Promise<void> {
+  async #announceStop(): Promise<void> {
     if (this.#nats === undefined) return
     this.#nats.announceEnd()
-    await wait(farewellMs)
+    await wait(stopNoticeMs)
   }
 
   /** Ends the host after an error that it cannot recover from. Its supervisor restarts it, with its data from disk. */
   #fail(error: Error): void {
     if (this.#stopping !== undefined) return
     this.#log.error({ error: error.message }, 'the host cannot continue')
-    this.#stopping = this.#letGo()
+    this.#stopping = this.#closeParts()
       .catch(() => {})
       .then(() => {
         this.#lock.release()
@@ -269,7 +269,7 @@ export class RunningHost implements Host {
       })
   }
 
-  async #letGo(): Promise<void> {
+  async #closeParts(): Promise<void> {
     await this.#store.close()
     this.#reports?.close()
     this.#disk?.close()

@@ -19,7 +19,7 @@ export async function copyForServer(directory: string, { material, asksClients }
   return { ...files, asksClients }
 }
 
-/** Removes all copies except those in use; undefined if none is. */
+/** Removes all copies except those in use. @param used undefined if none is in use */
 export async function removeOtherCopies(directory: string, used: ServerTlsFiles | undefined): Promise<void> {
   const kept = used === undefined ? undefined : dirname(used.certFile)
   const names = await readdir(directory).catch(() => [])

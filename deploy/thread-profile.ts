@@ -6,7 +6,7 @@ export interface ProfileOrder {
   readonly seconds: number
 }
 
-/** The function's place in its own module, if it was loaded from a bundle. */
+/** Maps a call frame in a bundle back to its position in the original module. */
 function inModule(frame: CallFrame): CallFrame {
   const found = positionInModule(frame.url, frame.lineNumber, frame.columnNumber)
   return found === undefined ? frame : { ...frame, url: found.url, lineNumber: found.line, columnNumber: found.column }

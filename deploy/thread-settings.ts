@@ -15,7 +15,7 @@ export interface CommonSettings {
   /** Undefined if no credentials are needed. */
   readonly internal: Credentials | undefined
   readonly door: Credentials | undefined
-  /** Who may log in, besides holders of the token. */
+  /** Users that may log in, besides holders of the token. */
   readonly users: readonly User[]
   /** Source of the current event subscriptions; undefined if there is none, and then all events are published. */
   readonly leaf: LeafPort | undefined
@@ -46,7 +46,7 @@ export interface DataThreadSettings extends CommonSettings {
   /** Port for requesting another epoch: see `epoch-port.ts`. */
   readonly epochs: MessagePort
   readonly store: StoreSettings
-  /** The present key of the records, then those that only decrypt; empty: records are not encrypted. */
+  /** The current encryption key for records, then those that only decrypt; empty: records are not encrypted. */
   readonly recordKeys: readonly Uint8Array[]
 }
 

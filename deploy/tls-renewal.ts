@@ -10,7 +10,7 @@ import { checkedTls, daysLeft, type HostTls, readTls, type TlsTexts } from './ho
 export const tlsPollMs = 10_000
 /** Changed files are used once they have been stable for this long, because they may be replaced one by one. */
 export const tlsSettleMs = 1_000
-/** How long to wait before offering files again that a part of the host did not accept. */
+/** How long to wait before retrying files that a part of the host did not accept. */
 const retryMs = 60_000
 /** Below this many remaining days, a warning is logged each day. */
 const warningDays = 21
@@ -39,9 +39,9 @@ export class TlsRenewal {
   #timer: Cancellable | undefined
   #reading: Promise<void> = Promise.resolve()
   #isStopped = false
-  #complaint = ''
+  #lastRefusal = ''
   #retryAtMs = Number.NEGATIVE_INFINITY
-  #daysTold = Number.POSITIVE_INFINITY
+  #daysLeftAtWarning = Number.POSITIVE_INFINITY
 
   constructor(options: TlsRenewalOptions) {
     this.#options = options
@@ -63,9 +63,9 @@ export class TlsRenewal {
 
   /** Reads and applies the files at once: the caller guarantees that they are complete. */
   async readNow(): Promise<void> {
-    this.#complaint = ''
+    this.#lastRefusal = ''
     this.#retryAtMs = Number.NEGATIVE_INFINITY
-    await this.#inTurn(true)
+    await this.#queueRead(true)
   }
 
   /** Resolves when no work is in progress. */
@@ -77,10 +77,10 @@ export class TlsRenewal {
 
   #wait(delayMs: number): void {
     this.#timer?.cancel()
-    if (!this.#isStopped) this.#timer = this.#options.clock.after(delayMs, () => void this.#inTurn(false))
+    if (!this.#isStopped) this.#timer = this.#options.clock.after(delayMs, () => void this.#queueRead(false))
   }
 
-  #inTurn(isComplete: boolean): Promise<void> {
+  #queueRead(isComplete: boolean): Promise<void> {
     this.#reading = this.#reading.then(async () => {
       if (this.#isStopped) return
       this.#wait((await this.#read(isComplete)) ? tlsPollMs : tlsSettleMs)
@@ -96,7 +96,7 @@ export class TlsRenewal {
     const isSettled = isComplete || isSame(found, this.#seen)
     this.#seen = found
     if (isSame(found, this.#used.material)) {
-      this.#complaint = ''
+      this.#lastRefusal = ''
       return true
     }
     if (!isSettled) {
@@ -123,16 +123,16 @@ export class TlsRenewal {
       return
     }
     this.#used = tls
-    this.#complaint = ''
-    this.#daysTold = Number.POSITIVE_INFINITY
+    this.#lastRefusal = ''
+    this.#daysLeftAtWarning = Number.POSITIVE_INFINITY
     this.#count('taken', 1)
     log.info({ days: daysLeft(tls, clock.wallMs()) }, 'the renewed certificate is in use')
   }
 
   #refuse(error: unknown, text: string): void {
     const reason = error instanceof Error ? error.message : String(error)
-    if (reason === this.#complaint) return
-    this.#complaint = reason
+    if (reason === this.#lastRefusal) return
+    this.#lastRefusal = reason
     this.#count('refused', 1)
     this.#options.log.warn({ error: reason }, text)
   }
@@ -141,8 +141,8 @@ export class TlsRenewal {
   #warn(): void {
     const { clock, log, host } = this.#options
     const days = daysLeft(this.#used, clock.wallMs())
-    if (days >= warningDays || days === this.#daysTold) return
-    this.#daysTold = days
+    if (days >= warningDays || days === this.#daysLeftAtWarning) return
+    this.#daysLeftAtWarning = days
     if (days < 0) log.error({ days, file: host.tlsCert }, 'the certificate has expired, and others refuse it: replace the file')
     else log.warn({ days, file: host.tlsCert }, 'the certificate expires soon: replace the file (no restart is needed)')
   }

@@ -1,6 +1,6 @@
 import { limits } from './limits.ts'
 
-/** When requests are refused because their queue is too long, in milliseconds. */
+/** Thresholds for refusing requests because their queue is too long, in milliseconds. */
 export interface AdmissionTerms {
   /** Target wait. Requests that waited less are always accepted. */
   readonly targetMs: number
@@ -23,8 +23,8 @@ export const admissionTerms: AdmissionTerms = Object.freeze({
 /**
  * Decides whether to accept a request, by how long it has waited. A queue that empties now and then is a burst and is served. A
  * queue in which every request has waited longer than the target for a while is a standing queue, which only adds delay. Then
- * requests over the target are refused, which is cheap, until the queue is shorter. So the server is never idle, accepted
- * requests have waited for the target at most, and the others learn of the refusal about as soon.
+ * requests over the target are refused, which is cheap, until the queue is shorter. So the server is never idle, and accepted
+ * requests have waited no longer than the target. Refusals arrive about as quickly.
  * @see Nichols, Jacobson: Controlling Queue Delay (ACM Queue, 2012); Maurer: Fail at Scale (ACM Queue, 2015)
  */
 export class Admission {

@@ -33,7 +33,10 @@ export function covers(context: CausalContext, vnode: VnodeId, counter: number):
   return vectors.counterOf(context.vector, vnode) >= counter || (context.cloud.length > 0 && holds(context.cloud, vnode, counter))
 }
 
-/** The highest counter of `vnode` in the context; 0 if there is none. A client's may not exceed what the vnode has minted. */
+/**
+ * The highest counter of `vnode` in the context; 0 if there is none. A client's counter must not exceed what the vnode has
+ * minted.
+ */
 export function counterSeen(context: CausalContext, vnode: VnodeId): number {
   let highest = vectors.counterOf(context.vector, vnode)
   const { cloud } = context

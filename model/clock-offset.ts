@@ -17,8 +17,8 @@ export interface ClockReading extends ClockOffset {
 }
 
 /**
- * Clocks that differ by more than this are reported. Higher: some last-write-wins buckets keep the older of two writes before an
- * operator is told. Lower: hosts that synchronize by NTP over a slow network are reported as well.
+ * Clocks that differ by more than this are reported. Higher: some last-write-wins buckets keep the older of two writes without
+ * any warning to the operator. Lower: hosts that synchronize by NTP over a slow network are reported as well.
  */
 export const clockOffsetMsMax = 500
 

@@ -1,4 +1,4 @@
-/** Times that each member passes on an update, per factor of ten in cluster size. */
+/** How often each member passes on an update, per factor of ten in cluster size. */
 const spreadFactor = 4
 
 /**
@@ -49,9 +49,9 @@ export class Dissemination {
       }
     }
     for (const uid of taken) {
-      const told = (this.#levelOf.get(uid) ?? 0) + 1
+      const timesSent = (this.#levelOf.get(uid) ?? 0) + 1
       this.forget(uid)
-      if (told < limit) this.#put(uid, told)
+      if (timesSent < limit) this.#put(uid, timesSent)
     }
     return taken
   }

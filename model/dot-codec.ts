@@ -93,7 +93,10 @@ export function readVarint(cursor: Cursor): number {
   throw new MalformedBytes('a number passes 2^53 - 1', start)
 }
 
-/** Number of bytes that `writeDots` needs. Has its own loop, since one for both takes 2.7 times as long, in each put and get. */
+/**
+ * Number of bytes that `writeDots` needs. It runs in each put and get, and a loop shared with `writeDots` takes 2.7 times as
+ * long.
+ */
 export function dotsLength(dots: readonly number[]): number {
   let length = varintLength(dots.length / 2)
   let uidBefore = 0

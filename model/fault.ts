@@ -19,7 +19,10 @@ export interface FaultFigures {
   readonly outcome?: 'refused' | 'indeterminate'
   /** Names the request in logs and in `carillon slow`. */
   readonly requestId?: string
-  /** The owners of the key vote, so the first of them has to be asked. Only hosts and clients see this. */
+  /**
+   * The key is in a consistent bucket, whose owners vote, so the request has to go to the first owner. Only hosts and clients see
+   * this.
+   */
   readonly takesVotes?: boolean
 }
 
@@ -59,7 +62,7 @@ export function fault(code: FaultCode, detail: string, figures?: FaultFigures): 
   return figures === undefined ? { code, detail } : { code, detail, ...figures }
 }
 
-/** Failures of the cluster, which an operator may have to look into. Refusals for overload are too many to look at each. */
+/** Failures of the cluster, which an operator may have to look into. Refusals for overload are left out: there are too many. */
 const troubles: ReadonlySet<FaultCode> = new Set<FaultCode>([
   'timeout',
   'unavailable',

@@ -42,7 +42,10 @@ export function admitted(
   return purgedValues === 0 ? { context: incoming.context, versions } : claimingNothingElse(versions)
 }
 
-/** If this replica is the one that is wrong, its record must not claim to have replaced versions that it refused or dropped. */
+/**
+ * A record whose context holds only the dots of these versions. This replica may be the one that is wrong, so it must not claim
+ * to have replaced versions that it refused or dropped.
+ */
 function claimingNothingElse(versions: readonly Sibling[]): Siblings {
   return { context: { vector: [], cloud: versions.flatMap(({ vnode, counter }) => [vnode, counter]) }, versions }
 }

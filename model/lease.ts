@@ -4,7 +4,7 @@ export interface LeaseTerms {
   readonly leaseMs: number
   /** How many crashes a holder may recover from under one lease. One more, and it loses the lease. */
   readonly crashesMax: number
-  /** Delay after the n-th lost lease in a row: base × 2^(n−1), at most max, of which a random part between half and all. */
+  /** Delay after the n-th lost lease in a row: base × 2^(n−1), capped at max, times a random factor from 0.5 to 1. */
   readonly backoff: { readonly baseMs: number; readonly maxMs: number }
   readonly runningMax: number
 }

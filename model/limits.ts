@@ -9,12 +9,14 @@ export const limits = Object.freeze({
   pairBytesDefault: 10 * 1024,
   pairBytesCeiling: 512 * 1024,
   contentTypeCharactersMax: 128,
-  /** Users of a cluster; names of removed ones that are remembered, so that no host brings them back; grants of one user. */
+  /** Users of a cluster. */
   usersMax: 512,
+  /** User names that a cluster remembers, including those of removed users, so that no host brings them back. */
   userNamesMax: 8_192,
+  /** Grants of one user. */
   grantsMax: 32,
   grantPrefixBytesMax: 128,
-  /** Longest time to live of a value. This value means that it never expires. */
+  /** Longest time to live. A value with exactly this time to live never expires. */
   ttlSecondsMax: 2 ** 31,
   /** Sizes of values that are compressed. Smaller ones cost more than they save; larger ones would block the thread. */
   deflatedBytesMin: 512,
@@ -118,7 +120,7 @@ export const limits = Object.freeze({
   changeRecordsBytesMax: 8 * 1024 * 1024,
   /** How long a thread lists changes after a feed last asked for them, in milliseconds. */
   changesKeptMs: 86_400_000,
-  /** Keys whose values expire next, of which one data thread keeps a list while it has feeds. */
+  /** Keys that one data thread lists as the next to expire, while it has feeds. */
   expiriesHeld: 65_536,
   /** Change feeds that one data thread serves, and the bytes that all of them together use to remember what they delivered. */
   feedsMax: 256,
@@ -251,7 +253,7 @@ export const limits = Object.freeze({
   watchedMessagesPage: 200,
   /** Longest suspension of an actor. */
   suspensionSecondsMax: 300,
-  /** Longest recording of actors, and the sizes of one that can be asked for, in bytes. */
+  /** Longest recording of actors, and the range and default of its size, in bytes. */
   recordingSecondsMax: 3_600,
   recordingBytesMin: 1024 * 1024,
   recordingBytesDefault: 64 * 1024 * 1024,
@@ -264,8 +266,8 @@ export const limits = Object.freeze({
   historyIntervalMs: 10_000,
   historySamplesMax: 360,
   /**
-   * Requests that one coordinator keeps for `carillon slow`: the latest slow ones, the latest that failed, and the slowest of a
-   * time, in milliseconds.
+   * Requests that one coordinator keeps for `carillon slow`: the latest slow ones, the latest that failed, and the slowest within
+   * the last `slowestRequestsMs`.
    */
   slowRequestsKept: 64,
   failedRequestsKept: 32,
@@ -291,44 +293,44 @@ export const limits = Object.freeze({
   logTextCharactersMax: 2_000,
   logFieldCharactersMax: 4_000,
   logFieldsCharactersMax: 8_000,
-  /** Size of a file of the audit, and how many there are of each kind. Beyond that, the oldest is deleted. */
+  /** Size of an audit file, and how many files of each kind are kept. Beyond that, the oldest is deleted. */
   auditFileBytesMax: 512 * 1024,
   auditFilesMax: 16,
-  /** Entries that wait for the disk. */
+  /** Audit entries that wait to be written to disk. */
   auditWaitingMax: 1_000,
-  /** Entries in one answer. */
+  /** Audit entries in one answer. */
   auditEntriesShownMax: 1_000,
   /** When the count of a repeated log line is written for the first time, and how often after that. */
   logRepeatMsMin: 10_000,
   logRepeatMsMax: 60_000,
   /** Kinds of lines whose repetitions are counted at once. */
   logKindsMax: 256,
-  /** Longest time for which the level of a part can be changed, unless it stays until the host stops. */
+  /** Longest duration of a temporary change of a part's log level. A change without a duration lasts until the host stops. */
   logLevelMsMax: 7 * 86_400_000,
-  /** Lines in one answer, their characters for each host, and the bytes of all of them. */
+  /** Log lines in one answer, their characters per host, and the total size of the answer in bytes. */
   logLinesShownMax: 1_000,
   logFoundCharactersMax: 256 * 1024,
   logAnswerBytesMax: 768 * 1024,
-  /** Hosts up to which all connections between them are looked at. With more, each host only reports the broken ones. */
+  /** Largest cluster in which hosts report all their connections. In a larger one, they report only the broken ones. */
   reachWholeHostsMax: 128,
-  /** Clients whose load one thread counts by name; that of all others is added up. */
+  /** Clients whose load one thread counts by name; the load of all others is added up. */
   clientsCountedMax: 256,
   /** Buckets and keys whose requests one thread counts by name. */
   busyBucketsCounted: 64,
   busyKeysCounted: 128,
-  /** Requests for which a thread counts each key, in each interval. After them, one of `requestsOfSample` counts for all. */
+  /** Requests per interval whose keys a thread counts exactly. After that, it samples one request in `requestsOfSample`. */
   keysCountedExactly: 1_024,
   requestsOfSample: 16,
   /** Names that a host remembers for an hour: the busiest of the last minute, and those of the hour. */
   busiestKept: 32,
   /** Names that an answer lists for each of the two periods. */
   busiestShown: 20,
-  /** Clients for whose names a host asks its nats-server in each interval, and how many it remembers. */
+  /** Client names that a host looks up at its nats-server in each interval, and how many it remembers. */
   clientsAskedMax: 16,
   clientsKnownMax: 1_024,
   /**
-   * Buckets whose requests are counted by name: the first ones, and at most how many. A later one gets its own count if it has
-   * this share of a round of other requests.
+   * Buckets whose requests are counted by name. The first `bucketsCountedFirst` always are, and at most `bucketsCountedMax` in
+   * all. A later bucket qualifies if it gets `bucketRoundShare` of a round of `bucketRoundRequests` requests to unnamed buckets.
    */
   bucketsCountedFirst: 16,
   bucketsCountedMax: 32,

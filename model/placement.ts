@@ -7,7 +7,7 @@ import { rowsOfSeat, type SeatRows } from './seat.ts'
 /** No host holds more than this multiple of its fair share, plus one partition. */
 const loadFactorMax = 1.1
 
-/** Most partitions have their hosts after this many pairs for each of their replicas. */
+/** Pairs of host and partition to try for each replica in the first pass. That is enough to fill most partitions. */
 const usualTries = 2
 
 /**
@@ -108,8 +108,8 @@ function rememberedRows(partitions: number, depth: number, seed: number, count: 
 }
 
 /**
- * Assigns every pair that fits, lowest score first. The pairs of the lowest scores fill most partitions, so the others are sorted
- * only for those that still need hosts.
+ * Assigns every pair that fits, lowest score first. The pairs of the lowest scores fill most partitions, so the remaining pairs
+ * are sorted only for partitions that still need hosts.
  */
 function fill(placement: Placement): void {
   const { hostCount, n, owners, scores } = placement
@@ -164,15 +164,16 @@ function complete(placement: Placement, partition: number): void {
 }
 
 /**
- * Moves one of `host`'s partitions, other than `but`, to the host with room that scores it lowest. @returns whether there was one
+ * Moves one of `host`'s partitions, other than `except`, to the host with room that scores it lowest.
+ * @returns whether there was one
  */
-function handOver(placement: Placement, but: number, host: number): boolean {
+function handOver(placement: Placement, except: number, host: number): boolean {
   const { capacities, hostCount, loads, owners } = placement
   let bestPartition = -1
   let bestHost = -1
   let bestScore = Infinity
   owners.forEach((own, partition) => {
-    if (partition === but || !own.includes(host)) return
+    if (partition === except || !own.includes(host)) return
     const rest = own.filter(each => each !== host)
     for (let to = 0; to < hostCount; to++) {
       if (loads[to]! >= capacities[to]! || own.includes(to) || !keepsZonesApart(placement, rest, to)) continue

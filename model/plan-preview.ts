@@ -45,16 +45,20 @@ export interface PreviewOptions {
 /** Previews the remaining changes of a plan from the membership rows alone, so that all hosts with the same rows agree. */
 export function previewOf(kept: KeptPlan, members: readonly Member[], options: PreviewOptions): Preview {
   const left = turnsOf(kept).filter(change => ['waiting', 'moving'].includes(progressOf(change, members)))
-  const isThere = reachable(members)
+  const reachableHosts = reachable(members)
   let rows = atTurn(members, undefined)
   const before = ringOf(rows, options)
   let ring = before
-  let least = marginOf(before, isThere)
+  let least = marginOf(before, reachableHosts)
   const steps: Step[] = []
   for (const change of left) {
-    const next = afterChange(change, withComer(change, rows, members))
+    const next = afterChange(change, withNewcomer(change, rows, members))
     const after = ringOf(next, options)
-    const margin = Math.min(marginOf(ring, isThere), marginOf(after, isThere), marginOf(ring, isThere, goingIn(change, members)))
+    const margin = Math.min(
+      marginOf(ring, reachableHosts),
+      marginOf(after, reachableHosts),
+      marginOf(ring, reachableHosts, departingHostOf(change, members))
+    )
     steps.push({ change, gains: gainsOf(ring, after), margin })
     least = Math.min(least, margin)
     rows = next
@@ -63,14 +67,14 @@ export function previewOf(kept: KeptPlan, members: readonly Member[], options: P
   return { before, after: ring, loads: loadsOf(before, ring), steps, margin: least }
 }
 
-function withComer(change: StagedChange, rows: readonly Member[], members: readonly Member[]): readonly Member[] {
+function withNewcomer(change: StagedChange, rows: readonly Member[], members: readonly Member[]): readonly Member[] {
   if (change.kind !== 'join' && change.kind !== 'replace') return rows
-  const comer = members.find(({ uid }) => uid === change.uid)
-  return comer === undefined ? rows : [...rows.filter(({ uid }) => uid !== comer.uid), comer]
+  const newcomer = members.find(({ uid }) => uid === change.uid)
+  return newcomer === undefined ? rows : [...rows.filter(({ uid }) => uid !== newcomer.uid), newcomer]
 }
 
 /** The host that stops answering reads shortly before the ring moves. */
-function goingIn(change: StagedChange, members: readonly Member[]): string | undefined {
+function departingHostOf(change: StagedChange, members: readonly Member[]): string | undefined {
   const uid = change.kind === 'leave' ? change.uid : change.kind === 'replace' ? change.replaced : undefined
   return members.find(member => member.uid === uid)?.name
 }
@@ -83,11 +87,11 @@ function reachable(members: readonly Member[]): ReadonlySet<string> {
   return new Set(names)
 }
 
-function marginOf({ owners }: Ring, isThere: ReadonlySet<string>, but?: string): number {
+function marginOf({ owners }: Ring, reachableHosts: ReadonlySet<string>, except?: string): number {
   let least = Number.POSITIVE_INFINITY
   for (const own of owners) {
-    const there = own.filter(name => isThere.has(name) && name !== but).length
-    least = Math.min(least, there - quorumOf(own.length))
+    const reached = own.filter(name => reachableHosts.has(name) && name !== except).length
+    least = Math.min(least, reached - quorumOf(own.length))
   }
   return Number.isFinite(least) ? least : 0
 }

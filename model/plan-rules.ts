@@ -35,9 +35,12 @@ export function whyNotPlanned(changes: readonly StagedChange[], { members, hosts
       if (named.has(uid)) return bad(`${nameOf(uid)} is already in the plan: stage only one change for each host`)
       named.add(uid)
     }
-    const comer = members.find(({ uid }) => uid === change.uid)
+    const newcomer = members.find(({ uid }) => uid === change.uid)
     const isNew = change.kind === 'join' || change.kind === 'replace'
-    after = afterChange(change, isNew && comer !== undefined ? [...after.filter(({ uid }) => uid !== comer.uid), comer] : after)
+    after = afterChange(
+      change,
+      isNew && newcomer !== undefined ? [...after.filter(({ uid }) => uid !== newcomer.uid), newcomer] : after
+    )
     const left = ringMembers(after).length
     if (change.kind === 'leave' && left < hostsNeeded) {
       const detail = `without ${nameOf(change.uid)} only ${left} hosts would remain, but buckets need ${hostsNeeded} replicas: add another host first`

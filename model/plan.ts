@@ -105,12 +105,12 @@ export function afterChange(change: StagedChange, members: readonly Member[]): r
       case 'weight':
         return { ...member, weight: change.weight, nextWeight: undefined }
       default:
-        return { ...taking(member, replaced), state: 'up' as const, standing: 'up' as const, isWaiting: undefined }
+        return { ...inheritingPlace(member, replaced), state: 'up' as const, standing: 'up' as const, isWaiting: undefined }
     }
   })
 }
 
-function taking(member: Member, replaced: Member | undefined): Member {
+function inheritingPlace(member: Member, replaced: Member | undefined): Member {
   if (replaced === undefined) return member
   const { weight, seat, place, name } = replaced
   return { ...member, weight, seat, place: place ?? name, replaces: undefined }

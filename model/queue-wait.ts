@@ -38,7 +38,7 @@ export class QueueWait {
     }
   }
 
-  /** Minimum wait of what leaves the queue now; 0 if no mark is behind it. */
+  /** Lower bound on the wait of the message that leaves the queue now; 0 if no mark is behind it. */
   waitedMs(nowMs: number): number {
     return this.#marks === 0 ? 0 : Math.max(0, nowMs - this.#oldestMs)
   }

@@ -30,12 +30,12 @@ export class RateLimits {
     return this.#of(name, perSecond, nowMs).take(nowMs)
   }
 
-  /** The same for amounts that are known only afterwards, such as bytes: counts nothing until `spend`. */
+  /** Like `take`, for amounts that are known only afterwards, such as bytes. Nothing is counted until `spend`. */
   wait(name: string, perSecond: number, nowMs: number): number {
     return this.#of(name, perSecond, nowMs).wait(nowMs)
   }
 
-  /** Counts an amount under a name that was asked for before. If it is over the limit, the next requests wait longer. */
+  /** Counts an amount under a name that was passed to `wait`. If it is over the limit, the next requests wait longer. */
   spend(name: string, amount: number): void {
     const bucket = this.#buckets.get(name) ?? this.#shared
     bucket?.spend(amount)

@@ -19,15 +19,19 @@ export interface Change {
   readonly replaced?: Member
 }
 
-/** A host's promise to write by the ring of this change until the host that carries it out ends it or starts it over. */
+/**
+ * A host's promise to use the ring of a change for its writes. It lasts until the change is ended or started over by the host
+ * that carries it out.
+ */
 export interface Promised {
   /** Uid of the host whose place changes. */
   readonly subject: number
   /** The latest of the tickets under which the change was announced. */
   readonly ticket: number
   /**
-   * The hosts that had announced it, with their tickets; for a join, with the incarnation. The promise holds as long as one of
-   * them still does so under the same number. Promises that earlier releases have saved lack this: they hold up to the latest ticket.
+   * The hosts that had announced the change, each with its ticket, or for a join its incarnation. The promise holds as long as
+   * one of them still announces it under the same number. Promises saved by earlier releases lack this field: they hold for any
+   * ticket up to `ticket`.
    */
   readonly announced?: readonly (readonly [uid: number, ticket: number])[]
 }
@@ -38,7 +42,7 @@ export interface Promised {
  * then died is removed at its original turn.
  */
 export function changesOf(members: readonly Member[]): readonly Change[] {
-  // Almost always there is none, and every host asks whenever it hears of another.
+  // Fast path: there is almost never a change, and every host calls this whenever it hears of another host.
   if (!members.some(announcesChange)) return []
   const changes: (Change & { readonly rank: number; turn: number })[] = []
   const condemned = new Set(members.flatMap(({ state, removing }) => (removing === undefined || isGone(state) ? [] : removing)))
@@ -94,8 +98,8 @@ function replacedBy(by: Member, members: readonly Member[]): Member | undefined 
  * joining host stops responding, other hosts may join before it, because writes must not wait for it. But no host leaves or is
  * removed until it has joined or is gone. So all hosts of one epoch agree on which host leaves, even if some are unreachable.
  * @param promised what this host has promised; that change continues even if another now comes before it
- * @param bindsJoins whether the hosts have to agree on which host joins, too. The owners of a key in a consistent bucket do, or
- * two majorities might not overlap. Then a joining host that stops responding holds up the others until it is back or removed
+ * @param bindsJoins whether the hosts have to agree on which host joins, too. Consistent buckets need this, or two majorities of
+ * owners might not overlap. Then a joining host that stops responding holds up the others until it is back or removed
  */
 export function movingNow(members: readonly Member[], promised?: Promised, bindsJoins = false): Change | undefined {
   const changes = changesOf(members)
@@ -139,8 +143,8 @@ export function promisedChange(members: readonly Member[], promised: Promised, b
 }
 
 /**
- * The promise that a host makes when it reports that it has its data for the ring after this change; none for a join, unless
- * joins bind the hosts, see `movingNow`.
+ * The promise that a host makes when it reports that it has its data for the ring after this change. Undefined for a join, unless
+ * `bindsJoins` is set: see `movingNow`.
  */
 export function promiseOf(
   { kind, subject, ticket }: Change,
@@ -161,7 +165,7 @@ export function atTurn<M extends Member>(members: readonly M[], moving: Change |
   return members.flatMap(member => {
     if (member.standing === 'drained' || displaced.has(member.uid)) return []
     const isSubject = member.uid === moving?.subject.uid
-    if (member.standing === 'joining') return isSubject && member.isWaiting !== true ? comingMember(member, moving) : []
+    if (member.standing === 'joining') return isSubject && member.isWaiting !== true ? asNewcomer(member, moving) : []
     const isGoing = isSubject ? moving.kind === 'leave' || moving.kind === 'remove' : member.uid === moving?.replaced?.uid
     const standing = isGoing ? 'leaving' : 'up'
     const { nextWeight, ...rest } = member
@@ -171,7 +175,7 @@ export function atTurn<M extends Member>(members: readonly M[], moving: Change |
 }
 
 /** A replacement takes over the place and weight of the host it replaces, so that only that host's data moves. */
-function comingMember<M extends Member>(member: M, moving: Change | undefined): M {
+function asNewcomer<M extends Member>(member: M, moving: Change | undefined): M {
   const replaced = moving?.replaced
   return replaced === undefined ? member : inPlaceOf(member, replaced)
 }
@@ -193,8 +197,8 @@ export function beingRemoved(members: readonly Member[]): ReadonlySet<number> {
 }
 
 /**
- * The value that a host reports when it has its data for the ring after a change: 8 hex digits. @param subject uid of the host
- * whose place changes
+ * The value that a host reports when it has its data for the ring after a change: 8 hex digits.
+ * @param subject uid of the host whose place changes
  */
 export function arrivalOf(epoch: string, subject: number): string {
   return hexWord(mix32(Number.parseInt(epoch, 16), subject))
@@ -207,7 +211,7 @@ export function ticketOf(members: readonly Member[]): number {
 
 /**
  * A hash of everything that the ring depends on: names, identities, weights, zones, datacenters, seats, standings and the tickets
- * of pending changes. Heartbeats and suspicions are left out, but a joining host that refutes one begins a new epoch.
+ * of pending changes. Heartbeats and suspicions are left out, but a joining host that refutes a suspicion begins a new epoch.
  * @returns 8 hex digits; equal on all hosts that have equal views
  */
 export function membershipEpoch(members: readonly Member[]): string {

@@ -6,7 +6,7 @@ import { placementOf } from './placement.ts'
 import { membershipEpoch } from './ring-change.ts'
 
 export interface RingOptions {
-  /** A power of two, chosen at the cluster's birth. */
+  /** A power of two, chosen when the cluster is created. */
   readonly partitions: number
   /** N: distinct hosts for each partition. */
   readonly replicas: number

@@ -11,10 +11,10 @@ const scoreMax = 1 - 2 ** -40
  * Placement scores that complement each other. Row k is made for a host that joins hosts with rows 0 to k - 1, and never changes.
  *
  * Independent draws would crowd some partitions and leave others bare, and so load hosts unevenly. Row k gives its lowest scores
- * to the partitions whose first place was won with the highest score so far, the next ones by second place, and so on for `depth`
- * places. So a new host takes equally from all hosts before it, and the load stays even. A host's rows are its seat (`seat.ts`),
- * which is part of the membership. With empty seats the ring is less even (by about the square root of their share), but never
- * wrong.
+ * to the partitions whose first place was won with the highest score so far. Its next scores go by second place, and so on for
+ * `depth` places. So a new host takes equally from all hosts before it, and the load stays even. A host's rows are its seat
+ * (`seat.ts`), which is part of the membership. With empty seats the ring is less even (by about the square root of their share),
+ * but never wrong.
  * @param depth places in a preference list
  * @param seed makes the rows of different zones independent
  * @returns scores between 0 and 1, one for each partition; each row is a shuffled row of equal steps
@@ -81,7 +81,7 @@ export function blockRow(rows: readonly Float64Array[]): Float64Array {
   return scores
 }
 
-/** Scores of a host without a seat: as even as a single row can be that ignores the others. */
+/** Scores of a host without a seat. They are as even as possible for a row that ignores the other rows. */
 export function namedRow(partitions: number, seed: number): Float64Array {
   const steps = new Uint32Array(partitions)
   shuffle(steps, seed)

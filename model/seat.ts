@@ -6,8 +6,8 @@ import { wireOfSeatBlocks, wireSpoken } from './wire-version.ts'
 const rowsMax = 16
 /** Rows of the first host if its weight cannot be used as the number of rows. The rows of later hosts are relative to it. */
 const rowsUsual = 4
-/** A seat is sent and stored as one number: its first row, plus this number for each further row. */
-const further = 4096
+/** A seat is sent and stored as one number: its first row, plus this step for each further row. */
+const furtherRowStep = 4096
 
 type Seating = Pick<Member, 'dc' | 'zone' | 'weight' | 'version'>
 
@@ -18,11 +18,11 @@ export interface SeatRows {
 }
 
 export function seatOf({ first, count }: SeatRows): number {
-  return first + further * (count - 1)
+  return first + furtherRowStep * (count - 1)
 }
 
 export function rowsOfSeat(seat: number): SeatRows {
-  return { first: seat % further, count: Math.floor(seat / further) + 1 }
+  return { first: seat % furtherRowStep, count: Math.floor(seat / furtherRowStep) + 1 }
 }
 
 export function seatsOverlap(one: number, other: number): boolean {

@@ -46,10 +46,10 @@ const commonTypes: readonly string[] = Object.freeze([
   'text/plain; charset=utf-8'
 ])
 
-/** Content types in memory if the value is deflated. */
+/** The common content types as they appear in memory if the value is deflated. */
 const deflatedTypes: readonly string[] = Object.freeze(commonTypes.map(type => deflatedMark + type))
 
-/** Lengths below it are written as one byte. */
+/** Lengths below this are written as one byte. */
 const oneByteMax = 0x80
 
 const double = new Float64Array(1)
@@ -321,7 +321,7 @@ function typeOf(cursor: Cursor, isPlain: boolean): string {
   return text
 }
 
-/** The text that was read last, and its bytes. Most records with such a content type have the same. */
+/** The text that was read last, and its bytes. Records with an uncommon content type mostly share the same one. */
 const last = { text: '', bytes: new Uint8Array(0) }
 
 function isLast({ bytes, at }: Cursor): boolean {
@@ -359,7 +359,7 @@ function readDouble(cursor: Cursor): number {
   return value
 }
 
-/** Like `decodeSiblings`, but no bytes stand for a key without a record. */
+/** Like `decodeSiblings`, but empty input stands for a key without a record. */
 export function decodeSiblingsOrEmpty(bytes: Uint8Array): Siblings {
   return bytes.length === 0 ? emptySiblings : decodeSiblings(bytes)
 }

@@ -13,9 +13,9 @@ export interface ConfigurationFile {
 
 export const defaultConfigurationPath = 'carillon.yaml'
 const fileBytesMax = 64 * 1024
-/** Lines with settings, not counting comments. */
+/** Limit on lines with settings, not counting comments. */
 const linesMax = 2_000
-/** Brackets that are open at once, and marks such as `- ` and `: ` in one line. */
+/** Limit on brackets that are open at once, and on markers such as `- ` and `: ` in one line. */
 const nestingMax = 64
 const groupDepthMax = 4
 const require = createRequire(import.meta.url)
@@ -51,7 +51,7 @@ export function flattenedFile(file: ConfigurationFile): Map<string, unknown> {
   const broken = document.errors[0]
   if (broken !== undefined) {
     const { line, col } = lines.linePos(broken.pos[0])
-    throw problem(file.path, falseSpaceIn(file.text) ?? `is not valid YAML: ${broken.message} at line ${line}, column ${col}.`)
+    throw problem(file.path, nonAsciiSpaceIn(file.text) ?? `is not valid YAML: ${broken.message} at line ${line}, column ${col}.`)
   }
   let content: unknown
   try {
@@ -67,8 +67,8 @@ export function flattenedFile(file: ConfigurationFile): Map<string, unknown> {
 }
 
 /**
- * What no file of settings has, and what the YAML parser must not get: it recurses into nested values until the process ends, and
- * compares each key with all others.
+ * Says which limit the text exceeds; undefined if none. No real configuration comes near these limits. They protect the YAML
+ * parser, which recurses into nested values until the process crashes, and compares each key with all others.
  */
 function excessIn(text: string): string | undefined {
   if (text.length > fileBytesMax) return `has ${text.length} characters, over the limit of ${fileBytesMax}: shorten it.`
@@ -88,7 +88,7 @@ function excessIn(text: string): string | undefined {
 }
 
 /** Finds a non-ASCII space, as pasted from a web page. It looks like a space, but YAML reads it as a letter. */
-function falseSpaceIn(text: string): string | undefined {
+function nonAsciiSpaceIn(text: string): string | undefined {
   for (const [index, line] of text.split('\n').entries()) {
     const [space] = /[\u00a0\u2000-\u200b\u202f\u3000]/.exec(line.replace(/(?:^|\s)#.*$/, '')) ?? []
     const code = space?.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')

@@ -331,7 +331,7 @@ export interface Setting {
   readonly default: unknown
   readonly defaultText: string
   readonly isSecret: boolean
-  /** Variable of another standard that applies if the setting has no value; undefined if there is none. */
+  /** Environment variable of another standard, which applies if the setting has no value; undefined if there is none. */
   readonly standard: string | undefined
   /** Pattern that a text has to match; undefined if only other bounds apply. */
   readonly pattern: string | undefined

@@ -67,7 +67,7 @@ export function readConfiguration(from: ConfigurationSources): Configuration {
   }
   gatherGiven(gathered, from.given ?? {})
   const { name } = gathered.values
-  // A name of another type is one of the problems.
+  // A name that is not a string is reported by `problemsOf`.
   gathered.values.data ??= `data/${typeof name === 'string' ? name : 'host'}`
   gathered.problems.push(...problemsOf(gathered))
   if (gathered.problems.length > 0) throw new ConfigurationError(gathered.problems)
@@ -95,7 +95,7 @@ function gatherDefaults(gathered: Gathered, hostname: string): void {
   gathered.values.name = name === '' || name === 'client' ? 'carillon' : name
 }
 
-/** Such a variable may be meant for other programs. An unsuitable value is therefore ignored. */
+/** Reads the variables of other standards. They may be meant for other programs, so an invalid value is ignored. */
 function gatherStandards(gathered: Gathered, environment: Readonly<Record<string, string | undefined>>): void {
   for (const setting of settings) {
     const text = setting.standard === undefined ? undefined : environment[setting.standard]
@@ -153,7 +153,7 @@ function take(gathered: Gathered, setting: Setting, value: unknown, source: stri
   gathered.sources[setting.name] = source
 }
 
-/** NATS writes a seed as `nats-route://HOST:PORT` or `tls://HOST:PORT`. Any spelling is accepted: `tls.*` decides. */
+/** NATS writes a seed as `nats-route://HOST:PORT` or `tls://HOST:PORT`. The scheme is dropped, because `tls.*` decides on TLS. */
 function withoutScheme(value: unknown): unknown {
   return Array.isArray(value)
     ? value.map(each => (typeof each === 'string' ? each.replace(/^(?:nats-route|tls):\/\//, '') : each))

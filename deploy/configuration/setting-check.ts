@@ -3,8 +3,8 @@ import type { TSchema } from '@sinclair/typebox'
 /** JSON Schema keywords that `allows` checks. */
 const checked = ['type', 'enum', 'pattern', 'minLength', 'maxLength', 'minimum', 'maximum', 'items', 'minItems', 'maxItems']
 /** Keywords that only describe a setting. */
-const told = ['default', 'description', 'title', 'key', 'allowed', 'secret', 'defaultText', 'standard']
-const known: ReadonlySet<string> = new Set([...checked, ...told])
+const descriptive = ['default', 'description', 'title', 'key', 'allowed', 'secret', 'defaultText', 'standard']
+const known: ReadonlySet<string> = new Set([...checked, ...descriptive])
 
 /**
  * Whether a setting's schema allows the value, with the same result as any JSON Schema validator. A test compares it with ajv.

@@ -105,9 +105,9 @@ export function vetoed(
 /**
  * Decides whether to add a host, remove one, or do neither.
  *
- * The cluster grows after `growLooks` consecutive observations with some resource above its target. It shrinks if every resource,
- * spread over one host less, would have stayed below `shrinkBelow` of its target for `shrinkLooks` observations. So a constant
- * load never makes it alternate.
+ * The cluster grows after `growLooks` consecutive observations with some resource above its target. It shrinks if, with one host
+ * fewer, every resource would have stayed below `shrinkBelow` of its target for `shrinkLooks` observations. So a constant load
+ * never makes it oscillate.
  *
  * It waits while there is a plan, while a host is not up, while the ring is changing, while a requested host is missing, and for
  * a while after each step. If a host is waiting to join, it joins before another is requested. Meanwhile no host leaves, because
@@ -193,7 +193,10 @@ function unsettledOf({ hosts, isMoving, plan }: Observation): string | undefined
   return isMoving ? 'the ring is changing' : undefined
 }
 
-/** Averages over the hosts, except for disks, where the fullest counts. Refused messages count as above any target. */
+/**
+ * The resource that is highest relative to its target. CPU and request rate are averaged over the hosts; for p99 and disk, the
+ * worst host counts. Refused messages count as above any target.
+ */
 function pressureOf(targets: AutoscaleTargets, loads: readonly HostLoad[]): { pressure: number; of: string } {
   const mean = (of: (load: HostLoad) => number): number => loads.reduce((sum, load) => sum + of(load), 0) / loads.length
   const most = (of: (load: HostLoad) => number): number => Math.max(...loads.map(of))

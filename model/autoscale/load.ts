@@ -30,9 +30,9 @@ export interface HostLoad {
 /** @returns undefined if the samples are not consecutive: the host restarted in between, or no time has passed */
 export function loadBetween(before: LoadSample, after: LoadSample): HostLoad | undefined {
   const seconds = (after.atMs - before.atMs) / 1_000
-  const hasGoneOn =
+  const isConsecutive =
     seconds > 0 && after.requests >= before.requests && after.refused >= before.refused && after.cpuSeconds >= before.cpuSeconds
-  if (!hasGoneOn || after.took.length < before.took.length) return undefined
+  if (!isConsecutive || after.took.length < before.took.length) return undefined
   const took = after.took.map((count, at) => Math.max(0, count - (before.took[at] ?? 0)))
   return {
     requestsPerSecond: (after.requests - before.requests) / seconds,

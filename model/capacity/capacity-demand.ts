@@ -29,8 +29,8 @@ export interface Demand {
   readonly network: number
 }
 
-const partitionsBorn = 256
-const partitionsMost = 65_536
+const partitionsDefault = 256
+const partitionsMax = 65_536
 const valueBytesMeasured = 100
 /** Setup of the measurements behind the service times: three hosts, N=3, R=2. */
 const measured = { peers: 2, replicas: 3, reads: 2 }
@@ -87,8 +87,8 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
  * size.
  */
 export function partitionsFor(hosts: number, n: number): number {
-  let partitions = partitionsBorn
-  while ((partitions * n) / hosts < known.shareWanted.value && partitions < partitionsMost) partitions *= 2
+  let partitions = partitionsDefault
+  while ((partitions * n) / hosts < known.shareWanted.value && partitions < partitionsMax) partitions *= 2
   return partitions
 }
 
@@ -105,34 +105,34 @@ const putMessages = (n: number): number => 2 + 2 * (n - 1)
 const getMessages = (n: number, r: number): number => 2 + 2 * (r - 1) + 2 * known.askAllShare.value * (n - r)
 
 function putTime({ n, valueBytes }: CapacityPlan, hosts: number): number {
-  const then = putMessages(measured.replicas)
+  const messagesMeasured = putMessages(measured.replicas)
   const messages = putMessages(n)
   const value = Math.max(0, valueBytes - valueBytesMeasured) * n * known.putByteUs.value
-  return timeOf(known.putUs.value, known.putMessagesPerBatch.value, then, messages, hosts) + value
+  return timeOf(known.putUs.value, known.putMessagesPerBatch.value, messagesMeasured, messages, hosts) + value
 }
 
 function getTime({ n, r, valueBytes }: CapacityPlan, hosts: number): number {
-  const then = getMessages(measured.replicas, measured.reads)
+  const messagesMeasured = getMessages(measured.replicas, measured.reads)
   const messages = getMessages(n, r)
   const value = Math.max(0, valueBytes - valueBytesMeasured) * r * known.getByteUs.value
-  return timeOf(known.getUs.value, known.getMessagesPerBatch.value, then, messages, hosts) + value
+  return timeOf(known.getUs.value, known.getMessagesPerBatch.value, messagesMeasured, messages, hosts) + value
 }
 
 /**
- * The part of the time that does not depend on NATS messages grows with the number of bus messages. The NATS messages are counted
- * again.
+ * Scales a measured CPU time to another cluster. The cost of NATS messages is computed for the new number of batches. The rest
+ * grows with the number of bus messages.
  */
-function timeOf(us: number, perBatch: number, messagesThen: number, messages: number, hosts: number): number {
-  const batchesThen = messagesThen / perBatch
-  const rest = Math.max(0, us - batchesThen * known.batchUs.value)
+function timeOf(us: number, perBatch: number, messagesMeasured: number, messages: number, hosts: number): number {
+  const batchesMeasured = messagesMeasured / perBatch
+  const rest = Math.max(0, us - batchesMeasured * known.batchUs.value)
   const routed = Math.max(0, 1 - known.nearHosts.value / Math.max(1, hosts - 1))
   const batches = batchesOf(perBatch, messages, hosts)
-  return (rest * messages) / messagesThen + batches * (known.batchUs.value + routed * known.routedUs.value)
+  return (rest * messages) / messagesMeasured + batches * (known.batchUs.value + routed * known.routedUs.value)
 }
 
 /**
- * The messages that a thread sends in one turn go to this many hosts. The more hosts there are, the fewer messages share a NATS
- * message.
+ * NATS messages per request. A thread sends one to each host that it addresses in a turn. The more hosts there are, the fewer
+ * messages share a NATS message.
  */
 function batchesOf(perBatch: number, messages: number, hosts: number): number {
   const turn = perBatch * measured.peers

@@ -24,7 +24,7 @@ export interface CapacityPlan {
   readonly keyOrder: KeyOrder
   /** Number of hosts that may be down without overloading the others. */
   readonly failures: number
-  /** Cores, bytes, bytes, and bytes a second in one direction. */
+  /** Resources of one host: CPU in cores, memory and disk in bytes, network in bytes a second in one direction. */
   readonly hostCpu: number
   readonly hostMemory: number
   readonly hostDisk: number

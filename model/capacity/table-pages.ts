@@ -55,7 +55,7 @@ function perLeaf(bytes: number, room: number, order: KeyOrder): number {
   return Math.max(1, held)
 }
 
-/** An even number of places splits unevenly, so the result is interpolated between its neighbours. */
+/** Average pairs in a leaf after splits. The formula needs an odd capacity, so an even one is interpolated. */
 function afterSplits(full: number): number {
   return full % 2 === 1 ? ofOdd(full) : (ofOdd(Math.max(1, full - 1)) + ofOdd(full + 1)) / 2
 }
