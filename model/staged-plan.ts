@@ -7,8 +7,8 @@ export type StagedChange =
   | { readonly kind: 'leave'; readonly uid: number }
   | { readonly kind: 'weight'; readonly uid: number; readonly weight: number }
   /**
-   * `uid`, which is waiting or joining, replaces `replaced`. `isDead`: that host was down when the change was staged. The change
-   * does not wait for it if it still is.
+   * `uid`, which is waiting or joining, replaces `replaced`. `isDead`: that host was down when the change was staged. If it is
+   * still down, the change does not wait for it.
    */
   | { readonly kind: 'replace'; readonly uid: number; readonly replaced: number; readonly isDead: boolean }
 
@@ -45,14 +45,14 @@ export function planText({ id, isCommitted, isPaused, bytesPerSecond, changes, b
 
 /** Parses the result of `planText`. @returns undefined for anything else, including too many changes and unknown kinds */
 export function planOfText(text: string): Plan | undefined {
-  let said: unknown
+  let parsed: unknown
   try {
-    said = JSON.parse(text)
+    parsed = JSON.parse(text)
   } catch {
     return undefined
   }
-  if (!Array.isArray(said)) return undefined
-  const [id, isCommitted, isPaused, bytesPerSecond, rows, by] = said as unknown[]
+  if (!Array.isArray(parsed)) return undefined
+  const [id, isCommitted, isPaused, bytesPerSecond, rows, by] = parsed as unknown[]
   if (!isCount(id) || !isCount(bytesPerSecond) || typeof isCommitted !== 'boolean' || typeof isPaused !== 'boolean')
     return undefined
   if (!Array.isArray(rows) || rows.length > limits.planChangesMax) return undefined
@@ -64,11 +64,11 @@ export function planOfText(text: string): Plan | undefined {
 
 function changeOf(row: unknown): StagedChange | undefined {
   if (!Array.isArray(row)) return undefined
-  const [kind, uid, more, isDead] = row as unknown[]
+  const [kind, uid, operand, isDead] = row as unknown[]
   if (!isCount(uid)) return undefined
   if (kind === 'join' || kind === 'leave') return { kind, uid }
-  if (kind === 'weight' && typeof more === 'number' && isWeight(more)) return { kind, uid, weight: more }
-  if (kind === 'replace' && isCount(more) && typeof isDead === 'boolean') return { kind, uid, replaced: more, isDead }
+  if (kind === 'weight' && typeof operand === 'number' && isWeight(operand)) return { kind, uid, weight: operand }
+  if (kind === 'replace' && isCount(operand) && typeof isDead === 'boolean') return { kind, uid, replaced: operand, isDead }
   return undefined
 }
 

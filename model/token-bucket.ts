@@ -37,7 +37,7 @@ export class TokenBucket {
     return this.#tokens >= almostOne ? 0 : Math.max(1, Math.ceil(((1 - this.#tokens) * 1000) / this.perSecond))
   }
 
-  /** Takes tokens for something that has already passed. If there are too few, later requests wait for them. */
+  /** Takes tokens for work that was already let through. If there are too few, later requests wait for them. */
   spend(tokens: number): void {
     this.#tokens -= tokens
   }

@@ -1,8 +1,8 @@
 import { firstChildOf, type MerkleTree, treeFanOut } from './merkle-tree.ts'
 
 /**
- * Wire format of a node's children: one bit for each child that has keys below it, then 32 bits of each one's hash. Half the hash suffices:
- * if the parents differ but no child seems to, the parent's keys are listed instead.
+ * Wire format of a node's children: one bit for each child that has keys below it, then 32 bits of each one's hash. Half the hash
+ * suffices: if the parents differ but no child seems to, the parent's keys are listed instead.
  *
  * | what | bytes |
  * |---|---|

@@ -22,7 +22,7 @@ export interface TypedValue {
 export const deflatedMark = '\x01'
 
 const deflatedCode = 1
-/** Largest compressed share of the original size, length included. Above it, the value is stored as it is. */
+/** Maximum ratio of compressed size (with its length prefix) to original size. Above it, the value is stored as it is. */
 const shareMax = 7 / 8
 /** Higher levels save one or two percentage points more, but take a quarter to a half more CPU for large values. */
 const level = 1
@@ -31,12 +31,12 @@ const spareBytes = 64
 
 /** Number of bytes sampled across the value, and how many distinct ones indicate random or encrypted data. */
 const probes = 256
-const differentMax = 128
+const distinctMax = 128
 const seen = new Uint8Array(256)
 
 /**
- * A compressed value that cannot be decompressed, or a part of a mergeable value that is none: either damaged without failing a
- * checksum, or crafted with malicious intent.
+ * A compressed value that cannot be decompressed, or an invalid entry of a mergeable value. It was either damaged without failing
+ * a checksum, or crafted by an attacker.
  */
 export class MalformedValue extends Error {
   readonly vnode: number
@@ -69,7 +69,7 @@ export function isDeflatable(value: Uint8Array): boolean {
  * | length of the plain value | varint |
  * | raw deflate (RFC 1951) | the rest |
  *
- * @returns undefined where that is more than `7/8` of the value
+ * @returns undefined if the result is larger than 7/8 of the value's size
  */
 export function deflated({ value, contentType }: TypedValue): TypedValue | undefined {
   const { length } = value
@@ -92,8 +92,8 @@ export function plainVersion(version: Sibling): Sibling {
 }
 
 /**
- * Decompresses all versions; returns the same array if none is compressed. @throws {MalformedValue} if one of them cannot be
- * decompressed
+ * Decompresses all versions; returns the same array if none is compressed.
+ * @throws {MalformedValue} if one of them cannot be decompressed
  */
 export function plainVersions(versions: readonly Sibling[]): readonly Sibling[] {
   for (const version of versions) if (isDeflated(version.contentType)) return versions.map(plainVersion)
@@ -146,13 +146,13 @@ function inflated(version: Sibling): Uint8Array {
 function looksRandom(value: Uint8Array): boolean {
   seen.fill(0)
   const step = Math.max(1, Math.floor(value.length / probes))
-  let different = 0
+  let distinct = 0
   for (let at = 0, probe = 0; probe < probes && at < value.length; probe++, at += step) {
     const byte = value[at]!
     if (seen[byte] === 0) {
       seen[byte] = 1
-      different++
+      distinct++
     }
   }
-  return different > differentMax
+  return distinct > distinctMax
 }

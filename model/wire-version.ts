@@ -13,8 +13,8 @@ export interface WireRange {
 /**
  * Versions that this build supports. 1: before ranges were announced. 2: rows announce ranges and joining hosts are checked; ring
  * changes are planned, and data taken over is compared with its source. 3: a seat may have several rows. 4: a joining
- * host that was suspected joins over again. 5: buckets have types. 6: owners vote on the keys of consistent buckets. 7: there are
- * users. 8: listings over NATS are in key order.
+ * host that was suspected starts its join over. 5: buckets have types. 6: owners vote on the keys of consistent buckets. 7: there
+ * are users. 8: listings over NATS are in key order.
  */
 export const wireRange: WireRange = Object.freeze({ least: 1, most: 8 })
 
@@ -39,24 +39,24 @@ export const wireOfUsers = 7
 /** First version in which every host can continue a listing in key order, whichever host began it. */
 export const wireOfOrderedKeys = 8
 
-const told = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
-const untold: WireRange = Object.freeze({ least: 1, most: 1 })
+const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
+const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
 
-/** The version text of a row. @param release as in the package */
+/** The version text of a row. @param release the version of the package */
 export function versionWithRange(release: string, { least, most }: WireRange = wireRange): string {
   return `${release}${release.includes('+') ? '.' : '+'}wire.${least}-${most}`
 }
 
 /** The release part of a row's version text. */
 export function releaseOf(version: string): string {
-  return version.replace(told, '')
+  return version.replace(rangeSuffix, '')
 }
 
-/** The range in a row's version text; version 1 only if it is missing or invalid. */
+/** The range in a row's version text; if it is missing or invalid, just version 1. */
 export function wireRangeOf(version: string): WireRange {
-  const [, least, most] = told.exec(version) ?? []
+  const [, least, most] = rangeSuffix.exec(version) ?? []
   const range = { least: Number(least), most: Number(most) }
-  return range.least >= 1 && range.least <= range.most ? range : untold
+  return range.least >= 1 && range.least <= range.most ? range : defaultRange
 }
 
 /**
@@ -81,8 +81,8 @@ export function wireRefusal(version: string, others: readonly string[]): string 
   const spoken = wireSpoken(others)
   if (spoken === undefined) return undefined
   const { least, most } = wireRangeOf(version)
-  const both = `release ${releaseOf(version)} supports wire versions ${least} to ${most}, but the cluster uses ${spoken}`
-  if (most < spoken) return `it is too old: ${both}; install a newer release`
-  if (least > spoken) return `it is too new: ${both}; first upgrade the other hosts to a release that supports ${least}`
+  const mismatch = `release ${releaseOf(version)} supports wire versions ${least} to ${most}, but the cluster uses ${spoken}`
+  if (most < spoken) return `it is too old: ${mismatch}; install a newer release`
+  if (least > spoken) return `it is too new: ${mismatch}; first upgrade the other hosts to a release that supports ${least}`
   return undefined
 }

@@ -13,7 +13,7 @@ import { Undelivered, Unreachable } from './signal.ts'
 import { shutdownMsDefault } from './supervision.ts'
 import { Timer } from './timers.ts'
 
-/** Gives an actor another behaviour that calls its own, so that an operator can observe it. */
+/** Wraps an actor's behaviour in another one, so that an operator can observe the actor. */
 export type Wrapper = (behaviour: AnyBehaviour) => AnyBehaviour
 
 type CellHost = HostOfCells<ActorCell>
@@ -46,7 +46,7 @@ export class ActorCell implements Child, ContextOwner {
   #crashes: CrashReport[] | undefined = undefined
   #shutdown: Cancellable | undefined = undefined
   #isSuspended = false
-  /** Messages wait, and the run queue does not know the actor. */
+  /** Whether the suspended actor was taken off the run queue while messages wait. */
   #isParked = false
 
   constructor(host: CellHost, parent: Parent, spec: ActorSpec) {
@@ -157,7 +157,7 @@ export class ActorCell implements Child, ContextOwner {
     }
   }
 
-  /** Lets all messages wait in the mailbox, until `resume` or the end of this incarnation. */
+  /** Holds all messages in the mailbox until `resume` or the end of this incarnation. */
   suspend(): void {
     this.#isSuspended = this.alive
   }
@@ -183,7 +183,7 @@ export class ActorCell implements Child, ContextOwner {
     const state = this.#actorState
     if (context === undefined) return
     if (this.#isSuspended) {
-      // An actor that seems to be in the queue is not scheduled again.
+      // Marking the actor as queued keeps it from being scheduled again.
       this.queued = true
       this.#isParked = true
       return

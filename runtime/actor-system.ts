@@ -123,7 +123,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   stop(): Promise<void> {
     this.#stopping ??= new Promise(resolve => {
       this.#stopped = resolve
-      if (this.#root === undefined || !this.#root.alive || this.#root.drain()) this.#through()
+      if (this.#root === undefined || !this.#root.alive || this.#root.drain()) this.#finishStop()
     })
     return this.#stopping
   }
@@ -180,12 +180,12 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
 
   startChild(supervisor: string, spec: ChildSpec): Ref | undefined {
     const parent = this.#supervisors.get(supervisor)
-    if (parent === undefined || this.#taken(spec.name)) return undefined
+    if (parent === undefined || this.#isTaken(spec.name)) return undefined
     if (this.#cells.size >= limits.actorsPerThreadMax) {
       this.log.error({ supervisor, limit: limits.actorsPerThreadMax }, 'actor limit reached on this thread')
       return undefined
     }
-    checkSpecification(spec, name => this.#taken(name))
+    checkSpecification(spec, name => this.#isTaken(name))
     const child = parent.startChild(spec)
     return child === undefined ? undefined : refTo(addressOf(this.thread, child.name))
   }
@@ -197,7 +197,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   /** Receives messages from the bus and gateways. */
   deliver(envelope: Envelope): void {
     const { to, lane, message } = envelope
-    const cell = this.#cells.get(to.address) ?? this.#meantHere(to.address)
+    const cell = this.#cells.get(to.address) ?? this.#broadcastReceiver(to.address)
     if (this.#taps.any) this.#taps.see(this.clock.now(), undefined, envelope)
     if (lane === 'control') {
       const reason = undeliveredReasonOf(message)
@@ -255,7 +255,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
       return
     }
     if (to.address.startsWith(this.#ownPrefix)) this.#refuse(message, 'no-such-actor')
-    else if (!this.#leave({ to, lane, budgetMs, traceparent, message })) this.#refuse(message, 'overloaded')
+    else if (!this.#sendOut({ to, lane, budgetMs, traceparent, message })) this.#refuse(message, 'overloaded')
   }
 
   undelivered(to: Ref, reason: UndeliveredReason): void {
@@ -272,7 +272,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
         undefined
       )
     } else if (!to.address.startsWith(this.#ownPrefix)) {
-      this.#leave({ to, lane: 'control', budgetMs: 0, traceparent: undefined, message: undeliveredMessage(reason) })
+      this.#sendOut({ to, lane: 'control', budgetMs: 0, traceparent: undefined, message: undeliveredMessage(reason) })
     }
   }
 
@@ -337,7 +337,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   /** The root supervisor has ended. */
   childEnded(_root: unknown, reason: EndReason): void {
     if (reason === 'drained' || this.#stopped !== undefined) {
-      this.#through()
+      this.#finishStop()
       return
     }
     const error = errorOf(reason)
@@ -346,18 +346,18 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     this.#options.onGiveUp?.(error)
   }
 
-  #through(): void {
+  #finishStop(): void {
     this.timers.close()
     this.#flush()
     this.#stopped?.()
   }
 
-  #taken(name: string): boolean {
+  #isTaken(name: string): boolean {
     return this.#supervisors.has(name) || (isToken(name) && this.#cells.has(addressOf(this.thread, name)))
   }
 
-  /** A message to every host has no host name in its address. */
-  #meantHere(address: Address): ActorCell | undefined {
+  /** The local receiver of a message to every host. Such a message has no host name in its address. */
+  #broadcastReceiver(address: Address): ActorCell | undefined {
     return hostOf(address) === everyHost ? this.#cells.get(addressOf(this.thread, actorOf(address))) : undefined
   }
 
@@ -366,7 +366,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     else this.undelivered(message.replyTo, reason)
   }
 
-  #leave(envelope: Envelope): boolean {
+  #sendOut(envelope: Envelope): boolean {
     this.#queue.wake()
     if (this.#gateways.size > 0) {
       const gateway = this.#gateways.get(hostOf(envelope.to.address))

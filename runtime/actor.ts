@@ -30,7 +30,7 @@ export interface Context<M extends Message = Message, R = unknown> {
 
   /** Monotonic milliseconds, for deadlines and intervals. */
   now(): number
-  /** The same, but up to a few messages old: for times that are noted at every message, since reading the clock costs more. */
+  /** Like `now`, but up to a few messages old. It is cheaper than reading the clock, so use it for per-message times. */
   recently(): number
   /** Milliseconds since 1970. For display, resolvers and TTLs, never for decisions about data. */
   wallMs(): number
@@ -53,8 +53,8 @@ export interface Context<M extends Message = Message, R = unknown> {
   cancel(timer: TimerId): void
 
   /**
-   * Adds a child to a one-for-one supervisor of this thread. @returns undefined if the name is taken or the supervisor does not
-   * exist
+   * Adds a child to a one-for-one supervisor of this thread.
+   * @returns undefined if the name is taken or the supervisor does not exist
    */
   startChild(supervisor: string, spec: ChildSpec): Ref | undefined
   /** Drains and stops a child of a supervisor of this thread. */
@@ -116,9 +116,9 @@ export interface ActorSpec {
 
 /** What happens while an operator suspends an actor. */
 export interface Suspension {
-  /** A sentence without its end: `its host counts as down`. */
+  /** The effect, as a clause without a full stop: `its host counts as down`. */
   readonly effect: string
-  /** Whether the actor is never suspended. Default: only if the operator insists. */
+  /** Whether suspending the actor is always refused. By default, the operator can force it. */
   readonly isRefused?: boolean
 }
 

@@ -18,8 +18,8 @@ export interface Child {
   /** Ends the child at once, and passes `reason` to its stop handler. Does not notify the parent. */
   stop(reason: Error): void
   /**
-   * Ends the child once its work in progress is completed. @returns true if it has already ended; otherwise the parent is
-   * notified later
+   * Ends the child once its work in progress is completed.
+   * @returns true if it has already ended; otherwise the parent is notified later
    */
   drain(): boolean
   /** Removes the child permanently, and frees its name. */

@@ -11,6 +11,6 @@ export interface Clock {
 }
 
 export interface Cancellable {
-  /** Has no effect after the call. */
+  /** Cancels the scheduled call. Has no effect if it has already run. */
   cancel(): void
 }

@@ -7,7 +7,7 @@ declare module 'comlink' {
   export type Remote<T> = {
     readonly [K in keyof T]: T[K] extends (...args: infer A) => infer R ? (...args: A) => Promise<Awaited<R>> : never
   } & { [releaseProxy](): void }
-  /** Marks what goes with `value` when it is sent. */
+  /** Marks objects to be transferred, not copied, when `value` is sent. */
   export function transfer<T extends object>(value: T, transfers: unknown[]): T
   export function wrap<T>(endpoint: Endpoint): Remote<T>
   export function expose(value: object, endpoint: Endpoint): void

@@ -127,9 +127,9 @@ function selfTimes({ samples = [], timeDeltas = [], startTime, endTime }: CpuPro
   let atUs = startTime
   for (const [index, node] of samples.entries()) {
     atUs += timeDeltas[index] ?? 0
-    const reachedUs = index + 1 < samples.length ? (timeDeltas[index + 1] ?? 0) : endTime - atUs
+    const durationUs = index + 1 < samples.length ? (timeDeltas[index + 1] ?? 0) : endTime - atUs
     // V8 takes samples on several threads, so they may be out of order.
-    times.set(node, (times.get(node) ?? 0) + Math.max(0, reachedUs))
+    times.set(node, (times.get(node) ?? 0) + Math.max(0, durationUs))
   }
   return times
 }
@@ -137,23 +137,23 @@ function selfTimes({ samples = [], timeDeltas = [], startTime, endTime }: CpuPro
 /** Walks the tree with an explicit stack. A recursive call is not added again, since the outermost one includes it. */
 function addTotals({ nodes }: CpuProfile, selfById: ReadonlyMap<number, number>, sumsById: ReadonlyMap<number, Sums>): void {
   const children = new Map<number, readonly number[]>()
-  const below = new Set<number>()
+  const childIds = new Set<number>()
   for (const { id, children: ids = [] } of nodes) {
     children.set(id, ids)
-    for (const child of ids) below.add(child)
+    for (const child of ids) childIds.add(child)
   }
-  const onTheWay = new Set<Sums>()
+  const onStack = new Set<Sums>()
   const path: { readonly sum: Sums; readonly outermost: boolean; readonly ids: readonly number[]; next: number; time: number }[] =
     []
   const enter = (id: number): void => {
     const sum = sumsById.get(id)
     if (sum === undefined) return
-    const outermost = !onTheWay.has(sum)
-    onTheWay.add(sum)
+    const outermost = !onStack.has(sum)
+    onStack.add(sum)
     path.push({ sum, outermost, ids: children.get(id) ?? [], next: 0, time: selfById.get(id) ?? 0 })
   }
   for (const { id } of nodes) {
-    if (below.has(id)) continue
+    if (childIds.has(id)) continue
     enter(id)
     for (let top = path.at(-1); top !== undefined; top = path.at(-1)) {
       const child = top.ids[top.next++]
@@ -162,11 +162,11 @@ function addTotals({ nodes }: CpuProfile, selfById: ReadonlyMap<number, number>,
         continue
       }
       path.pop()
-      const above = path.at(-1)
-      if (above !== undefined) above.time += top.time
+      const caller = path.at(-1)
+      if (caller !== undefined) caller.time += top.time
       if (!top.outermost) continue
       top.sum.total += top.time
-      onTheWay.delete(top.sum)
+      onStack.delete(top.sum)
     }
   }
 }

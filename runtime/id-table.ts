@@ -1,12 +1,11 @@
-const sizeAtFirst = 64
+const initialSize = 64
 
 /**
  * A map from numbers to requests in flight that leaves no garbage. A Map whose entries come and go regularly allocates a new
  * table, and V8's old table refers to the new one. Once one of them is in the old generation, all later ones are kept until the
  * next major collection, with everything they contained.
  *
- * Open addressing with linear probing; removal closes the gap. The table grows to at most twice the number of entries, and never
- * shrinks.
+ * Open addressing with linear probing; removal closes the gap. The table doubles when it is half full, and never shrinks.
  * @see Knuth: The Art of Computer Programming, volume 3, section 6.4, algorithms L and R
  */
 export class IdTable<V> {
@@ -16,9 +15,9 @@ export class IdTable<V> {
   #size = 0
 
   constructor() {
-    this.#ids = new Float64Array(sizeAtFirst)
-    this.#values = new Array<V | undefined>(sizeAtFirst).fill(undefined)
-    this.#mask = sizeAtFirst - 1
+    this.#ids = new Float64Array(initialSize)
+    this.#values = new Array<V | undefined>(initialSize).fill(undefined)
+    this.#mask = initialSize - 1
   }
 
   get size(): number {

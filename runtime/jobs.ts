@@ -19,7 +19,7 @@ export interface JobPoolOptions {
 }
 
 export interface JobOptions {
-  /** Time limit from the start of the job, without waiting. Infinity: no limit. */
+  /** Time limit of the job, not counting its time in the queue. Infinity: no limit. */
   readonly timeoutMs: number
   readonly abort?: AbortSignal
 }
@@ -45,7 +45,7 @@ export class JobPool {
   readonly #queueMax: number
   #running = 0
   /** Jobs wait here instead of in piscina, which loses its own queue if the last thread is ended by an abort. */
-  readonly #waiting: ((go: boolean) => void)[] = []
+  readonly #waiting: ((mayRun: boolean) => void)[] = []
   #closed = false
 
   constructor({ threadsMax, queueMax, idleMs = 10_000, heapMbMax, youngHeapMbMax }: JobPoolOptions) {
@@ -70,7 +70,7 @@ export class JobPool {
   }
 
   /**
-   * @param module whose export `name` is the job: `(argument) => result`, both plain values
+   * @param module the module whose export `name` is the job: `(argument) => result`, both plain values
    * @returns a promise that never rejects
    */
   async run<T>(module: URL, name: string, argument: unknown, { timeoutMs, abort }: JobOptions): Promise<JobResult<T>> {
@@ -79,7 +79,7 @@ export class JobPool {
     if (this.#running < this.#threadsMax) this.#running += 1
     else if (this.#waiting.length >= this.#queueMax) {
       return { ok: false, reason: 'refused', error: new Error(`${this.#queueMax} jobs are already waiting: try again later`) }
-    } else if (!(await this.#turn(abort))) return this.#closed ? closed() : aborted()
+    } else if (!(await this.#waitForThread(abort))) return this.#closed ? closed() : aborted()
     const stop = new AbortController()
     let stopped: 'time-out' | 'aborted' | undefined
     const stopFor = (reason: 'time-out' | 'aborted'): void => {
@@ -140,11 +140,11 @@ export class JobPool {
   }
 
   /** Waits for a free thread, which the job then takes over. @returns false if the job was aborted or the pool closed */
-  #turn(abort: AbortSignal | undefined): Promise<boolean> {
+  #waitForThread(abort: AbortSignal | undefined): Promise<boolean> {
     return new Promise(resolve => {
-      const settle = (go: boolean): void => {
+      const settle = (mayRun: boolean): void => {
         abort?.removeEventListener('abort', leave)
-        resolve(go)
+        resolve(mayRun)
       }
       const leave = (): void => {
         this.#waiting.splice(this.#waiting.indexOf(settle), 1)

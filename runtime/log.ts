@@ -13,7 +13,7 @@ export type LogFields = Readonly<Record<string, unknown>>
 
 export const silentLog: Log = Object.freeze({ debug() {}, info() {}, warn() {}, error() {} })
 
-/** The same log, whose lines also have these fields. */
+/** Wraps a log so that each line also has these fields. */
 export function withFields(log: Log, more: LogFields): Log {
   return {
     debug: (fields, text) => log.debug({ ...more, ...fields }, text),

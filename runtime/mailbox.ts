@@ -62,17 +62,17 @@ export class MessageQueue {
   #grow(): void {
     const slots = this.#mask + 1
     const size = slots === 0 ? firstSlots : slots * 2
-    const turned = <T>(from: readonly T[], empty: T): T[] => {
+    const resized = <T>(from: readonly T[], empty: T): T[] => {
       const to = new Array<T>(size).fill(empty)
       for (let i = 0; i < this.length; i += 1) to[i] = from[(this.#head + i) & this.#mask]!
       return to
     }
     const { length } = this
-    this.#items = turned<unknown>(this.#items, undefined)
-    this.#correlations = turned(this.#correlations, 0)
+    this.#items = resized<unknown>(this.#items, undefined)
+    this.#correlations = resized(this.#correlations, 0)
     // A fraction makes the engine store unboxed doubles.
-    this.#deadlines = turned(this.#deadlines, 0.5)
-    if (this.#traces !== undefined) this.#traces = turned<string | undefined>(this.#traces, undefined)
+    this.#deadlines = resized(this.#deadlines, 0.5)
+    if (this.#traces !== undefined) this.#traces = resized<string | undefined>(this.#traces, undefined)
     this.length = length
     this.#head = 0
     this.#mask = size - 1
@@ -83,7 +83,7 @@ export class MessageQueue {
  * The waiting messages of an actor, in two bounded queues: control messages first, then data. The data queue refuses messages
  * when it is full. Replies may have a third queue, which precedes data. So work in progress is completed before new work starts,
  * and a queue full of new work cannot displace replies.
- * @see Welsh, Culler, Brewer: SEDA (SOSP 2001), section 5: stages that are shed from where work enters
+ * @see Welsh, Culler, Brewer: SEDA (SOSP 2001), section 5: load is shed where work enters
  */
 export class Mailbox {
   readonly control: MessageQueue

@@ -3,7 +3,7 @@ import type { Address, Bus, BusFigures, Envelope, Message, Receiver, ThreadAddre
 import { threadOf } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
 
-/** Unconfirmed messages to one thread above which data is refused. Ports lose nothing, so counting is sufficient. */
+/** Data is refused once this many messages to one thread are unconfirmed. Ports lose nothing, so counting is sufficient. */
 export const portUnconfirmedMax = 65_536
 /** The same limit for control messages. The difference equals the size of the receiver's control queue. */
 const portControlMax = portUnconfirmedMax + limits.mailboxControlMax
@@ -16,7 +16,7 @@ const fieldsPerMessage = 7
 
 type Introduction =
   /**
-   * `seen`: how often the sender knows it was introduced to that thread. The exchange may have done so once more in the meantime.
+   * `seen`: number of introductions to that thread that the sender has received. One more may be in flight.
    */
   | { readonly kind: 'connect'; readonly to: ThreadAddress; readonly seen: number }
   | { readonly kind: 'peer'; readonly thread: ThreadAddress; readonly port: MessagePort }
@@ -29,8 +29,8 @@ interface Attached {
 }
 
 /**
- * Connects the threads of one process with each other. It runs on the main thread, but their later messages do not pass through
- * it.
+ * Connects the threads of one process with each other. It runs on the main thread; once two threads are connected, their messages
+ * bypass it.
  */
 export class PortExchange {
   readonly #threads = new Map<ThreadAddress, Attached>()

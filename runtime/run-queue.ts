@@ -3,11 +3,11 @@ import type { ActorCell } from './actor-cell.ts'
 import type { Clock } from './clock.ts'
 
 /** Number of messages handled between two readings of the clock. */
-const messagesPerLook = 8
+const messagesPerClockRead = 8
 
 /**
  * Schedules the actors of a thread. One turn of the thread runs each actor with mail, in order, for at most
- * `limits.schedulerTurnMsMax`. Then sent messages leave, and the event loop goes on.
+ * `limits.schedulerTurnMsMax`. Then outgoing messages are flushed, and the event loop continues.
  */
 export class RunQueue {
   /** The actor that is handling messages now. */
@@ -27,7 +27,7 @@ export class RunQueue {
   #ticks = 0
   #inTurn = false
   #scheduled = false
-  /** Sent messages wait for the end of one more turn. */
+  /** Whether outgoing messages are held until the end of one more turn. */
   #isGathering = false
   #endsGathering = false
 
@@ -77,7 +77,7 @@ export class RunQueue {
   /** Counts a message. @returns whether the turn is over */
   tick(): boolean {
     this.#ticks += 1
-    if (this.#ticks % messagesPerLook !== 0) return false
+    if (this.#ticks % messagesPerClockRead !== 0) return false
     this.turnNow = this.#clock.now()
     return this.turnNow > this.#turnEnds
   }
@@ -111,14 +111,14 @@ export class RunQueue {
       this.running = undefined
       this.#inTurn = false
       if (this.#first !== undefined || this.#soon.length > 0) this.wake()
-      this.#sendOff(this.#ticks - ticksBefore)
+      this.#sendOrGather(this.#ticks - ticksBefore)
     }
   }
 
   /** @param handled number of messages in the turn that ends */
-  #sendOff(handled: number): void {
+  #sendOrGather(handled: number): void {
     if (this.#isGathering) {
-      // This may be an earlier turn than the one to wait for.
+      // Keep holding the messages unless this is the turn that ends the gathering.
       if (!this.#endsGathering) return
       this.#isGathering = false
       this.#endsGathering = false
@@ -130,7 +130,7 @@ export class RunQueue {
     this.#turnEnded()
   }
 
-  /** Everything that had arrived has been read. If it needs a turn, that is the last one to wait for. */
+  /** Runs once pending input has been read. Sends the held messages now, or after the next turn if one is scheduled. */
   #endGathering(): void {
     if (!this.#isGathering) return
     if (this.#scheduled) {

@@ -9,7 +9,7 @@ export interface UndeliveredMessage extends Message {
   readonly reason: UndeliveredReason
 }
 
-/** The same information in a local mailbox. */
+/** The form of an `UndeliveredMessage` in a local mailbox. */
 export class Undelivered {
   readonly reason: UndeliveredReason
   readonly kind = undeliveredKind
@@ -18,7 +18,7 @@ export class Undelivered {
   }
 }
 
-/** A hint from the bus that a thread is unreachable, in a mailbox. */
+/** A mailbox item with a hint from the bus: a thread is unreachable. */
 export class Unreachable {
   readonly thread: ThreadAddress
   readonly kind = '~unreachable'

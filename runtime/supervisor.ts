@@ -35,13 +35,13 @@ export class Supervisor implements Child, Parent {
   #starts = 0
   /** Children that are draining because they were stopped individually. */
   readonly #leaving = new Set<Child>()
-  /** Groups that restart on request, by the child that is draining. */
+  /** Groups that are being restarted on request, keyed by the child that is draining now. */
   readonly #renewals = new Map<Child, readonly Child[]>()
   /** Pending restarts: of a single child for one-for-one, otherwise of the group. */
   readonly #waits = new Map<Child | 'group', Cancellable | undefined>()
   /** Children still to be drained; the last one is next. */
   #drainQueue: Child[] | undefined = undefined
-  #last: { readonly at: string; readonly error: string; readonly message_kind: null } | null = null
+  #lastCrash: { readonly at: string; readonly error: string; readonly message_kind: null } | null = null
 
   constructor(host: SupervisorHost, parent: Parent, spec: SupervisorSpec) {
     this.#host = host
@@ -97,7 +97,7 @@ export class Supervisor implements Child, Parent {
     this.state = 'draining'
     this.#cancelWaits()
     this.#drainQueue = [...this.#children.values()]
-    return this.#drainOn()
+    return this.#continueDrain()
   }
 
   remove(): void {
@@ -133,9 +133,9 @@ export class Supervisor implements Child, Parent {
   }
 
   /**
-   * Restarts a child and its group, once they have completed their work in progress. It does not count as a failure, and a delay
-   * after earlier ones ends.
-   * @returns false if the child is about to end, or this supervisor is
+   * Restarts a child and its group, once they have completed their work in progress. This does not count as a failure, and it
+   * cuts short any backoff after earlier failures.
+   * @returns false if the child is unknown or is being stopped, or this supervisor is not running
    */
   restartChild(name: string): boolean {
     const child = this.#children.get(name)
@@ -144,7 +144,7 @@ export class Supervisor implements Child, Parent {
     return true
   }
 
-  /** Drains the children of a group in reverse order of start, then starts them again. @param first the one that was named */
+  /** Drains the children of a group in reverse order of start, then starts them again. @param first the child to restart */
   #renew(group: readonly Child[], first: Child): void {
     const running = group.findLast(child => child.alive && !this.#leaving.has(child))
     if (running === undefined) return this.#schedule(first, 0)
@@ -164,14 +164,14 @@ export class Supervisor implements Child, Parent {
     if (this.state === 'draining') {
       if (this.#drainQueue?.at(-1) === child) {
         this.#drainQueue.pop()
-        if (this.#drainOn()) this.#parent.childEnded(this, 'drained')
+        if (this.#continueDrain()) this.#parent.childEnded(this, 'drained')
       }
       return
     }
     if (this.state !== 'running' || reason === 'drained') return
     const type = restartTypeOf(child.spec)
-    const isInOrder = reason === 'normal' || reason instanceof Shutdown
-    if (type === 'permanent' || (type === 'transient' && !isInOrder)) {
+    const isOrderly = reason === 'normal' || reason instanceof Shutdown
+    if (type === 'permanent' || (type === 'transient' && !isOrderly)) {
       this.#restart(child, reason === 'normal' ? new Error(`${child.name} ended, though it is permanent`) : reason)
     } else if (type === 'temporary' || !this.#own.has(child.spec)) this.#forget(child)
   }
@@ -187,7 +187,7 @@ export class Supervisor implements Child, Parent {
       incarnation: 0,
       restarts: Math.max(0, this.#starts - 1),
       mailbox: { length: 0, limit: 0, handled: 0, refused: 0 },
-      last_crash: this.#last,
+      last_crash: this.#lastCrash,
       summary: { strategy: this.spec.strategy, intensity: this.spec.intensity, period_ms: this.spec.periodMs },
       children
     }
@@ -206,7 +206,7 @@ export class Supervisor implements Child, Parent {
       this.#giveUp(error)
       return
     }
-    // The first restart is delayed too, hence the additional one.
+    // Adds 1, so that the first restart is delayed too.
     const delayMs = this.spec.backoff === undefined ? 0 : backoffMs(this.#window.restartsWithin(now) + 1, this.spec.backoff)
     this.#schedule(child, delayMs)
   }
@@ -215,16 +215,16 @@ export class Supervisor implements Child, Parent {
     child.awaitRestart()
     const alone = this.spec.strategy === 'one-for-one'
     if (!alone) this.#endGroup(child)
-    const who = alone ? child : 'group'
-    this.#waits.get(who)?.cancel()
-    const perform = (): void => this.#perform(who)
+    const target = alone ? child : 'group'
+    this.#waits.get(target)?.cancel()
+    const perform = (): void => this.#startWaiting(target)
     if (delayMs > 0)
       this.#waits.set(
-        who,
+        target,
         this.#host.clock.after(delayMs, () => this.#host.soon(perform))
       )
     else {
-      this.#waits.set(who, undefined)
+      this.#waits.set(target, undefined)
       this.#host.soon(perform)
     }
   }
@@ -252,10 +252,10 @@ export class Supervisor implements Child, Parent {
     return strategy === 'one-for-all' ? all : all.slice(all.indexOf(child))
   }
 
-  #perform(who: Child | 'group'): void {
+  #startWaiting(target: Child | 'group'): void {
     // The restart is obsolete: the supervisor gave up or was stopped, or the child was stopped individually.
-    if (this.state !== 'running' || !this.#waits.delete(who)) return
-    for (const child of who === 'group' ? this.#children.values() : [who]) {
+    if (this.state !== 'running' || !this.#waits.delete(target)) return
+    for (const child of target === 'group' ? this.#children.values() : [target]) {
       // A child that had already ended normally stays stopped.
       if (child.state !== 'restarting') continue
       const error = child.start()
@@ -277,7 +277,7 @@ export class Supervisor implements Child, Parent {
   }
 
   #fail(error: Error): void {
-    this.#last = { at: new Date(this.#host.clock.wallMs()).toISOString(), error: errorText(error), message_kind: null }
+    this.#lastCrash = { at: new Date(this.#host.clock.wallMs()).toISOString(), error: errorText(error), message_kind: null }
     this.#stopChildren(new Shutdown(`its supervisor ${this.name} failed`, { cause: error }))
     this.state = 'stopped'
   }
@@ -299,7 +299,7 @@ export class Supervisor implements Child, Parent {
   }
 
   /** @returns true if all have drained */
-  #drainOn(): boolean {
+  #continueDrain(): boolean {
     const queue = this.#drainQueue ?? []
     for (let child = queue.at(-1); child !== undefined; child = queue.at(-1)) {
       if (!child.drain()) return false

@@ -31,7 +31,7 @@ export class ThreadGroup {
   readonly #pauses = new Set<() => void>()
   #state: ActorDescription['state'] = 'stopped'
   #isPrepared = false
-  #last: ActorDescription['last_crash'] = null
+  #lastCrash: ActorDescription['last_crash'] = null
 
   constructor(spec: ThreadGroupSpec, options: ThreadGroupOptions) {
     this.spec = spec
@@ -102,7 +102,7 @@ export class ThreadGroup {
       incarnation: 0,
       restarts: 0,
       mailbox: { length: 0, limit: 0, handled: 0, refused: 0 },
-      last_crash: this.#last,
+      last_crash: this.#lastCrash,
       summary: { strategy: this.spec.strategy, intensity: this.spec.intensity, period_ms: this.spec.periodMs },
       children: await Promise.all(this.threads().map(thread => thread.describe(timeoutMs)))
     }
@@ -158,7 +158,7 @@ export class ThreadGroup {
   #giveUp(cause: Error): void {
     const { name, intensity, periodMs } = this.spec
     const error = new Error(`${name} gave up: more than ${intensity} restarts of threads within ${periodMs} ms`, { cause })
-    this.#last = { at: new Date(this.#options.clock.wallMs()).toISOString(), error: errorText(error), message_kind: null }
+    this.#lastCrash = { at: new Date(this.#options.clock.wallMs()).toISOString(), error: errorText(error), message_kind: null }
     this.#options.log.error({ supervisor: name, error: errorText(error) }, 'the supervisor of the threads gave up')
     this.#state = 'draining'
     void this.#stopAll(false).then(() => this.#options.onGiveUp?.(error))

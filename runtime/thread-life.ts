@@ -27,8 +27,8 @@ export interface ThreadLifeOptions {
 export interface ThreadEvents {
   news(news: ThreadNews): void
   /**
-   * Called once, however the thread ended. @param error undefined if it was stopped as requested, or exited because it had
-   * nothing left to do
+   * Called once, however the thread ended.
+   * @param error undefined if it was stopped as requested, or exited because it had nothing left to do
    */
   ended(error: Error | undefined): void
   /** The thread cannot be terminated: it is blocked in native code and keeps its locks. Only ending the process helps. */
@@ -52,10 +52,10 @@ export class ThreadLife {
   readonly #waiting = new Set<(error: Error) => void>()
   #heartbeat: Cancellable | undefined = undefined
   #lastBeat = 0
-  #silentLooks = 0
+  #silentChecks = 0
   #cause: Error | undefined = undefined
-  #asked = false
-  #over = false
+  #isStopRequested = false
+  #hasEnded = false
   readonly #exited: Promise<void>
 
   constructor(clock: Clock, options: ThreadLifeOptions, events: ThreadEvents) {
@@ -97,7 +97,7 @@ export class ThreadLife {
         resolve()
       })
     })
-    this.#look()
+    this.#watchHeartbeat()
   }
 
   /**
@@ -120,7 +120,7 @@ export class ThreadLife {
 
   /** @throws if the thread ends meanwhile, does not answer in time, or answers with an error */
   ask<T>(what: string, timeoutMs: number, question: (remote: Remote<ThreadControl>) => Promise<T>): Promise<T> {
-    if (this.#over) return Promise.reject(new Error(`the thread ${this.#options.name} has ended`))
+    if (this.#hasEnded) return Promise.reject(new Error(`the thread ${this.#options.name} has ended`))
     return new Promise<T>((resolve, reject) => {
       const settle = (): void => {
         this.#waiting.delete(fail)
@@ -146,8 +146,8 @@ export class ThreadLife {
 
   /** Drains and stops the thread, and waits for its exit. Terminates it if a step takes too long. */
   async stop(drainMs: number, stopMs: number): Promise<void> {
-    if (this.#over) return
-    this.#asked = true
+    if (this.#hasEnded) return
+    this.#isStopRequested = true
     try {
       if (drainMs > 0) await this.ask('drain', drainMs, remote => remote.drain())
     } catch (error) {
@@ -155,7 +155,7 @@ export class ThreadLife {
     }
     this.#allowExit()
     try {
-      if (!this.#over) await this.ask('stop', stopMs, remote => remote.stop())
+      if (!this.#hasEnded) await this.ask('stop', stopMs, remote => remote.stop())
     } catch (error) {
       this.#cause ??= errorOf(error)
     }
@@ -186,7 +186,7 @@ export class ThreadLife {
   }
 
   #onNews(news: ThreadNews): void {
-    if (this.#over) return
+    if (this.#hasEnded) return
     if (news.kind === 'exiting') this.#allowExit()
     if (news.kind === 'gave-up' && this.#cause === undefined) {
       this.#cause = Object.assign(new Error(news.error), { stack: news.stack })
@@ -200,18 +200,18 @@ export class ThreadLife {
    * Checks the heartbeat. Silence is counted in checks instead of time. So after the whole process was suspended, the thread has
    * as many checks as usual to recover.
    */
-  #look(): void {
+  #watchHeartbeat(): void {
     const { heartbeatMs, silenceMs, startMs, name } = this.#options
     this.#heartbeat = this.#clock.after(heartbeatMs, () => {
-      if (this.#over) return
+      if (this.#hasEnded) return
       const beat = Atomics.load(this.#counter, 0)
-      this.#silentLooks = beat === this.#lastBeat ? this.#silentLooks + 1 : 0
+      this.#silentChecks = beat === this.#lastBeat ? this.#silentChecks + 1 : 0
       this.#lastBeat = beat
       // Before the first heartbeat, the thread is loading its modules.
       const allowedMs = beat === 0 ? startMs : silenceMs
-      if (this.#silentLooks * heartbeatMs > allowedMs) {
+      if (this.#silentChecks * heartbeatMs > allowedMs) {
         void this.terminate(new Error(`the thread ${name} was silent for ${allowedMs} ms: its event loop is blocked`))
-      } else this.#look()
+      } else this.#watchHeartbeat()
     })
   }
 
@@ -220,14 +220,14 @@ export class ThreadLife {
     for (let left = receiveMessageOnPort(this.#news); left !== undefined; left = receiveMessageOnPort(this.#news)) {
       this.#onNews(left.message as ThreadNews)
     }
-    this.#over = true
+    this.#hasEnded = true
     this.#heartbeat?.cancel()
     this.#remote[releaseProxy]()
     this.#control.close()
     this.#news.close()
     const { name } = this.#options
     const error =
-      this.#cause ?? (this.#asked || code === 0 ? undefined : new Error(`the thread ${name} exited with code ${code}`))
+      this.#cause ?? (this.#isStopRequested || code === 0 ? undefined : new Error(`the thread ${name} exited with code ${code}`))
     for (const fail of [...this.#waiting]) fail(error ?? new Error(`the thread ${name} has ended`))
     this.#events.ended(error)
   }

@@ -27,7 +27,7 @@ export class Timer {
   }
 }
 
-/** An id is slot + generation × this, so that the id of an expired timer is not reused for another one. */
+/** Maximum number of timers. An id is slot + generation × `slotsMax`, so that an expired timer's id is not reused. */
 const slotsMax = 2 ** 22
 
 /**

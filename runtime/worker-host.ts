@@ -84,7 +84,7 @@ export class WorkerHost {
   #lives = 0
   #incarnation = 0
   #restarts = 0
-  #last: ActorDescription['last_crash'] = null
+  #lastCrash: ActorDescription['last_crash'] = null
   readonly #crashes: CrashReport[] = []
   readonly #figures = new ThreadFigures()
   readonly #logLevel: SharedLogLevel
@@ -104,7 +104,7 @@ export class WorkerHost {
     return this.spec.name
   }
 
-  /** Optionally creates the thread in advance, so that it loads its modules while its program's resources are not ready yet. */
+  /** Optional: creates the thread in advance, so that it loads its modules before its program's resources are ready. */
   prepare(): void {
     if (this.#life !== undefined) return
     this.#isPrepared = true
@@ -159,8 +159,8 @@ export class WorkerHost {
   }
 
   /**
-   * Drains and stops the thread, and terminates it if that takes too long. Does not call `ended`. @param drain false: do not wait
-   * for work in progress
+   * Drains and stops the thread, and terminates it if that takes too long. Does not call `ended`.
+   * @param drain false: do not wait for work in progress
    */
   async stop(drain = true): Promise<void> {
     const life = this.#life
@@ -206,7 +206,7 @@ export class WorkerHost {
       incarnation: this.#incarnation,
       restarts: this.#restarts,
       mailbox: { length: 0, limit: 0, handled: 0, refused: 0 },
-      last_crash: this.#last,
+      last_crash: this.#lastCrash,
       children
     }
   }
@@ -234,7 +234,7 @@ export class WorkerHost {
     this.#isPrepared = false
     if (before !== 'draining') this.state = 'stopped'
     if (error !== undefined) {
-      this.#last = { at: new Date(this.#options.clock.wallMs()).toISOString(), error: errorText(error), message_kind: null }
+      this.#lastCrash = { at: new Date(this.#options.clock.wallMs()).toISOString(), error: errorText(error), message_kind: null }
       this.#options.log.error({ thread: this.name, life, error: errorText(error), stack: error.stack ?? '' }, 'a thread ended')
     } else if (before === 'running') this.#options.log.warn({ thread: this.name, life }, 'a thread ended by itself')
     // A failed start and a stop are reported by their own promises.

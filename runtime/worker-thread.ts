@@ -30,14 +30,14 @@ export interface Seat {
   readonly incarnationBase: number
   /** Forwards log lines to the main thread. */
   readonly log: Log
-  /** Tells the program of the main thread something. It arrives even if the bus does not work. @param argument a plain value */
+  /** Sends a message to the main thread's program. It arrives even if the bus is down. @param argument a plain value */
   tell(name: string, argument: unknown): void
   crashed(report: CrashReport): void
   /** This thread can no longer work: the main thread stops and replaces it. */
   gaveUp(error: Error): void
 }
 
-/** A thread that still runs this long after its stop says what keeps it. The main thread terminates it after `exitMs`. */
+/** If a thread still runs this long after its stop, it logs what is open. The main thread terminates it after `exitMs`. */
 const lingerMs = 1_000
 
 /** How long a thread that ends by itself waits for the main thread to guard its exit. */
@@ -56,7 +56,7 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
   Atomics.add(counter, 0, 1)
   const own = new MetricRegistry()
   const delay = new EventLoopDelay(own, systemClock, birth.name)
-  const ignoreGarbage = watchGarbageCollection(own, birth.name)
+  const stopWatchingGarbage = watchGarbageCollection(own, birth.name)
   const metricsOf = (program: ThreadProgram): MetricSnapshot[] => [...(program.metrics?.() ?? []), ...own.snapshot()]
 
   const tell = (news: ThreadNews): void => birth.news.postMessage(news)
@@ -64,7 +64,7 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
   process.once('exit', () => {
     if (hasStopped) return
     tell({ kind: 'exiting' })
-    tellFigures()
+    reportFigures()
     Atomics.wait(new Int32Array(birth.mayExit), 0, 0, guardWaitMsMax)
   })
   const seat: Seat = {
@@ -81,7 +81,7 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
     if (program === undefined) throw new Error(`the thread ${birth.name} has not started`)
     return program
   }
-  const tellFigures = (): void => {
+  const reportFigures = (): void => {
     try {
       if (program !== undefined) tell({ kind: 'figures', figures: metricsOf(program) })
     } catch {
@@ -89,7 +89,7 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
     }
   }
   // Runs only if something else is still open.
-  const sayWhatIsOpen = (): void =>
+  const logOpenResources = (): void =>
     seat.log.warn({ open: process.getActiveResourcesInfo() }, 'a thread has stopped, but something that it left open keeps it')
   const control: ThreadControl = {
     async start(config) {
@@ -101,15 +101,15 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
     drain: () => running().drain(),
     async stop() {
       await program?.stop()
-      tellFigures()
+      reportFigures()
       // Sends the answer first. After that, nothing here keeps the event loop alive.
       setImmediate(() => {
         clearInterval(beat)
         delay.close()
-        ignoreGarbage()
+        stopWatchingGarbage()
         birth.control.close()
         hasStopped = true
-        setTimeout(sayWhatIsOpen, lingerMs).unref()
+        setTimeout(logOpenResources, lingerMs).unref()
       })
     },
     async command(name, argument) {
@@ -122,9 +122,9 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
 }
 
 function forwardingLog(birth: ThreadBirth, tell: (news: ThreadNews) => void): Log {
-  const least = new SharedLogLevel(birth.logLevel)
+  const logLevel = new SharedLogLevel(birth.logLevel)
   const at = (level: LogLevel) => (fields: LogFields, text: string) => {
-    if (least.includes(level)) tell({ kind: 'log', level, fields: { thread: birth.name, ...cloneable(fields) }, text })
+    if (logLevel.includes(level)) tell({ kind: 'log', level, fields: { thread: birth.name, ...cloneable(fields) }, text })
   }
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
 }

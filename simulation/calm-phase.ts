@@ -25,8 +25,8 @@ export interface CalmPhaseOptions {
 }
 
 /**
- * After everything is healed and all replicas are equal, clients work once more. No request may fail, and while some keys are
- * filled with large values, requests for other keys have to be answered in the usual time.
+ * After everything is healed and all replicas are equal, clients work once more. No request may fail. While some keys are filled
+ * with large values, requests for other keys have to be answered in the usual time.
  * @returns false if no workload of the scenario takes part
  */
 export function playCalmPhase({ scenario, cluster, hosts, history, check }: CalmPhaseOptions): boolean {

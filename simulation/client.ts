@@ -28,8 +28,8 @@ export interface ClientArguments {
   /** The hosts that can currently be asked. */
   readonly hosts: () => readonly string[]
   /**
-   * First of the client's own keys, if it expects to read every acknowledged write. It cannot expect that of other datacenters'
-   * keys.
+   * Number of the client's first key. A client that expects to read every acknowledged write needs keys that no other datacenter
+   * writes.
    */
   readonly firstKey?: number
   readonly threads: number
@@ -46,7 +46,7 @@ export interface ClientArguments {
   readonly pairBytesMax: number
   /**
    * Called for each operation that was refused or has an unknown outcome. If it is set, the client retries operations that
-   * certainly had no effect, as real clients do. Otherwise every refusal counts.
+   * certainly had no effect, as real clients do. Otherwise the first refusal is final.
    */
   readonly onFailure?: (key: Key, text: string) => void
   /** Called with the duration of each answered operation. */
@@ -69,7 +69,7 @@ interface ClientState {
   event: WriteEvent | undefined
   giveUp: TimerId
   message: CoordinatorMessage | undefined
-  /** Setbacks of the current message. */
+  /** How often the current message was refused in a way that is worth a retry. */
   setbacks: number
   /** How often the condition of this operation was refused. */
   defeats: number
@@ -87,13 +87,13 @@ interface ClientState {
 type ClientContext = Context<ClientMessage, undefined>
 
 const requestMs = 1_000
-const patienceMs = 1_200
+const giveUpMs = 1_200
 const setbacksMax = 4
-const againMs = 8
+const retryBaseMs = 8
 /** Same limit as in `update()`. */
 const defeatsMax = 16
 const defeatPauseMsMax = 200
-const deletesOfFull = 0.3
+const fullKeyDeleteChance = 0.3
 
 /** A write that is being prepared, based on what its client has read, if anything. */
 interface Draft {
@@ -140,7 +140,8 @@ export const client: Behaviour<ClientState, ClientMessage, ClientArguments, unde
         if (context.now() < state.args.untilMs) read(state, context)
         return
       case 'give-up':
-        if (message.request === state.request && state.phase !== 'idle') rest(state, 'indeterminate', context, 'no answer')
+        if (message.request === state.request && state.phase !== 'idle')
+          endOperation(state, 'indeterminate', context, 'no answer')
         return
       case 'again':
         if (message.request === state.request && state.phase !== 'idle') askAgain(state, context)
@@ -156,15 +157,15 @@ export const client: Behaviour<ClientState, ClientMessage, ClientArguments, unde
   undelivered(state, reason, context) {
     if (context.correlation !== state.request || state.phase === 'idle') return
     context.cancel(state.giveUp)
-    if (reason === 'overloaded' && waitsForAnother(state, context)) return
-    rest(state, 'indeterminate', context, 'it was not delivered')
+    if (reason === 'overloaded' && scheduleRetry(state, context)) return
+    endOperation(state, 'indeterminate', context, 'it was not delivered')
   },
 
   /** Nothing listens there, so waiting is pointless. */
   unreachable(state, thread, context) {
     if (thread !== state.thread || state.phase === 'idle') return
     context.cancel(state.giveUp)
-    rest(state, 'indeterminate', context, 'no responders')
+    endOperation(state, 'indeterminate', context, 'no responders')
   },
 
   summary: state => ({ operations: state.operations, workload: state.args.workload.name })
@@ -182,7 +183,7 @@ function next(state: ClientState, context: ClientContext): void {
   if (state.full !== undefined) {
     state.key = state.full
     state.full = undefined
-    state.action = context.random() < deletesOfFull ? 'remove' : 'update'
+    state.action = context.random() < fullKeyDeleteChance ? 'remove' : 'update'
   }
   if (state.action === 'blind-remove' && !mayBeBlindlyDeleted(index)) state.action = 'remove'
   const last = state.last.get(state.key)
@@ -247,7 +248,7 @@ function send(state: ClientState, message: CoordinatorMessage, context: ClientCo
   state.thread = thread
   const to: Ref<CoordinatorMessage> = refTo(addressOf(thread, 'coordinator'))
   context.send(to, message, requestMs)
-  state.giveUp = context.after(patienceMs, { kind: 'give-up', request: state.request })
+  state.giveUp = context.after(giveUpMs, { kind: 'give-up', request: state.request })
 }
 
 function replied(state: ClientState, reply: StoreReply, context: ClientContext): void {
@@ -260,7 +261,7 @@ function replied(state: ClientState, reply: StoreReply, context: ClientContext):
       if (state.phase !== 'writing') return
       if (state.event?.kind === 'put') state.last.set(state.key, { id: state.event.id, context: reply.context })
       else state.last.delete(state.key)
-      return rest(state, 'acknowledged', context)
+      return endOperation(state, 'acknowledged', context)
     case 'refused':
       return refused(state, reply.fault, context)
   }
@@ -269,19 +270,19 @@ function replied(state: ClientState, reply: StoreReply, context: ClientContext):
 function refused(state: ClientState, fault: Fault, context: ClientContext): void {
   const { code, detail, outcome } = fault
   const { workload } = state.args
-  if (isWorthAnother(fault) && waitsForAnother(state, context)) return
+  if (isRetryable(fault) && scheduleRetry(state, context)) return
   if (workload.isLarge && outcome === 'refused' && isExpected(workload, state.action, code)) state.full = state.key
-  rest(state, outcome === 'refused' ? 'refused' : 'indeterminate', context, `${code}: ${detail}`, code)
+  endOperation(state, outcome === 'refused' ? 'refused' : 'indeterminate', context, `${code}: ${detail}`, code)
 }
 
-/** Retries after a pause, as real clients do. @returns false if every refusal counts, or there were too many */
-function waitsForAnother(state: ClientState, context: ClientContext): boolean {
+/** Retries after a pause, as real clients do. @returns false if retries are off or used up */
+function scheduleRetry(state: ClientState, context: ClientContext): boolean {
   if (state.args.onFailure === undefined || ++state.setbacks > setbacksMax) return false
-  context.after(againMs * 2 ** state.setbacks, { kind: 'again', request: state.request })
+  context.after(retryBaseMs * 2 ** state.setbacks, { kind: 'again', request: state.request })
   return true
 }
 
-function isWorthAnother({ code, outcome }: Fault): boolean {
+function isRetryable({ code, outcome }: Fault): boolean {
   return outcome === 'refused' && (code === 'unavailable' || code === 'overloaded')
 }
 
@@ -293,7 +294,7 @@ function got(state: ClientState, bytes: Uint8Array, context: ClientContext): voi
   const demands = workload.isStrict && args.areQuorumsSound() ? { acknowledged: state.acknowledged, invariant: 'I10' } : {}
   args.check.read(key, values, demands, args.name)
   const ids = values.map(value => Number.parseInt(value, 10))
-  if (action === 'read' || (action === 'remove' && values.length === 0)) return rest(state, 'read', context)
+  if (action === 'read' || (action === 'remove' && values.length === 0)) return endOperation(state, 'read', context)
   const etag = workload.isConditional ? (values.length === 0 ? '' : digestOf(bytes).toString(16)) : undefined
   const seen = siblings?.context
   if (action === 'remove') return write(state, { kind: 'delete', seen, ids, etag }, context)
@@ -304,7 +305,7 @@ function failureText({ args, action, key, phase, thread }: ClientState, why: str
   return `${args.name} was ${phase} ${keyText(key)} (${action}) at ${String(thread)}: ${why}`
 }
 
-function rest(
+function endOperation(
   state: ClientState,
   outcome: 'acknowledged' | 'refused' | 'indeterminate' | 'read',
   context: ClientContext,
@@ -314,11 +315,12 @@ function rest(
   const { event, args } = state
   const { workload } = args
   if (event !== undefined && outcome !== 'read') args.history.settle(event, outcome, code)
-  const isAskedFor = outcome === 'refused' && code !== undefined && isExpected(workload, state.action, code)
-  if ((outcome === 'refused' || outcome === 'indeterminate') && !isAskedFor) args.onFailure?.(state.key, failureText(state, why))
+  const isExpectedRefusal = outcome === 'refused' && code !== undefined && isExpected(workload, state.action, code)
+  if ((outcome === 'refused' || outcome === 'indeterminate') && !isExpectedRefusal)
+    args.onFailure?.(state.key, failureText(state, why))
   state.phase = 'idle'
   state.event = undefined
-  if (isAskedFor && workload.retriesConditions && conditionCodes.includes(code) && ++state.defeats < defeatsMax)
+  if (isExpectedRefusal && workload.retriesConditions && conditionCodes.includes(code) && ++state.defeats < defeatsMax)
     context.after(context.random() * Math.min(2 ** state.defeats, defeatPauseMsMax), { kind: 'reread' })
   else context.after(pauseBefore(args, context.now(), context.random()), { kind: 'next' })
 }

@@ -12,8 +12,8 @@ export function elementsOf(values: readonly string[]): string {
 }
 
 /**
- * Checks that the counts of clients add up once the last values are merged: every acknowledged element is present, and no refused
- * one, since its client has counted it again.
+ * Checks that the clients' counts add up once the last values are merged. Every acknowledged element must be present. A refused
+ * one must not be, since its client has counted it again.
  * @param values values of the last read
  */
 export function checkElements({ key, events }: KeyHistory, values: readonly string[], check: ReadCheck): void {

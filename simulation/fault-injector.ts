@@ -8,11 +8,11 @@ import { faultText, type PlannedFault } from './fault-plan.ts'
 import { PlanOperator } from './plan-operator.ts'
 import type { Machine, MachineSnapshot, SimulatedCluster } from './simulated-cluster.ts'
 
-/** An operator repeats an order that was not answered after this time. */
+/** How long the operator waits before it repeats an order. */
 const orderMs = 2_000
 export const nobody: Ref<ChangeReply> = refTo(addressOf(threadAddressOf('operator', 'main'), 'nobody'))
 
-const nobodyOfPlans = nobody as Ref<never> as Ref<PlanReply>
+const noPlanReply = nobody as Ref<never> as Ref<PlanReply>
 
 /** Injects planned faults into a cluster, and ends them. */
 export class FaultInjector {
@@ -26,29 +26,29 @@ export class FaultInjector {
   readonly #down = new Map<string, number>()
   readonly #paused = new Map<string, number>()
   readonly #cuts = new Map<string, number>()
-  readonly #tell: (text: string) => void
+  readonly #onFault: (text: string) => void
   readonly #plans: PlanOperator
 
   constructor(cluster: SimulatedCluster, tell: (text: string) => void = () => {}) {
     this.#cluster = cluster
     this.#chance = cluster.random.fork('faults')
-    this.#tell = tell
+    this.#onFault = tell
     this.#plans = new PlanOperator(cluster, this.#chance.fork('plans'), (host, order) =>
-      this.order(host, { kind: 'plan', order, replyTo: nobodyOfPlans })
+      this.order(host, { kind: 'plan', order, replyTo: noPlanReply })
     )
   }
 
   schedule(faults: readonly PlannedFault[]): void {
     const { simulation } = this.#cluster
     for (const fault of faults) {
-      const undo = this.#prepared(fault)
+      const actions = this.#actionsOf(fault)
       simulation.at(fault.atMs, () => {
-        this.#say(faultText(fault))
-        undo.begin()
+        this.#log(faultText(fault))
+        actions.begin()
       })
       simulation.at(fault.atMs + fault.lastsMs, () => {
-        this.#say(`over: ${faultText(fault)}`)
-        undo.end()
+        this.#log(`over: ${faultText(fault)}`)
+        actions.end()
       })
     }
   }
@@ -56,7 +56,7 @@ export class FaultInjector {
   /** Ends all faults of links, disks and clocks, and starts all hosts. */
   heal(): void {
     const cluster = this.#cluster
-    this.#say('all is healed')
+    this.#log('all is healed')
     cluster.network.heal()
     this.#cuts.clear()
     this.#down.clear()
@@ -70,12 +70,12 @@ export class FaultInjector {
     cluster.simulation.at(cluster.clock.now() + orderMs, () => this.#plans.resume())
   }
 
-  #say(text: string): void {
+  #log(text: string): void {
     this.#cluster.simulation.note(text)
-    this.#tell(text)
+    this.#onFault(text)
   }
 
-  #prepared(fault: PlannedFault): { begin(): void; end(): void } {
+  #actionsOf(fault: PlannedFault): { begin(): void; end(): void } {
     const cluster = this.#cluster
     switch (fault.kind) {
       case 'delay':
@@ -221,7 +221,7 @@ export class FaultInjector {
     if (left <= 0) this.#cluster.start(host)
   }
 
-  /** A host that may return must not be removed, so the order is repeated until that is certain. */
+  /** Kills the host, and repeats the order to remove it until it is gone. A host that has come back must not be removed. */
   #remove({ host, atMs, lastsMs, hasSuccessor }: Extract<PlannedFault, { kind: 'remove' }>): { begin(): void; end(): void } {
     const cluster = this.#cluster
     let successor: Machine | undefined
@@ -238,8 +238,8 @@ export class FaultInjector {
     )
     const order = (): void => {
       if (cluster.clock.now() >= atMs + lastsMs || cluster.machine(host).isRunning || cluster.isGone(host)) return
-      const able = cluster.machines.filter(({ isRunning, name }) => isRunning && !cluster.host(name).isPaused)
-      const asked = able[this.#chance.below(Math.max(1, able.length))]
+      const reachable = cluster.machines.filter(({ isRunning, name }) => isRunning && !cluster.host(name).isPaused)
+      const asked = reachable[this.#chance.below(Math.max(1, reachable.length))]
       if (asked !== undefined) this.order(asked.name, { kind: 'remove', name: host, order: 'begin', replyTo: nobody })
       cluster.simulation.at(cluster.clock.now() + orderMs, order)
     }

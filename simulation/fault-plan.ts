@@ -32,7 +32,7 @@ export type FaultKind = (typeof faultKinds)[number]
 /** One fault that begins at `atMs` and lasts for `lastsMs`. Plain data, so it can be printed, saved and left out. */
 export type PlannedFault = { readonly atMs: number; readonly lastsMs: number } & (
   | {
-      /** One link in one direction. `amount`: most additional milliseconds, or a probability. */
+      /** One link in one direction. `amount`: the maximum delay in milliseconds, or a probability. */
       readonly kind: 'delay' | 'loss' | 'duplication' | 'reordering' | 'rerouting'
       readonly from: string
       readonly to: string
@@ -88,7 +88,7 @@ export interface PlanBounds {
   readonly untilMs: number
 }
 
-/** Faults of each kind per minute; there is at least one. */
+/** Mean number of faults per minute, by kind. For the kinds with 0, `drawFaults` draws a count for the whole run. */
 const perMinute: Readonly<Record<FaultKind, number>> = Object.freeze({
   delay: 3,
   loss: 4,

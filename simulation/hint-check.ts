@@ -10,8 +10,7 @@ import type { SimulatedCluster } from './simulated-cluster.ts'
 export function checkHints(cluster: SimulatedCluster, living: readonly string[], areAllDelivered: boolean): string[] {
   const wrong: string[] = []
   for (const { name, uid, saved, hasLeft } of cluster.machines) {
-    // A running host that was declared dead ends as soon as it learns of that. Its remaining hints were given up with its
-    // removal.
+    // A running host that was declared dead ends as soon as it finds out. Removing it gave up its remaining hints.
     const wasRemoved = saved?.members.some(member => member.uid === uid && member.state === 'removed') === true
     const kept = hasLeft && !wasRemoved ? hintsOnDisk(cluster, name) : 0
     if (kept > 0) wrong.push(`${name} has left the cluster with ${kept} hints for others`)

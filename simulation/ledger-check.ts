@@ -3,7 +3,7 @@ import type { SimulatedCluster } from './simulated-cluster.ts'
 
 /** Records that a host keeps for others, and the metrics of the ledger that counts them. */
 export interface LedgerTerms {
-  /** They are between these keys. */
+  /** The records lie between the keys `from` and `to`. */
   readonly from: Key | string
   readonly to: Key | string
   readonly created: string
@@ -12,7 +12,7 @@ export interface LedgerTerms {
   readonly pending: string
 }
 
-/** A host's ledger, summed over its data threads, beside its disk. */
+/** A host's ledger, summed over its data threads, and the number of records on its disk. */
 export interface Ledger {
   /** Whether created = delivered + superseded + pending. */
   readonly isBalanced: boolean
@@ -41,7 +41,7 @@ export function ledgerOf(cluster: SimulatedCluster, name: string, terms: LedgerT
   }
 }
 
-/** Number of such records on a machine's disk, whether it runs or not. */
+/** Number of records that the ledger covers on a machine's disk, whether it runs or not. */
 export function countOnDisk(cluster: SimulatedCluster, name: string, { from, to }: LedgerTerms): number {
   const { disk } = cluster.machine(name)
   let count = 0

@@ -81,7 +81,7 @@ export class MembershipCluster {
   onOpinion: ((opinion: Opinion) => void) | undefined = undefined
   readonly #random: SeededRandom
   readonly #options: MembershipOptions
-  #before = new Map<string, Map<number, HostState>>()
+  #lastStates = new Map<string, Map<number, HostState>>()
 
   constructor(options: MembershipOptions) {
     this.#options = options
@@ -178,7 +178,7 @@ export class MembershipCluster {
       const agent = system.lookup<GossipMessage>('gossip-agent')
       if (agent !== undefined) system.signal(agent, message)
     }
-    const take: Take = message => this.#hears(host, message)
+    const take: Take = message => this.#onKeeperMessage(host, message)
     const tree: SupervisorSpec = {
       type: 'supervisor',
       name: 'system',
@@ -229,7 +229,7 @@ export class MembershipCluster {
     return [...this.hosts.values()].filter(host => host.running !== undefined)
   }
 
-  /** State in which `by` sees the host of that name; the latest one if there were several. */
+  /** State of host `of` as seen by host `by`. If several hosts had that name, the latest one counts. */
   stateOf(by: string, of: string): HostState | undefined {
     const rows = this.host(by).view.filter(member => member.name === of && !member.isReplaced)
     return rows.sort((a, b) => b.incarnation - a.incarnation)[0]?.seenState
@@ -264,7 +264,7 @@ export class MembershipCluster {
     host.tells({ kind: 'arrived', epoch: arrival })
   }
 
-  #hears(host: MembershipHost, message: KeeperMessage): void {
+  #onKeeperMessage(host: MembershipHost, message: KeeperMessage): void {
     if (message.kind === 'buckets') {
       host.table = message.table
       return
@@ -273,8 +273,8 @@ export class MembershipCluster {
     host.cluster = message.cluster
     this.#arrive(host)
     if (this.onOpinion === undefined) return
-    let before = this.#before.get(host.name)
-    if (before === undefined) this.#before.set(host.name, (before = new Map()))
+    let before = this.#lastStates.get(host.name)
+    if (before === undefined) this.#lastStates.set(host.name, (before = new Map()))
     for (const { name, uid, seenState } of message.members) {
       if (before.get(uid) === seenState) continue
       before.set(uid, seenState)

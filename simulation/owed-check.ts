@@ -28,7 +28,7 @@ const terms: LedgerTerms = Object.freeze({
   pending: 'owed_keys'
 })
 
-/** Number of such records on a machine's disk, whether it runs or not. */
+/** Number of records of owed writes on a machine's disk, whether it runs or not. */
 export function owedOnDisk(cluster: SimulatedCluster, name: string): number {
   return countOnDisk(cluster, name, terms)
 }

@@ -4,7 +4,7 @@ import { planIn } from '../model/plan.ts'
 import type { Random } from '../runtime/random.ts'
 import type { Machine, SimulatedCluster } from './simulated-cluster.ts'
 
-/** An operator repeats an order that was not answered after this time. */
+/** How long the operator waits before it repeats an order. */
 const orderMs = 2_000
 
 /** How a plan is carried out. */
@@ -37,14 +37,14 @@ export class PlanOperator {
     const ask = (): void => {
       const nowMs = clock.now()
       if (nowMs >= endMs || isDone()) return
-      if (nowMs >= pausedMs) this.#tellSomebody({ what: 'pause' })
+      if (nowMs >= pausedMs) this.#orderAnyHost({ what: 'pause' })
       else {
         const wanted = change()
         const host = this.#anyHost()
         // A host that knows of a committed plan would refuse another change.
         if (wanted !== undefined && host !== undefined && planIn(host.saved?.members ?? [])?.plan.isCommitted !== true) {
           this.#order(host.name, { what: 'stage', change: wanted })
-          simulation.at(nowMs + orderMs / 2, () => this.#tellSomebody({ what: 'commit' }))
+          simulation.at(nowMs + orderMs / 2, () => this.#orderAnyHost({ what: 'commit' }))
         }
       }
       simulation.at(nowMs + orderMs, ask)
@@ -52,8 +52,8 @@ export class PlanOperator {
     return {
       begin: ask,
       end: () => {
-        if (course.isAborted) this.#tellSomebody({ what: 'abort' })
-        this.#tellSomebody({ what: 'resume' })
+        if (course.isAborted) this.#orderAnyHost({ what: 'abort' })
+        this.#orderAnyHost({ what: 'resume' })
       }
     }
   }
@@ -63,24 +63,24 @@ export class PlanOperator {
     for (const { name, isRunning } of this.#cluster.present) if (isRunning) this.#order(name, { what: 'resume' })
   }
 
-  /** Member row of a machine's host, as found on any host's disk. */
+  /** Member row of a machine's host, as found on its own disk. */
   rowOf({ uid, saved }: Machine): Member | undefined {
     return saved?.members.find(member => member.uid === uid)
   }
 
-  /** Whether any host knows that this one has the weight, or has left. */
+  /** Whether the machine's own row shows that its host has the weight, or is gone. */
   hasWeight(machine: Machine, weight: number): boolean {
     const row = this.rowOf(machine)
     return row !== undefined && (isGone(row.state) || (row.weight === weight && row.nextWeight === undefined))
   }
 
-  #tellSomebody(order: PlanOrder): void {
+  #orderAnyHost(order: PlanOrder): void {
     const host = this.#anyHost()
     if (host !== undefined) this.#order(host.name, order)
   }
 
   #anyHost(): Machine | undefined {
-    const able = this.#cluster.machines.filter(({ isRunning, name }) => isRunning && !this.#cluster.host(name).isPaused)
-    return able[this.#chance.below(Math.max(1, able.length))]
+    const reachable = this.#cluster.machines.filter(({ isRunning, name }) => isRunning && !this.#cluster.host(name).isPaused)
+    return reachable[this.#chance.below(Math.max(1, reachable.length))]
   }
 }

@@ -15,7 +15,7 @@ export interface ReadDemands {
   readonly isFinal?: boolean
 }
 
-/** Most characters of a value that a violation shows. */
+/** Maximum number of characters of a value that a violation shows. */
 const shownMax = 80
 
 /** Compares the results of reads with the history of writes. */
@@ -45,8 +45,8 @@ export class ReadCheck {
       replaced |= event.ancestors
     }
     for (const index of shown.length < 2 ? [] : indicesOf(present & replaced)) {
-      const over = shown.find(event => (event.ancestors & (1n << BigInt(index))) !== 0n)
-      const text = `${reader} sees ${nameOfIndex(history, index)} of ${keyText(key)} beside ${over === undefined ? '?' : nameOf(over)}, whose writer had seen it`
+      const successor = shown.find(event => (event.ancestors & (1n << BigInt(index))) !== 0n)
+      const text = `${reader} sees ${nameOfIndex(history, index)} of ${keyText(key)} beside ${successor === undefined ? '?' : nameOf(successor)}, whose writer had seen it`
       this.report('I7', key, text)
     }
     const { acknowledged = 0n, invariant = 'I5' } = demands
@@ -78,10 +78,10 @@ export class ReadCheck {
   #final(history: KeyHistory, present: bigint, reader: string): void {
     for (const index of indicesOf(present)) {
       const bit = 1n << BigInt(index)
-      const over = history.events.find(event => event.fate === 'acknowledged' && (event.ancestors & bit) !== 0n)
-      if (over === undefined) continue
-      const invariant = over.kind === 'delete' ? 'I12' : 'I8'
-      const text = `${reader} sees ${nameOfIndex(history, index)} of ${keyText(history.key)} in the end, though ${nameOf(over)}, which was acknowledged, had seen it`
+      const successor = history.events.find(event => event.fate === 'acknowledged' && (event.ancestors & bit) !== 0n)
+      if (successor === undefined) continue
+      const invariant = successor.kind === 'delete' ? 'I12' : 'I8'
+      const text = `${reader} sees ${nameOfIndex(history, index)} of ${keyText(history.key)} in the end, though ${nameOf(successor)}, which was acknowledged, had seen it`
       this.report(invariant, history.key, text)
     }
   }

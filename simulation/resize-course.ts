@@ -5,7 +5,7 @@ import { nobody } from './fault-injector.ts'
 import type { FaultKind } from './fault-plan.ts'
 import type { Machine, SimulatedCluster } from './simulated-cluster.ts'
 
-/** Two hosts join, and once they are up, two of all hosts leave. Plain data, like faults. */
+/** Two hosts join, and once they are up, any two hosts leave. Plain data, like faults. */
 export interface ResizeCourse {
   /** When the first new host joins. The second one follows after `apartMs`. */
   readonly growAtMs: number
@@ -31,16 +31,16 @@ const growMsMax = 15_000
 const apartMsMax = 6_000
 const restMsMin = 2_000
 const restMsMax = 12_000
-const lookMs = 250
-/** An operator repeats an order that was not answered after this time. */
+const pollMs = 250
+/** How long the operator waits before it repeats an order. */
 const orderMs = 2_000
 
 /** Changes of the ring that only the course itself makes. */
-const own: readonly FaultKind[] = ['join', 'leave', 'remove', 'replace', 'weight']
+const ringChangeKinds: readonly FaultKind[] = ['join', 'leave', 'remove', 'replace', 'weight']
 /**
  * Restoring a disk from before a host joined would give two hosts one identity. So these faults only affect the initial hosts.
  */
-const ofFirstHosts: readonly FaultKind[] = ['wipe', 'restore', 'corrupt']
+const initialHostKinds: readonly FaultKind[] = ['wipe', 'restore', 'corrupt']
 
 /** Kinds of faults during a course, for all hosts and for the initial ones. */
 export function faultsBeside(kinds: readonly FaultKind[]): {
@@ -48,8 +48,8 @@ export function faultsBeside(kinds: readonly FaultKind[]): {
   readonly first: readonly FaultKind[]
 } {
   return {
-    all: kinds.filter(kind => !own.includes(kind) && !ofFirstHosts.includes(kind)),
-    first: kinds.filter(kind => ofFirstHosts.includes(kind))
+    all: kinds.filter(kind => !ringChangeKinds.includes(kind) && !initialHostKinds.includes(kind)),
+    first: kinds.filter(kind => initialHostKinds.includes(kind))
   }
 }
 
@@ -110,32 +110,32 @@ export class ResizeOperator {
     const { growAtMs, apartMs } = this.#course
     for (const [index, { name }] of this.#newcomers.entries())
       simulation.at(growAtMs + index * apartMs, () => this.#cluster.arrive(name))
-    this.#look()
+    this.#poll()
   }
 
-  #look(): void {
+  #poll(): void {
     const { clock, simulation, machines } = this.#cluster
     const nowMs = clock.now()
     this.#members = machines.filter(machine => this.#hasPlace(machine)).map(({ name }) => name)
     if (this.#grownMs === undefined) this.#grow(nowMs)
     else if (nowMs >= this.#grownMs + this.#course.restMs) this.#shrink(nowMs, this.#course.leaving)
-    if (!this.isOver) simulation.at(nowMs + lookMs, () => this.#look())
+    if (!this.isOver) simulation.at(nowMs + pollMs, () => this.#poll())
   }
 
   #grow(nowMs: number): void {
-    if (this.#isFull()) this.#grownMs = nowMs
+    if (this.#areAllUp()) this.#grownMs = nowMs
     else if (this.#course.asksFirst && this.#isTimeToOrder(nowMs))
       this.#plan(this.#newcomers.filter(({ hasCome }) => hasCome).map(({ name }) => ({ kind: 'join', host: name })))
   }
 
   #shrink(nowMs: number, leaving: readonly string[]): void {
-    const still = leaving.filter(name => !this.#cluster.isGone(name))
-    if (still.length === 0) {
+    const remaining = leaving.filter(name => !this.#cluster.isGone(name))
+    if (remaining.length === 0) {
       this.#shrunkMs = nowMs
       this.#members = this.#cluster.present.map(({ name }) => name)
     } else if (this.#isTimeToOrder(nowMs)) {
-      if (this.#course.isPlanned) this.#plan(still.map(host => ({ kind: 'leave', host })))
-      else for (const name of still) this.#order(name, { kind: 'leave', order: 'begin', replyTo: nobody })
+      if (this.#course.isPlanned) this.#plan(remaining.map(host => ({ kind: 'leave', host })))
+      else for (const name of remaining) this.#order(name, { kind: 'leave', order: 'begin', replyTo: nobody })
     }
   }
 
@@ -148,8 +148,8 @@ export class ResizeOperator {
   /** Stages the missing changes and commits them, at any host that can currently receive messages. */
   #plan(changes: readonly { readonly kind: 'join' | 'leave'; readonly host: string }[]): void {
     const { machines, simulation, clock } = this.#cluster
-    const able = machines.filter(({ isRunning, name }) => isRunning && !this.#cluster.host(name).isPaused)
-    const asked = able[this.#chance.below(Math.max(1, able.length))]
+    const reachable = machines.filter(({ isRunning, name }) => isRunning && !this.#cluster.host(name).isPaused)
+    const asked = reachable[this.#chance.below(Math.max(1, reachable.length))]
     // A host that knows of a committed plan would refuse another change.
     if (asked === undefined || planIn(asked.saved?.members ?? [])?.plan.isCommitted === true) return
     for (const change of changes)
@@ -159,8 +159,8 @@ export class ResizeOperator {
     )
   }
 
-  /** Whether any running host has all members on its disk as up, by their current identities. */
-  #isFull(): boolean {
+  /** Whether some running host's disk lists every machine as up, under its current uid. */
+  #areAllUp(): boolean {
     const { machines } = this.#cluster
     return (
       machines.every(({ hasCome }) => hasCome) &&

@@ -34,7 +34,7 @@ export interface Outcome {
   /** Messages handled and timers fired. */
   readonly events: number
   readonly traceHash: string
-  /** Writes that clients started, and reads that were answered. */
+  /** Writes that clients started, plus the answered operations on the consistent bucket. */
   readonly operations: number
   readonly acknowledged: number
   readonly refused: number
@@ -59,11 +59,11 @@ export interface RunObserver {
 }
 
 const settleMs = 5_000
-const lookMs = 1_000
+const pollMs = 1_000
 const silenceMs = 10_000
 /** Usual time in which a host gives records that it no longer owns to all owners, and then deletes them. */
 const straysMsMax = 60_000
-/** Once replicas are equal, a delayed exchange may still transfer records that have arrived otherwise meanwhile. */
+/** Once replicas are equal, a delayed exchange may still transfer records that have already arrived by another path. */
 const lateMs = 25_000
 const readersMsMax = 30_000
 const crashesShown = 3
@@ -196,7 +196,7 @@ class Run {
   /** Changes that faults delayed have to complete after healing. @returns false if they do not */
   #awaitCourse(): boolean {
     const course = this.#course
-    if (course === undefined || this.#cluster.simulation.runUntil(() => course.isOver, this.#scenario.healMsMax, lookMs))
+    if (course === undefined || this.#cluster.simulation.runUntil(() => course.isOver, this.#scenario.healMsMax, pollMs))
       return true
     const { grownMs } = course.outcome
     const what = grownMs === undefined ? 'two hosts do not join' : 'two hosts do not leave'
@@ -288,7 +288,7 @@ class Run {
       const isNothingKept = (name: string): boolean => hintsOnDisk(cluster, name) === 0 && owedOnDisk(cluster, name) === 0
       return rings.length === 0 && differing.length === 0 && this.#names().every(isNothingKept)
     }
-    if (cluster.simulation.runUntil(isQuiet, this.#scenario.healMsMax, lookMs)) return true
+    if (cluster.simulation.runUntil(isQuiet, this.#scenario.healMsMax, pollMs)) return true
     for (const text of rings) this.#check.report('I16', undefined, text)
     for (const { key, text } of differing) this.#check.report('I9', key, text)
     return false
@@ -317,7 +317,7 @@ class Run {
     const { clock, simulation } = this.#cluster
     simulation.run(clock.now() + lateMs)
     const keepsNone = (): boolean => !this.#names().some(name => keepsStrays(this.#cluster, this.#ringViews(), name))
-    simulation.runUntil(keepsNone, straysMsMax, lookMs)
+    simulation.runUntil(keepsNone, straysMsMax, pollMs)
     const before = this.#storeCheck.writes
     simulation.run(clock.now() + silenceMs)
     const writes = this.#storeCheck.writes - before

@@ -17,16 +17,18 @@ export interface Scenario {
   readonly pairBytesMax?: number
   /** Workload of each client. */
   readonly clients: readonly WorkloadName[]
-  /** Most operations of each client. */
+  /** Maximum number of operations of each client. */
   readonly operationsMax: number
   /** Mean pause of a client between operations. */
   readonly pauseMs: number
-  /** Clients and faults begin at this time and end at the next. */
+  /** Clients and faults begin at `fromMs` and end at `untilMs`. */
   readonly fromMs: number
   readonly untilMs: number
   /** Behaviour of all links, before and after healing. Afterwards there is no loss, duplication or rerouting. */
   readonly weather: LinkWeather
-  /** Whether messages between threads are encoded and decoded. The history is the same without it, but takes less time. */
+  /**
+   * Whether messages between threads are encoded and decoded. Without encoding, the history is the same and the run is faster.
+   */
   readonly encodes: boolean
   /** Whether further clients change counters and sets; omitted: no. */
   readonly hasTallies?: boolean
@@ -34,7 +36,7 @@ export interface Scenario {
   readonly isConsistent?: boolean
   /** Whether consumers follow the changes of each workload's bucket; omitted: no. */
   readonly hasFeeds?: boolean
-  /** Whether hosts store the same versions in different forms; omitted: unchanged. */
+  /** Whether hosts store the same versions in different forms; omitted: no. */
   readonly mixesForms?: boolean
   readonly faults: readonly PlannedFault[]
   /** Planned changes of the cluster, in addition to the faults. */
@@ -70,7 +72,7 @@ export type CourseName = (typeof courseNames)[number]
 
 /** Time for the cluster to form. */
 const formMs = 8_000
-/** The same if each further datacenter has to copy the data of an earlier one. */
+/** Time for the cluster to form if each further datacenter has to copy the data of an earlier one. */
 const datacentersFormMs = 20_000
 const pauseMsDefault = 60
 /** One run in this many encodes its messages. */
@@ -108,7 +110,7 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     { length: workloads.length === 0 ? 0 : clients },
     (_, index) => workloads[(first + index) % workloads.length]!
   )
-  const beside = options.course === undefined ? undefined : drawCourse(options, bounds, dice.fork('course'))
+  const drawnCourse = options.course === undefined ? undefined : drawCourse(options, bounds, dice.fork('course'))
   return {
     seed,
     hosts,
@@ -120,15 +122,15 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     pauseMs: options.pauseMs ?? pauseMsDefault,
     fromMs,
     untilMs,
-    weather: drawWeather(beside?.isCalm === true ? [] : options.faults, dice),
+    weather: drawWeather(drawnCourse?.isCalm === true ? [] : options.faults, dice),
     encodes: seed % encodingShare === 0,
     ...(seed % mixingShare === 0 ? { mixesForms: true } : {}),
     ...(seed % tallyingShare === 0 ? { hasTallies: true } : {}),
     ...((options.isConsistent ?? seed % consistentShare === 1) ? { isConsistent: true } : {}),
     ...(seed % feedingShare === 0 ? { hasFeeds: true } : {}),
     ...(drawnClients.includes('large') ? drawSizes(dice.fork('large')) : {}),
-    faults: beside?.faults ?? drawFaults(options.faults, bounds, dice.fork('faults')),
-    ...(beside === undefined ? {} : { course: beside.course }),
+    faults: drawnCourse?.faults ?? drawFaults(options.faults, bounds, dice.fork('faults')),
+    ...(drawnCourse === undefined ? {} : { course: drawnCourse.course }),
     healMsMax: healMsMaxDefault
   }
 }

@@ -19,7 +19,7 @@ export interface SeedPoolOptions {
 
 /**
  * Runs many scenarios, one at a time on each thread.
- * @returns when all runs have ended, or after an abort those in progress
+ * @returns once all runs have ended; after an abort, once the runs in progress have ended
  * @throws {Error} a run failed, or its thread crashed; the error names the seed
  */
 export async function runSeeds({ scenarios, threads, signal, onOutcome }: SeedPoolOptions): Promise<void> {

@@ -110,7 +110,7 @@ export class SimulatedHost {
     for (const { clock } of this.threads.values()) clock.pause()
   }
 
-  /** Continues the host. What has waited happens now: first timers, then messages, each in order. */
+  /** Continues the host. Held timers fire first, then held messages arrive, each in order. */
   resume(): void {
     if (!this.#isPaused) return
     this.#isPaused = false

@@ -9,11 +9,11 @@ import { epochOf, uidOf } from '../model/version-vector.ts'
 import type { ReadCheck } from './read-check.ts'
 import type { StoreWrite } from './simulated-cluster.ts'
 
-/** Most recently checked records that are remembered by identity, since replicas share their bytes. */
+/** Maximum number of checked records that are remembered. They are known by object identity, since replicas share their bytes. */
 const seenMax = 4096
 /** Clients' values differ in their first bytes. Hashing the largest ones completely would take most of a run's time. */
 const hashedBytesMax = 1_024
-/** `|`, which ends the number in a value that contains more. */
+/** Character code of `|`, which separates the number of a value from the rest. */
 const bar = 124
 
 /**
@@ -75,8 +75,8 @@ export class StoreCheck {
       const other = this.#dots.get(id)
       if (other === undefined) this.#dots.set(id, dot)
       else if (other !== dot) {
-        const told = `the value ${id} of ${keyText(key)} has two dots: ${dotText(other)} and ${dotText(dot)}`
-        this.#check.report('I8', key, told)
+        const text = `the value ${id} of ${keyText(key)} has two dots: ${dotText(other)} and ${dotText(dot)}`
+        this.#check.report('I8', key, text)
       }
     } else if (known !== value) {
       this.#check.report('I6', key, `the dot ${dotText(dot)} of ${keyText(key)} names two values`)

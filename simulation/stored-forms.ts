@@ -9,8 +9,8 @@ const blockHeadBytes = 5
 const blockBytesMax = 0xffff
 
 /**
- * Real hosts compress larger values when they have time, so replicas hold the same versions in different forms. Values of clients
- * are short here, so every second record is changed regardless of its size, and on the next machine another half of them.
+ * Real hosts compress larger values when they have time, so replicas hold the same versions in different forms. Clients' values
+ * are short here, so half of the records change form regardless of their size. The next machine changes the other half.
  * @param machine number of the machine
  */
 export function storedForm(machine: number): (key: Key, record: Uint8Array) => Uint8Array {

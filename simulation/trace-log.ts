@@ -8,7 +8,7 @@ import type { RunObserver } from './run.ts'
 import { contextText, siblingsText } from './store-check.ts'
 import type { SeenMessage } from './watched-system.ts'
 
-/** Most requests whose replies are recognised. Beyond it, they are forgotten. */
+/** Maximum number of requests that are remembered to recognise their replies. At the limit, all are forgotten. */
 const openMax = 100_000
 
 type Fields = Message & {

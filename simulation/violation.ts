@@ -10,5 +10,5 @@ export interface Violation {
   readonly text: string
 }
 
-/** Most violations that a run reports. After the first few, the rest usually repeat them. */
+/** Maximum number of violations that a run reports. After the first few, the rest usually repeat them. */
 export const violationsMax = 100

@@ -6,7 +6,7 @@ import type { TraceHash } from './trace-hash.ts'
 /** A message with its content, either as it was sent or as it arrived from another thread. */
 export interface SeenMessage {
   readonly atMs: number
-  /** Undefined if it came from outside the actors, or from another thread that was already seen to send it. */
+  /** The sender. Undefined if it is not an actor, and for an arrival, whose sender was reported when the message was sent. */
   readonly from: Address | undefined
   readonly to: Ref
   readonly message: Message

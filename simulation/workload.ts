@@ -4,7 +4,7 @@ import { type Key, keyOfText } from '../model/key.ts'
 /** One step of a client. */
 export type Action = 'blind' | 'update' | 'chain' | 'read' | 'remove' | 'blind-remove'
 
-/** Steps of a kind of client by frequency, on keys in a bucket of its own. */
+/** A kind of client: its steps and their frequencies. Each workload has its own bucket. */
 export interface Workload {
   readonly name: WorkloadName
   /** Summary for people. */
@@ -18,7 +18,7 @@ export interface Workload {
   /** A client moves on to new keys after this many operations, so that values do not grow without limit; 0: never. */
   readonly operationsPerKeySet: number
   /**
-   * Number of clients that act at the same time on the same key, for each one in a scenario. 1: the client keeps its own time.
+   * Each client of a scenario runs as this many clients, which act at the same time on the same key. 1: it acts alone.
    */
   readonly lanes: number
   /** Factor by which its clients pause longer than others. */
@@ -32,7 +32,7 @@ export interface Workload {
   readonly retriesConditions: boolean
   /** Whether values have the largest allowed size. */
   readonly isLarge: boolean
-  /** Whether its clients also work after everything is healed, when no request may fail: see `CalmPhase`. */
+  /** Whether its clients also work after everything is healed, when no request may fail: see `playCalmPhase`. */
   readonly worksInCalm: boolean
 }
 

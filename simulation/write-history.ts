@@ -4,7 +4,7 @@ import type { Key } from '../model/key.ts'
 /** Outcome of a write as its client knows it: `open` until the reply, `indeterminate` if it may have taken effect. */
 export type Fate = 'open' | 'acknowledged' | 'refused' | 'indeterminate'
 
-/** One write of a client. Its value is its name: no two writes have the same. */
+/** One write of a client. Its value identifies it: no two writes have the same value. */
 export interface WriteEvent {
   readonly id: number
   /** Its position among the writes to its key. */
@@ -33,7 +33,7 @@ export interface KeyHistory {
   readonly key: Key
   readonly events: WriteEvent[]
   readonly deletes: WriteEvent[]
-  /** A set of indices. */
+  /** Set of indices: the acknowledged writes. */
   acknowledged: bigint
 }
 
@@ -123,13 +123,13 @@ export function bitOf(event: WriteEvent): bigint {
   return 1n << BigInt(event.index)
 }
 
-const one = 49
+const codeOfDigitOne = 49
 
 /** Indices in a set. */
 export function indicesOf(set: bigint): number[] {
   const indices: number[] = []
   const digits = set === 0n ? '' : set.toString(2)
   for (let index = 0; index < digits.length; index++)
-    if (digits.charCodeAt(digits.length - 1 - index) === one) indices.push(index)
+    if (digits.charCodeAt(digits.length - 1 - index) === codeOfDigitOne) indices.push(index)
   return indices
 }

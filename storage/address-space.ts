@@ -20,7 +20,7 @@ export function addressSpaceLeft(): number {
   }
 }
 
-/** The same, computed from the contents of /proc/PID/limits, status and stat. */
+/** The available address space in bytes, computed from the contents of /proc/PID/limits, status and stat. */
 export function addressSpaceOf(limits: string, status: string, stat: string): number {
   const limit = Number(/^Max address space +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY)
   const used = Number(/^VmSize:\s*(\d+) kB/m.exec(status)?.[1] ?? 0) * 1024

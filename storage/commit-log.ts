@@ -19,8 +19,8 @@ const buffersKept = 4
 
 /**
  * Append-only log of one data thread with group commit: while one batch is written and flushed, the next gathers.
- * If the disk fails, all unsettled writes are refused (later ones may build on earlier ones) and removed from
- * the memory table, and the log is cut back to its last good batch, or goes on in a new segment.
+ * If the disk fails, all unsettled writes are refused and removed from the memory table, since later ones may build on earlier
+ * ones. The log is then truncated after its last good batch, or continues in a new segment.
  * @see Gray and Reuter, Transaction Processing (1993), section 9.4, group commit
  */
 export class CommitLog {
@@ -229,7 +229,7 @@ export class CommitLog {
     this.#busy = true
     this.#writing = batch
     this.#writtenBytes = 0
-    // Everything before it must be on the disk, too: one O_DSYNC write is enough only if nothing waits for a flush.
+    // Earlier batches must be durable too, so one O_DSYNC write is enough only if nothing waits for a flush.
     this.#writingDirect = batch.committed === 0 && !segment.dirty && canWriteDirectly
     this.#writeRest(batch)
   }
@@ -354,11 +354,11 @@ export class CommitLog {
     // While closing, the file stays as it is: the next start recovers it.
     if (this.#closed !== undefined) return this.#advance()
     this.#carry(segment.memory)
-    const again = setTimeout(() => this.#advance(), this.#options.lazyFlushMs)
-    again.unref()
+    const retry = setTimeout(() => this.#advance(), this.#options.lazyFlushMs)
+    retry.unref()
   }
 
-  /** Writes the generation's entries, which are all settled, again. */
+  /** Rewrites the generation's entries, which are all settled. */
   #carry(memory: Generation): void {
     for (const pairs of memory.partitions) {
       for (const entry of pairs?.values() ?? []) {
@@ -376,8 +376,9 @@ export class CommitLog {
   }
 
   /**
-   * Refuse everything that is not settled, newest first, so that the memory table is left as it was before. What the disk was given
-   * may lie there whole, whatever it said: the file is cut, but until something is written over it, power loss may bring it back.
+   * Refuses all unsettled entries, newest first, which restores the memory table. A batch that was passed to the disk may be
+   * intact there despite the error, so its outcome is indeterminate. The file is truncated, but a power loss may bring the batch
+   * back until it is overwritten.
    */
   #refuse({ error, doing }: Failure): void {
     const refused = storageFault(error, doing, false)
@@ -385,13 +386,13 @@ export class CommitLog {
     const batches = this.#unflushed.splice(0)
     if (this.#writing !== undefined) batches.push(this.#writing)
     this.#writing = undefined
-    const given = batches.length
+    const submitted = batches.length
     batches.push(...this.#queue.splice(0), this.#gathering)
     undoUnsettled(batches)
-    // Settled in a later turn, when the log is in order again: a completion may write at once.
+    // Settled in a later turn, when the log is usable again, because a completion may write at once.
     setImmediate(() => {
       const indeterminate = storageFault(error, doing, true)
-      for (const [at, batch] of batches.entries()) settle(batch.entries, at < given ? indeterminate : refused)
+      for (const [at, batch] of batches.entries()) settle(batch.entries, at < submitted ? indeterminate : refused)
     })
   }
 }

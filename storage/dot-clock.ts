@@ -16,7 +16,9 @@ export interface DotClockOptions {
   readonly failures: () => number
   /** Monotonic milliseconds. */
   readonly now: () => number
-  /** Requests a new epoch. It is durable before it is handed over, in a later turn, and is retried until it succeeds. */
+  /**
+   * Requests a new epoch. The request is retried until it succeeds. The epoch is durable before `take` gets it, in a later turn.
+   */
   readonly renew: (take: (epoch: Epoch) => void) => void
 }
 

@@ -1,7 +1,8 @@
 import { tablePrefix, type Table, type TableKey } from './table.ts'
 
 /**
- * Follows the partition in every fence's key. No pair has it there, since their keys begin with a bucket's name or a zero byte.
+ * The byte after the partition in every fence's key. It cannot clash with a pair, whose key begins with a bucket's name or a zero
+ * byte.
  */
 export const fenceMark = '\xff'
 
@@ -23,8 +24,8 @@ const base: TableKey = '\0'
  */
 export class Fences {
   readonly #table: Table
-  readonly #looked = new Set<number>()
-  #isBased = false
+  readonly #checked = new Set<number>()
+  #hasBase = false
 
   constructor(table: Table) {
     this.#table = table
@@ -36,20 +37,20 @@ export class Fences {
    * @returns the commits to wait for; empty if there was nothing to do
    */
   raise(partition: number): Promise<unknown>[] {
-    if (this.#looked.has(partition)) return []
-    this.#looked.add(partition)
+    if (this.#checked.has(partition)) return []
+    this.#checked.add(partition)
     const prefix = tablePrefix(partition)
     for (const _ of this.#table.getKeys({ start: prefix, end: `${prefix}${fenceMark}${fenceMark}`, limit: 1 })) return []
     const keys = fencesOfPartition.map(name => `${prefix}${fenceMark}${name}`)
-    if (!this.#isBased && !this.#table.doesExist(base)) keys.unshift(base)
-    this.#isBased = true
+    if (!this.#hasBase && !this.#table.doesExist(base)) keys.unshift(base)
+    this.#hasBase = true
     return keys.map(key => this.#table.put(key, Buffer.alloc(fenceBytes)))
   }
 
   /** A commit failed that may have included fences. */
   forget(): void {
-    this.#looked.clear()
-    this.#isBased = false
+    this.#checked.clear()
+    this.#hasBase = false
   }
 }
 

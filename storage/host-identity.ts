@@ -86,7 +86,8 @@ export class HostIdentity {
   }
 
   /**
-   * The epoch for a starting data thread. Call it again for each thread that replaces a dead one. Its use is durable on return.
+   * The epoch for a starting data thread. Call it again for each thread that replaces a dead one. On return, the epoch is durably
+   * marked as used.
    * @throws {RangeError} if all 2^19 epochs of this uid have been used; the upper half is reserved for stand-ins
    */
   takeEpoch(thread: number): Epoch {
@@ -136,18 +137,18 @@ export function openIdentity(options: IdentityOptions): HostIdentity {
     const wanted = `${options.name} of ${options.cluster}`
     throw new Error(`${options.directory} holds the data of ${found}, not of ${wanted}: give each host a directory of its own`)
   }
-  const isAnother = before !== undefined && (options.restored === true || options.storeIsEmpty === true)
-  const resumes = before?.clean === true && !isAnother
+  const needsNewUid = before !== undefined && (options.restored === true || options.storeIsEmpty === true)
+  const resumes = before?.clean === true && !needsNewUid
   const resumable = new Map<number, ThreadEpoch>()
   if (resumes) for (const [thread, epoch] of Object.entries(before.epochs)) resumable.set(Number(thread), epoch)
   const file: IdentityFile = {
     version: 1,
-    uid: before === undefined || isAnother ? options.randomUint32() >>> 0 : before.uid,
+    uid: before === undefined || needsNewUid ? options.randomUint32() >>> 0 : before.uid,
     cluster: options.cluster,
     name: options.name,
     generation: (before?.generation ?? 0) + 1,
     clean: false,
-    nextEpoch: before === undefined || isAnother ? 0 : before.nextEpoch,
+    nextEpoch: before === undefined || needsNewUid ? 0 : before.nextEpoch,
     epochs: {}
   }
   replaceFile(path, `${JSON.stringify(file, undefined, 2)}\n`)

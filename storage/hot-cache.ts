@@ -69,8 +69,8 @@ export interface HotCacheFigures {
  * Caches records of the table that are read repeatedly, within a budget of bytes. A scan, or any series of keys that are read
  * once, passes through a tenth of it and leaves the rest alone.
  *
- * The cache only ever contains what the table contains. Code that writes a pair must drop it in the same turn, and it returns
- * only when it is read from the table again.
+ * The cache only ever contains what the table contains. Code that writes a pair must drop it in the same turn. The pair is cached
+ * again only when it is next read from the table.
  * @see Yang, Zhang, Qiu, Yue, Vinayak: FIFO queues are all you need for cache eviction (SOSP 2023), S3-FIFO
  */
 export class HotCache {
@@ -135,7 +135,7 @@ export class HotCache {
     const entry = this.#partitions[partition]?.get(key)
     if (entry === undefined || entry.record === undefined) return
     remove(entry, bytesOf(entry))
-    this.#haunt(entry)
+    this.#makeGhost(entry)
   }
 
   figures(): HotCacheFigures {
@@ -163,7 +163,7 @@ export class HotCache {
       append(oldest, this.#main, size)
       oldest.reads = 0
     } else {
-      this.#haunt(oldest)
+      this.#makeGhost(oldest)
     }
   }
 
@@ -186,7 +186,7 @@ export class HotCache {
     entry.record = copy
   }
 
-  #haunt(entry: Entry): void {
+  #makeGhost(entry: Entry): void {
     entry.record = undefined
     entry.reads = 0
     append(entry, this.#ghosts, ghostBytes)

@@ -52,7 +52,7 @@ const lazyFlushMsDefault = 100
 const sparesMaxDefault = 3
 /** Log files kept for reuse while nothing is written. */
 const sparesIdle = 1
-/** A record with all its siblings. */
+/** Maximum size of a record with all its siblings. */
 const recordBytesMax = 48 * 1024 * 1024
 const noCache: HotCacheFigures = Object.freeze({ bytes: 0, pairs: 0, hits: 0, misses: 0 })
 /** Limit of the log that waits for the table, as a multiple of the memory table's. A hot key fills logs, but not memory. */
@@ -223,7 +223,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     return [...partitionsIn(this.#table)].filter(partition => partition % threads === this.#thread)
   }
 
-  /** Keys of the table whose records are not written as they would be now, starting after `after`. */
+  /**
+   * Keys of the table whose records are not in the current format or under the current encryption key, starting after `after`.
+   */
   outdated(partition: number, after: Key | undefined, keysMax: number): OutdatedPage {
     return outdatedPage(this.#table, partition, after, keysMax, this.#frames)
   }

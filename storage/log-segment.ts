@@ -162,7 +162,7 @@ export interface EntryView {
   recordEnd: number
 }
 
-/** @param end of the batch @returns the end of the entry at `at`; −1 if it does not fit into the batch */
+/** @param end end of the batch @returns the end of the entry at `at`; −1 if it does not fit into the batch */
 export function readEntry(bytes: Buffer, at: number, end: number, view: EntryView): number {
   const keyStart = at + entryHeaderBytes
   if (keyStart > end) return -1

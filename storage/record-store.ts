@@ -67,8 +67,8 @@ export interface RecordStore {
   /** Erases the pair. For purged tombstones and partitions that moved away, never for a user's delete. @returns as `write` */
   erase(partition: number, key: Key, completion: Completion): boolean
   /**
-   * Rises whenever accepted changes, which reads already showed, are refused after all. This happens in the same turn in which
-   * reads stop showing them. So it precedes their completions, and any action based on the remaining data.
+   * A count that rises whenever changes are refused after reads have already shown them. It rises in the same turn in which reads
+   * stop showing them: before their completions, and before any action based on the remaining data.
    */
   readonly failures: number
   /** Pairs of one partition in key order, starting after `after`. */
@@ -91,10 +91,9 @@ export class CorruptRecord extends Error {
 /**
  * Mints dots. The id is new after every unclean stop, so a counter that was not made durable is never reused.
  *
- * In the vector of a record, the minting id claims to have seen everything that it minted for the key before. That holds only
- * while the thread has kept all of it. It no longer does if the disk refused a write whose dot others already knew, or if a
- * record turned out to be damaged. From then on, dots are claimed individually (`isWhole` is false), until a new id replaces this
- * one.
+ * An id's entry in a record's vector claims that the record has seen every earlier dot that the id minted for the key. That holds
+ * only while the thread has kept all those writes. The claim is false if the disk refused a write whose dot others already knew,
+ * or if a record was damaged. From then on, dots are claimed individually (`isWhole` is false), until a new id replaces this one.
  * @see Preguiça et al., Dotted Version Vectors (2010), section 5
  */
 export interface DotClock {

@@ -29,7 +29,7 @@ export interface RecordFrames {
    * @throws {CorruptRecord} if the checksum does not match, or the format is unknown
    */
   read(framed: Buffer, length: number, partition: number, key: Key, allocate?: (bytes: number) => Buffer): Uint8Array
-  /** Whether it would be written in the same way now. */
+  /** Whether the record is in the current format and, if encrypted, under the current key. */
   isCurrent(framed: Buffer): boolean
 }
 

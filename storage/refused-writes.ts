@@ -12,10 +12,10 @@ export class RefusedWrites {
   }
 
   refuse(completion: Completion, fault: Fault): void {
-    if (this.#waiting.push({ completion, fault }) === 1) this.#later(this.#tell)
+    if (this.#waiting.push({ completion, fault }) === 1) this.#later(this.#report)
   }
 
-  readonly #tell = (): void => {
+  readonly #report = (): void => {
     const waiting = this.#waiting
     this.#waiting = []
     for (const one of waiting) one.completion.settled(one.fault)

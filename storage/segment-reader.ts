@@ -68,7 +68,7 @@ export async function readSegment(path: string, name: SegmentName, length: numbe
   return segmentContent(await readWhole(path, length), path, name, length !== undefined)
 }
 
-/** The same for bytes that have been read. @param isSealed whether `bytes` end where the segment does */
+/** Like `readSegment`, for bytes that are already in memory. @param isSealed whether `bytes` end where the segment does */
 export async function segmentContent(bytes: Buffer, path: string, name: SegmentName, isSealed: boolean): Promise<SegmentContent> {
   const seed = segmentSeed(name)
   const partitions = new Map<number, Map<Key, number>>()

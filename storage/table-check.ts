@@ -92,7 +92,7 @@ function metaAt(fd: number, position: number): Meta | undefined {
 }
 
 /**
- * Reads all keys of the table in a child process, which damage may crash without affecting the host.
+ * Reads all keys of the table in a child process, so that a crash caused by damage does not affect the host.
  * @returns what is wrong; undefined if nothing is
  */
 export function walkTable(directory: string): Promise<string | undefined> {

@@ -71,7 +71,7 @@ export function mapProblem(
   return `the table has ${gigabytes(used)} and a map of ${gigabytes(mapSize)}, since address space is short: restart the host, which then maps it in pieces, or raise the limit (ulimit -v)`
 }
 
-/** Pages of LMDB's trees: that of the records, and that of the free pages. */
+/** Page counts of one of LMDB's two trees: the tree of records, or the tree of free pages. */
 interface TreePages {
   readonly treeBranchPageCount: number
   readonly treeLeafPageCount: number

@@ -28,8 +28,8 @@ export interface RecoveryReport {
 
 /** A data thread's connection to the table writer. */
 export interface TableWriterPort {
-  /** @param told called with a fault after each failed attempt, and once without one when the segment is in the table */
-  seal(segment: SealedSegment, recycle: boolean, told: (fault: Fault | undefined, spare: string | undefined) => void): void
+  /** @param onResult called with a fault after each failed attempt, and without one once the segment is in the table */
+  seal(segment: SealedSegment, recycle: boolean, onResult: (fault: Fault | undefined, spare: string | undefined) => void): void
 }
 
 /** Connection to the table writer for the supervisor of the data threads. */
@@ -53,16 +53,16 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
   const waiting = new Map<number, (reply: TableWriterReply) => void>()
   let ids = 0
   port.on('message', (reply: TableWriterReply) => {
-    const told = waiting.get(reply.id)
+    const onResult = waiting.get(reply.id)
     if (reply.kind !== 'stalled') waiting.delete(reply.id)
-    told?.(reply)
+    onResult?.(reply)
   })
   return {
-    seal(segment, recycle, told) {
+    seal(segment, recycle, onResult) {
       const id = ++ids
       waiting.set(id, reply => {
-        if (reply.kind === 'stalled') told(reply.fault, undefined)
-        else if (reply.kind === 'applied') told(undefined, reply.spare)
+        if (reply.kind === 'stalled') onResult(reply.fault, undefined)
+        else if (reply.kind === 'applied') onResult(undefined, reply.spare)
       })
       const request: TableWriterRequest = { kind: 'seal', id, path: segment.path, bytes: segment.bytes, recycle }
       port.postMessage(request)

@@ -95,7 +95,7 @@ export class TableWriter {
   /** Handles a request of a thread. `reply` may be called several times, in later turns. */
   handle(request: TableWriterRequest, reply: Reply): void {
     void this.#inOrder(() =>
-      this.#untilDone(request.id, reply, async () => {
+      this.#retryUntilDone(request.id, reply, async () => {
         if (request.kind === 'seal') reply({ kind: 'applied', id: request.id, spare: await this.#seal(request) })
         else reply({ kind: 'recovered', id: request.id, report: await this.#recover(request.thread) })
       })
@@ -139,7 +139,7 @@ export class TableWriter {
   }
 
   /** Retries the work until it succeeds or the writer is closed, and reports each failure. */
-  async #untilDone(id: number, reply: Reply, work: () => Promise<void>): Promise<void> {
+  async #retryUntilDone(id: number, reply: Reply, work: () => Promise<void>): Promise<void> {
     while (!this.#closed) {
       try {
         return await work()
@@ -182,7 +182,7 @@ export class TableWriter {
 
   /** @param thread undefined: all threads */
   async #recover(thread: number | undefined): Promise<RecoveryReport> {
-    // A thread that replaces another numbers its segments from 1 again, so that paths recur with other records.
+    // A thread that replaces another numbers its segments from 1 again, so the same path can hold other records.
     this.#applied = undefined
     const total = { segments: 0, batches: 0, entries: 0, tornTails: 0, damage: [] as string[] }
     const names = new Map<string, SegmentName>()
@@ -222,35 +222,35 @@ export class TableWriter {
     for (const partition of [...content.partitions.keys()].sort((a, b) => a - b)) {
       const prefix = tablePrefix(partition)
       const pairs = content.partitions.get(partition)!
-      for (const commit of this.#fences.raise(partition)) this.#await(commit, commits)
+      for (const commit of this.#fences.raise(partition)) this.#track(commit, commits)
       for (const key of [...pairs.keys()].sort()) {
         const place = pairs.get(key)!
         const framed = content.bytes.subarray(placeStart(place), placeStart(place) + placeLength(place))
         const record = compression?.toStore(framed, partition, key) ?? framed
-        this.#await(record.length === 0 ? this.#table.remove(prefix + key) : this.#table.put(prefix + key, record), commits)
+        this.#track(record.length === 0 ? this.#table.remove(prefix + key) : this.#table.put(prefix + key, record), commits)
         bytes += placeLength(place)
         this.#pairs++
         if (bytes > this.#commitBytesMax) {
           bytes = 0
-          await this.#committed(commits)
+          await this.#awaitCommits(commits)
         } else if ((placeLength(place) >= limits.deflatedBytesMin || (this.#pairs & 0x3f) === 0) && turn.isOver) {
           await turn.next()
         }
       }
     }
-    await this.#committed(commits)
-    await this.#flushed()
+    await this.#awaitCommits(commits)
+    await this.#awaitFlush()
     this.#segments++
   }
 
-  #await(commit: Promise<unknown>, commits: Set<Promise<unknown>>): void {
+  #track(commit: Promise<unknown>, commits: Set<Promise<unknown>>): void {
     if (commits.has(commit)) return
     commits.add(commit)
-    commit.catch(foreseen)
+    commit.catch(markHandled)
   }
 
   /** Waits for all commits before reporting a failure. */
-  async #committed(commits: Set<Promise<unknown>>): Promise<void> {
+  async #awaitCommits(commits: Set<Promise<unknown>>): Promise<void> {
     const outcomes = await Promise.allSettled(commits)
     commits.clear()
     for (const outcome of outcomes) {
@@ -264,7 +264,7 @@ export class TableWriter {
   }
 
   /** Waits until everything committed is durable. */
-  async #flushed(): Promise<void> {
+  async #awaitFlush(): Promise<void> {
     if (this.#sync === 'overlapping') await this.#table.flushed
     if (this.#sync !== 'data') return
     const file = await open(join(tableDirectory(this.#directory), 'data.mdb'), 'r+')
@@ -310,8 +310,8 @@ function pairsIn({ partitions }: SegmentContent): number {
 /**
  * Marks a rejection as handled, because commits are awaited later. The same applies to the second promise that lmdb-js rejects.
  */
-function foreseen(error: unknown): void {
-  if (isCommitFailure(error)) Promise.resolve(error.commitError).catch(foreseen)
+function markHandled(error: unknown): void {
+  if (isCommitFailure(error)) Promise.resolve(error.commitError).catch(markHandled)
 }
 
 function isCommitFailure(error: unknown): error is Error & { readonly commitError: unknown } {
@@ -328,7 +328,7 @@ function expectCommitFailures(): void {
   if (expecting) return
   expecting = true
   const onUnhandled = (reason: unknown): void => {
-    if (isCommitFailure(reason)) return foreseen(reason)
+    if (isCommitFailure(reason)) return markHandled(reason)
     if (process.listenerCount('unhandledRejection') === 1) throw reason
   }
   process.on('unhandledRejection', onUnhandled)

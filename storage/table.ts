@@ -32,7 +32,7 @@ export type Table = RootDatabase<Buffer, TableKey>
 /** Maximum number of read transactions, including those of external tools. */
 const readersMax = 1024
 
-/** The partition of the key being looked up, which avoids joining the two to a string. -1: the key includes its prefix. */
+/** Partition of the key being looked up, kept here to avoid concatenating prefix and key. -1: the key includes its prefix. */
 let lookedUp = -1
 
 const keyEncoder = {
@@ -48,9 +48,9 @@ const keyEncoder = {
 }
 
 /**
- * When LMDB's pages become durable. In all modes, the table writer keeps a log segment until its content is durable in the table. Modes
- * in which a power failure can make the table unreadable (no sync), or a full disk kills the process (writemap), are not
- * offered.
+ * When LMDB's pages become durable. In all modes, the table writer keeps a log segment until its content is durable in the table.
+ * Two of LMDB's modes are not offered: without sync, a power failure can make the table unreadable; with writemap, a full disk
+ * kills the process.
  * - `commit`: a commit ends when its pages, and then the meta page, are durable
  * - `overlapping`: the next commit may start while the last one is being flushed
  * - `data`: a commit ends when its pages are durable; the meta page is flushed once, after the last commit of a segment

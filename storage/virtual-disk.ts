@@ -25,7 +25,7 @@ export class VirtualDisk {
   /** Written but not flushed, in order. */
   #cached: Change[] = []
   #corrupt = new Map<number, Set<Key>>()
-  /** Simulates a full disk: writes fail, reads and erasures work. */
+  /** Simulates a full disk: writes and erasures fail, reads work. */
   full = false
   /** Simulates a failing disk: writes fail. */
   failing = false
