@@ -146,7 +146,7 @@ function vnodeSpec(partition: number): ActorSpec {
     behaviour: vnode,
     args: { partition },
     mailboxMax: 16_384,
-    // A disk that hangs must not hold up the end of hundreds of vnodes.
+    // A disk that hangs must not hold up the shutdown of hundreds of vnodes.
     shutdownMs: 1_000,
     suspension: { effect: `writes to partition ${partition} wait for this host until others stand in for it` }
   }

@@ -22,14 +22,17 @@ interface AgentState extends WorkerState {
   readonly kept: KeptWrites<AgentMessage, Delivery>
   damaged: number
   dropped: number
-  /** Number of writes that were given to a host, so that all hosts there take turns. */
+  /** Counts the writes queued so far, so that the other datacenter's hosts take turns receiving them. */
   turn: number
 }
 
 const pagePairs = 128
 /** Writes younger than this are skipped: the coordinator has just sent them. */
 const youngMs = 1_000
-/** A host that has just come back may learn that the old hosts of a datacenter were removed before it learns of the new ones. */
+/**
+ * How long to wait before dropping the writes owed to a removed datacenter. It may have been founded again, and a host that has
+ * just come back may learn of the removal first.
+ */
 const dropAfterMs = 30_000
 
 /**
@@ -153,7 +156,7 @@ function takePage(state: AgentState, page: OwedReply, context: AgentContext): vo
     // If the clock was set back, the write is not skipped.
     if (pair.sinceMs > nowMs - youngMs && pair.sinceMs <= nowMs) continue
     if (state.isDropping) drop(state, partition, pair, context)
-    else give(state, partition, pair)
+    else queueDelivery(state, partition, pair)
   }
   proceed(state, context)
 }
@@ -163,7 +166,7 @@ function drop(state: AgentState, partition: number, { key, digest }: OwedPair, c
   tellOwn(state, partition, { kind: 'owed-delivered', tag: state.tag, key, digest, isDropped: true }, context)
 }
 
-function give(state: AgentState, partition: number, { key, digest, siblings }: OwedPair): void {
+function queueDelivery(state: AgentState, partition: number, { key, digest, siblings }: OwedPair): void {
   const host = hostFor(datacenterOf(state), partition, state.turn++)
   if (host === undefined) state.kept.deliveries.skipped()
   else state.kept.deliveries.add({ partition, key, siblings, digest, left: [host] })
@@ -171,6 +174,6 @@ function give(state: AgentState, partition: number, { key, digest, siblings }: O
 
 function hostFor(other: DatacenterView | undefined, partition: number, turn: number): HostView | undefined {
   const owners = (other?.owners[partition] ?? []).flatMap(index => other?.hosts[index] ?? [])
-  const able = owners.filter(host => isReachable(host) && host.isDirect)
-  return able[turn % Math.max(1, able.length)]
+  const reachable = owners.filter(host => isReachable(host) && host.isDirect)
+  return reachable[turn % Math.max(1, reachable.length)]
 }

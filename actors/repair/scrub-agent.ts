@@ -64,9 +64,9 @@ export const scrubAgent = workerBehaviour<ScrubState, ScrubMessage>({
       case 'next':
         return ask(state, context)
       case 'late':
-        return message.page === state.page ? again(state, context) : undefined
+        return message.page === state.page ? retryOrSkip(state, context) : undefined
       case 'scrubbed':
-        return context.correlation === state.page ? took(state, message, context) : undefined
+        return context.correlation === state.page ? takePage(state, message, context) : undefined
       default:
     }
   },
@@ -92,7 +92,7 @@ function ask(state: ScrubState, context: ScrubContext): void {
   context.after(pageMs, { kind: 'late', page })
 }
 
-function again(state: ScrubState, context: ScrubContext): void {
+function retryOrSkip(state: ScrubState, context: ScrubContext): void {
   if (++state.attempts < attemptsMax) return ask(state, context)
   const partition = state.partitions?.pop()
   state.after = undefined
@@ -102,7 +102,7 @@ function again(state: ScrubState, context: ScrubContext): void {
   ask(state, context)
 }
 
-function took(state: ScrubState, page: Extract<VnodeReply, { kind: 'scrubbed' }>, context: ScrubContext): void {
+function takePage(state: ScrubState, page: Extract<VnodeReply, { kind: 'scrubbed' }>, context: ScrubContext): void {
   state.page++
   state.attempts = 0
   state.figures.keys += page.keys

@@ -13,9 +13,9 @@ export interface KeptItem extends Leasable {
   runs: number
   figures: WorkFigures
   totals: WorkFigures
-  /** Whether there may be hints for its host here; checked often if so. */
+  /** Whether this host may hold hints for the item's host. If so, the handoff runs more often. */
   mayHold: boolean
-  /** Set until a run completes after its host came back, or this host started. */
+  /** Set when the item's host comes back or this host starts; cleared when a run completes. */
   afterReturn: boolean
 }
 
@@ -24,14 +24,14 @@ export interface KeptItem extends Leasable {
  * lockstep.
  */
 interface Rhythm {
-  /** How long a due item gives way to kinds that yield less. */
+  /** How long a due item gives way to kinds with a lower `yieldMs`. */
   readonly yieldMs: number
   readonly periodMs: number
-  /** After a run that left something to do. */
+  /** Delay after a run that left something to do. */
   readonly againMs: number
-  /** After the item was created. */
+  /** Longest delay before the first run. */
   readonly firstMs: number
-  /** After its host came back, or the ring changed. */
+  /** Delay after the item's host came back, or the ring changed. */
   readonly backMs: number
 }
 
@@ -39,7 +39,7 @@ export const rhythms: Readonly<Record<WorkKind, Rhythm>> = {
   handoff: { yieldMs: 0, periodMs: 60_000, againMs: 1_000, firstMs: 1_000, backMs: 200 },
   exchange: { yieldMs: 30_000, periodMs: 20_000, againMs: 2_000, firstMs: 10_000, backMs: 4_000 },
   scrub: { yieldMs: 600_000, periodMs: 86_400_000, againMs: 5_000, firstMs: 86_400_000, backMs: 86_400_000 },
-  // A run does not end by itself: it lasts as long as its host leads.
+  // A run does not end by itself: it lasts as long as this host is the leader.
   scale: { yieldMs: 0, periodMs: 1_000, againMs: 1_000, firstMs: 1_000, backMs: 1_000 },
   replicate: { yieldMs: 0, periodMs: 8_000, againMs: 1_000, firstMs: 4_000, backMs: 300 },
   bridge: { yieldMs: 60_000, periodMs: 60_000, againMs: 5_000, firstMs: 15_000, backMs: 5_000 },
@@ -58,8 +58,9 @@ export const terms: LeaseTerms = {
 }
 
 /**
- * Roughly how long to wait before the next run. @param again the last run left something to do @param isPart it covered only
- * some partitions
+ * Roughly how long to wait before the next run.
+ * @param again the last run left something to do
+ * @param isPart the last run covered only some partitions
  */
 export function restMsOf(item: KeptItem, again: boolean, isPart: boolean): number {
   const { periodMs, againMs } = rhythms[item.kind]

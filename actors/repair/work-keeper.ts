@@ -59,8 +59,8 @@ const workerShutdownMs = 1_000
  * lease with a higher fence, after a growing pause.
  *
  * The supervisor comes after this actor in a rest-for-one tree, so if the keeper fails, its workers end with it. The fences of
- * the next keeper are higher than all earlier ones. They start at its incarnation, and each worker has used up a number of the
- * same sequence.
+ * the next keeper are higher than all earlier ones. They start at its incarnation, and that is higher because each earlier
+ * worker took an incarnation from the same sequence.
  * @see Gray, Cheriton: Leases (SOSP 1989); fences: Kleppmann, Designing Data-Intensive Applications (2017), chapter 8
  */
 export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArguments, SystemResources> = {

@@ -22,8 +22,9 @@ export function renewLease<M extends { readonly kind: string }, R>(
 }
 
 /**
- * Reports that the work is done, and exits. @param again there is more to do soon @param isPart the run covered only some
- * partitions, as after a return
+ * Reports that the work is done, and exits.
+ * @param again there is more to do soon
+ * @param isPart the run covered only some partitions, as it does after a host has come back
  */
 export function endLease<M extends { readonly kind: string }, R>(
   { job, fence }: WorkArguments,

@@ -9,8 +9,8 @@ import type { Ref } from '../../bus/bus.ts'
  * - `replicate/DC` sends another datacenter the writes that it lacks
  * - `bridge/HOST` compares trees with a host of another datacenter
  * - `scrub/THREAD` verifies the records on disk
- * - `clear/HOST`, about the host itself, forgets what it no longer owns
- * - `scale/CLUSTER` manages the number of hosts, on the one with the lowest uid among those that are up
+ * - `clear/HOST` forgets the records that this host no longer owns
+ * - `scale/CLUSTER` manages the number of hosts; it runs on the host with the lowest uid among those that are up
  */
 export type WorkKind = 'handoff' | 'exchange' | 'scrub' | 'clear' | 'scale' | 'replicate' | 'bridge'
 
@@ -28,7 +28,7 @@ export interface WorkArguments {
   readonly subject: string
   /** Increases with each lease of the item. A worker with a lower fence has lost its lease. */
   readonly fence: number
-  /** Set until a run completes after its host came back, or this host started. */
+  /** Set when the item's host comes back or this host starts; cleared when a run completes. */
   readonly afterReturn?: boolean
 }
 
@@ -54,7 +54,7 @@ export type WorkMessage =
       readonly fence: number
       readonly figures: WorkFigures
       readonly again: boolean
-      /** Whether the run covered only some partitions, as after a return. A full run follows soon. */
+      /** Whether the run covered only some partitions, as it does after a host has come back. A full run follows soon. */
       readonly isPart?: boolean
     }
   /**
@@ -79,7 +79,7 @@ export interface WorkItem {
   readonly kind: WorkKind
   readonly subject: string
   readonly state: 'waiting' | 'running'
-  /** Whether the work can run now, because its host is reachable. For `clear`: all hosts are, and none is joining or leaving. */
+  /** Whether the work can run now: its host is reachable. `clear` needs all hosts to be up, and none joining or leaving. */
   readonly ready: boolean
   readonly fence: number
   /** How often a lease expired or a worker crashed since the host started. */

@@ -42,8 +42,8 @@ export function workWanted(
     if (self.uid < host.uid && neighbours.has(index)) want('exchange', host.name, isReady, host.incarnation)
   })
   for (const { dc, hosts } of view.others ?? []) {
-    const able = hosts.filter(host => isReachable(host) && host.isDirect)
-    want('replicate', dc, able.length > 0, 0)
+    const reachable = hosts.filter(host => isReachable(host) && host.isDirect)
+    want('replicate', dc, reachable.length > 0, 0)
   }
   // Writes owed to a removed datacenter are dropped.
   for (const dc of view.gone ?? []) want('replicate', dc, true, 0)

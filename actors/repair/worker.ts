@@ -114,7 +114,10 @@ export function tellOwn<M extends Message>(
   if (self !== undefined) context.send<VnodeMessage>(refTo(vnodeAddressOf(self, partition)), message, attemptMs)
 }
 
-/** Reports the outcome to the work keeper, and exits. @param isPart the run covered only some partitions, as after a return */
+/**
+ * Reports the outcome to the work keeper, and exits.
+ * @param isPart the run covered only some partitions, as it does after a host has come back
+ */
 export function endWork<M extends Message>(
   { args }: WorkerState,
   figures: WorkFigures,

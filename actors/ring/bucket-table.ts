@@ -36,8 +36,8 @@ export interface BucketProperties {
 }
 
 /**
- * Properties of all buckets that have their own, and removals of such properties. Later versions win; if they are equal, the
- * writer's name decides.
+ * One entry for each bucket that has properties of its own, or whose properties were removed. The higher version wins; if the
+ * versions are equal, the writer's name decides.
  */
 export type BucketTable = Readonly<Record<string, BucketEntry>>
 
@@ -48,7 +48,7 @@ export interface BucketEntry {
   readonly properties: Partial<BucketProperties>
   /**
    * Set if the bucket's properties were removed. The entry is kept, or a host that was away would bring them back. Each removal
-   * has a higher number than all that its writer knew.
+   * has a higher number than any removal known to its writer.
    */
   readonly removal?: number
   /** Removals up to this number are known to every host, and are dropped. */
@@ -63,7 +63,7 @@ interface WholeProperties {
   readonly properties: BucketProperties
 }
 
-/** What `propertiesOf` has worked out, since each request asks for it. */
+/** Cache for `propertiesOf`, which is called for every request. */
 const wholeProperties = new WeakMap<BucketEntry, WholeProperties>()
 
 export function propertiesOf(table: BucketTable, bucket: string, defaults: BucketProperties): BucketProperties {
@@ -83,7 +83,7 @@ function wholePropertiesOf(entry: BucketEntry, defaults: BucketProperties): Buck
   return isMergeable(properties.type) ? { ...properties, resolver: 'siblings' } : properties
 }
 
-/** Whether the owners vote on the keys of some bucket. */
+/** Whether any bucket is consistent, so that the owners vote on its keys. */
 export function hasVotes(table: BucketTable): boolean {
   for (const bucket in table) if (table[bucket]!.properties.type === 'consistent') return true
   return false

@@ -19,7 +19,7 @@ export function datacenterPeersOf(view: RingView, self: HostView): readonly Host
   return [...peers]
 }
 
-/** The partitions that this host compares with `peer`: those that it leads and owns. */
+/** The partitions that this host compares with `peer`: those where each is the first reachable owner in its datacenter. */
 export function partitionsSharedWith(view: RingView, self: HostView, peer: HostView): readonly number[] {
   const other = view.others?.find(({ dc }) => dc === peer.dc)
   if (other === undefined) return []

@@ -4,9 +4,9 @@ import { type HostView, hostsOfAll, isReachable, type RingView } from './ring-vi
 
 /**
  * The hosts from which `gainer` takes the partition over in the current ring change. These are the owners that it displaces,
- * because the quorum of a write may consist of one of them and one that stays. If one of them has lost its data or is dead for
- * good, all other owners are sources. A source that is away must not be skipped. It may have the only copy of a write, and no
- * host will ask it once the ring has changed.
+ * because the quorum of a write may consist of a displaced owner and one that stays. If a displaced owner has lost its data or is
+ * dead for good, all other owners are sources. A source that is away must not be skipped. It may have the only copy of a write,
+ * and no host will ask it once the ring has changed.
  * @param gainer index into `view.hosts`
  * @param n number of replicas
  * @returns empty if the host does not gain the partition
@@ -58,15 +58,15 @@ export function gainsOf(view: RingView, table: BucketTable, self: number): Gain[
   return gains
 }
 
-/** Uids of the sources. If no host of this datacenter has data yet, these are owners in another. */
+/** Uids of the sources. If no host of this datacenter has data yet, these are owners in another datacenter. */
 function sourcesIn(view: RingView, partition: number, self: number, n: number): readonly number[] {
   if (preferenceOf(view.owners, partition, n).length === 0) return ownersInOthers(view, partition, n)
   return sourcesOf(view, partition, self, n).map(({ uid }) => uid)
 }
 
 /**
- * Uid of an owner in another datacenter, for the first host of this one. One is enough: writes that it lacks are repaired there,
- * and arrive here with the next exchange.
+ * Uid of an owner in another datacenter, from which this datacenter's first host fetches the partition. One owner is enough:
+ * writes that it lacks are repaired there, and arrive here with the next exchange.
  */
 function ownersInOthers({ others = [] }: RingView, partition: number, n: number): readonly number[] {
   for (const { hosts, owners } of others) {

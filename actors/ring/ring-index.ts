@@ -14,7 +14,7 @@ export interface Replica {
   readonly isPresent: boolean
   /** Whether it will own the partition once the ring has changed. Writes must reach a quorum of these too. */
   readonly isFuture: boolean
-  /** Whether it is no owner, but stands in for one that is away. */
+  /** Whether it is not an owner, but stands in for one that is away. */
   readonly isFallback: boolean
 }
 

@@ -60,8 +60,8 @@ export interface RingView {
   /** Set while a plan is carried out: how fast each host may fetch partitions. */
   readonly pace?: TransferPace | undefined
   /**
-   * Number of hosts that found the cluster, until a ring has had that many. Quorums are computed as if all of them were there.
-   * Not set otherwise.
+   * Number of founding hosts of the cluster; only set until the ring has had that many hosts. Quorums are computed as if all of
+   * them were there.
    */
   readonly foundingHosts?: number | undefined
   /** The other datacenters, by name; not set if there are none. All fields above are about this host's own datacenter. */
@@ -103,7 +103,7 @@ export function dataThreadOf(host: HostView, partition: number): string {
   return `data-${partition % host.threads}`
 }
 
-/** Whether `thread`, which belongs to the host, has the partition. Called for each request, so it avoids building the address. */
+/** Whether the host's `thread` serves the partition. Called for each request, so it avoids building the address. */
 export function isDataThreadOf(host: HostView, partition: number, thread: ThreadAddress): boolean {
   const wanted = partition % host.threads
   const at = host.name.length + 1

@@ -17,7 +17,7 @@ export function isSettled({ epoch, future, hosts }: RingView): boolean {
   return members.every(host => host.state === 'up' && host.standing === 'up' && !host.isReplaced && host.seen === epoch)
 }
 
-/** Partitions that the host at index `self` owns for no bucket. */
+/** Partitions that the host at index `self` does not own for any bucket. */
 export function straysOf(placement: Placement, self: number): number[] {
   const strays: number[] = []
   for (let partition = 0; partition < placement.view.partitions; partition++) {

@@ -8,11 +8,11 @@ import type { ClusterShape, ClusterState } from '../membership/gossip-protocol.t
 export interface SystemResources {
   /** Name of the cluster. */
   readonly clusterName: string
-  /** This host's own row. The gossip agent sets state, incarnation and heartbeat. */
+  /** This host's own membership entry. The gossip agent sets state, incarnation and heartbeat. */
   readonly self: Member
   /** Properties of a cluster that this host founds. */
   readonly birthShape: Omit<ClusterShape, 'id'>
-  /** Whether hosts to join are configured. This host then waits for them, and does not found a cluster. */
+  /** Whether the configuration names hosts to join. This host then waits for them, and does not found a cluster. */
   readonly joins: boolean
   /**
    * Whether new hosts must wait until a plan with their join is committed. This also applies to this host when it joins. Default
@@ -20,8 +20,8 @@ export interface SystemResources {
    */
   readonly asksFirst?: boolean
   /**
-   * Whether no host of its own datacenter is configured. This host then founds the ring of its datacenter, if the cluster has
-   * none there.
+   * Whether the configuration names no host of this datacenter. This host then founds the datacenter's ring, unless the cluster
+   * already has one there.
    */
   readonly foundsDatacenter?: boolean
   readonly defaults: BucketProperties

@@ -30,7 +30,7 @@ export class AckLedger {
     const nowMs = sender.now()
     let batch = this.#batches.get(to.address)
     if (batch !== undefined && batch.to.incarnation !== to.incarnation) {
-      this.#leave(batch, nowMs, sender)
+      this.#send(batch, nowMs, sender)
       batch = undefined
     }
     if (batch === undefined) {
@@ -38,7 +38,7 @@ export class AckLedger {
       this.#batches.set(to.address, batch)
     }
     batch.acks.push(to.correlation, nowMs)
-    if (batch.acks.length >= 2 * limits.lateAcksMax) this.#leave(batch, nowMs, sender)
+    if (batch.acks.length >= 2 * limits.lateAcksMax) this.#send(batch, nowMs, sender)
     if (nowMs < this.#dueMs + limits.lateAcksMs || this.#batches.size === 0) return false
     this.#dueMs = nowMs + limits.lateAcksMs
     return true
@@ -47,11 +47,11 @@ export class AckLedger {
   /** Sends all batches. Called by the timer, and when an actor stops, because its timer stops with it. */
   tell(sender: Sender): void {
     const nowMs = sender.now()
-    for (const batch of this.#batches.values()) this.#leave(batch, nowMs, sender)
+    for (const batch of this.#batches.values()) this.#send(batch, nowMs, sender)
     this.#dueMs = Number.NEGATIVE_INFINITY
   }
 
-  #leave({ to, acks }: Batch, nowMs: number, sender: Sender): void {
+  #send({ to, acks }: Batch, nowMs: number, sender: Sender): void {
     this.#batches.delete(to.address)
     for (let at = 1; at < acks.length; at += 2) acks[at] = Math.max(0, Math.round((nowMs - acks[at]!) * 1000))
     sender.send(to, { kind: 'stored-list', acks })

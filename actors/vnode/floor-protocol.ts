@@ -42,7 +42,7 @@ export type FloorReply =
    * class.
    */
   | { readonly kind: 'obsolete'; readonly floor: VersionVector }
-  /** Classes that have tombstones, as far as known. */
+  /** Classes that have tombstones, as far as the vnode knows. */
   | {
       readonly kind: 'floor-wanted'
       readonly partition: number
@@ -52,7 +52,7 @@ export type FloorReply =
     }
   /**
    * `ids` lists the ids that mint here. Each has the counter up to which everything it minted is still held or was handed over.
-   * It is flat, like a vector.
+   * The list is flat, like a version vector.
    */
   | {
       readonly kind: 'floor-guarded'

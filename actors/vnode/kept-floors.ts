@@ -43,7 +43,7 @@ export class FloorIntake {
     this.#upTo = after
   }
 
-  /** Whether this is the given intake, has compared everything up to `after`, and no write was lost since. */
+  /** Whether this is the intake `id`, it has compared all keys up to `after`, and the store has lost no write since it began. */
   isAt(id: string, after: Key): boolean {
     return this.#id === id && this.#isWhole && this.#covers(after)
   }

@@ -21,7 +21,7 @@ export function sizeOf({ versions }: Siblings, recordBytes: number): KeySize {
 }
 
 /**
- * Why a write is refused that would take the key over its limits. A write that makes the key smaller is always accepted.
+ * The fault for a write that would take the key over its limits. A write that makes the key smaller is always accepted.
  * Replicas that were cut off from each other may exceed the limits together, and clients must be able to resolve such a key.
  */
 export function roomFault(before: KeySize, after: KeySize): Fault | undefined {

@@ -11,7 +11,7 @@ import type { Resolver } from './vnode-protocol.ts'
 
 /**
  * Merges the stored and the incoming record. Returns one of the two unchanged if the other adds nothing.
- * @param outline that of `incoming`, if it is known already
+ * @param outline the outline of `incoming`, if the caller already has it
  */
 export function mergedBytes(
   before: Uint8Array | undefined,

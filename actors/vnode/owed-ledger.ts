@@ -108,8 +108,8 @@ export class OwedLedger {
   }
 
   /**
-   * Wall-clock time of the oldest missing write, to the second; undefined if none is missing. @param tag the datacenter;
-   * undefined: all of them
+   * Wall-clock time of the oldest missing write, to the second; undefined if none is missing.
+   * @param tag the datacenter; undefined: all of them
    */
   oldestMs(tag: number | undefined): number | undefined {
     let oldest: number | undefined

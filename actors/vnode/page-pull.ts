@@ -11,15 +11,15 @@ const pairsPerPage = 256
 export const pullMs = 5_000
 
 /**
- * Pulls pages of a partition from an owner when the transfer agent asks for them, and hands them to its vnode. Records so travel
- * from vnode to vnode, over the direct link between their threads.
+ * Pulls pages of a partition from an owner when the transfer agent asks for them, and hands them to its vnode. Records thus
+ * travel from vnode to vnode, over the direct link between their threads.
  */
 export class PagePull {
   readonly #partition: number
   /** The page in flight; undefined if there is none. */
   #order: PullMessage | undefined
   /** Correlation id of the current request. Late replies to earlier requests have other ids. */
-  #question = 0
+  #correlation = 0
 
   constructor(partition: number) {
     this.#partition = partition
@@ -29,24 +29,24 @@ export class PagePull {
     this.#order = order
     const { after, source, isWhole } = order
     const known = isWhole ? undefined : this.#known(order, context)
-    const replyTo = context.replyRef<VnodeReply>(++this.#question)
+    const replyTo = context.replyRef<VnodeReply>(++this.#correlation)
     context.send(source, { kind: 'scan', after, pairsMax: pairsPerPage, keysOnly: false, known, replyTo }, pullMs)
   }
 
   answered(answer: Page | Failed, context: VnodeContext): void {
     const order = this.#order
-    if (order === undefined || context.correlation !== this.#question) return
+    if (order === undefined || context.correlation !== this.#correlation) return
     this.#order = undefined
     if (answer.kind === 'failed') return context.send(order.replyTo, answer)
     context.send(order.replyTo, summaryOf(answer))
     if ((answer.corrupt ?? 0) > 0 && !order.isWithoutFloors) return
     const resolvers = new Map(order.resolvers)
-    const usual = context.resources.settings.defaults.resolver
+    const defaultResolver = context.resources.settings.defaults.resolver
     const pairs: TakenPair[] = answer.pairs.map(({ key, siblings, digest }) => ({
       key,
       siblings,
       digest,
-      resolver: resolvers.get(bucketOf(key)) ?? usual
+      resolver: resolvers.get(bucketOf(key)) ?? defaultResolver
     }))
     const { intake, after, replyTo } = order
     const floors = order.isWithoutFloors ? [] : (answer.floors ?? [])
@@ -56,7 +56,7 @@ export class PagePull {
   /** The request did not reach the owner. */
   missed(context: VnodeContext): void {
     const order = this.#order
-    if (order === undefined || context.correlation !== this.#question) return
+    if (order === undefined || context.correlation !== this.#correlation) return
     this.#order = undefined
     context.send(order.replyTo, { kind: 'pull-missed' })
   }

@@ -5,7 +5,7 @@ import type { strength } from '../../model/quorum.ts'
 
 /** Quorum terms that an owner's coordinator determined, for a client that queries the owners itself. */
 interface PeekTerms {
-  /** Which of the client's requests for this key this is. */
+  /** Index of this request among the client's requests for the key. */
   readonly slot: number
   /** Number of owners that must agree. */
   readonly needed: number

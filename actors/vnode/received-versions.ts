@@ -4,9 +4,9 @@ import type { Siblings } from '../../model/siblings.ts'
 export type ReceivedVersions = Map<number, number>
 
 /** Records the incoming versions that this replica did not have. */
-export function noteReceived(came: ReceivedVersions, local: Siblings, incoming: Siblings): void {
+export function noteReceived(received: ReceivedVersions, local: Siblings, incoming: Siblings): void {
   for (const { vnode, counter } of incoming.versions) {
     if (local.versions.some(version => version.vnode === vnode && version.counter === counter)) continue
-    came.set(vnode, Math.min(came.get(vnode) ?? Number.POSITIVE_INFINITY, counter))
+    received.set(vnode, Math.min(received.get(vnode) ?? Number.POSITIVE_INFINITY, counter))
   }
 }

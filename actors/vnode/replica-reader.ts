@@ -21,8 +21,8 @@ export class ReplicaReader {
   }
 
   /**
-   * @returns `ask-vnode` if only the vnode can answer: it has not started, keeps hints, is missing data, or the record is
-   * damaged
+   * @returns `ask-vnode` if only the vnode can answer: it has not started or keeps hints, the host is missing data, the key is a
+   * probe key, or the record is damaged
    */
   read(partition: number, key: Key): Uint8Array | undefined | 'ask-vnode' {
     if (!this.#ring.hasAllData || this.#hints.partition(partition)?.targets.size !== 0 || isProbeKey(key)) return 'ask-vnode'

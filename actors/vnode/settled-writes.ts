@@ -6,7 +6,7 @@ import type { WriteFaults } from './write-faults.ts'
 export class SettledWrites implements Completion {
   readonly #partition: number
   readonly #faults: WriteFaults
-  readonly #told: (why: Fault | undefined) => void
+  readonly #onSettled: (why: Fault | undefined) => void
   /**
    * Starts at one, for `close`. The group therefore cannot settle before all writes have started, and settles even if there are
    * none.
@@ -14,10 +14,10 @@ export class SettledWrites implements Completion {
   #outstanding = 1
   #why: Fault | undefined
 
-  constructor(partition: number, faults: WriteFaults, told: (why: Fault | undefined) => void) {
+  constructor(partition: number, faults: WriteFaults, onSettled: (why: Fault | undefined) => void) {
     this.#partition = partition
     this.#faults = faults
-    this.#told = told
+    this.#onSettled = onSettled
   }
 
   /** Announces one more write that uses this completion. */
@@ -28,7 +28,7 @@ export class SettledWrites implements Completion {
 
   /** No more writes will follow. */
   close(): void {
-    this.#over()
+    this.#countDown()
   }
 
   settled(why: Fault | undefined): void {
@@ -36,10 +36,10 @@ export class SettledWrites implements Completion {
       this.#faults.add(this.#partition)
       this.#why ??= why
     }
-    this.#over()
+    this.#countDown()
   }
 
-  #over(): void {
-    if (--this.#outstanding === 0) this.#told(this.#why)
+  #countDown(): void {
+    if (--this.#outstanding === 0) this.#onSettled(this.#why)
   }
 }

@@ -59,9 +59,9 @@ export interface StoreSettings {
   readonly hedgeMs: number
   /** Share of reads that ask every replica in order to find stale ones, from 0 to 1. */
   readonly readRepairChance: number
-  /** Requests that take this long are kept with what each replica did, in milliseconds. 0: none. */
+  /** Requests that take at least this many milliseconds are recorded, with what each replica did. 0: none are. */
   readonly slowRequestMs: number
-  /** Share of the requests of TypeScript clients that are traced although they bring no trace context. */
+  /** Share of requests from TypeScript clients that are traced even though they carry no trace context. */
   readonly traceShare: number
   /** Change feeds that one client may have open; 0 or undefined: no limit. */
   readonly watchersMax?: number

@@ -70,7 +70,7 @@ export class VnodeFloors {
   #tombstones = 0
   /** Tombstones left by the last sweep, by class; undefined before the first one. */
   #left: ReadonlyMap<number, number> | undefined
-  #tombstonesThen = 0
+  #tombstonesAtSweep = 0
   #classes: KeyClasses | undefined
   #sweep: Sweep | undefined
 
@@ -104,7 +104,7 @@ export class VnodeFloors {
   }
 
   get tombstones(): number {
-    return [...(this.#left?.values() ?? [])].reduce((sum, count) => sum + count, this.#tombstones - this.#tombstonesThen)
+    return [...(this.#left?.values() ?? [])].reduce((sum, count) => sum + count, this.#tombstones - this.#tombstonesAtSweep)
   }
 
   /** The floor that holds here for the key's class; undefined if there is none. */
@@ -125,12 +125,13 @@ export class VnodeFloors {
   }
 
   /**
-   * All pages have arrived, so the owner's floors now hold here too. `told` is called once they are flushed, or with the fault.
+   * All pages have arrived, so the owner's floors now hold here too.
+   * @param onSettled called once they are flushed, or with the fault
    */
-  endIntake(told: (why: Fault | undefined) => void, context: VnodeContext): void {
+  endIntake(onSettled: (why: Fault | undefined) => void, context: VnodeContext): void {
     const adopted = this.#intake?.floors ?? []
     this.#intake = undefined
-    const all = new SettledWrites(this.#partition, context.resources.shared.writeFaults, told)
+    const all = new SettledWrites(this.#partition, context.resources.shared.writeFaults, onSettled)
     for (const { n, vector, classes } of adopted) {
       const own = this.#kept.find(kept => kept.n === n)
       const isSame = own !== undefined && classesHash(own.classes) === classesHash(classes)
@@ -146,7 +147,7 @@ export class VnodeFloors {
   }
 
   /**
-   * Gives up all floors, because the partition is handed over. An intake or a round in progress comes to nothing.
+   * Gives up all floors, because the partition is handed over. Any intake or round in progress is abandoned.
    * @returns false if a floor is being written; nothing has changed then
    */
   letGo(): boolean {
@@ -165,7 +166,7 @@ export class VnodeFloors {
   }
 
   /**
-   * Determines which part of a record from elsewhere may be merged here. Only call it if `isAny`.
+   * Determines which part of a record from another replica may be merged here. Only call it if `isAny`.
    * @returns `incoming` itself if all of it may; undefined if none of it may, in which case the sender has been told
    */
   admit(
@@ -241,7 +242,7 @@ export class VnodeFloors {
     if (this.#left === undefined && this.#sweep === undefined) this.#startSweep(false, undefined, context)
     const wanted = new Set<number>()
     for (const [n, count] of this.#left ?? []) if (count > 0) wanted.add(n)
-    if (this.#left !== undefined && this.#tombstones > this.#tombstonesThen) for (const n of classesIn(classes)) wanted.add(n)
+    if (this.#left !== undefined && this.#tombstones > this.#tombstonesAtSweep) for (const n of classesIn(classes)) wanted.add(n)
     context.send(replyTo, {
       kind: 'floor-wanted',
       partition: this.#partition,
@@ -258,7 +259,7 @@ export class VnodeFloors {
     const users = store.scan(this.#partition, systemKeysEnd, 1)
     const records = users.pairs.length + users.corrupt.length > 0
     const ids: number[] = []
-    // If an id has lost a write, others of its writes may still be in transit.
+    // If an id has lost a write, its other writes may still be in transit.
     const counter = dots.isWhole ? dots.counter : 0
     ids.push(dots.vnode, counter, standInIdOf(dots.vnode), counter)
     for (const { vnode, atMs } of dots.retired) if (context.now() - atMs < retiredMs) ids.push(vnode, 0, standInIdOf(vnode), 0)
@@ -285,16 +286,16 @@ export class VnodeFloors {
       if (counterOf(floor, vnode) >= lowest) return refuse(replyTo, changed, context)
     const before = this.#kept.find(kept => kept.n === n)
     const kept: KeptFloor = { n, vector: join(before?.vector ?? [], floor), classes }
-    const told = (why: Fault | undefined): void =>
+    const onSettled = (why: Fault | undefined): void =>
       context.send(replyTo, why === undefined ? stored : { kind: 'failed', fault: why })
-    this.#enforce(before, kept, told, context)
+    this.#enforce(before, kept, onSettled, context)
   }
 
   /** Writes a floor that replaces `before`. */
   #enforce(
     before: LookedUpFloor | undefined,
     floor: KeptFloor,
-    told: (why: Fault | undefined) => void,
+    onSettled: (why: Fault | undefined) => void,
     context: VnodeContext
   ): void {
     this.#enforcing++
@@ -306,7 +307,7 @@ export class VnodeFloors {
         if (at >= 0) this.#kept.splice(at, 1)
         if (before !== undefined) this.#keep(before)
       }
-      told(why)
+      onSettled(why)
     }
     const record = encodeFloor(floor)
     const [first, second] = floorKeysOf(floor.n)
@@ -328,7 +329,7 @@ export class VnodeFloors {
     const waiting = this.#sweep?.waiting ?? []
     this.#sweep = { purges: purges || this.#sweep?.purges === true, after: systemKeysEnd, purged: 0, left: new Map(), waiting }
     if (replyTo !== undefined) this.#sweep.waiting.push(replyTo)
-    this.#tombstonesThen = this.#tombstones
+    this.#tombstonesAtSweep = this.#tombstones
     if (!isRunning) context.after(slicePauseMs, { kind: 'sweep-slice' })
   }
 
@@ -348,7 +349,7 @@ export class VnodeFloors {
 
   #consider(sweep: Sweep, key: Key, record: Uint8Array, lookup: ClassLookup, context: VnodeContext): void {
     const siblings = decodeSiblings(record)
-    // An intent beside a value waits for the next one, and can't be purged.
+    // An intent beside a value waits for the next value, and can't be purged.
     if (!siblings.versions.some(version => version.tombstone && (siblings.versions.length === 1 || !isIntent(version)))) return
     const floor = this.vectorFor(key)
     if (sweep.purges && floor !== undefined && isPurgeable(floor, siblings)) {

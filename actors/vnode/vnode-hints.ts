@@ -68,7 +68,7 @@ export class VnodeHints {
   /** Merges `own` with all hints for the key, as a reader should see them. Costs nothing if there are no hints. */
   withHints(key: Key, own: Uint8Array | undefined, context: VnodeContext): Uint8Array | undefined {
     if (this.#hints.targets.size === 0) return own
-    const kept = this.#of(key, context)
+    const kept = this.#mergedHintsOf(key, context)
     if (kept === emptySiblings) return own
     return encodeSiblings(own === undefined ? kept : merge(decodeSiblings(own), kept))
   }
@@ -79,7 +79,7 @@ export class VnodeHints {
    */
   mint(message: Write, target: number, own: Uint8Array | undefined, context: VnodeContext): void {
     const { dots } = context.resources
-    const local = this.#of(message.key, context)
+    const local = this.#mergedHintsOf(message.key, context)
     const seen = message.context ?? emptyContext
     const known = own === undefined ? local : merge(decodeSiblings(own), local)
     const unmet = conditionFault(message.condition, known, context.wallMs())
@@ -152,7 +152,7 @@ export class VnodeHints {
     return found
   }
 
-  #of(key: Key, context: VnodeContext): Siblings {
+  #mergedHintsOf(key: Key, context: VnodeContext): Siblings {
     let merged = emptySiblings
     for (const target of this.#hints.targets) {
       const record = context.resources.store.read(this.#partition, hintKeyOf(target, key))
@@ -233,8 +233,8 @@ export class VnodeHints {
       }
       pairs.push({ key: keyOfHint(key), siblings: record })
     }
-    const goesOn = next?.startsWith(start) === true
-    context.send<VnodeReply>(replyTo, { kind: 'hints', pairs, next: goesOn ? keyOfHint(next as Key) : undefined })
+    const hasMore = next?.startsWith(start) === true
+    context.send<VnodeReply>(replyTo, { kind: 'hints', pairs, next: hasMore ? keyOfHint(next as Key) : undefined })
   }
 }
 

@@ -26,9 +26,9 @@ interface Page {
 const ownKeysMax = 256
 
 /**
- * Takes a partition over from an owner, page by page in key order. Each page is merged with the records here. Versions here that
- * the owner's floor covers, but the owner does not hold, were deleted and are dropped. The floor therefore holds here too: page
- * by page for the keys compared, and for the whole partition after the last page, when it is stored.
+ * Takes a partition over from an owner, page by page in key order. Each page is merged with the records here. If the owner's
+ * floor covers a local version that the owner does not hold, that version was deleted, and is dropped. The floor therefore holds
+ * here too, for the keys compared so far. After the last page it holds for the whole partition, and is stored.
  * @see docs/decisions/0009-tombstones-by-floors.md
  */
 export class VnodeIntake {
@@ -66,12 +66,12 @@ export class VnodeIntake {
       ({ key }) => (after === undefined || key > after) && (own.upTo === undefined || key <= own.upTo)
     )
     if (pairs.some(pair => !isAsKnown(pair, own.records))) return context.send(replyTo, changed)
-    const told = (why: Fault | undefined): void => {
+    const settle = (why: Fault | undefined): void => {
       // The partition was given up in the meantime, so records of earlier pages may be forgotten again.
       if (this.#floors.intake !== current) context.send(replyTo, lost)
       else this.#settled(message, own.upTo, why, context)
     }
-    const page: Page = { writes: new SettledWrites(this.#partition, context.resources.shared.writeFaults, told), isTaken: true }
+    const page: Page = { writes: new SettledWrites(this.#partition, context.resources.shared.writeFaults, settle), isTaken: true }
     for (const pair of pairs) {
       this.#merge(pair, own.records.get(pair.key), page, context)
       own.records.delete(pair.key)
@@ -132,10 +132,10 @@ export class VnodeIntake {
     }
   }
 
-  #settled({ upTo, replyTo }: Take, came: Key | undefined, why: Fault | undefined, context: VnodeContext): void {
+  #settled({ upTo, replyTo }: Take, comparedUpTo: Key | undefined, why: Fault | undefined, context: VnodeContext): void {
     if (why !== undefined) return context.send(replyTo, { kind: 'failed', fault: why })
-    const taken: IntakeReply = { kind: 'taken', upTo: came }
-    if (came !== undefined || upTo !== undefined) return context.send(replyTo, taken)
+    const taken: IntakeReply = { kind: 'taken', upTo: comparedUpTo }
+    if (comparedUpTo !== undefined || upTo !== undefined) return context.send(replyTo, taken)
     context.resources.shared.changes.skipped(context)
     this.#floors.endIntake(fault => {
       context.send(replyTo, fault === undefined ? taken : { kind: 'failed', fault })
@@ -146,7 +146,7 @@ export class VnodeIntake {
 const lost: IntakeReply = Object.freeze({ kind: 'intake-lost' })
 const changed: IntakeReply = Object.freeze({ kind: 'intake-changed' })
 
-/** Whether a record that the owner left out, because it was here, is still here unchanged. */
+/** The owner leaves out records that this vnode already has. Checks that such a record is still here, unchanged. */
 function isAsKnown({ key, digest }: TakenPair, records: ReadonlyMap<Key, Uint8Array>): boolean {
   if (digest === undefined) return true
   const record = records.get(key)

@@ -29,9 +29,9 @@ const pageBytesMax = 256 * 1024
 const nothing = new Uint8Array(0)
 
 /**
- * The writes that one vnode owes to other datacenters. It keeps a note for each key that it has minted and some datacenter has
- * not acknowledged. Notes are records of the partition, written before the write itself, so that no write survives a power
- * failure without its note.
+ * The writes that one vnode owes to other datacenters. It keeps a note for each key with a write that it minted and that some
+ * datacenter has not acknowledged. Notes are records of the partition, written before the write itself, so that no write
+ * survives a power failure without its note.
  * @see docs/decisions/0025-datacenters.md
  */
 export class VnodeOwed {
@@ -43,7 +43,7 @@ export class VnodeOwed {
     this.#partition = partition
     this.#ledger = context.resources.shared.owed
     this.#ledger.report(context.metrics, () => context.wallMs())
-    if (!this.#ledger.isOpen(partition)) this.#ledger.open(partition, this.#found(context))
+    if (!this.#ledger.isOpen(partition)) this.#ledger.open(partition, this.#notesOnDisk(context))
   }
 
   get pending(): number {
@@ -88,7 +88,7 @@ export class VnodeOwed {
       const owed: Owed = { sinceMs: context.wallMs(), digest, siblings: nothing }
       store.write(this.#partition, owedKey, encodeOwed(owed), 'committed', this.#settled(context))
     }
-    this.#ledger.open(this.#partition, this.#found(context))
+    this.#ledger.open(this.#partition, this.#notesOnDisk(context))
     return digest === undefined ? 'lost' : 'repaired'
   }
 
@@ -115,7 +115,7 @@ export class VnodeOwed {
     if (message.kind === 'owed-page') return this.#page(message, context)
     if (message.kind === 'owed-recount') {
       this.#isRecounting = false
-      return this.#ledger.open(this.#partition, this.#found(context))
+      return this.#ledger.open(this.#partition, this.#notesOnDisk(context))
     }
     const { tag, key, digest, isDropped } = message
     const owed = this.#read(owedKeyOf(tag, key), context)
@@ -161,7 +161,7 @@ export class VnodeOwed {
       }
       const owed = decodeOwed(record)
       const key = keyOfOwed(owedKey)
-      const siblings = keysOnly ? nothing : this.#toGive(key, owed, context)
+      const siblings = keysOnly ? nothing : this.#recordToDeliver(key, owed, context)
       if (siblings === undefined) {
         damaged++
         continue
@@ -178,15 +178,15 @@ export class VnodeOwed {
       }
       pairs.push({ key, sinceMs: owed.sinceMs, digest: owed.digest, siblings })
     }
-    const goesOn = next?.startsWith(start) === true
-    context.send(replyTo, { kind: 'owed', pairs, damaged, next: goesOn ? keyOfOwed(next as Key) : undefined })
+    const hasMore = next?.startsWith(start) === true
+    context.send(replyTo, { kind: 'owed', pairs, damaged, next: hasMore ? keyOfOwed(next as Key) : undefined })
   }
 
   /**
    * The current record, which includes what was owed. Empty if there is none; undefined if it is damaged and may still be
    * repaired.
    */
-  #toGive(key: Key, { siblings }: Owed, { resources }: VnodeContext): Uint8Array | undefined {
+  #recordToDeliver(key: Key, { siblings }: Owed, { resources }: VnodeContext): Uint8Array | undefined {
     try {
       const own = resources.store.read(this.#partition, key)
       if (siblings.length === 0) return own ?? nothing
@@ -209,7 +209,7 @@ export class VnodeOwed {
   }
 
   /** Reads the notes on disk. Runs once after the thread starts, and whenever they are counted again. */
-  #found({ resources }: VnodeContext): { tag: number; sinceMs: number }[] {
+  #notesOnDisk({ resources }: VnodeContext): { tag: number; sinceMs: number }[] {
     const found: { tag: number; sinceMs: number }[] = []
     let after: Key | undefined = owedStart
     while (after !== undefined) {

@@ -77,7 +77,7 @@ export type VnodeMessage =
       readonly durability: Durability
       /** Set by an exchange: the floor that the sending vnode keeps for the key's class. */
       readonly floor?: VersionVector | undefined
-      /** Set if the client counts acknowledgements itself. It is then told first, and the coordinator later by `stored-list`. */
+      /** Set if the client counts acknowledgements itself. The client is told first, the coordinator later by `stored-list`. */
       readonly direct?: DirectAck | undefined
       readonly replyTo: Ref<VnodeReply>
     }
@@ -130,7 +130,7 @@ export type VnodeReply =
       readonly durability: Durability
       /** Set if a part of the record was purged here and therefore not stored: the floor that covers it. */
       readonly purged?: VersionVector | undefined
-      /** Set in a last-write-wins bucket if the version here has this later timestamp, and was kept. */
+      /** Set in a last-write-wins bucket if the version here is newer and was kept: its timestamp. */
       readonly newerMs?: number | undefined
     }
   | Failed
@@ -158,7 +158,7 @@ export interface Failed {
   readonly fault: Fault
 }
 
-/** The live keys of some records of a partition, by bucket. */
+/** Counts of the live keys in one page of a partition, by bucket. */
 export interface Counted {
   readonly kind: 'counted'
   /** `bytes`: keys and uncompressed values, with their versions. */
@@ -217,7 +217,7 @@ export interface HintInspected {
   readonly ageMs: number
 }
 
-/** A key and the `digestOf` the record that the caller has. */
+/** A key, and the digest of the caller's record for it. */
 export type KnownRecord = readonly [key: Key, digest: number]
 
 /** A record of a partition that this host is taking over. */
@@ -255,8 +255,9 @@ export interface PulledPage {
   readonly kind: 'page-pulled'
   /** Number of records that are damaged at the owner. */
   readonly corrupt: number
-  /** Number of records that were sent, and of those that were already here. */
+  /** Number of records that were sent in full. */
   readonly whole: number
+  /** Number of records that were already here. */
   readonly known: number
   readonly bytes: number
 }

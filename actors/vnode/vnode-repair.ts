@@ -74,7 +74,7 @@ export class VnodeRepair {
     const why = fault('corrupt_record', `${message}; it is being repaired from the other replicas: read it from one of them`, {
       outcome: 'refused'
     })
-    if (this.#quarantine.has(key) || this.#isNote(key, message, context)) return why
+    if (this.#quarantine.has(key) || this.#repairIfNote(key, message, context)) return why
     if (this.#quarantine.size >= limits.quarantineMax) {
       context.log.warn(
         { partition: this.#partition, limit: limits.quarantineMax },
@@ -94,7 +94,7 @@ export class VnodeRepair {
     return why
   }
 
-  #isNote(key: Key, message: string, context: VnodeContext): boolean {
+  #repairIfNote(key: Key, message: string, context: VnodeContext): boolean {
     if (key > systemKeysEnd) return false
     const outcome = this.#repairNote(key)
     if (outcome === 'no-note') return false

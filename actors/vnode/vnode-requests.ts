@@ -41,7 +41,7 @@ export interface VnodeRequestTimeout {
   readonly round: number
 }
 
-/** These requests use correlation ids from this one on. */
+/** The lowest correlation id that these requests use. */
 export const vnodeRequestCorrelations = 2 ** 17
 
 /**

@@ -20,7 +20,7 @@ interface Scanned {
 
 const nothing = new Uint8Array(0)
 const pageBytesMax = 256 * 1024
-/** Records that are counted in one turn. */
+/** Limit on the records counted in one turn. */
 const countedMax = 1_000
 
 /** Returns one page of the partition in key order, filtered by `known` and `below`. */

@@ -22,10 +22,10 @@ type VnodeContext = Context<VnodeMessage, StoreResources>
 type StrayRef = Ref<StrayReply | Settlement>
 
 /**
- * Messages that only an owner or a future owner should receive. The sender of one has a different view of the ring from this
- * host, which is forgetting the records.
+ * Messages that only an owner or a future owner should receive. If one arrives while this host is forgetting the records,
+ * its sender has a different view of the ring.
  */
-const ownersKinds: ReadonlySet<VnodeMessage['kind']> = new Set([
+const ownerOnlyKinds: ReadonlySet<VnodeMessage['kind']> = new Set([
   'write',
   'replicate',
   'vote',
@@ -71,7 +71,7 @@ export class VnodeStrays {
 
   /** Must be called for each message while `isClearing`. */
   heard(kind: VnodeMessage['kind']): void {
-    if (!ownersKinds.has(kind)) return
+    if (!ownerOnlyKinds.has(kind)) return
     this.#token = undefined
     this.#opening = undefined
   }
@@ -85,9 +85,9 @@ export class VnodeStrays {
     const token = `${context.incarnation}-${++this.#begun}`
     this.#token = undefined
     this.#opening = undefined
-    if (!this.#floors.letGo()) return refuse(replyTo, floorComes, context)
+    if (!this.#floors.letGo()) return refuse(replyTo, floorBeingWritten, context)
     this.#opening = token
-    const told = (why: Fault | undefined): void => {
+    const onSettled = (why: Fault | undefined): void => {
       const isOpen = this.#opening === token
       if (isOpen) this.#opening = undefined
       if (why !== undefined) return refuse(replyTo, why, context)
@@ -95,12 +95,12 @@ export class VnodeStrays {
       this.#token = token
       context.send(replyTo, { kind: 'clearing', partition: this.#partition, token })
     }
-    this.#eraseFloors(told, context)
+    this.#eraseFloors(onSettled, context)
   }
 
   /** Erases all floors on disk, whether or not they were in force, so that a restarted vnode finds none. */
-  #eraseFloors(told: (why: Fault | undefined) => void, { resources: { store, shared } }: VnodeContext): void {
-    const writes = new SettledWrites(this.#partition, shared.writeFaults, told)
+  #eraseFloors(onSettled: (why: Fault | undefined) => void, { resources: { store, shared } }: VnodeContext): void {
+    const writes = new SettledWrites(this.#partition, shared.writeFaults, onSettled)
     let after: Key | undefined = floorsStart
     while (after !== undefined && after < floorsEnd) {
       const { pairs, corrupt, next } = store.scan(this.#partition, after, floorsPerScan)
@@ -119,12 +119,12 @@ export class VnodeStrays {
     if (token !== this.#token) return refuse(replyTo, interrupted, context)
     if (strays.length > limits.listPageMax) return refuse(replyTo, tooMany(strays.length), context)
     let erased = 0
-    const told = (why: Fault | undefined): void => {
+    const onSettled = (why: Fault | undefined): void => {
       if (why !== undefined) return refuse(replyTo, why, context)
       this.#cleared.add(erased)
       context.send(replyTo, { kind: 'strays-forgotten', partition: this.#partition, erased, kept: strays.length - erased })
     }
-    const writes = new SettledWrites(this.#partition, context.resources.shared.writeFaults, told)
+    const writes = new SettledWrites(this.#partition, context.resources.shared.writeFaults, onSettled)
     for (const stray of strays) if (this.#erase(stray, writes, context)) erased++
     writes.close()
   }
@@ -142,7 +142,7 @@ export class VnodeStrays {
   }
 }
 
-const floorComes = fault('unavailable', 'a floor of the partition is being written: try again later', {
+const floorBeingWritten = fault('unavailable', 'a floor of the partition is being written: try again later', {
   outcome: 'refused'
 })
 const interrupted = fault(

@@ -36,11 +36,11 @@ interface Listing extends Waiter {
 /** Pairs read in one slice. Requests are served between slices. */
 const slicePairs = 256
 const slicePauseMs = 1
-/** Number of levels while a tree is built. It is cut to suit the number of keys at the end. */
+/** Number of levels while a tree is built. The finished tree is cut to suit its number of keys. */
 const buildDepth = 3
 /**
- * How long a tree is trusted; up to a quarter less, at random. Then it is rebuilt, because a record may have vanished from disk
- * without a write.
+ * How long a tree is trusted, shortened at random by up to a quarter. Then it is rebuilt, because a record may have vanished from
+ * disk without a write.
  */
 const trustMs = 6 * 3_600_000
 const waitersMax = 16
@@ -176,7 +176,7 @@ export class VnodeTree {
     const nowMs = context.now()
     this.#waiters = this.#waiters.filter(waiter => waiter.deadlineMs > nowMs)
     if (this.#position !== undefined || this.#waiters.length > 0) this.#build(context)
-    else this.#goOnListing(context)
+    else this.#continueListing(context)
     if ((this.#trees !== undefined && this.#position !== undefined) || this.#listings.length > 0) this.#schedule(context)
   }
 
@@ -252,7 +252,7 @@ export class VnodeTree {
     this.#schedule(context)
   }
 
-  #goOnListing(context: TreeContext): void {
+  #continueListing(context: TreeContext): void {
     const listing = this.#listings[0]
     if (listing === undefined) return
     if (listing.deadlineMs <= context.now()) {

@@ -18,7 +18,8 @@ export function stampOf(modifiedMs: number, known: Siblings, resolver: Resolver)
 export function newerStampOf(merged: Uint8Array, incoming: Uint8Array, resolver: Resolver): number | undefined {
   if (resolver !== 'last-write-wins' || merged === incoming) return undefined
   const won = newest(decodeSiblings(merged))
-  const came = newest(decodeSiblings(incoming))
-  if (won === undefined || came === undefined || (won.vnode === came.vnode && won.counter === came.counter)) return undefined
+  const received = newest(decodeSiblings(incoming))
+  if (won === undefined || received === undefined || (won.vnode === received.vnode && won.counter === received.counter))
+    return undefined
   return won.modifiedMs
 }

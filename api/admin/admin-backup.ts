@@ -22,11 +22,11 @@ export interface CutBegun {
   readonly hosts: readonly { readonly name: string; readonly uid: number }[]
   /** Properties of the buckets that have any. */
   readonly buckets: Readonly<Record<string, Partial<BucketProperties>>>
-  /** Most hosts that may stay unread while the cut still contains every write acknowledged by its bucket's w. */
+  /** How many hosts may stay unread without the cut missing a write that was acknowledged at its bucket's w. */
   readonly unread_max: number
   /** Hosts that did not report which hints they hold. */
   readonly silent: readonly string[]
-  /** The holder of hints, their target (a uid) and their partitions. They have to be read before the owners. */
+  /** Each entry: a host with hints, the uid of their target, and their partitions. Hints must be read before the owners. */
   readonly hints: readonly (readonly [host: string, target: number, partitions: readonly number[]])[]
 }
 
@@ -48,7 +48,7 @@ export interface PartitionOpened {
   /** Owners that did not answer. */
   readonly unread: readonly string[]
   /**
-   * Trees that are equal at all owners that answered, so one owner is enough to read. Null: they differ, so all have to be read.
+   * The trees, if all owners that answered agree on them: reading one owner is then enough. Null if all have to be read.
    */
   readonly trees: readonly TreeShown[] | null
 }

@@ -20,7 +20,7 @@ export interface Gap {
   readonly from: string | null
   readonly to: string
   /**
-   * `unknown-id`: the reader's last event was not sent during this life of the host. `too-old`: the events after it are no longer
+   * `unknown-id`: the reader's last event was not sent since this host last started. `too-old`: the events after it are no longer
    * kept. `host-stopped`: the host's process was suspended.
    */
   readonly why: 'unknown-id' | 'too-old' | 'host-stopped'
@@ -33,7 +33,7 @@ export interface SeenEvent {
   readonly event: ClusterEvent
 }
 
-/** Events that are kept for readers that reconnect with the id of the last event they saw. */
+/** Number of events kept for readers that reconnect with the id of the last event they saw. */
 export const eventsKeptMax = 256
 /** A beat that is this late means that the process was suspended. */
 const lateMsMax = 5_000

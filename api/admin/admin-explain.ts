@@ -15,7 +15,7 @@ export interface ReplicaExplained {
   readonly host: string
   readonly role: 'primary' | 'fallback'
   readonly state: string
-  /** Whether the host answered. If not, the other members are unknown. */
+  /** Whether the host answered. If not, the fields below are unknown. */
   readonly reached: boolean
   readonly found: boolean
   readonly dots: readonly (readonly [string, number])[]

@@ -12,13 +12,14 @@ import type { StoreCore, WithoutReplyTo } from '../client/store-core.ts'
 
 type Page = Extract<VnodeReply, { kind: 'page' }>
 
-/** Most partitions that are queried in parallel, if the page needs that many. */
+/** Limit on partitions that are queried in parallel. */
 const partitionsAhead = 16
 /**
- * Initial number of pairs requested from a partition, and the most if records are included. A partition with more is asked again.
+ * Number of pairs requested from a partition at first; also the limit per request if records are included. A partition with more
+ * pairs is asked again.
  */
 const pairsAsked = 100
-/** Timeout of one replica for a page, before the next replica is asked, in milliseconds. */
+/** How long to wait for one replica's page before asking the next replica. */
 const replicaTimeoutMs = 500
 /** A page that takes longer ends early. The next page continues there. */
 const pageTimeMsMax = 3_000
@@ -49,7 +50,7 @@ export interface KeysPage {
   readonly unanswered: number
 }
 
-/** Whether the bucket has a value, as far as a replica of each partition knows. @throws {StoreError} if one does not answer */
+/** Whether the bucket has any value, according to one replica per partition. @throws {StoreError} a partition is unreachable */
 export async function hasKeys(core: StoreCore, bucket: string): Promise<boolean> {
   let cursor: string | undefined = ''
   while (cursor !== undefined) {
@@ -87,9 +88,9 @@ export async function listKeys(core: StoreCore, query: KeysQuery): Promise<KeysP
   const untilMs = performance.now() + pageTimeMsMax
   const silent = new Set<string>()
   const window = new Map<number, Promise<Page | undefined>>()
-  // A page that begins within a partition follows one that this partition filled.
+  // If this page starts in the middle of a partition, assume that the partition can fill it.
   let usualPairs = after === undefined ? undefined : query.limit
-  let ofPartition = 0
+  let pairsOfPartition = 0
   while (partition < view.partitions) {
     const { partitions, pairsMax } = demandOf(query, query.limit - pairs.length, usualPairs)
     for (let ahead = partition; ahead < Math.min(partition + partitions, view.partitions); ahead++) {
@@ -104,14 +105,14 @@ export async function listKeys(core: StoreCore, query: KeysQuery): Promise<KeysP
     if (performance.now() > untilMs) return pageUpTo({ partition, after, unanswered })
     const page = await window.get(partition)!
     window.delete(partition)
-    let isThrough = page === undefined || page.next === undefined
+    let isPartitionDone = page === undefined || page.next === undefined
     if (page === undefined) {
       if (query.strict) throw errorOf(unansweredFault(partition))
       unanswered++
     } else {
       for (const pair of page.pairs) {
         if (!pair.key.startsWith(first)) {
-          isThrough = true
+          isPartitionDone = true
           break
         }
         const size = pair.key.length + shownBytes(pair.siblings)
@@ -119,18 +120,18 @@ export async function listKeys(core: StoreCore, query: KeysQuery): Promise<KeysP
           return pageUpTo({ partition, after, unanswered })
         }
         bytes += size
-        ofPartition++
+        pairsOfPartition++
         pairs.push({ key: keyBytesOf(pair.key), siblings: pair.siblings })
         after = pair.key
       }
-      if (!isThrough) after = page.next
-      if (after !== undefined && !after.startsWith(first) && after > first) isThrough = true
+      if (!isPartitionDone) after = page.next
+      if (after !== undefined && !after.startsWith(first) && after > first) isPartitionDone = true
     }
-    if (isThrough) {
+    if (isPartitionDone) {
       partition++
       after = undefined
-      usualPairs = ofPartition
-      ofPartition = 0
+      usualPairs = pairsOfPartition
+      pairsOfPartition = 0
     } else {
       // The partition has more keys than were requested, and may fill the rest of the page.
       usualPairs = query.limit
@@ -163,7 +164,7 @@ function demandOf(
   return { partitions, pairsMax: Math.min(pairsMax, wanted) }
 }
 
-/** Decompressed size of a record whose values are shown. It limits the page, however small the record is stored. */
+/** Decompressed size of a record whose values are shown. This size counts towards the page limit, not the stored size. */
 export function shownBytes(record: Uint8Array): number {
   if (record.length === 0) return 0
   return plainRecordLength(decodeSiblings(record).versions, record.length)
@@ -243,7 +244,7 @@ function cursorOf(cursor: string, { bucket, prefix }: KeysQuery, view: RingView)
   return { partition, after, unanswered }
 }
 
-/** @returns what a cursor contains, beginning with the number of its form; nothing if it is no cursor */
+/** @returns the fields of a cursor, starting with its format number; empty if the text is not a cursor */
 export function fieldsOf(cursor: string): readonly unknown[] {
   try {
     const fields: unknown = JSON.parse(Buffer.from(cursor, 'base64url').toString('utf8'))

@@ -65,7 +65,7 @@ export interface PlanShown extends PlanBrief {
   /** Whether every record was counted. If false, the sizes are estimated from samples. */
   readonly bytes_are_exact: boolean
   readonly seconds_expected: number
-  /** Rate of a host: as last measured, or `assumed` if none has moved enough data since it started. */
+  /** Transfer rate of one host: the slowest measured, the throttle, or an assumed one if no host has moved enough data yet. */
   readonly bytes_per_second: number
   readonly rate: 'measured' | 'assumed' | 'throttle'
   /** The fewest reachable owners beyond a quorum that any partition has at any time during the plan. Below 0: no quorum. */
@@ -83,7 +83,7 @@ interface Setting {
 
 /** Used until a host has measured its own rate. */
 const bytesPerSecondAssumed = 8 * 1024 * 1024
-/** Time that a change takes in addition to its data: until all hosts know it, and until all use the new ring. */
+/** Time that a change takes in addition to moving its data: until all hosts know it, and until all use the new ring. */
 const secondsPerChange = 4
 
 /** Staged changes of the ring. Every method may reject with a `StoreError`. */
@@ -129,22 +129,22 @@ export class PlanAdmin {
     return reply
   }
 
-  async #shown(told: Told): Promise<PlanShown | null> {
-    const brief = briefOf(told)
-    const kept = planIn(told.members)
+  async #shown(reply: Told): Promise<PlanShown | null> {
+    const brief = briefOf(reply)
+    const kept = planIn(reply.members)
     if (brief === null || kept === undefined) return null
-    const preview = previewOf(kept, told.members, told.cluster)
+    const preview = previewOf(kept, reply.members, reply.cluster)
     const { view, table } = await this.#setting()
     const partitions = new Set(preview.steps.flatMap(({ gains }) => gains.map(({ partition }) => partition)))
     const [sizes, transfers] = await Promise.all([
       sizesOf(this.#core, view, table, partitions, this.#timeoutMs),
       this.#transfers(view)
     ])
-    return { ...brief, ...figuresOf(told, preview, sizes, transfers, brief.throttle) }
+    return { ...brief, ...figuresOf(reply, preview, sizes, transfers, brief.throttle) }
   }
 
   async #transfers(view: RingView): Promise<readonly (TransferTold & { readonly host: string })[]> {
-    const told = await Promise.all(
+    const transfers = await Promise.all(
       view.hosts.map(async ({ name }) => {
         const to = refTo(addressOf(threadAddressOf(name, 'system'), 'transfer-agent'))
         try {
@@ -155,7 +155,7 @@ export class PlanAdmin {
         }
       })
     )
-    return told.filter(each => each !== undefined)
+    return transfers.filter(each => each !== undefined)
   }
 }
 
@@ -194,9 +194,9 @@ function figuresOf(
 ): Omit<PlanShown, keyof PlanBrief> {
   const measured = transfers.map(({ bytesPerSecond }) => bytesPerSecond).filter(each => each > 0)
   // The slowest host determines the time.
-  const natural = measured.length === 0 ? bytesPerSecondAssumed : Math.min(...measured)
-  const isThrottled = throttle > 0 && throttle < natural
-  const bytesPerSecond = isThrottled ? throttle : natural
+  const unthrottled = measured.length === 0 ? bytesPerSecondAssumed : Math.min(...measured)
+  const isThrottled = throttle > 0 && throttle < unthrottled
+  const bytesPerSecond = isThrottled ? throttle : unthrottled
   const bytesOf = (gains: readonly Gain[]) => gains.reduce((sum, { partition }) => sum + (sizes.get(partition)?.bytes ?? 0), 0)
   const shown = steps.map(step => {
     const gaining = new Map<string, Gain[]>()

@@ -22,7 +22,7 @@ export class ProfileAdmin {
     this.#timeoutMs = timeoutMs
   }
 
-  /** @param seconds and thread: as a user wrote them; undefined for the default */
+  /** `thread` and `seconds` are raw user input; undefined selects the default. */
   async begin(host: string, thread: string | undefined, seconds: string | undefined): Promise<ProfileShown> {
     return this.#state(host, {
       kind: 'begin-profile',
@@ -31,13 +31,13 @@ export class ProfileAdmin {
     })
   }
 
-  /** @param rows most functions in the table, as a user wrote it */
+  /** @param rows limit on the functions in the table, as raw user input */
   async state(host: string, rows: string | undefined): Promise<ProfileShown> {
     const rowsMax = wholeParameter('top', rows, profileDefaults.rows, 1, limits.profileRowsMax)
     return this.#state(host, { kind: 'describe-profile', rowsMax })
   }
 
-  /** @param offset as a user wrote it */
+  /** @param offset raw user input */
   async piece(host: string, id: string, offset: string | undefined): Promise<ProfilePiece> {
     const from = wholeParameter('offset', offset, 0, 0, limits.profileBytesMax)
     return askHost(this.#core, host, { kind: 'read-profile', id, offset: from }, 'profile-piece', this.#timeoutMs)

@@ -3,7 +3,7 @@ import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { ProbeFault } from '../host-probe.ts'
 import { foundingText, partitionsBelowQuorum } from '../ring-quorum.ts'
 
-/** Most partitions that `missing` lists; the rest are only counted. */
+/** Limit on the partitions that `missing` lists; the rest are only counted. */
 const shownMax = 3
 
 /** Results of the host's probes. */

@@ -21,7 +21,7 @@ import { jsonTextOf } from '../json-text.ts'
 import { keyBytesOf } from '../key-text.ts'
 import { listedMembers } from '../reading.ts'
 
-/** Most bytes of keys and values in one page. JSON may take six bytes for one. */
+/** Limit on the bytes of keys and values in one page. Escaping for JSON can turn one byte into six. */
 const pageBytesMax = 128 * 1024
 
 /** Answers to admin requests over NATS, by name. */
@@ -144,7 +144,7 @@ export const requests: Readonly<Record<string, (admin: Admin, request: Members) 
  * @param name end of the subject, a name in `requests`
  * @param payload a JSON object, or empty
  * @param note is called for each request that belongs in the audit
- * @param access of the sender
+ * @param access the sender's rights
  * @returns JSON, or Prometheus text for `metrics`
  * @throws {StoreError}
  */
@@ -214,7 +214,7 @@ function keyOfRequest(request: Members): Buffer {
   return key
 }
 
-/** A key or its beginning, as text or, under NAME_base64, as bytes. */
+/** A key or a prefix, as text or, under NAME_base64, as bytes. */
 function keyPartOf(request: Members, name: 'prefix' | 'from' | 'to'): Buffer | undefined {
   const [text, encoded] = [textOf(request, name), textOf(request, `${name}_base64`)]
   if (text === undefined && encoded === undefined) return undefined

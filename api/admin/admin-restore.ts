@@ -33,7 +33,7 @@ export interface RestoreTerms {
   readonly asNew: boolean
   /** Whether the backup comes from another cluster. */
   readonly isForeign: boolean
-  /** [bucket, n] as the caller knows them. This host has to know the same. */
+  /** [bucket, n] as the caller knows them. This host must have the same n for each. */
   readonly buckets: readonly (readonly [string, number])[]
 }
 
@@ -97,7 +97,8 @@ async function restoreRecord(
   const looks = await Promise.all(
     owners.map(({ host }) => tryVnode(core, host, partition, { kind: 'compare', key, digest }, askMs))
   )
-  if (!isQuorum(owners, index => isLook(looks[index]))) return lacking(owners, looks.filter(isLook).length, looks)
+  if (!isQuorum(owners, index => isCompareReply(looks[index])))
+    return quorumFailure(owners, looks.filter(isCompareReply).length, looks)
   const before = stateOf(siblings, looks)
   const outcome = outcomeOf(siblings, looks, before)
   if ((outcome === 'deleted' || outcome === 'obsolete') && terms.asNew) {
@@ -119,6 +120,7 @@ interface Storing {
   readonly partition: number
   readonly properties: BucketProperties
   readonly owners: readonly Owner[]
+  /** Each owner's reply to `compare`. */
   readonly looks: readonly (VnodeReply | undefined)[]
   /** The record to which `same` refers in the owners' replies. */
   readonly compared: Siblings
@@ -145,10 +147,10 @@ async function store(core: StoreCore, storing: Storing): Promise<RestoredRecord>
   const isStored = (reply: VnodeReply | undefined): boolean =>
     reply?.kind === 'stored' || reply?.kind === 'same' || reply?.kind === 'record'
   if (isQuorum(owners, index => isStored(replies[index]))) return done(outcome)
-  return lacking(owners, replies.filter(isStored).length, replies)
+  return quorumFailure(owners, replies.filter(isStored).length, replies)
 }
 
-function isLook(reply: VnodeReply | undefined): boolean {
+function isCompareReply(reply: VnodeReply | undefined): boolean {
   return reply?.kind === 'same' || reply?.kind === 'record'
 }
 
@@ -173,7 +175,7 @@ function outcomeOf(siblings: Siblings, looks: readonly (VnodeReply | undefined)[
   for (const look of looks) {
     if (look?.kind !== 'record' || look.floor === undefined) continue
     const taken = admitted(look.floor, decodeSiblingsOrEmpty(look.siblings), siblings, undefined)
-    // A delete that the floor covers is not news, and nothing is lost.
+    // A delete that the floor covers is already known, so nothing is lost.
     if (taken !== siblings) return isDeleted(siblings) ? 'known' : 'obsolete'
   }
   if (before === emptySiblings) return 'new'
@@ -187,7 +189,7 @@ function done(outcome: RestoreOutcome): RestoredRecord {
   return { outcome, why: '', mayRetry: false }
 }
 
-function lacking(owners: readonly Owner[], count: number, replies: readonly (VnodeReply | undefined)[]): RestoredRecord {
+function quorumFailure(owners: readonly Owner[], count: number, replies: readonly (VnodeReply | undefined)[]): RestoredRecord {
   const silent = owners.filter((_, index) => {
     const reply = replies[index]
     return reply === undefined || reply.kind === 'failed'
@@ -234,7 +236,7 @@ export async function openRestore(
         owners.map(({ host }) => tryVnode(core, host, partition, { kind: 'open-restore', id }, askMs))
       )
       if (isQuorum(owners, index => replies[index]?.kind === 'stored')) return
-      const { why } = lacking(owners, replies.filter(reply => reply?.kind === 'stored').length, replies)
+      const { why } = quorumFailure(owners, replies.filter(reply => reply?.kind === 'stored').length, replies)
       throw errorOf(fault('unavailable', `the restore is not open in partition ${partition}: ${why}`))
     })
   )

@@ -15,8 +15,8 @@ const silent: HostReadiness = Object.freeze({
 
 export async function readinessOfHosts(core: StoreCore, view: RingView, timeoutMs: number): Promise<ReadinessOfHosts> {
   const present = hostsOfAll(view).filter(({ state }) => state === 'up' || state === 'leaving')
-  const said = await Promise.all(present.map(async ({ name }) => [name, await readinessOf(core, name, timeoutMs)] as const))
-  return new Map(said.flatMap(([name, readiness]) => (readiness === undefined ? [] : [[name, readiness] as const])))
+  const reports = await Promise.all(present.map(async ({ name }) => [name, await readinessOf(core, name, timeoutMs)] as const))
+  return new Map(reports.flatMap(([name, readiness]) => (readiness === undefined ? [] : [[name, readiness] as const])))
 }
 
 async function readinessOf(core: StoreCore, host: string, timeoutMs: number): Promise<HostReadiness | undefined> {

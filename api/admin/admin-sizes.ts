@@ -17,12 +17,12 @@ export interface PartitionSize {
   readonly isExact: boolean
 }
 
-/** Most records of a partition whose size is measured. The others are assumed to be similar. */
+/** Limit on the records measured in each partition. The others are assumed to be similar. */
 const sampleMax = 256
 const asksAtOnce = 16
 
 /**
- * Asks an owner of each partition for its number of records, by the Merkle tree, and for their size, by a sample.
+ * Asks one owner of each partition. The number of records comes from its Merkle tree, and their size from a sample.
  * @param partitions the partitions to measure
  */
 export async function sizesOf(

@@ -237,7 +237,7 @@ export class Admin {
     return busiestOfHosts(this.#core, this.#hostsNamed(host), this.#surveyMs)
   }
 
-  /** Which hosts do not reach each other. @param host all connections of this host instead */
+  /** Which hosts cannot reach each other. @param host if set, lists all connections of this host instead */
   reach(host: string | undefined): Promise<ReachOfHosts> {
     const hosts = hostsOfAll(this.#view()).filter(({ state }) => state !== 'down' && !isGone(state))
     return reachOfHosts(this.#core, hosts, host === undefined ? undefined : this.hostNamed(host), this.#surveyMs, Date.now())
@@ -298,7 +298,7 @@ export class Admin {
   }
 
   /**
-   * Makes a host leave. It gives up its place on the ring once others have its data, hands over its hints, and ends.
+   * Makes a host leave. It gives up its place on the ring once others have its data, hands over its hints, and exits.
    * `give-up` cancels this until the host has given up its place.
    */
   async leave(host: string, order: ChangeOrder): Promise<ChangeShown> {
@@ -309,8 +309,8 @@ export class Admin {
   }
 
   /**
-   * Removes a host that is down for good. Others take over its partitions, with data from the remaining replicas. It must not
-   * come back.
+   * Removes a host that is down for good. Others take over its partitions, with data from the remaining replicas. The host must
+   * not come back.
    */
   remove(host: string, order: ChangeOrder): Promise<ChangeShown> {
     return this.#change(this.#host, { kind: 'remove', name: host, order })
@@ -330,12 +330,12 @@ export class Admin {
     return { host: reply.host, stands: reply.stands, waits_for: reply.waitsFor }
   }
 
-  /** As `listOverNats`. */
+  /** One page of keys for a request over NATS: see `listOverNats`. */
   keys(query: OrderedQuery): Promise<KeysPage> {
     return listOverNats(this.#core, this.#ordered, query)
   }
 
-  /** At most ten seconds old, since counting reads every record. */
+  /** The sizes are cached for ten seconds, because counting reads every record. */
   bucketSizes(): Promise<BucketSizes> {
     const nowMs = performance.now()
     if (this.#sizes === undefined || nowMs - this.#sizes.atMs > sizesKeptMs) {

@@ -4,8 +4,9 @@ type Item = WorkShown['hosts'][number]['items'][number]
 
 /** Progress or result of a repair. */
 export interface RepairFigures {
-  /** Pieces of work that were started, and those that are complete. Work for a host that is down is not waited for. */
+  /** Pieces of work that were started. Work for a host that is down is left out. */
   readonly pieces: number
+  /** How many of `pieces` are complete. */
   readonly through: number
   /** Records that exchanges merged. */
   readonly repaired: number

@@ -5,7 +5,7 @@
  * - `known`: it adds nothing.
  * - `deleted`: it adds nothing, because the key was deleted later.
  * - `obsolete`: the key was deleted and its tombstone has been purged, according to at least one owner.
- * - `minted`: one of the last two, and the record was written as a new value.
+ * - `minted`: the key was `deleted` or `obsolete`, and the record was written as a new value.
  * - `failed`: too few owners accepted it.
  */
 export type RestoreOutcome = 'new' | 'merged' | 'known' | 'deleted' | 'obsolete' | 'minted' | 'failed'

@@ -105,7 +105,10 @@ export class BackupDirectory {
   }
 }
 
-/** The ids sort by time. The last four digits are the fraction of the second, with a random rest. @param wallMs when the cut began */
+/**
+ * Ids sort by time. The last four hex digits are the fraction of the second, random below a millisecond.
+ * @param wallMs when the cut began
+ */
 export function cutIdOf(wallMs: number): string {
   const time = new Date(wallMs).toISOString().replaceAll(/[-:]|\.\d+/g, '')
   const fraction = ((Math.floor(wallMs) % 1_000) + Math.random()) / 1_000

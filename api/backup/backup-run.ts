@@ -15,7 +15,7 @@ export interface BackupOptions {
   readonly isResumed: boolean
   readonly isPartial: boolean
   readonly bucket: string | undefined
-  /** Most partitions in progress at once. */
+  /** Limit on partitions in progress at once. */
   readonly inFlightMax: number
   readonly bytesPerSecond: number
   readonly patienceMs: number
@@ -32,7 +32,7 @@ export interface BackupFigures {
   readBytes: number
 }
 
-/** A page that takes longer, in milliseconds, delays other requests to the cluster. */
+/** If a page takes longer than this, the backup slows down, because it is delaying other requests to the cluster. */
 const slowMs = 400
 const slowestShare = 64
 

@@ -19,7 +19,7 @@ export interface PartCut {
   readonly trees: readonly CutTree[]
   /** Oldest first; a later segment overrides earlier ones. */
   readonly segments: readonly WrittenSegment[]
-  /** Whether all owners agreed on the roots. If false, there were writes meanwhile, or owners that differed. */
+  /** Whether all owners agreed on the roots. If false, there were writes meanwhile, or the owners differed. */
   readonly isProven: boolean
   /** Whether the partition is unchanged since the parent cut. */
   readonly isUnchanged: boolean

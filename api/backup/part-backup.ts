@@ -26,7 +26,7 @@ export interface PartTerms {
   /** Undefined: read and write everything. */
   readonly parent: Manifest | undefined
   readonly bucket: string | undefined
-  /** Whether hosts may stay unread even if a quorum of the writes does not make up for them. */
+  /** Whether hosts may stay unread even if they could hold the only copy of a write. */
   readonly isPartial: boolean
   readonly pace: Pace
   /** Milliseconds after which an unreadable partition is given up. */
@@ -36,10 +36,10 @@ export interface PartTerms {
   readonly counted: (records: number, bytes: number) => void
 }
 
-/** With more segments for one partition, everything is written again, because a restore opens all of them at once. */
+/** A partition with this many segments is rewritten in full, because a restore opens all its segments at once. */
 const segmentsMax = 16
 /** How often differing owners are compared again before all of them are read. */
-const looksMax = 2
+const rechecksMax = 2
 
 /**
  * Reads one partition into segments. It reads a single owner if all roots are equal and no hints are waiting; otherwise it reads
@@ -48,7 +48,7 @@ const looksMax = 2
  */
 export async function backUpPart(terms: PartTerms, partition: number): Promise<PartCut> {
   const endMs = terms.clock.now() + terms.patienceMs
-  let looks = 0
+  let rechecks = 0
   for (let attempt = 1; ; attempt++) {
     let why: string
     const isLast = terms.clock.now() >= endMs
@@ -57,7 +57,7 @@ export async function backUpPart(terms: PartTerms, partition: number): Promise<P
       const unread = [...new Set([...opened.unread, ...terms.begun.silent])]
       // Writes in flight make owners differ for a moment.
       const isBusy = opened.trees === null && unread.length === 0 && !hasHints(terms.begun, partition)
-      if (isBusy && looks++ < looksMax) {
+      if (isBusy && rechecks++ < rechecksMax) {
         await pauseBetween(terms.clock, 1)
         continue
       }
@@ -100,7 +100,7 @@ async function readPart(
   const readable = opened.owners.filter(owner => !opened.unread.includes(owner))
   const trees = hints.length === 0 ? opened.trees : null
   const held = parent?.parts[partition]
-  // Segments that someone has deleted are read from the cluster again.
+  // If segments of the parent cut were deleted, the partition is read from the cluster again.
   const before = held !== undefined && (await terms.directory.has(held.segments)) ? held : undefined
   if (trees !== null && before !== undefined && parent !== undefined && bucket === undefined) {
     const isSameClasses = classesHash(classesOfCut(parent)) === classesHash(terms.classes)
@@ -155,7 +155,7 @@ function checkPage({ isPartial }: PartTerms, oversized: readonly Key[]): void {
   throw new WorkFailure(`the records of ${names} are too large to transfer: merge their siblings, or use --partial`)
 }
 
-/** The parent's records, and which keys may have changed. @param opened undefined if that is unknown */
+/** The parent's records, and which keys may have changed. @param opened undefined if any key may have changed */
 async function baseOf(
   terms: PartTerms,
   before: PartCut,

@@ -73,7 +73,10 @@ export class PartWriter {
     await this.#writer.abandon()
   }
 
-  /** Handles records of the parent that did not arrive: those that were read are gone. @param key undefined: to the end */
+  /**
+   * Handles the parent's records before `key` that the cluster did not send. Those that it was asked for no longer exist.
+   * @param key undefined: to the end
+   */
   async #passBefore(key: Key | undefined): Promise<void> {
     if (!this.#isStarted) {
       this.#isStarted = true

@@ -112,7 +112,7 @@ export class RestoreRun {
     for (let from = 0; from < partitions; from += count) await this.#retried(() => ask(from, Math.min(count, partitions - from)))
   }
 
-  /** @returns the n of the buckets that were set; every host has to know it before it accepts their records */
+  /** @returns [bucket, n] for the buckets whose n was set; a host must know these before it accepts their records */
   async #setBuckets(cut: Manifest, begun: CutBegun): Promise<readonly (readonly [string, number])[]> {
     const known: [string, number][] = []
     for (const [bucket, properties] of Object.entries(cut.buckets)) {

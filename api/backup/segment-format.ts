@@ -8,17 +8,17 @@ import { WorkFailure } from '../work-failure.ts'
  * A segment: records of one partition, ascending by key. All numbers are little-endian.
  *
  *     header   6  "CARSEG"
- *              1  version of this format, is 1
+ *              1  version of this format: 1
  *              1  0: all records of the partition; 1: what has changed since the segments before it
  *              4  partition
  *              4  partitions of the ring
  *              4  XXH32 of the 16 bytes before
  *     entry    4  bytes of the body
  *              4  XXH32 of the body, seeded with the partition
- *              …  body: 1 kind (0 record, 1 gone), 2 length of the key, key (bucket NUL key), record as `siblings-codec` lays it
+ *              …  body: 1 kind (0 record, 1 gone), 2 length of the key, key (bucket NUL key), record (see `siblings-codec`)
  *     end      4  0xffffffff
  *              4  number of entries
- *              4  XXH32 of the 4 bytes before
+ *              4  XXH32 of the 8 bytes before
  *
  * A file is named by the SHA-256 of all its bytes.
  */

@@ -18,7 +18,7 @@ export interface SegmentReading {
   /** Partition to which the segment has to belong. */
   readonly partition: number
   readonly partitions: number
-  /** Called for unreadable entries if the following ones are readable. Without it, the first one is thrown. */
+  /** Called for each damaged entry that can be skipped. If not set, the first such entry throws. */
   readonly onDamage?: (damage: DamagedSegment) => void
   /** Receives all bytes. */
   readonly hash?: Hash
@@ -79,10 +79,10 @@ class ChunkedFile {
     this.#hash = hash
   }
 
-  /** Returns bytes that are not used again. @throws {DamagedSegment} the file is too short */
+  /** The next `count` bytes. Their buffer is never reused. @throws {DamagedSegment} the file is too short */
   async take(count: number, what: string): Promise<Buffer> {
     while (this.#chunk.length - this.#at < count) {
-      if (!(await this.#more(count))) throw new DamagedSegment(`it ends within ${what}: it was cut short`)
+      if (!(await this.#readChunk(count))) throw new DamagedSegment(`it ends within ${what}: it was cut short`)
     }
     const bytes = this.#chunk.subarray(this.#at, this.#at + count)
     this.#at += count
@@ -91,14 +91,14 @@ class ChunkedFile {
 
   /** @throws {DamagedSegment} there is more data */
   async checkOver(): Promise<void> {
-    if (this.#at < this.#chunk.length || (await this.#more(1))) throw new DamagedSegment('there is data after its end')
+    if (this.#at < this.#chunk.length || (await this.#readChunk(1))) throw new DamagedSegment('there is data after its end')
   }
 
   async close(): Promise<void> {
     await this.#file?.close()
   }
 
-  async #more(wanted: number): Promise<boolean> {
+  async #readChunk(wanted: number): Promise<boolean> {
     this.#file ??= await open(this.#path)
     const buffer = Buffer.allocUnsafe(Math.max(chunkBytes, wanted))
     const { bytesRead } = await this.#file.read(buffer, 0, buffer.length, null)

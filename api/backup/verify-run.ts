@@ -8,7 +8,7 @@ import { classesOfCut } from './record-trees.ts'
 
 export interface VerifyFigures {
   partitions: number
-  /** Completed part of `partitions`. */
+  /** How many of `partitions` have been checked. */
   done: number
   segments: number
   records: number
@@ -77,11 +77,11 @@ export class VerifyRun {
     const classes = cuts.map(classesOfCut)
     const partitions = Math.max(0, ...cuts.map(({ parts }) => parts.length))
     for (let partition = 0; partition < partitions; partition++) {
-      const of = cuts.flatMap((cut, index): CutOfPart[] => {
+      const cutsOfPart = cuts.flatMap((cut, index): CutOfPart[] => {
         const part = cut.parts[partition]
         return part === undefined ? [] : [{ id: cut.id, partitions: cut.partitions, classes: classes[index]!, part }]
       })
-      yield { path: this.#directory.path, cuts: of }
+      yield { path: this.#directory.path, cuts: cutsOfPart }
     }
   }
 
@@ -100,6 +100,6 @@ export class VerifyRun {
 }
 
 function threadsFor(cuts: readonly Manifest[]): number {
-  const bytes = cuts.reduce((sum, { parts }) => sum + parts.reduce((of, part) => of + part.bytes, 0), 0)
+  const bytes = cuts.reduce((sum, { parts }) => sum + parts.reduce((total, part) => total + part.bytes, 0), 0)
   return Math.min(threadsMax, availableParallelism(), Math.max(1, Math.ceil(bytes / bytesOfThread)))
 }

@@ -106,7 +106,7 @@ export class Attempts {
     this.#reads.peeked(request, answer)
   }
 
-  /** The same for many gets. @param list number of the list of questions */
+  /** An owner answered several gets in one message. @param list correlation id of the list of peeks */
   peekedList(list: number, { answers }: PeekedList): void {
     this.#reads.listAnswered(list)
     for (const { number, peeked } of answers) {
@@ -115,7 +115,7 @@ export class Attempts {
     }
   }
 
-  /** The number belongs to no request. It may be a list of questions that its owner did not accept. */
+  /** Handles a correlation id that matches no request. It may belong to a list of peeks that an owner did not accept. */
   listLost(number: number): void {
     this.#reads.listLost(number)
   }
@@ -145,9 +145,9 @@ export class Attempts {
     const retryAfterMs = toldBy(why)
     const hasToWait = retryAfterMs > 0 && (overloaded || why.code === 'rate_limited')
     if (request.to === undefined && request.setbacks < refusalsMax && hasToWait) {
-      this.#later(request, why, retryAfterMs)
+      this.#retryAfter(request, why, retryAfterMs)
     } else if (request.to === undefined && request.setbacks < mayFail && (overloaded || unavailable || isOfThatHost)) {
-      this.#again(request, overloaded ? 'overloaded' : 'unavailable', why.detail)
+      this.#retry(request, overloaded ? 'overloaded' : 'unavailable', why.detail)
     } else {
       this.fail(request, errorOf(ownDoubt(request, why)))
     }
@@ -162,10 +162,10 @@ export class Attempts {
       const why = `it arrived after its timeout of ${request.timeoutMs} ms${whereOf(request)}`
       this.fail(request, withoutEffect(request, 'timeout', why))
     } else if (reason === 'overloaded') {
-      this.#again(request, 'overloaded', `too many requests are waiting there${whereOf(request)}`)
+      this.#retry(request, 'overloaded', `too many requests are waiting there${whereOf(request)}`)
     } else {
       request.coordinator?.penalise(this.#clock.now())
-      this.#again(request, 'unavailable', `there is no such actor${whereOf(request)} (${reason})`)
+      this.#retry(request, 'unavailable', `there is no such actor${whereOf(request)} (${reason})`)
     }
   }
 
@@ -192,7 +192,7 @@ export class Attempts {
     for (const request of doubtful) this.#wait(request, Math.min(request.deadlineMs, nowMs + goneMs))
     for (const request of lost) {
       request.isResent = request.isWrite
-      this.#again(request, 'unavailable', why)
+      this.#retry(request, 'unavailable', why)
     }
   }
 
@@ -220,7 +220,7 @@ export class Attempts {
     const coordinator = this.routes?.pick(request.partition, nowMs, isForFirst, failed, this.flush.number)
     if (coordinator === undefined) {
       this.#options.stale.doubted(nowMs)
-      this.#again(request, 'unavailable', 'no host of the ring can be reached')
+      this.#retry(request, 'unavailable', 'no host of the ring can be reached')
       return
     }
     request.coordinator = coordinator
@@ -249,13 +249,13 @@ export class Attempts {
   }
 
   #unsent(request: Request): void {
-    if (!this.#bus.connected) return this.#again(request, 'unavailable', 'there is no connection to the cluster')
+    if (!this.#bus.connected) return this.#retry(request, 'unavailable', 'there is no connection to the cluster')
     this.figures.refused += 1
     this.fail(request, notTaken(request))
   }
 
   /** The refusal said when to retry: wait that long, and longer each time. Fail at once if that would be after the deadline. */
-  #later(request: Request, why: Fault, retryAfterMs: number): void {
+  #retryAfter(request: Request, why: Fault, retryAfterMs: number): void {
     const nowMs = this.#clock.now()
     const delayMs = retryAfterMs * 2 ** request.setbacks * (1 + this.#options.random())
     if (nowMs + delayMs >= request.deadlineMs) {
@@ -270,14 +270,14 @@ export class Attempts {
     this.#wait(request, nowMs + delayMs)
   }
 
-  /** Counts another attempt. A write also gets a new number. */
+  /** Counts another attempt. A write also gets a new correlation id. */
   #countRetry(request: Request): void {
     this.figures.retries += 1
     if (request.isWrite) this.#renumber(request)
   }
 
   /** An attempt had no effect: retry a little later, within the deadline and the limit of attempts. */
-  #again(request: Request, code: 'overloaded' | 'unavailable', why: string): void {
+  #retry(request: Request, code: 'overloaded' | 'unavailable', why: string): void {
     request.setbacks += 1
     const failed = request.coordinator
     request.coordinator = undefined
@@ -315,14 +315,14 @@ export class Attempts {
     } else if (request.isCounting && !request.isRecalled && coordinator !== undefined) {
       this.#recall(request, coordinator, nowMs)
     } else if (request.isWrite && !request.isCounting && !request.hasLooked && coordinator !== undefined) {
-      this.#look(request, coordinator, nowMs)
+      this.#checkHost(request, coordinator, nowMs)
     } else {
       if (request.slowness === 0 || !request.isWrite) {
         coordinator?.penalise(nowMs)
         this.#options.stale.doubted(nowMs)
       }
       request.slowness += 1
-      if (request.isWrite) return this.#goOnWaiting(request, nowMs)
+      if (request.isWrite) return this.#waitOrGiveUp(request, nowMs)
       // The first of the two answers wins.
       this.figures.hedges += 1
       this.#attempt(request, nowMs, coordinator)
@@ -330,7 +330,7 @@ export class Attempts {
   }
 
   /** A write is not sent to another coordinator, since the first may have stored it. Once that host is gone, give up. */
-  #goOnWaiting(request: Request, nowMs: number): void {
+  #waitOrGiveUp(request: Request, nowMs: number): void {
     const { coordinator, sentMs, deadlineMs } = request
     if (coordinator?.hasLost(sentMs, nowMs) !== true && !isLost(this.#cutMs, sentMs, nowMs)) {
       const goneAtMs = Math.max(coordinator?.goneMs ?? this.#cutMs, this.#cutMs)
@@ -346,36 +346,36 @@ export class Attempts {
     request.isRecalled = true
     this.figures.recalls += 1
     this.#counting?.late()
-    this.#askOf(request, coordinator, nowMs)
+    this.#askOutcome(request, coordinator, nowMs)
   }
 
   /**
    * Checks whether the host of a slow write is still up. The broker reports a missing host only in reply to a message sent to it,
    * and none is sent while all writes wait for that host. A coordinator that is merely slow does not reply to this question.
    */
-  #look(request: Request, coordinator: Coordinator, nowMs: number): void {
+  #checkHost(request: Request, coordinator: Coordinator, nowMs: number): void {
     request.hasLooked = true
     // Another write has asked since then, or the broker has already reported it.
-    if (Math.max(coordinator.lookedMs, coordinator.goneMs) >= request.sentMs) return this.#waitOn(request, nowMs)
+    if (Math.max(coordinator.lookedMs, coordinator.goneMs) >= request.sentMs) return this.#waitUntilSlow(request, nowMs)
     coordinator.lookedMs = nowMs
-    this.#askOf(request, coordinator, nowMs)
+    this.#askOutcome(request, coordinator, nowMs)
   }
 
   /** Asks the coordinator for the outcome of a write. */
-  #askOf(request: Request, coordinator: Coordinator, nowMs: number): void {
+  #askOutcome(request: Request, coordinator: Coordinator, nowMs: number): void {
     const { to } = coordinator
     const { message, deadlineMs } = request
     const replyTo = { ...(message as PutRequest).replyTo, correlation: this.#options.nextCorrelation() }
     const recall = { kind: 'recall', put: request.correlation, replyTo }
-    // Keep new requests from following to a host that may be down.
+    // Keep new requests away from a host that may be down.
     coordinator.leaves(this.flush.number, Number.POSITIVE_INFINITY)
     this.flush.soon()
     this.#bus.send({ to, lane: 'data', budgetMs: deadlineMs - nowMs, traceparent: undefined, message: recall })
-    this.#waitOn(request, nowMs)
+    this.#waitUntilSlow(request, nowMs)
   }
 
-  /** Waits until its coordinator counts as slow. */
-  #waitOn(request: Request, nowMs: number): void {
+  /** Waits until the request's coordinator counts as slow. */
+  #waitUntilSlow(request: Request, nowMs: number): void {
     const { deadlineMs, timeoutMs, sentMs } = request
     this.#wait(request, Math.min(deadlineMs, Math.max(nowMs + 1, sentMs + this.#hedgeDelay.msFor(timeoutMs, 0))))
   }

@@ -168,7 +168,7 @@ export class Bucket<T = unknown> {
   }
 
   /**
-   * Changes a counter, set, map, register or flag, without a read before or a conflict with other writers.
+   * Changes a counter, set, map, register or flag, without reading it first and without conflicts with other writers.
    * @returns the new value
    * @throws {StoreError} `outcome` is `indeterminate` if the change may have been made: apply it again with the same `id`
    */
@@ -203,8 +203,8 @@ export class Bucket<T = unknown> {
   }
 
   /**
-   * Shows what a merge function would make of the concurrent values in this bucket, and writes nothing. Each function is called several
-   * times, so that one whose results differ is found. Needs admin rights.
+   * Shows what a merge function would make of the concurrent values in this bucket, and writes nothing. The function is called
+   * several times for each key, to detect results that vary. Needs admin rights.
    * @param merge a function, or the URL of a module whose default export is one
    * @returns the keys with concurrent values
    * @throws {StoreError}
@@ -251,8 +251,8 @@ export class Bucket<T = unknown> {
   }
 
   /**
-   * Changes with their values, from now or from a position, until the loop is left. Whatever host fails, no acknowledged write is
-   * missed; see docs/changes.md.
+   * Changes with their values, from now or from a position, until the loop is left. Whichever host fails, no acknowledged write
+   * is missed; see docs/changes.md.
    */
   changes(options: ChangesOptions = {}): ChangeFeed<T> {
     return new ChangeFeed(this.#ports.feeds, this.name, options, this.#codec)
@@ -269,7 +269,7 @@ export class Bucket<T = unknown> {
     return found
   }
 
-  /** @throws {BadRequest} the read behind this write had to round a number, which would be stored changed */
+  /** @throws {BadRequest} the read that this write is based on rounded a number, so the write would change that number */
   #encoded(key: Key, value: T, { context, ifMatch }: PutOptions = {}): EncodedValue {
     const encoded = this.#codec.encode(value)
     const { doubtful } = this.#ports
@@ -285,7 +285,7 @@ export class Bucket<T = unknown> {
     return this.#ports.core.get(name, quorum, timeoutOf(options?.timeoutMs, this.#ports.timeoutMs), traceparentOf(options))
   }
 
-  /** Concurrent values as they are. A coordinator merges the replicas, so that the ETag is that of all of them. */
+  /** Reads concurrent values without resolving them. A coordinator merges the replicas, so that the ETag covers all of them. */
   async #siblings(key: StoreKey, options?: ReadOptions): Promise<Found<T> | undefined> {
     const name = keyIn(this.name, key)
     const got = await this.#ask(name, { ...options, receipt: true })

@@ -18,7 +18,7 @@ export interface TlsOptions {
 /** How to reach a cluster, and defaults for its requests. */
 export interface ConnectOptions {
   /**
-   * One or more addresses `nats://host:port`, as a list or separated by commas. `tls://` requires TLS. One that can be reached is
+   * One or more addresses `nats://host:port`, as a list or separated by commas. `tls://` requires TLS. One reachable address is
    * enough.
    */
   readonly servers: string | readonly string[]
@@ -27,24 +27,24 @@ export interface ConnectOptions {
   /** User name, instead of `token`. */
   readonly user?: string | undefined
   readonly password?: string | undefined
-  /** With it, or with a `tls://` address, nothing is sent until the server has presented a certificate for its own name. */
+  /** If set, or if an address is `tls://`, nothing is sent until the server has presented a certificate for its own name. */
   readonly tls?: TlsOptions | undefined
   /** Name of the cluster; default `carillon`. */
   readonly cluster?: string | undefined
   /**
-   * Name of the application, 1 to 64 printable ASCII characters. Operators see which application causes how much load. Default: its
-   * address.
+   * Name of the application, 1 to 64 printable ASCII characters. Operators use it to see each application's load.
+   * Default: the client's address.
    */
   readonly name?: string | undefined
   /** Timeout of each request; default 2,000, at most 60,000. */
   readonly timeoutMs?: number | undefined
   /** Timeout for connecting and learning the ring; default 10,000. */
   readonly connectTimeoutMs?: number | undefined
-  /** Most requests in flight; further ones are refused with `Overloaded`. Default 16,384. */
+  /** Limit on requests in flight; further ones are refused with `Overloaded`. Default 16,384. */
   readonly requestsMax?: number | undefined
-  /** Most bytes of key and value together; set it if the cluster has another limit. Default 10,240. */
+  /** Limit on the bytes of key and value together; set it if the cluster has a different limit. Default 10,240. */
   readonly pairBytesMax?: number | undefined
-  /** Most operations of one `batch` in flight at once; default 1,024. */
+  /** Limit on the operations of one `batch` in flight at once; default 1,024. */
   readonly inFlightMax?: number | undefined
   /**
    * Where gets go. `owners` (default): directly to the owners of the key. A coordinator is asked only if they differ or are slow,
@@ -58,7 +58,7 @@ export interface ConnectOptions {
    */
   readonly acksFrom?: Asked | undefined
   /**
-   * Whether each request is a span of the program's OpenTelemetry SDK, below its active span. Those of the hosts then belong to
+   * Whether each request is a span of the program's OpenTelemetry SDK, below its active span. The hosts' spans then belong to
    * the same trace. Default false.
    */
   readonly traces?: boolean | undefined
@@ -86,7 +86,7 @@ export interface ClientSettings {
   readonly traces: boolean
 }
 
-/** User name whose password is the cluster's token. Users of the cluster have names of their own. */
+/** User name that is sent with the cluster's token as its password. The cluster's users log in under their own names. */
 export const tokenUser = 'app'
 
 export const clientDefaults = Object.freeze({

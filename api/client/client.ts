@@ -28,8 +28,8 @@ export async function connect(options: ConnectOptions): Promise<Store> {
 }
 
 /**
- * Settings with credentials, if the client has only a certificate.
- * @throws {StoreError} no host accepts it
+ * If the client has only a certificate, logs in with it and adds the credentials to the settings.
+ * @throws {StoreError} no host accepts the certificate
  */
 export async function loggedIn(settings: ClientSettings): Promise<ClientSettings> {
   if (settings.tls?.cert === undefined || settings.user !== undefined) return settings
@@ -75,8 +75,8 @@ function lateError({ servers, cluster, connectTimeoutMs }: ClientSettings, last:
   return errorOf(fault('timeout', detail))
 }
 
-/** Whether the server will end soon, because its host is leaving. */
-function isGoing({ hosts }: RingView, server: string): boolean {
+/** Whether the server will shut down soon, because its host is leaving. */
+function isLeaving({ hosts }: RingView, server: string): boolean {
   const standing = hosts.find(({ name }) => name === server)?.standing
   return standing === 'leaving' || standing === 'drained'
 }
@@ -89,8 +89,8 @@ interface Opening {
   isOver: boolean
 }
 
-/** Connects again while the servers are silent, since one may have stopped for a moment only. */
-async function answered<Connection>(opening: Opening, connect: () => Promise<Connection>): Promise<Connection> {
+/** Retries `connect` as long as it times out, since a server may only have paused for a moment. */
+async function retryOnSilence<Connection>(opening: Opening, connect: () => Promise<Connection>): Promise<Connection> {
   while (true) {
     try {
       const connection = await connect()
@@ -104,22 +104,22 @@ async function answered<Connection>(opening: Opening, connect: () => Promise<Con
 }
 
 async function open(settings: ClientSettings, opening: Opening, place: StorePlace): Promise<Store> {
-  const atApplication = { ...settings, ...place.application }
+  const peerSettings = { ...settings, ...place.application }
   const { opened } = opening
   const spans = settings.traces ? await import('./client-spans.ts') : undefined
   const { servers, user, password, tls, cluster, name } = settings
   let view: RingView | undefined
   const others = (): readonly string[] => (view?.hosts ?? []).flatMap(({ name }) => nearServerOf(view, name, settings)?.url ?? [])
-  const connection = await answered(opening, () =>
+  const connection = await retryOnSilence(opening, () =>
     ClusterConnection.connect({ servers, cluster, name, user, password, tls, others })
   )
   opened.push(connection)
   const direct: DirectOptions = {
     linksMax: limits.directLinksMax,
-    reach: address => reachable(address, atApplication),
-    serverOf: host => nearServerOf(view, host, atApplication)
+    reach: address => reachable(address, peerSettings),
+    serverOf: host => nearServerOf(view, host, peerSettings)
   }
-  const bus = await answered(opening, () => openBus(settings, others, direct, () => core.disconnected()))
+  const bus = await retryOnSilence(opening, () => openBus(settings, others, direct, () => core.disconnected()))
   opened.push(bus)
   const core: StoreCore = new StoreCore({
     bus,
@@ -143,7 +143,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     latest => {
       view = latest
       core.setView(view)
-      void bus.moveHome(server => isGoing(latest, server))
+      void bus.moveHome(server => isLeaving(latest, server))
     }
   )
   opened.push(source)

@@ -162,7 +162,7 @@ export function connectError(error: unknown, servers: readonly string[]): StoreE
   return unreached
 }
 
-/** Whether a server was asked for a connection, but said nothing in time. */
+/** Whether an attempt to connect timed out without an answer from the server. */
 export function isSilence(error: unknown): boolean {
   return error instanceof StoreError && error.cause instanceof errors.TimeoutError
 }
