@@ -210,12 +210,25 @@ export class Endpoint {
 }
 
 function secured(socket: Socket, { ca, cert, key }: TlsMaterial, asksCertificates: boolean): TLSSocket {
-  return new TLSSocket(socket, {
+  const secure = new TLSSocket(socket, {
     isServer: true,
     secureContext: createSecureContext({ ca, cert, key, minVersion: 'TLSv1.2' }),
     requestCert: asksCertificates,
     rejectUnauthorized: asksCertificates
   })
+  // Outside a `tls.Server`, Node accepts any certificate, whatever `rejectUnauthorized` says. This event precedes all data.
+  if (asksCertificates)
+    secure.once('secure', () => {
+      const refusal = certificateError(secure)
+      if (refusal !== null) secure.destroy(new Error(`the client certificate of a direct link was refused: ${refusal.message}`))
+    })
+  return secure
+}
+
+/** OpenSSL's verdict on the certificate of the other end; null if it is valid. Node has no public way to read it here. */
+function certificateError(socket: TLSSocket): Error | null {
+  const { ssl } = socket as { readonly ssl?: { verifyError?(): Error | null } }
+  return ssl?.verifyError === undefined ? new Error('this version of Node cannot verify it') : ssl.verifyError()
 }
 
 function isSame(wanted: string, shown: string | undefined): boolean {
