@@ -282,6 +282,7 @@ export class EndpointConnection implements LinkCommands {
   #end(error?: Error): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
+    this.#parser.stop()
     // Output queued for a dead peer would keep the socket open.
     setTimeout(() => this.#plain.destroy(), EndpointConnection.tickMs).unref()
     this.pong()

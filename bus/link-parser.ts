@@ -47,6 +47,7 @@ export class LinkParser {
   #line: Buffer | undefined
   /** A message that is not complete yet. */
   #body: Body | undefined
+  #isStopped = false
 
   constructor(commands: LinkCommands) {
     this.#commands = commands
@@ -55,7 +56,7 @@ export class LinkParser {
   /** @throws {LinkProtocolError} if the connection must be closed; commands before the fault have been carried out */
   take(chunk: Buffer): void {
     let at = this.#body === undefined ? 0 : this.#fill(this.#body, chunk)
-    while (at < chunk.length) {
+    while (at < chunk.length && !this.#isStopped) {
       const end = chunk.indexOf(lineFeed, at)
       const before = this.#line
       const known = before === undefined ? 0 : before.length
@@ -71,6 +72,11 @@ export class LinkParser {
       const line = before === undefined ? chunk.subarray(at, end) : Buffer.concat([before, chunk.subarray(at, end)])
       at = this.#command(line, chunk, end + 1)
     }
+  }
+
+  /** Ignores the rest of the current chunk. Call it when the connection ends. */
+  stop(): void {
+    this.#isStopped = true
   }
 
   /** @returns where the next line starts */

@@ -66,3 +66,19 @@ t.test(
     t.equal((await other.request('carillon.kv.get.b.none')).headers.get('nats-service-error-code')?.[0], '404')
   }
 )
+
+t.test(
+  'data thread’s port: wrong credentials, then right ones in the same packet → nothing after the refusal counts',
+  async t => {
+    const endpoint = await Endpoint.open({ name: 'a', bindHost: '127.0.0.1', port: 0, onError: () => {} })
+    t.teardown(() => endpoint.close())
+    let frames = 0
+    const credentials = { user: 'u', password: 'right' }
+    endpoint.admit({ credentials, subject: 'x', isInbox: () => true, isOpen: () => true, take: () => void frames++ })
+    const guesser = await client(endpoint.port)
+    const login = (pass: string): string => `CONNECT ${JSON.stringify({ user: 'u', pass })}\r\n`
+    guesser.socket.write(`${login('wrong')}${login('right')}SUB _INBOX.a 1\r\nPUB x 1\r\n1\r\n`)
+    t.match(await guesser.end, /Authorization Violation/)
+    t.same({ frames, inboxes: endpoint.inboxes }, { frames: 0, inboxes: 0 })
+  }
+)
