@@ -1,5 +1,5 @@
-/** Flags whose values are hidden from other users. */
-const secretFlags = ['--token', '--cluster-secret']
+/** Flags whose values are hidden from other users. The schema loads too slowly to be read here, so a test compares the two. */
+const secretFlags = ['--token', '--cluster-secret', '--storage-keys', '--bus-password', '--traces-headers']
 const mask = '********'
 
 /**

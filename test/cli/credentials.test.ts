@@ -5,6 +5,7 @@ import t from 'tap'
 import { tlsOf, tokenOf } from '../../cli/credentials.ts'
 import { clientSettings } from '../../api/client/client-options.ts'
 import { concealedTitle } from '../../cli/process-title.ts'
+import { settings } from '../../deploy/configuration/configuration-schema.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const empty = { servers: '', token: '', cluster: '' }
@@ -95,4 +96,5 @@ t.test('process title: a command line with secrets → the title hides them', as
   t.equal(concealedTitle(['get', 'k', '--token', 'abc']), 'carillon get k --token ********')
   t.equal(concealedTitle(['host', '--cluster-secret=abc', '--name', 'a']), 'carillon host --cluster-secret=******** --name a')
   t.equal(concealedTitle(['host', '--token-file', 'f']), undefined)
+  for (const { flag, isSecret } of settings) if (isSecret) t.equal(concealedTitle([flag, 'abc']), `carillon ${flag} ********`)
 })
