@@ -10,7 +10,7 @@ import {
   statSync,
   unlinkSync,
   utimes,
-  writeSync
+  writeFileSync
 } from 'node:fs'
 import { join } from 'node:path'
 
@@ -77,7 +77,7 @@ export class DirectoryLock {
 
 function writeWhole(path: string, content: string): void {
   const fd = openSync(path, 'w')
-  writeSync(fd, content)
+  writeFileSync(fd, content)
   fsyncSync(fd)
   closeSync(fd)
 }

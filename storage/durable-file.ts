@@ -1,4 +1,4 @@
-import { closeSync, fsyncSync, openSync, renameSync, writeSync } from 'node:fs'
+import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 
 /**
@@ -10,7 +10,8 @@ export function replaceFile(path: string, content: string, mode = 0o666): void {
   const temporary = `${path}.new`
   const fd = openSync(temporary, 'w', mode)
   try {
-    writeSync(fd, content)
+    // Unlike `writeSync`, this does not return after a part, as on a disk that fills up.
+    writeFileSync(fd, content)
     fsyncSync(fd)
   } finally {
     closeSync(fd)
