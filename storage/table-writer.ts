@@ -157,10 +157,14 @@ export class TableWriter {
 
   /** LMDB reports a full disk as 'Input/output error', so the free space is checked. */
   async #explained(error: unknown): Promise<unknown> {
-    const { bavail, bsize } = await statfs(this.#directory)
-    if (bavail * bsize > fullBelowBytes) return error
+    // If this threw, the retries would end, and later segments would be applied before this one.
+    const freeBytes = await statfs(this.#directory).then(
+      ({ bavail, bsize }) => bavail * bsize,
+      () => Number.POSITIVE_INFINITY
+    )
+    if (freeBytes > fullBelowBytes) return error
     const text = error instanceof Error ? error.message : String(error)
-    return Object.assign(new Error(`${bavail * bsize} bytes are free; ${text}`, { cause: error }), { code: 'ENOSPC' })
+    return Object.assign(new Error(`${freeBytes} bytes are free; ${text}`, { cause: error }), { code: 'ENOSPC' })
   }
 
   /** @returns the file that may be reused, if requested */
