@@ -71,7 +71,7 @@ export async function isKnownToAll(core: StoreCore, { name, threads }: HostView,
 }
 
 /** The properties as users see them. */
-export function withoutHome(properties: BucketProperties): BucketProperties {
+export function withoutHome<P extends Partial<BucketProperties>>(properties: P): Omit<P, 'home'> {
   const { home: _, ...shown } = properties
   return shown
 }

@@ -3,6 +3,7 @@ import { limits } from '../../model/limits.ts'
 import { Pace } from '../../model/pace.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { CutBegun } from '../admin/admin-backup.ts'
+import { withoutHome } from '../admin/consistent-bucket.ts'
 import type { RestoredRecord, RestoreOutcome } from '../admin/restore-outcome.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { type CutRequests, isPassing, pause, pauseBetween } from './cut-requests.ts'
@@ -123,7 +124,8 @@ export class RestoreRun {
       }
       this.figures.bucketsSet++
       if (this.#options.isDry) continue
-      await this.#retried(() => this.#requests.bucketSet(bucket, properties))
+      // The cluster chooses the home of a consistent bucket by itself.
+      await this.#retried(() => this.#requests.bucketSet(bucket, withoutHome(properties)))
       if (properties.n !== undefined) known.push([bucket, properties.n])
     }
     return known

@@ -141,6 +141,20 @@ t.test('consistent bucket: a backup is restored → what owners have voted for s
   t.equal(codeOf(client.put('h2', old, 'x', undefined, {}, { mode: 'create' })), 'key_exists')
 })
 
+t.test('consistent bucket: a backup is restored into a cluster without that bucket → it is created, with its values', async t => {
+  const source = servingCluster({ seed: 8, hosts: 3, partitions: 8 })
+  const key = keyOfText('locks', 'k')
+  makeConsistent(source.cluster, 'locks', { home: 'dc1' })
+  t.equal(codeOf(source.client.put('h1', key, 'held')), 'written')
+  const directory = backupDirectory(t)
+  const cut = await new BackupOperator(source.cluster).backUp(directory)
+
+  const { cluster, client } = servingCluster({ seed: 9, hosts: 3, partitions: 8, uidFirst: 5_000 })
+  t.match(await new BackupOperator(cluster).restore(directory, cut), { bucketsSet: 1, minted: 1, failed: 0 })
+  t.same(client.values('h2', key), ['held'])
+  t.equal(cluster.machines[0]!.saved?.table['locks']?.properties.type, 'consistent')
+})
+
 t.test('consistent bucket: two datacenters → the first decides, even if it is cut off; the other refuses', async t => {
   const { client, cluster, cut, reconnect, run } = datacenters({ seed: 7 })
   makeConsistent(cluster, 'locks', { home: 'dc1' })
