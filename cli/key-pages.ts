@@ -20,7 +20,7 @@ export interface ListingOptions {
   readonly to?: Uint8Array | undefined
   readonly cursor?: string | undefined
   readonly pageMax: number
-  /** No further page is read once this many keys are listed; undefined: no limit. */
+  /** Maximum number of keys to list; undefined: no limit. */
   readonly keysMax?: number | undefined
   readonly isStrict: boolean
   readonly timeoutMs: number
@@ -33,13 +33,13 @@ export const pageTimeoutMsDefault = 10_000
 export async function* keyPages(cluster: Cluster, options: ListingOptions): AsyncGenerator<KeyPage> {
   let { cursor } = options
   let left = options.keysMax ?? Number.POSITIVE_INFINITY
-  let next: Promise<KeyPage> | undefined = keyPage(cluster, options)
+  let next: Promise<KeyPage> | undefined = keyPage(cluster, options, left)
   while (next !== undefined) {
     const page: KeyPage = await next
     const isStuck = page.cursor !== undefined && page.cursor === cursor
     ;({ cursor } = page)
     left -= page.keys.length
-    next = cursor === undefined || isStuck || left <= 0 ? undefined : keyPage(cluster, { ...options, cursor })
+    next = cursor === undefined || isStuck || left <= 0 ? undefined : keyPage(cluster, { ...options, cursor }, left)
     // The caller may stop before it reads the next page.
     next?.catch(() => {})
     yield page
@@ -47,13 +47,15 @@ export async function* keyPages(cluster: Cluster, options: ListingOptions): Asyn
   }
 }
 
+/** @param keysMax limits the page, so that its cursor points just after the last key that is listed */
 async function keyPage(
   cluster: Cluster,
-  { bucket, prefix, from, to, cursor, pageMax, isStrict, timeoutMs }: ListingOptions
+  { bucket, prefix, from, to, cursor, pageMax, isStrict, timeoutMs }: ListingOptions,
+  keysMax: number
 ): Promise<KeyPage> {
   const request = {
     bucket,
-    limit: Math.min(pageMax, limits.listPageMax),
+    limit: Math.min(pageMax, keysMax, limits.listPageMax),
     ...(prefix === '' ? {} : { prefix }),
     ...(from === undefined ? {} : { from_base64: base64Of(from) }),
     ...(to === undefined ? {} : { to_base64: base64Of(to) }),

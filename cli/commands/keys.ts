@@ -41,7 +41,6 @@ export function define(command: Command, terminal: Terminal): void {
   addConnectionOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, cluster =>
       interruptible(terminal, async signal => {
-        let left = flags.limit ?? Number.POSITIVE_INFINITY
         let coverage = 1
         let cursor: string | undefined
         const shown: unknown[] = []
@@ -51,18 +50,16 @@ export function define(command: Command, terminal: Terminal): void {
           from: flags.from === undefined ? undefined : keyOfArgument(flags.from, false),
           to: flags.to === undefined ? undefined : keyOfArgument(flags.to, false),
           cursor: flags.cursor,
-          pageMax: Math.min(left, limits.listPageMax),
+          pageMax: limits.listPageMax,
           keysMax: flags.limit,
           isStrict: flags.strict === true,
           timeoutMs: flags.timeout
         }
         for await (const page of until(signal, keyPages(cluster, listing))) {
-          const keys = page.keys.slice(0, left)
-          left -= keys.length
+          const { keys } = page
           ;({ coverage, cursor } = page)
           if (flags.json === true) shown.push(...keys.map(key => shownText(key) ?? shownKey(key)))
           else if (keys.length > 0) await terminal.output.write(`${keys.map(keyLine).join('\n')}\n`)
-          if (left <= 0) break
         }
         if (flags.json === true)
           await terminal.output.write(jsonLine(cluster, { keys: shown, ...(cursor === undefined ? {} : { cursor }), coverage }))

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { keyLine, keyOfLine } from '../../cli/key-line.ts'
+import { limits } from '../../model/limits.ts'
 import fc from '../properties.ts'
-import { MemoryCluster } from './memory-cluster.ts'
+import { MemoryCluster, putBlind } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const pair = { value: Buffer.from('1'), contentType: 'application/json', context: undefined, create: false, ttl: undefined }
@@ -55,4 +56,18 @@ t.test('keys, then get and delete with each printed line → works for every key
     t.equal(await run(new TestTerminal(cluster), 'delete', line), 0)
     t.equal(await run(new TestTerminal(cluster), 'get', line), 1)
   }
+})
+
+t.test('keys: a limit that ends within the second page, then its cursor → every key once', async t => {
+  const cluster = new MemoryCluster()
+  const keys = Array.from({ length: limits.listPageMax + 300 }, (_, index) => `k${String(index).padStart(5, '0')}`)
+  for (const key of keys) await putBlind(cluster, key, '1')
+  const listed = async (...flags: string[]): Promise<{ keys: string[]; cursor?: string }> => {
+    const terminal = new TestTerminal(cluster)
+    t.equal(await run(terminal, 'keys', '--json', ...flags), 0)
+    return JSON.parse(terminal.out) as { keys: string[]; cursor?: string }
+  }
+  const first = await listed('--limit', String(limits.listPageMax + 100))
+  t.equal(first.keys.length, limits.listPageMax + 100)
+  t.same((await listed('--cursor', first.cursor ?? '')).keys, keys.slice(first.keys.length))
 })
