@@ -155,14 +155,14 @@ function ttlOfMembers(members: JsonMembers, key: string | undefined): number | u
   const raw = members.get('ttl')
   if (raw === undefined || raw === 'null') return undefined
   // Programs that export tables may write numbers as text.
-  const seconds = /^"? *-?[0-9]/.test(raw) ? Math.ceil(Number(raw.replaceAll('"', ''))) : Number.NaN
+  const seconds = /^"? *-?[0-9]/.test(raw) ? Number(raw.replaceAll('"', '')) : Number.NaN
   if (seconds === -1) return 0
   if (!(seconds >= 0 && seconds <= limits.ttlSecondsMax))
     throw new BadLine(
       `"ttl" is ${raw.slice(0, 64)}: expected the seconds left to live, up to ${limits.ttlSecondsMax}, or 0 for ever`,
       key
     )
-  return seconds
+  return Math.ceil(seconds)
 }
 
 function isContentType(text: string): boolean {

@@ -135,7 +135,7 @@ t.test(
       remaining.push(expiresMs === 0 ? 0 : Math.ceil((expiresMs - Date.now()) / 1_000))
     }
     t.strictSame(remaining, [60, 0, 0, 2, 500, 70])
-    for (const ttl of ['"soon"', '-5', '1e12', 'true', '{}']) {
+    for (const ttl of ['"soon"', '-5', '-0.5', '-1.5', '1e12', 'true', '{}']) {
       const { err } = await imported(chunksOf(`{"key":"k","value":1,"ttl":${ttl}}`))
       t.match(err, /refused: line 1: key k: "ttl" is [^:]*: expected the seconds/)
     }
