@@ -58,7 +58,7 @@ function levelsOf(request: FastifyRequest<{ Params: { bucket: string } }>, door:
   if (isFault(get)) return get
   if (isFault(put)) return put
   if (isFault(del)) return del
-  if (put.ifMatch !== '' || put.create || put.context !== undefined) {
+  if (put.ifMatch !== '' || put.create || put.unlessDigests !== undefined || put.context !== undefined) {
     return fault(
       'bad_request',
       'conditions and contexts apply to a single key: give "context" with each operation, and remove If-Match, If-None-Match and Carillon-Context'

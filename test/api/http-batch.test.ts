@@ -69,3 +69,12 @@ t.test('batch: results that exceed the limit → reads without their value, writ
     { status: 201, op: 'put' }
   ])
 })
+
+t.test('batch: any condition in a header → 400, and nothing is written', async t => {
+  const { ask } = await httpRig(t)
+  const body = { operations: [{ op: 'put', key: 'k', value: 1 }] }
+  for (const name of ['if-match', 'if-none-match'])
+    for (const value of ['*', '"abc"'])
+      t.equal((await ask('POST', '/api/v1/buckets/b/batch', body, { [name]: value })).statusCode, 400, `${name}: ${value}`)
+  t.equal((await ask('GET', '/api/v1/store/k?bucket=b')).statusCode, 404)
+})
