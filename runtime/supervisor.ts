@@ -122,6 +122,8 @@ export class Supervisor implements Child, Parent {
     if (child === undefined || this.spec.strategy !== 'one-for-one') return
     this.#waits.get(child)?.cancel()
     this.#waits.delete(child)
+    // A restart in progress would start the child again after its drain.
+    this.#renewals.delete(child)
     if (child.drain()) this.#forget(child)
     else this.#leaving.add(child)
   }

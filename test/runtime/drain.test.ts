@@ -92,3 +92,14 @@ t.test('drain: stop() twice, before a start, or after giving up → it resolves'
   await dead.system.stop()
   t.pass('both systems stopped')
 })
+
+t.test('drain: an actor is stopped while it drains for a restart → it does not start again', async t => {
+  const history: string[] = []
+  const r = rig()
+  r.system.start(root([actor('a', { history, idle: () => false }, { shutdownMs: 300 })]))
+  t.equal(r.system.supervisorOf('a')?.restartChild('a'), true)
+  r.system.stopChild('root', 'a')
+  r.clock.advance(1_000)
+  t.equal(history.join(' '), '+a -a Shutdown')
+  t.equal(r.system.lookup('a'), undefined)
+})
