@@ -8,10 +8,12 @@ export class DeadlineWheel {
   /** Slots are created when first used. */
   readonly #slots: (number[] | undefined)[]
   #lastSlot = -1
+  /** Ids whose time lies beyond the last slot, as it may while ticks are late. They get their slot once the wheel has turned. */
+  readonly #beyond: (readonly [id: number, atMs: number])[] = []
 
   /**
    * @param slotMs resolution of the wheel
-   * @param spanMs furthest deadline; an id with a later one comes up early, and the caller must add it again
+   * @param spanMs furthest deadline that gets its slot at once
    */
   constructor(slotMs: number, spanMs: number) {
     this.slotMs = slotMs
@@ -22,7 +24,8 @@ export class DeadlineWheel {
     const now = Math.floor(nowMs / this.slotMs)
     if (this.#lastSlot < 0) this.#lastSlot = now - 1
     const wanted = Math.ceil(atMs / this.slotMs)
-    const slot = Math.min(Math.max(wanted, this.#lastSlot + 1), this.#lastSlot + this.#slots.length - 1) % this.#slots.length
+    if (wanted >= this.#lastSlot + this.#slots.length) return void this.#beyond.push([id, atMs])
+    const slot = Math.max(wanted, this.#lastSlot + 1) % this.#slots.length
     const waiting = this.#slots[slot]
     if (waiting === undefined) this.#slots[slot] = [id]
     else waiting.push(id)
@@ -41,6 +44,7 @@ export class DeadlineWheel {
       slot.length = 0
     }
     this.#lastSlot = now
+    if (this.#beyond.length > 0) for (const [id, atMs] of this.#beyond.splice(0)) this.add(id, atMs, nowMs)
     return due
   }
 }
