@@ -41,7 +41,6 @@ interface ScaleState extends WorkerState {
   readonly plans: PlanWatch
   /** Name of the host that is leaving; '' if there is none. */
   leaving: string
-  lastLogged: string
   last: Decision | undefined
   readonly steps: Readonly<Record<'grow' | 'join' | 'shrink', Counter>>
   readonly failed: Counter
@@ -77,7 +76,6 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
       samples: new Map(),
       plans: planWatch(context),
       leaving: '',
-      lastLogged: '',
       last: undefined,
       steps: { grow: steps('grow'), join: steps('join'), shrink: steps('shrink') },
       failed: context.metrics.counter('autoscaler_failures_total', 'Requests of the autoscaler that were refused or not answered')

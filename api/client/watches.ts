@@ -233,7 +233,8 @@ function countsOf(data: Uint8Array): EventCounts | undefined {
       host,
       interruptions: Number(interruptions ?? 0),
       interruptedMs: typeof interruptedMsAgo === 'number' ? Date.now() - interruptedMsAgo : undefined,
-      buckets: buckets as Readonly<Record<string, number>>,
+      // Without a prototype, since `constructor` is a valid name for a bucket.
+      buckets: Object.setPrototypeOf(buckets, null) as Readonly<Record<string, number>>,
       hasEnded: ended === true
     }
   } catch {

@@ -92,7 +92,7 @@ function gatherDefaults(gathered: Gathered, hostname: string): void {
     if (setting.default !== undefined) gathered.values[setting.name] = setting.default
   }
   const name = hostname.replaceAll(/[^A-Za-z0-9_-]+/g, '-').slice(0, 64)
-  gathered.values.name = name === '' || name === 'client' ? 'carillon' : name
+  gathered.values.name = ['', 'client', 'all'].includes(name) ? 'carillon' : name
 }
 
 /** Reads the variables of other standards. They may be meant for other programs, so an invalid value is ignored. */
