@@ -1,4 +1,5 @@
 import { InvalidArgumentError, Option, type Command } from 'commander'
+import { serversIn, shownServer } from '../api/server-list.ts'
 import type { ConsistencyLevel } from '../model/quorum.ts'
 import { bucketFault, keyFault } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
@@ -141,8 +142,7 @@ export function renamed(option: Option, name: string): Option {
 }
 
 function serversOf(text: string): readonly string[] {
-  const servers = text
-    .split(',')
+  const servers = serversIn(text)
     .map(server => server.trim())
     .filter(server => server !== '')
   if (servers.length === 0 || servers.length > serversMax)
@@ -152,7 +152,7 @@ function serversOf(text: string): readonly string[] {
     if (!/^(?![0-9]{1,5}$)((?:nats|tls):\/\/)?(\[[0-9A-Fa-f:]+\]|[A-Za-z0-9._-]+)(:[0-9]{1,5})?$/.test(server)) {
       // Not an InvalidArgumentError: commander would repeat the value, which may contain a password.
       throw new UsageError(
-        `${JSON.stringify(server.replace(/\/\/.*@/, '//…@'))} is not a NATS address: write nats://HOST:PORT or tls://HOST:PORT, and pass credentials with --token.`
+        `${JSON.stringify(shownServer(server))} is not a NATS address: write nats://HOST:PORT or tls://HOST:PORT, and pass credentials with --token.`
       )
     }
   }

@@ -2,6 +2,7 @@ import { isToken } from '../../bus/bus.ts'
 import type { TlsMaterial } from '../../bus/nats-tls.ts'
 import { defaultCluster } from '../../bus/subject.ts'
 import { limits } from '../../model/limits.ts'
+import { serversIn, shownServer } from '../server-list.ts'
 import { badRequest } from './errors.ts'
 import { loginOf } from '../../model/access/user-token.ts'
 import { bad, checkNames, flag, wholeNumber } from './operation-options.ts'
@@ -170,7 +171,7 @@ function whole(
 }
 
 function serversOf(servers: string | readonly string[]): readonly string[] {
-  const given: unknown = typeof servers === 'string' ? servers.split(',') : servers
+  const given: unknown = typeof servers === 'string' ? serversIn(servers) : servers
   if (!Array.isArray(given) || given.length === 0)
     throw bad('servers', servers, 'nats://host:port or tls://host:port, one or more')
   return given.map((each: unknown) => {
@@ -179,16 +180,12 @@ function serversOf(servers: string | readonly string[]): readonly string[] {
     if (!serverPattern.test(server) || (port !== undefined && !(Number(port) >= 1 && Number(port) <= 65_535))) {
       throw bad(
         'servers',
-        typeof each === 'string' ? withoutSecrets(each) : each,
+        typeof each === 'string' ? shownServer(each) : each,
         'nats://host:port or tls://host:port, with credentials in token, or in user and password'
       )
     }
     return server
   })
-}
-
-function withoutSecrets(server: string): string {
-  return server.replace(/\/\/.*@/, '//…@')
 }
 
 function secret(name: string, value: unknown): string | undefined {

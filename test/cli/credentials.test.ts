@@ -98,3 +98,15 @@ t.test('process title: a command line with secrets → the title hides them', as
   t.equal(concealedTitle(['host', '--token-file', 'f']), undefined)
   for (const { flag, isSecret } of settings) if (isSecret) t.equal(concealedTitle([flag, 'abc']), `carillon ${flag} ********`)
 })
+
+t.test('an address with a password, in any form → client and command refuse it, and show no part of the password', async t => {
+  for (const servers of ['app:hunter2@host:4222', 'nats://app:hunt,er2@host', 'nats://a:1,tls://app:hu@nt//er2@host']) {
+    const terminal = new TestTerminal()
+    t.equal(await run(terminal, 'status', '--servers', servers), 2)
+    const refusal = t.throws(() => clientSettings({ servers })) as Error
+    for (const text of [terminal.err, refusal.message]) {
+      t.match(text, '…@host')
+      t.notMatch(text, /app:|hunt|er2/)
+    }
+  }
+})
