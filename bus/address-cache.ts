@@ -29,7 +29,7 @@ export class AddressCache {
     if (known !== undefined && known.length === length && same(known, 0, reader.buffer, at, length)) return known
     const text = reader.buffer.latin1Slice(at, at + length)
     const dot = text.indexOf('.')
-    if (dot < 0 || !isToken(text.slice(0, dot)) || !isToken(text.slice(dot + 1))) reader.fail('a thread address is none')
+    if (dot < 0 || !isToken(text.slice(0, dot)) || !isToken(text.slice(dot + 1))) reader.fail('a thread address is invalid')
     this.#threads[slot] = text as ThreadAddress
     return text as ThreadAddress
   }
@@ -50,7 +50,7 @@ export class AddressCache {
       if (known.length === before + length && same(known, before, reader.buffer, at, length)) return known
     }
     const text = reader.buffer.latin1Slice(at, at + length)
-    if (!isToken(text)) reader.fail('the name of an actor is none')
+    if (!isToken(text)) reader.fail('the name of an actor is invalid')
     const address = `${thread}.${text}` as Address
     this.#addresses[slot] = address
     this.#homes[slot] = thread

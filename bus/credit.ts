@@ -179,7 +179,8 @@ export function writeNote(buffer: Buffer, at: number, account: CreditAccount | u
 
 /** Reads a note at the reader's position and moves past it. @throws {MalformedFrame} if it is not a note */
 export function readNote(reader: Reader, sender: ThreadAddress, ledger: CreditLedger | undefined, isAsking: boolean): void {
-  if (reader.remaining < noteBytes || reader.buffer[reader.position] !== notePrefix[0]) reader.fail('its note of credit is none')
+  if (reader.remaining < noteBytes || reader.buffer[reader.position] !== notePrefix[0])
+    reader.fail('its credit note is malformed')
   reader.position += notePrefix.length
   const id = reader.u32()
   const sent = reader.u32()

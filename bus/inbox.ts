@@ -124,7 +124,7 @@ export class Inbox {
     const flags = reader.u8()
     this.#flags = flags
     const sender = this.#addresses.thread(reader)
-    if (this.#fromClientsOnly && hostOf(sender) !== clientHost) reader.fail('its sender is no client')
+    if (this.#fromClientsOnly && hostOf(sender) !== clientHost) reader.fail('its sender is not a client')
     if ((flags & hasNote) === 0) this.#ledger?.without(sender)
     else if (!exceptOwn || sender !== this.#self) readNote(reader, sender, this.#ledger, (flags & isAsking) !== 0)
     return sender

@@ -122,7 +122,10 @@ export class NatsBus implements Bus {
           detail: `a message of ${bytes} bytes for ${to} was refused: the limit is ${limits.wholeMessageBytesMax}`
         }),
       stalled: (to, messages) =>
-        options.onStatus?.({ type: 'error', detail: `${to} takes nothing any more: ${messages} messages for it were refused` })
+        options.onStatus?.({
+          type: 'error',
+          detail: `${to} has stopped accepting messages: ${messages} messages for it were refused`
+        })
     })
     this.#inbox = new Inbox(thread, codec, onMalformed, scheme.door === 'c' && !isClient, this.#outbox.ledger)
     this.#deliver = envelope => this.#receiver?.deliver(envelope)

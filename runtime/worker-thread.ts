@@ -90,7 +90,7 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
   }
   // Runs only if something else is still open.
   const logOpenResources = (): void =>
-    seat.log.warn({ open: process.getActiveResourcesInfo() }, 'a thread has stopped, but something that it left open keeps it')
+    seat.log.warn({ open: process.getActiveResourcesInfo() }, 'a stopped thread cannot exit: it still has open handles')
   const control: ThreadControl = {
     async start(config) {
       if (program !== undefined) throw new Error(`the thread ${birth.name} was already started`)

@@ -182,7 +182,7 @@ function readIdentity(path: string): IdentityFile {
     typeof read.epochs === 'object' &&
     read.epochs !== null &&
     Object.values(read.epochs).every(({ epoch, counter }) => Number.isSafeInteger(epoch) && Number.isSafeInteger(counter))
-  if (!intact) throw new Error(`${path} is no identity of a known version; ${whatToDo}`)
+  if (!intact) throw new Error(`${path} is not an identity file of a known version; ${whatToDo}`)
   return read as IdentityFile
 }
 

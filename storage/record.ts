@@ -86,7 +86,7 @@ export function unframeRecord(
   allocate: (bytes: number) => Buffer = Buffer.allocUnsafe
 ): Uint8Array {
   if (length < recordHeaderBytes) throw new CorruptRecord(key, `it has ${length} bytes, fewer than its header`)
-  if (framed[0] !== formatVersion) throw new CorruptRecord(key, `its format version is ${framed[0]}, known is ${formatVersion}`)
+  if (framed[0] !== formatVersion) throw new CorruptRecord(key, `its format version is ${framed[0]}, expected ${formatVersion}`)
   if (framed[1] !== 0) throw new CorruptRecord(key, `its flags are ${framed[1]}, none is known`)
   const payload = allocate(length - recordHeaderBytes)
   framed.copy(payload, 0, recordHeaderBytes, length)

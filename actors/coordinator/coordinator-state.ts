@@ -175,7 +175,7 @@ export function quorumFault(
     `the ${what} needs ${needed} of ${set.present} replicas, ${answered} answered` +
     (future.length === 0 ? '' : `; it also needs a quorum of the future owners, among them ${future.join(', ')}`) +
     (away.length === 0 ? '' : `; away: ${away.join(', ')}`) +
-    '. Ask for fewer, or try again when the hosts are back'
+    '. Use a lower quorum, or try again when the hosts are back'
   return fault('quorum_unavailable', detail, outcome === undefined ? { needed, answered } : { needed, answered, outcome })
 }
 

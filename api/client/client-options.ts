@@ -191,6 +191,6 @@ function serversOf(servers: string | readonly string[]): readonly string[] {
 function secret(name: string, value: unknown): string | undefined {
   if (value === undefined) return undefined
   // The value is not repeated, since it may still be a secret.
-  if (typeof value !== 'string' || value === '') throw badRequest(`${name} is not a text, or is empty: give a text`)
+  if (typeof value !== 'string' || value === '') throw badRequest(`${name} must be a non-empty string`)
   return value
 }

@@ -171,7 +171,7 @@ export class Store implements Session {
     checkNames(options, ['codec', 'bigints'])
     if (flag('bigints', options.bigints) === true && options.codec !== undefined)
       throw badRequest('codec and bigints exclude each other: give only one')
-    if (typeof name !== 'string') throw badRequest(`the name of a bucket is a text, not ${typeof name}`)
+    if (typeof name !== 'string') throw badRequest(`the name of a bucket must be a string, not ${typeof name}`)
     const wrong = bucketFault(name)
     if (wrong !== undefined) throw errorOf(wrong)
     const json: ValueCodec<unknown> = options.bigints === true ? anyValueWithBigints : anyValue

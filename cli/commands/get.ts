@@ -32,7 +32,7 @@ interface Flags extends ConnectionFlags, QuorumFlags {
  */
 export function define(command: Command, terminal: Terminal): void {
   command
-    .argument('KEY...', 'the key; of several, each value is printed on a line: KEY, a tab, the value')
+    .argument('KEY...', 'one or more keys; with several, each line has the key, a tab and the value')
     .addOption(bucketOption())
     .addOption(keyEncodingOption())
     .option('-a, --all', 'print every concurrent version, newest first, one per line')

@@ -108,7 +108,7 @@ void t.test('host identity: the directory of another host or cluster, or an unre
     '{"version":1,"uid":1,"cluster":"c","name":"h","generation":1,"clean":true,"nextEpoch":1,"epochs":{"0":{}}}'
   ]) {
     writeFileSync(join(directory, 'identity.json'), content)
-    t.throws(() => openIdentity(optionsIn(directory)), /identity.json (cannot be read|is no identity)/, content)
+    t.throws(() => openIdentity(optionsIn(directory)), /identity.json (cannot be read|is not an identity file)/, content)
   }
 })
 
