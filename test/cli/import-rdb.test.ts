@@ -205,7 +205,10 @@ t.test('import of a Redis dump: what has no place here → refused with key and 
       entry(2, 'many', length(9), ...Array.from({ length: 9 }, () => string(large.subarray(0, 60_000)))),
       /over 524288 bytes/
     ],
-    fields: [entry(24, 'fields', Buffer.alloc(8), length(1), length(5), string('a'), string('b')), /the hash has fields that expire/],
+    fields: [
+      entry(24, 'fields', Buffer.alloc(8), length(1), length(5), string('a'), string('b')),
+      /the hash has fields that expire/
+    ],
     old: [entry(9, 'old', string('x')), /as in Redis 2\.4/],
     filter: [entry(7, 'filter', moduleId('MBbloom--', 1), Buffer.from([2, 5, 0])), /module type MBbloom--, version 1/],
     ['k'.repeat(600)]: [entry(0, 'k'.repeat(600), string('x')), /the key has 600 bytes/]
