@@ -35,6 +35,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'deploy/bundle-positions.ts': own,
   'deploy/carillon.ts': own,
   'deploy/host-question.ts': trusted,
+  'deploy/log/concealed-text.ts': own,
   'deploy/log/host-log.ts': own,
   'deploy/log/kept-fields.ts': own,
   'deploy/log/log-output.ts': own,
