@@ -160,7 +160,7 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, { figures,
   const lines = [
     `cut ${cut.id}: ${counted(rest.records, 'record')}: ${fresh} ${would}brought back, ${rest.merged} ${would}merged with existing versions, ${rest.known} already present`
   ]
-  if (rest.minted > 0) lines.push(`${rest.minted} deleted since, ${would}written as new values`)
+  if (rest.minted > 0) lines.push(`${rest.minted} ${would}written as new values`)
   if (rest.deleted + rest.obsolete > 0) {
     lines.push(
       `${rest.deleted + rest.obsolete} not brought back: ${rest.deleted} were deleted since, ${rest.obsolete} are obsolete (deleted, and their tombstones purged since); --as-new writes such keys as new values`
