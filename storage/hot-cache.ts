@@ -1,4 +1,5 @@
 import type { Key } from '../model/key.ts'
+import { release, type Slab, slabBytes, Slabs } from './slabs.ts'
 
 /** Share of the budget for records that were read once. Most of them are never read again and are soon evicted. */
 const youngShare = 0.1
@@ -6,12 +7,13 @@ const youngShare = 0.1
 const entryBytes = 256
 /** Heap used by an entry without a record. */
 const ghostBytes = 160
-/** Small records share buffers of this size and are evicted at about the same time. Large ones have buffers of their own. */
-const slabBytes = 32 * 1024
-const ownBufferBytesMin = slabBytes / 8
 const readsMax = 3
 /** Reads after the first that make a young record worth keeping. */
 const readsToStay = 2
+/** Slabs are compacted while they hold more than twice the bytes that the cache counts, and this much. */
+const slackBytes = 4 * slabBytes
+/** While slabs are compacted: bytes of entries that are visited for each byte that is cached. */
+const visitsPerByte = 4
 
 /** A doubly linked ring that includes the queue itself. Moving an entry allocates nothing, and removing one is O(1). */
 class Queue {
@@ -19,42 +21,27 @@ class Queue {
   next: Queue | Entry = this
   bytes = 0
   count = 0
+  nextToVisit: Queue | Entry = this
 }
 
 class Entry {
   readonly partition: number
   readonly key: Key
   /** Undefined for a ghost: an evicted entry of which only the key is remembered. */
-  record: Uint8Array | undefined
+  record: Uint8Array | undefined = undefined
+  /** Undefined unless the record shares its buffer. */
+  slab: Slab | undefined = undefined
   queue: Queue
   previous: Queue | Entry
   next: Queue | Entry
   reads = 0
 
-  constructor(partition: number, key: Key, record: Uint8Array, queue: Queue) {
+  constructor(partition: number, key: Key, queue: Queue) {
     this.partition = partition
     this.key = key
-    this.record = record
     this.queue = queue
     this.previous = queue
     this.next = queue
-  }
-}
-
-/** Allocates consecutive records from one buffer, so that small ones need no buffer of their own. */
-class Slab {
-  #buffer = Buffer.alloc(0)
-  #at = 0
-
-  allocate(bytes: number): Buffer {
-    if (bytes >= ownBufferBytesMin) return Buffer.allocUnsafeSlow(bytes)
-    if (this.#at + bytes > this.#buffer.length) {
-      this.#buffer = Buffer.allocUnsafeSlow(slabBytes)
-      this.#at = 0
-    }
-    const at = this.#at
-    this.#at = at + bytes
-    return this.#buffer.subarray(at, at + bytes)
   }
 }
 
@@ -80,8 +67,8 @@ export class HotCache {
   readonly #young = new Queue()
   readonly #main = new Queue()
   readonly #ghosts = new Queue()
-  readonly #youngSlab = new Slab()
-  readonly #mainSlab = new Slab()
+  readonly #youngSlabs = new Slabs()
+  readonly #mainSlabs = new Slabs()
   #hits = 0
   #misses = 0
 
@@ -106,7 +93,7 @@ export class HotCache {
 
   /** Allocates the buffer for a record that is about to be cached. */
   allocate(bytes: number): Buffer {
-    return this.#youngSlab.allocate(bytes)
+    return this.#youngSlabs.allocate(bytes)
   }
 
   /** Caches a record of the table. @param record from `allocate`, verified; must not be changed afterwards */
@@ -116,18 +103,23 @@ export class HotCache {
     const pairs = (this.#partitions[partition] ??= new Map())
     const known = pairs.get(key)
     if (known === undefined) {
-      const entry = new Entry(partition, key, record, this.#young)
+      const entry = new Entry(partition, key, this.#young)
+      setRecord(entry, record, this.#youngSlabs)
       pairs.set(key, entry)
       append(entry, this.#young, size)
     } else {
       const wasGhost = known.record === undefined
       const queue = wasGhost ? this.#main : known.queue
       remove(known, bytesOf(known))
-      known.record = record
+      setRecord(known, record, this.#youngSlabs)
       known.reads = 0
       append(known, queue, size)
     }
     while (this.#young.bytes + this.#main.bytes + this.#ghosts.bytes > this.#bytesMax) this.#evict()
+    const heldBytes = this.#youngSlabs.heldBytes + this.#mainSlabs.heldBytes
+    if (heldBytes <= 2 * (this.#young.bytes + this.#main.bytes) + slackBytes) return
+    this.#compact(this.#young, size * visitsPerByte)
+    this.#compact(this.#main, size * visitsPerByte)
   }
 
   /** The pair is changing: drops its record, and only remembers that it was read. */
@@ -179,23 +171,51 @@ export class HotCache {
 
   /** Copies a record that stays longer than its neighbours, so that it does not keep their slab alive. */
   #moveToSlab(entry: Entry): void {
+    if (entry.slab === undefined) return
     const record = entry.record as Uint8Array
-    if (record.length >= ownBufferBytesMin) return
-    const copy = this.#mainSlab.allocate(record.length)
+    const copy = this.#mainSlabs.allocate(record.length)
     copy.set(record)
-    entry.record = copy
+    setRecord(entry, copy, this.#mainSlabs)
+  }
+
+  /**
+   * Visits the next entries of a queue, in rotation, and moves those out of slabs that are mostly empty. Writes leave such slabs
+   * behind: they drop some records, while others stay for as long as the cache is not full.
+   */
+  #compact(queue: Queue, bytes: number): void {
+    for (let left = bytes; left > 0; ) {
+      const entry = queue.nextToVisit
+      queue.nextToVisit = entry.next
+      if (!(entry instanceof Entry)) return
+      if (entry.slab !== undefined && entry.slab.usedBytes < slabBytes / 2) this.#moveToSlab(entry)
+      left -= bytesOf(entry)
+    }
   }
 
   #makeGhost(entry: Entry): void {
-    entry.record = undefined
+    clearRecord(entry)
     entry.reads = 0
     append(entry, this.#ghosts, ghostBytes)
   }
 
   #forget(entry: Entry): void {
     remove(entry, bytesOf(entry))
+    clearRecord(entry)
     this.#partitions[entry.partition]?.delete(entry.key)
   }
+}
+
+/** @param record the last one that `slabs` has allocated */
+function setRecord(entry: Entry, record: Uint8Array, slabs: Slabs): void {
+  clearRecord(entry)
+  entry.record = record
+  entry.slab = slabs.use(record)
+}
+
+function clearRecord(entry: Entry): void {
+  if (entry.record !== undefined) release(entry.slab, entry.record)
+  entry.record = undefined
+  entry.slab = undefined
 }
 
 function bytesOf({ record }: Entry): number {
@@ -217,6 +237,7 @@ function remove(entry: Entry, bytes: number): void {
   const { queue, previous, next } = entry
   previous.next = next
   next.previous = previous
+  if (queue.nextToVisit === entry) queue.nextToVisit = next
   // A removed entry must not keep its neighbours alive.
   entry.previous = queue
   entry.next = queue

@@ -137,3 +137,29 @@ t.test('lmdb store with a hot cache: a damaged record → refused each time, nev
   t.equal(store.cacheFigures().pairs, 0)
   t.equal(store.figures().corruptRecords, 3)
 })
+
+t.test('hot cache: a few keys change often, others never, and it is not full → its buffers stay near what it counts', async t => {
+  for (const isPromoted of [false, true]) {
+    const cache = new HotCache(16 * 2 ** 20)
+    const read = (name: string, fill: number): void => cache.put(0, name as Key, cache.allocate(100).fill(fill))
+    const steady = Array.from({ length: 1_000 }, (_, number) => `steady-${number}`)
+    for (const [number, name] of steady.entries()) {
+      read(name, number % 256)
+      if (isPromoted) {
+        cache.drop(0, name as Key)
+        read(name, number % 256)
+      }
+      for (let write = 0; write < 200; write++) {
+        cache.drop(0, `busy-${write % 5}` as Key)
+        read(`busy-${write % 5}`, 0)
+      }
+    }
+    const records = steady.map(name => cache.get(0, name as Key)!)
+    t.ok(
+      records.every((record, number) => Buffer.alloc(100, number % 256).equals(record)),
+      'moved records are unchanged'
+    )
+    const heldBytes = [...new Set(records.map(({ buffer }) => buffer))].reduce((sum, { byteLength }) => sum + byteLength, 0)
+    t.ok(heldBytes <= 3 * cache.figures().bytes, `${heldBytes} bytes are held, ${cache.figures().bytes} counted`)
+  }
+})
