@@ -255,7 +255,7 @@ export class DirectLinks {
   #closeIdle(): void {
     const nowMs = performance.now()
     for (const slot of this.#slots.values()) {
-      // A link to a nats-server expires even if it is in use: the thread may have been upgraded and have an endpoint by now.
+      // A link to a nats-server expires even if it is in use: the thread may have got an endpoint through an upgrade.
       const sinceMs = slot.isServer ? slot.openedAtMs : slot.usedAtMs
       if (sinceMs + idleMsMax < nowMs) this.#drop(slot)
     }

@@ -10,7 +10,7 @@ export function replaceFile(path: string, content: string, mode = 0o666): void {
   const temporary = `${path}.new`
   const fd = openSync(temporary, 'w', mode)
   try {
-    // Unlike `writeSync`, this does not return after a part, as on a disk that fills up.
+    // If the disk fills up, this throws, whereas `writeSync` may write only a part and return.
     writeFileSync(fd, content)
     fsyncSync(fd)
   } finally {

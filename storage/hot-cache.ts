@@ -10,7 +10,7 @@ const ghostBytes = 160
 const readsMax = 3
 /** Reads after the first that make a young record worth keeping. */
 const readsToStay = 2
-/** Slabs are compacted while they hold more than twice the bytes that the cache counts, and this much. */
+/** Slabs are compacted while they hold more than twice the bytes that the cache counts, plus this slack. */
 const slackBytes = 4 * slabBytes
 /** While slabs are compacted: bytes of entries that are visited for each byte that is cached. */
 const visitsPerByte = 4

@@ -121,7 +121,7 @@ export class RequestRelay {
     const callback = (error: Error | null, message: Msg): void => {
       if (error === null) this.#forward(message.subject.slice(own.length), message)
     }
-    // A thread that hangs still has its subscription, so many are needed to leave it only a small share.
+    // A thread that hangs keeps its subscription. The relay subscribes many times, which leaves that thread a small share.
     this.#subscriptions = kinds.flatMap(kind =>
       Array.from({ length: standInShares }, () =>
         connection.subscribe(requestWildcard(own, kind), { queue: requestGroup(cluster, requestPrefix, kind), callback })
