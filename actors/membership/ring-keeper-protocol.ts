@@ -51,3 +51,17 @@ export function subscribeToRing(context: Pick<Context, 'host' | 'signal' | 'repl
   const keeper = ringKeeperOf(threadAddressOf(context.host, 'system'))
   context.signal(keeper, { kind: 'subscribe', have, replyTo: context.replyRef<RingNews>(0) })
 }
+
+/** Handled by each actor that calls `followRing`, from its own timer: call it again. */
+export interface RenewRing {
+  readonly kind: 'renew-ring'
+}
+
+/** Subscribes an actor to the ring, and sends it `renew-ring` when the subscription is due. @param view the ring that it has */
+export function followRing(
+  context: Pick<Context<RenewRing>, 'host' | 'signal' | 'replyRef' | 'after'>,
+  view: RingView | undefined
+): void {
+  subscribeToRing(context, view?.revision)
+  context.after(ringLeaseMs, { kind: 'renew-ring' })
+}

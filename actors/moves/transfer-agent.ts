@@ -9,7 +9,7 @@ import { type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
 import type { GossipMessage } from '../membership/gossip-protocol.ts'
 import { gainsOf, hasSources, isLost, isLostSource } from '../ring/gained-partitions.ts'
 import { type HostView, hostsOfAll, isReachable, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
-import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
+import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import type { TransferCheckReply } from './transfer-check.ts'
@@ -24,7 +24,7 @@ type TransferMessage =
   | VnodeReply
   | RingNews
   | TransferQuestion
-  | { readonly kind: 'renew' }
+  | RenewRing
   | RunDue
   | { readonly kind: 'go-on' }
   | TransferCheckReply
@@ -66,7 +66,7 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
   kind: 'transfer-agent',
 
   start(_, context) {
-    subscribe(undefined, context)
+    followRing(context, undefined)
     return {
       view: undefined,
       table: {},
@@ -95,11 +95,11 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
         plan(state, context)
         if (state.isChecking) runChecks(state, context)
         return read(state, context)
-      case 'renew':
+      case 'renew-ring':
         // The gossip agent may not have been ready for the first message.
         if (state.hasArrived && state.view?.moving !== 0) tellArrived(state, context)
         if (state.isChecking) runChecks(state, context)
-        return subscribe(state.view, context)
+        return followRing(context, state.view)
       case 'describe-transfer':
         return context.send(message.replyTo, progressOf(state))
       case 'retry': {
@@ -137,11 +137,6 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
     pairs: state.pairs,
     unchecked: state.isChecking ? state.checks.left : 0
   })
-}
-
-function subscribe(view: RingView | undefined, context: TransferContext): void {
-  subscribeToRing(context, view?.revision)
-  context.after(ringLeaseMs, { kind: 'renew' })
 }
 
 /** Starts over if the future ring has changed. */

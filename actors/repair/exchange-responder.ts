@@ -11,14 +11,14 @@ import { compareAsks, mergeAsks, mergedOf, recordsOf, richerOf } from './exchang
 import { gainedShares, rootAsks, rootsOf, sharesAcross, sharesOf, sharesWithin } from './exchange-shares.ts'
 import { classesHash, keyClassesOf } from '../ring/key-classes.ts'
 import { sizeOfMessage } from '../ring/message-size.ts'
-import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
+import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { type HostView, hostsOfAll, type RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import { vnodeRequestCorrelations, type VnodeRequestTimeout, type VnodeRequest, VnodeRequests } from '../vnode/vnode-requests.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 
-type ResponderMessage = ExchangeMessage | RingNews | VnodeReply | VnodeRequestTimeout | { readonly kind: 'subscribe' }
+type ResponderMessage = ExchangeMessage | RingNews | VnodeReply | VnodeRequestTimeout | RenewRing
 type ResponderContext = Context<ResponderMessage, SystemResources>
 type Asked<K extends ExchangeMessage['kind']> = Extract<ExchangeMessage, { kind: K }>
 
@@ -42,7 +42,7 @@ export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, unde
   kind: 'exchange-responder',
 
   start(_, context) {
-    subscribe(undefined, context)
+    followRing(context, undefined)
     const help = 'Bytes of exchanges between hosts'
     return {
       view: undefined,
@@ -59,8 +59,8 @@ export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, unde
         state.view = message.view
         state.table = message.table
         return
-      case 'subscribe':
-        return subscribe(state.view, context)
+      case 'renew-ring':
+        return followRing(context, state.view)
       case 'vnode-request-timeout':
         return state.vnodes.timedOut(message)
       case 'compare-roots':
@@ -80,11 +80,6 @@ export const exchangeResponder: Behaviour<ResponderState, ResponderMessage, unde
   },
 
   summary: state => ({ epoch: state.view?.epoch ?? null, serving: state.vnodes.rounds })
-}
-
-function subscribe(view: RingView | undefined, context: ResponderContext): void {
-  subscribeToRing(context, view?.revision)
-  context.after(ringLeaseMs, { kind: 'subscribe' })
 }
 
 function serve(state: ResponderState, message: ExchangeMessage, context: ResponderContext): void {

@@ -8,7 +8,7 @@ import type { FloorAgentMessage, FloorAgentReply } from './floor-agent-protocol.
 import { FloorRound } from './floor-round.ts'
 import { type KeyClasses, keyClassesOf } from '../ring/key-classes.ts'
 import { preferenceOf } from '../ring/ring-index.ts'
-import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
+import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { epochOfAll, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
 import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
@@ -19,7 +19,7 @@ type AgentMessage =
   | FloorAgentMessage
   | VnodeReply
   | RingNews
-  | { readonly kind: 'renew' }
+  | RenewRing
   | { readonly kind: 'look' }
   | { readonly kind: 'late'; readonly round: number; readonly phase: string }
 
@@ -63,7 +63,7 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
   kind: 'floor-agent',
 
   start(_, context) {
-    subscribe(undefined, context)
+    followRing(context, undefined)
     context.after(roundMsOf(context), { kind: 'look' })
     const proved = context.metrics.counter(
       'floors_raised_total',
@@ -77,8 +77,8 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
       case 'ring':
         state.table = message.table
         return takeRing(state, message.view)
-      case 'renew':
-        return subscribe(state.view, context)
+      case 'renew-ring':
+        return followRing(context, state.view)
       case 'look':
         return look(state, context)
       case 'late':
@@ -110,11 +110,6 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
 
 function roundMsOf(context: AgentContext): number {
   return (context.resources.floors ?? floorDefaults).roundMs
-}
-
-function subscribe(view: RingView | undefined, context: AgentContext): void {
-  subscribeToRing(context, view?.revision)
-  context.after(ringLeaseMs, { kind: 'renew' })
 }
 
 function takeRing(state: AgentState, view: RingView): void {

@@ -16,7 +16,7 @@ import { limits } from '../../model/limits.ts'
 import type { AnyBehaviour, Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
-import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
+import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
@@ -33,7 +33,7 @@ export interface WorkKeeperArguments {
   readonly supervisor: string
 }
 
-type KeeperMessage = WorkMessage | RingNews | { readonly kind: 'subscribe' } | { readonly kind: 'look' }
+type KeeperMessage = WorkMessage | RingNews | RenewRing | { readonly kind: 'look' }
 type KeeperContext = Context<KeeperMessage, SystemResources>
 
 interface KeeperState {
@@ -67,7 +67,7 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
   kind: 'work-keeper',
 
   start(args, context) {
-    subscribe(undefined, context)
+    followRing(context, undefined)
     const kinds = new Set((Object.keys(rhythms) as WorkKind[]).filter(kind => args.behaviours[kind] !== undefined))
     const items = new Map<string, KeptItem>()
     context.metrics.observe('work_running', 'Repair workers running', () => runningOf(items))
@@ -100,8 +100,8 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
         state.table = message.table
         takeView(state, message.view, context)
         break
-      case 'subscribe':
-        return subscribe(state.view, context)
+      case 'renew-ring':
+        return followRing(context, state.view)
       case 'look':
         state.look = undefined
         break
@@ -134,11 +134,6 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
     waiting: [...state.items.values()].filter(item => !isRunning(item) && item.isReady).length,
     leases: state.leases
   })
-}
-
-function subscribe(view: RingView | undefined, context: KeeperContext): void {
-  subscribeToRing(context, view?.revision)
-  context.after(ringLeaseMs, { kind: 'subscribe' })
 }
 
 function takeView(state: KeeperState, view: RingView, context: KeeperContext): void {
