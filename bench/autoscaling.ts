@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { simulateDay } from './autoscaling/day.ts'
 import { dayOptions, hostsFor } from './autoscaling/day-options.ts'
 import { dayPlot } from './autoscaling/day-plot.ts'
+import { flagValue } from './flag-value.ts'
 import { ask } from './question.ts'
 
 /*
@@ -29,6 +30,6 @@ await ask('What would a day cost with and without the autoscaler, and how slow w
       p99_ms_95: day.p99Ms95,
       overloaded_percent: day.overloadedShare * 100
     })
-  const at = process.argv.indexOf('--plot')
-  if (at >= 0) writeFileSync(process.argv[at + 1]!, dayPlot(scaled, forSpike))
+  const plotFile = flagValue('--plot')
+  if (plotFile !== undefined) writeFileSync(plotFile, dayPlot(scaled, forSpike))
 })

@@ -16,9 +16,9 @@ import { addressOf, type Envelope, type Message, threadAddressOf } from '../bus/
 import { findNatsServer } from '../bus/nats-binary.ts'
 import { NatsServer } from '../bus/nats-server.ts'
 import { benchCodec, benchPut, type BenchOrder, type BenchResult } from './bus-thread.ts'
+import { flagValue } from './flag-value.ts'
 
-const flag = process.argv.indexOf('--seconds')
-const runMs = (flag < 0 ? 2 : Number(process.argv[flag + 1])) * 1_000
+const runMs = Number(flagValue('--seconds') ?? 2) * 1_000
 const asJson = process.argv.includes('--json')
 const [left, right] = [threadAddressOf('a', 'data-0'), threadAddressOf('b', 'data-0')]
 

@@ -7,20 +7,18 @@
  * --quick: fewer parts, and only one death
  */
 import { MembershipCluster } from '../simulation/membership-cluster.ts'
+import { flagValue } from './flag-value.ts'
 
-function option(name: string, fallback: string): string {
-  const at = process.argv.indexOf(`--${name}`)
-  return at < 0 ? fallback : (process.argv[at + 1] ?? fallback)
-}
-
-const sizes = option('hosts', '10,100,1000').split(',').map(Number)
-const seconds = Number(option('seconds', '60'))
-const seed = Number(option('seed', '1'))
+const sizes = (flagValue('--hosts') ?? '10,100,1000').split(',').map(Number)
+const seconds = Number(flagValue('--seconds') ?? '60')
+const seed = Number(flagValue('--seed') ?? '1')
 const isQuick = process.argv.includes('--quick')
 const asJson = process.argv.includes('--json')
 const victims = isQuick ? 1 : 5
-const parts: ReadonlySet<string> = new Set(option('parts', isQuick ? 'deaths,losses' : 'deaths,heal,restart,losses').split(','))
-const losses = parts.has('losses') ? option('losses', '0.01,0.05,0.1').split(',').map(Number) : []
+const parts: ReadonlySet<string> = new Set(
+  (flagValue('--parts') ?? (isQuick ? 'deaths,losses' : 'deaths,heal,restart,losses')).split(',')
+)
+const losses = parts.has('losses') ? (flagValue('--losses') ?? '0.01,0.05,0.1').split(',').map(Number) : []
 const weather = { delayMinMs: 0.2, delayMaxMs: 5, reordering: 0.1 }
 
 interface Row {

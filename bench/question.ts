@@ -1,5 +1,6 @@
 import { cpus } from 'node:os'
 import { allocatedBytes, median } from './allocation.ts'
+import { flagValue } from './flag-value.ts'
 
 /** One line of a benchmark's result. */
 export interface Row {
@@ -46,9 +47,9 @@ export function cpuNs(): number {
 export async function ask(question: string, answer: (bench: Bench) => void | Promise<void>): Promise<void> {
   const args = process.argv.slice(2)
   const option = (name: string, fallback: number): number => {
-    const at = args.indexOf(`--${name}`)
-    const value = at < 0 ? fallback : Number(args[at + 1])
-    if (!Number.isFinite(value) || value <= 0) throw new RangeError(`--${name} is ${args[at + 1]}: use a number above 0`)
+    const flag = `--${name}`
+    const value = args.includes(flag) ? Number(flagValue(flag)) : fallback
+    if (!Number.isFinite(value) || value <= 0) throw new RangeError(`${flag} is ${flagValue(flag)}: use a number above 0`)
     return value
   }
   const roundMs = option('ms', roundMsDefault)

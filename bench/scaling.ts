@@ -9,6 +9,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
+import { flagValue } from './flag-value.ts'
 import { type ClusterPlan, partitionsFor, planDefaults } from './scaling/cluster-plan.ts'
 import { clusterLimits, exceededAt } from './scaling/cluster-limits.ts'
 import { type CountedRow, countedRow, ringRow } from './scaling/counted-row.ts'
@@ -31,13 +32,8 @@ const ringSizes = [
 ] as const
 const quickRings = 3
 
-function text(name: string): string | undefined {
-  const at = process.argv.indexOf(`--${name}`)
-  return at < 0 ? undefined : process.argv[at + 1]
-}
-
 function number(name: string, fallback: number): number {
-  const given = text(name)
+  const given = flagValue(`--${name}`)
   const value = given === undefined ? fallback : Number(given)
   if (!Number.isFinite(value) || value <= 0) throw new RangeError(`--${name} is ${given}: use a number above 0`)
   return value
@@ -45,8 +41,8 @@ function number(name: string, fallback: number): number {
 
 const isQuick = process.argv.includes('--quick')
 const asJson = process.argv.includes('--json')
-const hosts = (text('hosts') ?? (isQuick ? '3,5,10' : '3,5,10,30,100')).split(',').map(Number)
-const serviceFile = text('service')
+const hosts = (flagValue('--hosts') ?? (isQuick ? '3,5,10' : '3,5,10,30,100')).split(',').map(Number)
+const serviceFile = flagValue('--service')
 const times: ServiceTimes = {
   ...serviceTimes,
   ...(serviceFile === undefined ? {} : (JSON.parse(readFileSync(serviceFile, 'utf8')) as Partial<ServiceTimes>))
@@ -99,7 +95,7 @@ show('\nPredicted sizes, partitions chosen for the number of hosts\n')
 show(sizeTable(atFitted, times))
 show('\nNumber of hosts at which each limit is exceeded\n')
 show(limitTable({ [`${partitions} partitions`]: unchanged, 'chosen for the size': withFittedPartitions }, times))
-const plot = text('plot')
+const plot = flagValue('--plot')
 if (plot !== undefined) writeFileSync(plot, scalingPlot(atFitted, counted))
 if (asJson) process.stdout.write(`${JSON.stringify(report(), undefined, 2)}\n`)
 

@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { release, tmpdir, totalmem, type } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { flagValue } from './flag-value.ts'
 import type { Row } from './question.ts'
 import { type Answer, answerOf } from './targets/answer.ts'
 import { targetTable, withTable } from './targets/target-table.ts'
@@ -17,8 +18,7 @@ const forwardedFlags = ['--pairs', '--seconds', '--rounds']
 const document = fileURLToPath(new URL('../../docs/performance.md', import.meta.url))
 
 const args = process.argv.slice(2)
-const valueOf = (flag: string): string | undefined => (args.includes(flag) ? args[args.indexOf(flag) + 1] : undefined)
-const selected = valueOf('--only')?.split(',') ?? questions
+const selected = flagValue('--only')?.split(',') ?? questions
 for (const name of selected)
   if (!questions.includes(name)) throw new RangeError(`--only ${name}: choose from ${questions.join(', ')}`)
 
@@ -27,7 +27,7 @@ const stop = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => stop.abort())
 const flags = [
   ...(args.includes('--quick') ? ['--quick'] : []),
-  ...forwardedFlags.flatMap(flag => (args.includes(flag) ? [flag, valueOf(flag) ?? ''] : []))
+  ...forwardedFlags.flatMap(flag => (args.includes(flag) ? [flag, flagValue(flag) ?? ''] : []))
 ]
 const rows: Row[] = []
 let machine: Answer['machine'] | undefined

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { flagValue } from './flag-value.ts'
 import { runBench } from './peers/bench.ts'
 import type { StartedCluster } from './peers/bench-options.ts'
 import type { BenchRow } from './peers/row.ts'
@@ -18,13 +19,9 @@ import { claimBasePort } from './peers/free-ports.ts'
 import { makeCertificates } from '../deploy/certificates.ts'
 import { devHosts } from '../deploy/dev.ts'
 
-const valueOf = (flag: string, fallback: string): string => {
-  const at = process.argv.indexOf(flag)
-  return at < 0 ? fallback : (process.argv[at + 1] ?? fallback)
-}
-const seconds = Number(valueOf('--seconds', '5'))
-const rounds = Number(valueOf('--rounds', '3'))
-const inFlight = valueOf('--in-flight', '1,64,256').split(',').map(Number)
+const seconds = Number(flagValue('--seconds') ?? '5')
+const rounds = Number(flagValue('--rounds') ?? '3')
+const inFlight = (flagValue('--in-flight') ?? '1,64,256').split(',').map(Number)
 const hosts = 3
 const upMsMax = 120_000
 const carillon = fileURLToPath(new URL('../deploy/carillon.js', import.meta.url))

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { median } from './allocation.ts'
+import { flagValue } from './flag-value.ts'
 import { ask } from './question.ts'
 import { type Variant, variantsOf, changeNames } from './write-path/variants.ts'
 import { measureWrites, type WriteFigures, type WriteOrder } from './write-path/write-figures.ts'
@@ -47,16 +48,14 @@ function combined(parts: readonly WriteFigures[]): WriteFigures {
   }
 }
 
-const args = process.argv.slice(2)
-const valueOf = (word: string): string | undefined => (args.includes(word) ? args[args.indexOf(word) + 1] : undefined)
-const order = valueOf(orderFlag)
+const order = flagValue(orderFlag)
 if (order !== undefined) {
   process.stdout.write(JSON.stringify(await measureWrites(JSON.parse(order) as WriteOrder)))
 } else {
-  const names = valueOf('--only')?.split(',') ?? changeNames
+  const names = flagValue('--only')?.split(',') ?? changeNames
   for (const name of names)
     if (!changeNames.includes(name)) throw new RangeError(`--only ${name}: choose from ${changeNames.join(', ')}`)
-  const data = mkdtempSync(join(valueOf('--data') ?? process.cwd(), '.bench-'))
+  const data = mkdtempSync(join(flagValue('--data') ?? process.cwd(), '.bench-'))
   try {
     await ask('What does a put cost until it is on disk, for various settings of log, memory table and LMDB?', async bench => {
       const rounds = bench.option('rounds', 3)

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { flagValue } from '../flag-value.ts'
 import { ask, type Bench } from '../question.ts'
 
 const pairsDefault = 1_000_000
@@ -31,11 +32,11 @@ export async function askTargets(
 ): Promise<void> {
   const args = process.argv.slice(2)
   const isQuick = args.includes('--quick')
-  const dataFlag = args.indexOf('--data')
-  const data = dataFlag < 0 ? mkdtempSync(join(tmpdir(), 'carillon-targets-')) : args[dataFlag + 1]!
+  const givenData = flagValue('--data')
+  const data = givenData ?? mkdtempSync(join(tmpdir(), 'carillon-targets-'))
   const ends: (() => Promise<void>)[] = [
     async () => {
-      if (dataFlag < 0) rmSync(data, { recursive: true, force: true })
+      if (givenData === undefined) rmSync(data, { recursive: true, force: true })
     }
   ]
   const end = async (): Promise<void> => {
