@@ -30,12 +30,7 @@ export function valueMembers(value: Uint8Array, contentType: string): string {
 }
 
 export function isJson(text: string): boolean {
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
+  return parseJson(text) !== undefined
 }
 
 /** A Buffer over the same memory, not a copy. */
@@ -45,4 +40,13 @@ export function bufferOf(bytes: Uint8Array): Buffer {
 
 function typeMember(contentType: string): string {
   return `"content_type":${JSON.stringify(contentType)}`
+}
+
+/** @returns the value of a JSON text; undefined if the text is not JSON */
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
 }

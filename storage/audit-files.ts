@@ -1,8 +1,9 @@
 import { mkdir, open, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { chainBegin, chainedLine, entryOf, hashOfLine } from '../model/audit/audit-chain.ts'
+import { chainBegin, chainedLine, entryOf } from '../model/audit/audit-chain.ts'
 import type { AuditCheck } from '../model/audit/audit-note.ts'
 import { limits } from '../model/limits.ts'
+import { digestOfText } from '../model/text-digest.ts'
 
 /** End of the chain, as this process has written it. */
 interface Head {
@@ -37,7 +38,7 @@ export class AuditFiles {
     let { hash } = head
     const lines = entries.map(entry => {
       const line = chainedLine(hash, entry)
-      hash = hashOfLine(line)
+      hash = digestOfText(line)
       return `${line}\n`
     })
     const text = Buffer.from(lines.join(''))
@@ -78,7 +79,7 @@ export class AuditFiles {
         // The first line has no hash to compare with, since earlier files may have been deleted.
         else if (hash !== undefined && read.previous !== hash)
           faults.push(`${place} does not follow the entry before it: one of them was changed, added or removed`)
-        hash = hashOfLine(line)
+        hash = digestOfText(line)
         hasLast ||= hash === last
         entries++
         if (faults.length >= faultsMax) return { entries, faults }
@@ -107,7 +108,7 @@ export class AuditFiles {
     const text = await readFile(path)
     const end = text.lastIndexOf('\n') + 1
     if (end < text.length) await truncate(path, end)
-    const hashes = text.subarray(0, end).toString().split('\n').slice(0, -1).map(hashOfLine)
+    const hashes = text.subarray(0, end).toString().split('\n').slice(0, -1).map(digestOfText)
     const hash = hashes.at(-1) ?? (await this.#hashBefore(file))
     const last = await this.#lastHash()
     // If lines are missing, the chain continues from the last missing one, so that every later check finds the gap.
@@ -119,7 +120,7 @@ export class AuditFiles {
     const files = await this.#files()
     const before = files[files.indexOf(file) - 1]
     const last = before === undefined ? undefined : (await this.#linesOf(before)).at(-1)
-    return last === undefined ? chainBegin : hashOfLine(last)
+    return last === undefined ? chainBegin : digestOfText(last)
   }
 
   async #linesOf(file: string): Promise<readonly string[]> {

@@ -1,5 +1,6 @@
 import { type FileHandle, open, readFile, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
+import { parseJson } from '../json-value.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { isPart, type PartCut } from './manifest.ts'
@@ -44,12 +45,12 @@ export class BackupJournal {
     const path = (await directory.journals()).at(-1)
     if (path === undefined) throw new WorkFailure(`${directory.path} contains no interrupted backup: run it without --resume`)
     const [first, ...lines] = (await readFile(path, 'utf8')).split('\n')
-    const head = parsed(first ?? '') as JournalHead | undefined
+    const head = parseJson(first ?? '') as JournalHead | undefined
     if (typeof head?.id !== 'string' || typeof head.cluster_id !== 'string')
       throw new WorkFailure(`${path} is damaged: delete it, and run the backup without --resume`)
     const parts = new Map<number, PartCut>()
     for (const line of lines) {
-      const part = parsed(line)
+      const part = parseJson(line)
       // The last line may be incomplete.
       if (isPart(part) && (await directory.has(part.segments))) parts.set(part.partition, part)
     }
@@ -75,13 +76,5 @@ export class BackupJournal {
   async remove(): Promise<void> {
     await this.close()
     await unlink(this.#path)
-  }
-}
-
-function parsed(line: string): unknown {
-  try {
-    return JSON.parse(line)
-  } catch {
-    return undefined
   }
 }

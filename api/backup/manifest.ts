@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto'
 import type { BucketProperties } from '../../actors/ring/bucket-table.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { digestOfText } from '../../model/text-digest.ts'
 import { isObject, isWhole } from '../../model/value-checks.ts'
 import { isTooDeep, jsonDepthMax } from '../json-text.ts'
 import { WorkFailure } from '../work-failure.ts'
@@ -89,10 +89,6 @@ export function decodeManifest(text: string, path: string): Manifest {
   if (sha256 !== digestOfText(JSON.stringify(cut))) throw bad('is damaged: its checksum does not match')
   if (!isManifest(cut)) throw bad('is not the manifest of a backup: members are missing or invalid')
   return cut
-}
-
-function digestOfText(text: string): string {
-  return createHash('sha256').update(text).digest('hex')
 }
 
 type Members = Readonly<Record<string, unknown>>

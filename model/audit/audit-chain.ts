@@ -1,15 +1,9 @@
-import { createHash } from 'node:crypto'
-
 /** Used as the previous hash of the first entry. */
 export const chainBegin = '0'.repeat(64)
 
 /** Formats an entry as a line. It includes the hash of the previous line, so that a change to that line can be detected. */
 export function chainedLine(previous: string, entry: object): string {
   return JSON.stringify({ previous, ...entry })
-}
-
-export function hashOfLine(line: string): string {
-  return createHash('sha256').update(line).digest('hex')
 }
 
 /** @returns undefined if the line is not an entry */

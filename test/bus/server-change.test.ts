@@ -5,7 +5,7 @@ import { Writer } from '../../bus/codec.ts'
 import { HomeConnection } from '../../bus/home-connection.ts'
 import { NatsBus } from '../../bus/nats-bus.ts'
 import { clientThread, subjectScheme } from '../../bus/subject.ts'
-import { contractCodec, envelopeTo, numberedMessage, Recorder, untilHeard } from '../contract/bus-harness.ts'
+import { contractCodec, envelopeTo, numberedMessage, numberOf, Recorder, untilHeard } from '../contract/bus-harness.ts'
 import { until } from '../runtime/until.ts'
 import { natsServerFor } from './nats-fixture.ts'
 
@@ -90,7 +90,3 @@ t.test('nats bus: every server is about to stop, or none is → the client keeps
   await client.moveHome(() => false)
   t.ok(client.connected)
 })
-
-function numberOf(message: unknown): number {
-  return (message as { number: number }).number
-}

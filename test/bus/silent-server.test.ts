@@ -3,7 +3,7 @@ import { addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { NatsBus, type NatsBusOptions } from '../../bus/nats-bus.ts'
 import type { NatsServer } from '../../bus/nats-server.ts'
 import { clientThread, subjectScheme } from '../../bus/subject.ts'
-import { contractCodec, envelopeTo, numberedMessage, Recorder } from '../contract/bus-harness.ts'
+import { contractCodec, envelopeTo, numberedMessage, numberOf, Recorder } from '../contract/bus-harness.ts'
 import { until } from '../runtime/until.ts'
 import { natsServerFor } from './nats-fixture.ts'
 import { slowRelayTo } from './slow-relay.ts'
@@ -14,8 +14,6 @@ const thread = threadAddressOf('b', 'data-0')
 const turnMs = 20
 /** The switch takes 1.5 s on an idle machine. Waiting for pings to time out would take 15 s. */
 const boundMs = 8_000
-
-const numberOf = (message: unknown): number => (message as { number: number }).number
 
 function freeze(t: Test, server: NatsServer): void {
   const pid = server.pid!

@@ -6,6 +6,7 @@ import type { ChangesOptions, StoreChange } from '../../api/client/change-feed.t
 import type { WatchGap } from '../../api/client/watch.ts'
 import type { Cluster, Found, NewPair, RequestOptions, Stored, WatchEvent } from '../../cli/cluster.ts'
 import type { SilentHost } from '../../cli/silent-host.ts'
+import { type Key, keyBytesOf } from '../../model/key.ts'
 import { contextAfterWrite, live, write, emptySiblings, type Siblings } from '../../model/siblings.ts'
 import { decodeContext, emptyContext, encodeContext } from '../../model/causal-context.ts'
 import { fault, isFault, type Fault } from '../../model/fault.ts'
@@ -129,7 +130,7 @@ export class MemoryCluster implements Cluster {
     for (const gap of this.gaps) onGap(gap)
     for (const name of this.pairs.keys()) {
       if (stop.aborted) return
-      if (name.startsWith(`${bucket}\0`)) yield { bucket, key: keyOf(name), fields: { operation: 'put' } }
+      if (name.startsWith(`${bucket}\0`)) yield { bucket, key: keyBytesOf(name as Key), fields: { operation: 'put' } }
     }
   }
 
@@ -146,7 +147,12 @@ export class MemoryCluster implements Cluster {
       if (!name.startsWith(`${bucket}\0${prefix}`) || position <= Number(since)) continue
       const versions = live(siblings)
       const context = encodeContext(siblings.context)
-      const change = { key: Buffer.from(keyOf(name)).toString('utf8'), siblings: versions, value: versions[0]?.value, context }
+      const change = {
+        key: Buffer.from(keyBytesOf(name as Key)).toString('utf8'),
+        siblings: versions,
+        value: versions[0]?.value,
+        context
+      }
       yield { ...change, op: versions.length === 0 ? 'delete' : 'put', repeated: false, position: String(position) }
     }
   }
@@ -217,7 +223,7 @@ export class MemoryCluster implements Cluster {
       .toSorted()
     const end = from + Math.min(limit, this.pageMax)
     const keys = names.slice(from, end).map(name => {
-      const bytes = keyOf(name)
+      const bytes = keyBytesOf(name as Key)
       const text = bytes.toString('utf8')
       return Buffer.from(text, 'utf8').equals(bytes) ? text : { key_base64: bytes.toString('base64') }
     })
@@ -285,8 +291,4 @@ export async function putBlind(cluster: MemoryCluster, key: string, text: string
 
 function nameOf(bucket: string, key: Uint8Array): string {
   return `${bucket}\0${Buffer.from(key).toString('latin1')}`
-}
-
-function keyOf(name: string): Buffer {
-  return Buffer.from(name.slice(name.indexOf('\0') + 1), 'latin1')
 }

@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import type { Store } from '../../api/client/store.ts'
+import { parseJson } from '../../api/json-value.ts'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { type RawMessage, RawNatsClient, type RawRequest } from '../api/raw-nats-client.ts'
 import { TraceReceiver } from '../deploy/trace-receiver.ts'
@@ -67,7 +68,7 @@ export async function ask(
   })
   const bytes = Buffer.from(await response.arrayBuffer())
   const text = bytes.toString('utf8')
-  return { status: response.status, headers: response.headers, bytes, text, json: jsonOf(text) }
+  return { status: response.status, headers: response.headers, bytes, text, json: parseJson(text) }
 }
 
 /** All keys of a bucket, as a host lists them. */
@@ -79,13 +80,5 @@ export async function keysOf({ http }: DoorRig, host: number, bucket: string): P
     keys.push(...page.json.keys)
     if (page.json.cursor === null) return keys
     cursor = `&cursor=${page.json.cursor}`
-  }
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
   }
 }

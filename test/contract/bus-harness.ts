@@ -80,6 +80,10 @@ export function numberedMessage(from: number, number: number, size = 0): Numbere
   return { kind: 'numbered', from, number, bytes: Buffer.alloc(size, number) }
 }
 
+export function numberOf(message: unknown): number {
+  return (message as Numbered).number
+}
+
 export function envelopeTo(to: Partial<Ref> & Pick<Ref, 'address'>, message: Message, rest: Partial<Envelope> = {}): Envelope {
   return { to: { correlation: 0, incarnation: 0, ...to }, lane: 'data', budgetMs: 0, traceparent: undefined, message, ...rest }
 }
