@@ -60,7 +60,8 @@ export class HostClock implements Clock {
   resume(): void {
     const held = this.#held
     this.#held = undefined
-    if (held !== undefined) for (const event of held) if (event.run !== undefined) this.#clock.schedule(0, this, event.run)
+    // An event can be cancelled until it runs, for example by the one before it.
+    for (const event of held ?? []) if (event.run !== undefined) this.#clock.schedule(0, this, () => event.run?.())
   }
 
   /** Drops this host's events permanently, as `kill -9` does. A restarted host needs a new clock. */

@@ -65,6 +65,23 @@ t.test('virtual clock: a paused host keeps its events for later, in order; an en
   t.end()
 })
 
+t.test('virtual clock: two timers are due during a pause, and the first cancels the second → the second does not run', t => {
+  const clock = new VirtualClock()
+  const host = clock.host('a')
+  const log: string[] = []
+  const timeout = host.after(20, () => log.push('timeout'))
+  host.after(10, () => {
+    log.push('reply')
+    timeout.cancel()
+  })
+  host.pause()
+  clock.run(30)
+  host.resume()
+  clock.run(31)
+  t.same(log, ['reply'])
+  t.end()
+})
+
 t.test('virtual clock: each host has its own wall time; monotonic time is shared', t => {
   const clock = new VirtualClock(1_000_000)
   const ahead = clock.host('ahead', 3_600_000)
