@@ -19,17 +19,23 @@ export class ProbeOrder {
    * @returns undefined if no member qualifies
    */
   next(isWanted: (uid: number) => boolean, isMember: (uid: number) => boolean, random: () => number): number | undefined {
-    for (let tries = 0; tries <= this.#order.length; tries++) {
-      if (this.#at >= this.#order.length) this.#shuffle(isMember, random)
-      const uid = this.#order[this.#at++]
-      if (uid !== undefined && isWanted(uid)) return uid
-    }
-    return undefined
+    const uid = this.#nextOfPass(isWanted)
+    if (uid !== undefined) return uid
+    this.#shuffle(isMember, random)
+    return this.#nextOfPass(isWanted)
   }
 
   /** A random member. @param draw 0 ≤ draw < 1 @returns undefined if there is none */
   any(draw: number): number | undefined {
     return this.#order[Math.floor(draw * this.#order.length)]
+  }
+
+  #nextOfPass(isWanted: (uid: number) => boolean): number | undefined {
+    while (this.#at < this.#order.length) {
+      const uid = this.#order[this.#at++]!
+      if (isWanted(uid)) return uid
+    }
+    return undefined
   }
 
   #shuffle(isMember: (uid: number) => boolean, random: () => number): void {

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { Dissemination, spreadLimit } from '../../model/dissemination.ts'
 import { ProbeOrder } from '../../model/probe-order.ts'
+import { SeededRandom } from '../../runtime/random.ts'
 import fc from '../properties.ts'
 
 t.test('dissemination: any news → each item is sent exactly as often as the limit says, the least sent first', async () => {
@@ -57,5 +58,18 @@ t.test('probe order: each pass → every member once; no member qualifies → un
         return order.next(() => false, yes, draw) === undefined
       }
     )
+  )
+})
+
+t.test('probe order: one member of many qualifies, at any point of a pass → it is found each time', async () => {
+  fc.assert(
+    fc.property(fc.integer({ min: 2, max: 20 }), fc.nat(), (count, seed) => {
+      const order = new ProbeOrder()
+      const random = new SeededRandom(seed)
+      const draw = (): number => random.next()
+      for (let uid = 0; uid < count; uid++) order.add(uid, draw())
+      const [isWanted, isMember] = [(uid: number) => uid === 0, () => true]
+      return Array.from({ length: 5 }, () => order.next(isWanted, isMember, draw)).every(uid => uid === 0)
+    })
   )
 })
