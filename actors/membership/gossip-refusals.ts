@@ -20,7 +20,9 @@ export function whyNotLeave(state: GossipState, self: Member): Fault | undefined
 /** At least as many hosts must remain as the highest n of any bucket. */
 export function tooFew(state: GossipState, subject: Member): Fault | undefined {
   const members = ringRowsOf(state)
-  const going = new Set(changesOf(members).flatMap(change => (change.kind === 'join' ? [] : change.subject.uid)))
+  const going = new Set(
+    changesOf(members).flatMap(change => (change.kind === 'leave' || change.kind === 'remove' ? change.subject.uid : []))
+  )
   const left = members.filter(
     ({ uid, standing, state }) => !isGone(state) && standing === 'up' && uid !== subject.uid && !going.has(uid)
   )

@@ -219,6 +219,23 @@ t.test('I18: a plan is aborted halfway → the change in progress is undone, and
   t.same(crashesOf(rig.cluster), [])
 })
 
+t.test(
+  'plan: a host dies while another changes its weight, and three are left → it can be removed, and the plan completes',
+  async t => {
+    const rig = new PlansRig(41, 4)
+    rig.cluster.kill('h4', true)
+    rig.run(15_000)
+    t.equal(rig.stage('h1', { kind: 'weight', host: 'h3', weight: 2 }), '')
+    t.equal(rig.order('h1', { what: 'commit' }), '')
+    t.ok(rig.until(() => rig.row('h3')?.nextWeight === 2))
+    rig.run(5_000)
+    t.equal(rig.change('h2', { kind: 'remove', name: 'h4' }), 'removing')
+    t.ok(rig.until(() => rig.cluster.isGone('h4') && rig.row('h3')?.weight === 2 && rig.plan('h1') === undefined, 120_000))
+    t.same(rig.missingKeys(), [])
+    t.same(crashesOf(rig.cluster), [])
+  }
+)
+
 t.test('plan: paused → nothing moves, even after a restart of its keeper; resumed → it completes', async t => {
   const rig = new PlansRig(7, 5)
   t.equal(rig.stage('h1', { kind: 'leave', host: 'h2' }), '')
