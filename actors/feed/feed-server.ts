@@ -141,6 +141,7 @@ export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreRes
   stop(state, _reason, context) {
     const why = fault('unavailable', 'this host is stopping: continue at another one')
     for (const feed of state.feeds) refuse(feed.pull?.replyTo, why, context)
+    for (const group of state.groups.values()) for (const replyTo of group.waiting) refuse(replyTo, why, context)
     for (const { replyTo } of state.early) refuse(replyTo, why, context)
   },
 

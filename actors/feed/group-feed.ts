@@ -30,6 +30,11 @@ export class GroupFeed {
     this.#reply = reply
   }
 
+  /** Reply addresses of the members that wait for changes. */
+  get waiting(): PullChanges['replyTo'][] {
+    return [...this.#pulls.values()].map(pull => pull.replyTo)
+  }
+
   pull(member: string, seen: number, pull: Pull, nowMs: number): void {
     this.#group.asks(member, seen, nowMs)
     this.#pulls.set(member, pull)

@@ -1,6 +1,6 @@
 // test: seconds 240
 import t from 'tap'
-import { type ChangesPulled, feedServerOf } from '../../actors/feed/feed-protocol.ts'
+import { type ChangesPulled, feedServerOf, type PullChanges } from '../../actors/feed/feed-protocol.ts'
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -12,6 +12,7 @@ import { servingCluster } from './serving-cluster.ts'
 
 /** Further seeds are among those of `test/simulation/seeds.test.ts`. */
 const seeds = Number(process.env['CARILLON_FEED_SEEDS'] ?? 1)
+let pulls = 0
 
 for (let seed = 1; seed <= seeds; seed++) {
   t.test(
@@ -87,10 +88,32 @@ t.test('feeds: a thread has as many as it may, and their consumers have gone →
   t.equal(pull(cluster, 'h1', first.position, 100).gap, undefined, 'one that made room continues')
 })
 
-let pulls = 0
+t.test(
+  'feeds: a thread stops while a consumer and a member of a group wait → both are told at once to go on at another host',
+  async t => {
+    const { cluster } = servingCluster({ seed: 5, hosts: 1, partitions: 8 })
+    const { position } = pull(cluster, 'h1', '', 100)
+    const share = { group: 'g', member: 'm', seen: 0 }
+    const begun = startPull(cluster, 'h1', { since: '', waitMs: 100, share })
+    t.ok(cluster.simulation.runUntil(() => begun.length > 0, 20_000, 10))
+    const waiting = [
+      startPull(cluster, 'h1', { since: position, waitMs: 5_000 }),
+      startPull(cluster, 'h1', { since: '', waitMs: 5_000, share: { ...share, seen: begun[0]!.number ?? 0 } })
+    ]
+    cluster.clock.advance(200)
+    t.same(waiting, [[], []])
+    void cluster.host('h1').threads.get('data-0')!.system.stop()
+    cluster.clock.advance(500)
+    for (const replies of waiting) t.match(replies[0], { kind: 'refused', fault: { code: 'unavailable', detail: /is stopping/ } })
+  }
+)
 
-/** One request for changes. */
-function pull(cluster: SimulatedCluster, host: string, since: string, waitMs = 5_000): ChangesPulled {
+/** Sends one request for changes. @returns the list to which its reply will be added */
+function startPull(
+  cluster: SimulatedCluster,
+  host: string,
+  asked: Pick<PullChanges, 'since' | 'waitMs' | 'share'>
+): ChangesPulled[] {
   const replies: ChangesPulled[] = []
   const name = `puller-${++pulls}`
   const behaviour = {
@@ -98,13 +121,19 @@ function pull(cluster: SimulatedCluster, host: string, since: string, waitMs = 5
     start(_: unknown, context: any) {
       const to: Ref<any> = refTo(feedServerOf(threadAddressOf(host, 'data-0')))
       const replyTo = context.replyRef(1)
-      context.send(to, { kind: 'pull-changes', bucket: 'b', prefix: '', since, waitMs, replyTo }, 20_000)
+      context.send(to, { kind: 'pull-changes', bucket: 'b', prefix: '', ...asked, replyTo }, 20_000)
     },
     receive: (_: unknown, message: any) => void replies.push(message)
   }
   const children = [{ type: 'actor', name: 'main', behaviour }] as const
   const tree = { type: 'supervisor', name: 'root', strategy: 'one-for-one', intensity: 0, periodMs: 1_000, children } as const
   cluster.simulation.host(name).thread('client', { tree })
+  return replies
+}
+
+/** One request for changes, and its reply. */
+function pull(cluster: SimulatedCluster, host: string, since: string, waitMs = 5_000): ChangesPulled {
+  const replies = startPull(cluster, host, { since, waitMs })
   if (!cluster.simulation.runUntil(() => replies.length > 0, 20_000, 10))
     throw new Error(`no answer from ${addressOf(threadAddressOf(host, 'data-0'), '')}`)
   const [reply] = replies
