@@ -156,10 +156,10 @@ export class Store implements Session {
   }
 
   /** Sends a request to `<cluster>.admin.<name>`; needs admin rights. @throws {StoreError} */
-  admin(name: string, request: Readonly<Record<string, unknown>> = {}, timeoutMs?: number): Promise<unknown> {
+  async admin(name: string, request: Readonly<Record<string, unknown>> = {}, timeoutMs?: number): Promise<unknown> {
     if (!/^[a-z][a-z0-9-]{0,63}(\.[a-z][a-z0-9-]{0,63})?$/.test(name))
-      return Promise.reject(badRequest(`${JSON.stringify(name)} is not an admin request`))
-    return this.#ports.admin(name, request, timeoutOf(timeoutMs, this.#settings.timeoutMs))
+      throw badRequest(`${JSON.stringify(name)} is not an admin request`)
+    return await this.#ports.admin(name, request, timeoutOf(timeoutMs, this.#settings.timeoutMs))
   }
 
   /** Ends requests in flight with `Unavailable`, ends watches, and closes the connections. */

@@ -88,6 +88,7 @@ t.test('store: values without JSON, invalid keys and bucket names → refused be
   t.match(await errorOf(bucket.get('x'.repeat(513))), { code: 'too_large', limit: 512, size: 513 })
   for (const name of ['', 'a b', 'a.b', '../x', 'x'.repeat(65), 7 as never])
     t.throws(() => store.bucket(name), { code: 'bad_request' })
+  await t.rejects(store.admin('cluster', {}, 0), { code: 'bad_request', message: /timeoutMs/ })
   t.equal(cluster.requests.length, 0)
   await store.close()
 })
