@@ -70,10 +70,11 @@ async function showMany(terminal: Terminal, cluster: Cluster, keys: readonly Uin
 }
 
 async function printLines(terminal: Terminal, key: Uint8Array, found: Found, flags: Flags): Promise<void> {
-  const { versions } = found
+  const { versions, receipt } = found
   for (const { value } of flags.all === true ? versions : versions.slice(0, 1))
     await terminal.output.write(Buffer.concat([Buffer.from(`${keyLine(key)}\t`), value, Buffer.from('\n')]))
   await noteSiblings(terminal, found, flags, `${keyLine(key)} has `)
+  if (receipt !== undefined) await terminal.errors.write(`receipt of ${keyLine(key)}: ${JSON.stringify(receipt)}\n`)
 }
 
 function notFound(key: Uint8Array) {

@@ -20,6 +20,10 @@ t.test(
     const both = new TestTerminal(cluster)
     t.equal(await run(both, 'get', 'b', 'a'), 0)
     t.equal(both.out, 'b\t"two"\na\t1\n')
+    const receipts = new TestTerminal(cluster)
+    t.equal(await run(receipts, 'get', 'b', 'a', '--receipt'), 0)
+    t.equal(receipts.out, both.out)
+    t.match(receipts.err, /^receipt of b: \{.*"coordinator":"h1".*\}\nreceipt of a: \{.*\}\n$/)
     const json = new TestTerminal(cluster)
     t.equal(await run(json, 'get', 'a', 'never', 'b', '--json'), 1)
     t.match(

@@ -40,14 +40,18 @@ export class MemoryCluster implements Cluster {
   readonly #attempts = new Map<string, number>()
   #counter = 0
 
-  async get(bucket: string, key: Uint8Array, _options: RequestOptions): Promise<Found | undefined> {
+  async get(bucket: string, key: Uint8Array, options: RequestOptions): Promise<Found | undefined> {
     return this.#during(async () => {
       this.reads += 1
       const siblings = this.pairs.get(nameOf(bucket, key))
       const versions = siblings === undefined ? [] : live(siblings).toSorted((a, b) => b.modifiedMs - a.modifiedMs)
       const [newest, ...others] = versions
       if (siblings === undefined || newest === undefined) return undefined
-      return { versions: [newest, ...others], context: encodeContext(siblings.context), strength: 'strong', receipt: undefined }
+      const receipt =
+        options.receipt === true
+          ? ({ consistency: 'strong', needed: 1, acks: [], coordinator: 'h1', epoch: 'e' } as const)
+          : undefined
+      return { versions: [newest, ...others], context: encodeContext(siblings.context), strength: 'strong', receipt }
     })
   }
 
