@@ -34,7 +34,13 @@ export function updateFault(
   if (size <= limit && recordBytes <= limits.keyRecordBytesMax) return undefined
   const sizeBefore = before === undefined ? 0 : keyLengthOf(message.key) + valueBytes(decodeSiblings(before), nowMs)
   if (size <= sizeBefore) return undefined
-  const detail = `key and value would be ${size} bytes, over the limit of ${limit}: remove something, or use several keys`
+  return size > limit
+    ? tooLarge('key and value', size, limit)
+    : tooLarge('the value with its versions', recordBytes, limits.keyRecordBytesMax)
+}
+
+function tooLarge(what: string, size: number, limit: number): Fault {
+  const detail = `${what} would be ${size} bytes, over the limit of ${limit}: remove something, or use several keys`
   return fault('too_large', detail, { limit, size, outcome: 'refused' })
 }
 
