@@ -23,14 +23,21 @@ import { TargetHost } from './targets/target-host.ts'
 const keys = 1_000
 const settleMs = 2_000
 
+/** Puts and gets alternate, and each get reads the key of the put before it. */
+function stepOf(count: number): { readonly operation: 'put' | 'get'; readonly key: number; readonly value?: string } {
+  const key = Math.floor(count / 2) % keys
+  return count % 2 === 0 ? { operation: 'put', key, value: `{"n":${count}}` } : { operation: 'get', key }
+}
+
 /** A put or a get through the HTTP door, on connections that stay open. */
 function overHttp(port: number, agent: Agent): () => Promise<void> {
   let count = 0
   return () =>
     new Promise((resolve, reject) => {
-      const method = ++count % 2 === 0 ? 'GET' : 'PUT'
+      const { operation, key, value } = stepOf(count++)
+      const method = operation.toUpperCase()
       const headers = method === 'PUT' ? { 'content-type': 'application/json' } : {}
-      const path = `/api/v1/buckets/bench/keys/k${count % keys}`
+      const path = `/api/v1/buckets/bench/keys/http-${key}`
       const sent = request({ host: '127.0.0.1', port, agent, method, path, headers }, response => {
         response.resume().once('end', () => {
           const { statusCode = 0 } = response
@@ -39,15 +46,15 @@ function overHttp(port: number, agent: Agent): () => Promise<void> {
         })
       })
       sent.once('error', reject)
-      sent.end(method === 'PUT' ? `{"n":${count}}` : undefined)
+      sent.end(value)
     })
 }
 
 function overNats(connection: NatsConnection): () => Promise<void> {
   let count = 0
   return async () => {
-    const operation = ++count % 2 === 0 ? 'get' : 'put'
-    await connection.request(`carillon.kv.${operation}.bench.k${count % keys}`, `{"n":${count}}`, { timeout: 10_000 })
+    const { operation, key, value } = stepOf(count++)
+    await connection.request(`carillon.kv.${operation}.bench.nats-${key}`, value, { timeout: 10_000 })
   }
 }
 
