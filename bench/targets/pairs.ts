@@ -41,12 +41,13 @@ export async function storedPairs(setting: TargetSetting, pairs: number): Promis
   const isStored = existsSync(marker)
   say(`starting ${hostCount} hosts for ${pairs} pairs`)
   const cluster = await TargetCluster.start(folder, hostCount, isStored ? Number(readFileSync(marker, 'utf8')) : undefined)
+  setting.atEnd(() => cluster.stop())
+  const store = await connect({ servers: cluster.servers })
+  setting.atEnd(() => store.close())
   const stop = async (): Promise<void> => {
-    await store?.close()
+    await store.close()
     await cluster.stop()
   }
-  setting.atEnd(() => stop())
-  const store = await connect({ servers: cluster.servers })
   const bucket = store.bucket<Uint8Array>('bench')
   const keys = keysOf(pairs)
   const value = valuesOf(valueBytes, Math.random)
