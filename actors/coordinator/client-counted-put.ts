@@ -67,6 +67,7 @@ export class ClientCountedPut {
     this.#acksSent++
   }
 
+  /** Another owner has acknowledged to the client directly. */
   told(): void {
     this.#acksSent++
   }

@@ -3,7 +3,7 @@ import type { RingView } from './ring-view.ts'
 
 /**
  * Handled by every subscriber: the current ring, and the properties of buckets. They come together, so that no thread serves
- * requests without knowing the types of buckets. On other threads, ignore news that is outdated.
+ * requests without knowing the types of buckets. Subscribers on other threads have to check `isOutdated`.
  */
 export interface RingNews {
   readonly kind: 'ring'
