@@ -13,6 +13,11 @@ export interface ModulePosition {
 type Frame = NodeJS.CallSite & { toString(): string }
 
 const framePlace = /(file:[^()\s]+\/deploy\/bundles\/[^()\s]+\.js):(\d+):(\d+)/
+/**
+ * The NATS library takes this trace whenever a connection closes, and never shows it. Reading the source maps for it would block
+ * the thread for about 0.1 s, and take up to 16 MB for the rest of its life.
+ */
+const closeTraceHead = 'Error: close trace'
 const maps = new Map<string, SourceMap | undefined>()
 
 /** @returns undefined for code that is not in a bundle of this package */
@@ -28,8 +33,11 @@ export function positionInModule(url: string, line: number, column: number): Mod
  * start. Here they are not read until a trace needs them.
  */
 export function nameModulesInStacks(): void {
-  Error.prepareStackTrace = (error, frames) =>
-    [headOf(error), ...frames.map(frame => `    at ${inModule((frame as Frame).toString())}`)].join('\n')
+  Error.prepareStackTrace = (error, frames) => {
+    const head = headOf(error)
+    const places = frames.map(frame => (frame as Frame).toString())
+    return [head, ...(head === closeTraceHead ? places : places.map(inModule))].join('\n    at ')
+  }
 }
 
 function inModule(frame: string): string {

@@ -1,7 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { connect } from 'nats'
 import t from 'tap'
 import { nameModulesInStacks, positionInModule } from '../../deploy/bundle-positions.ts'
+import { natsServerFor } from '../bus/nats-fixture.ts'
 
 const bundles = new URL('../../deploy/bundles/', import.meta.url)
 
@@ -38,4 +40,21 @@ t.test('a stack trace through a bundle → it names the module; other frames, an
   t.match(first, /^ {4}at profileThread \(file:.*\/deploy\/thread-profile\.js:\d+:\d+\)$/)
   t.equal(second, '    at main (node:internal/main:1:2)')
   t.equal(Error.prepareStackTrace(Object.create(null) as Error, []), 'Error')
+})
+
+t.test('a NATS connection closes → the traces that the library takes need no source map', async t => {
+  const server = await natsServerFor(t)
+  const connection = await connect({ servers: server.url, noAsyncTraces: true })
+  const before = Error.prepareStackTrace
+  t.teardown(() => (Error.prepareStackTrace = before))
+  nameModulesInStacks()
+  const prepare = Error.prepareStackTrace
+  const { url, line, column } = placeOf('function profileThread(')
+  const frame = `profileThread (${url}:${line + 1}:${column + 1})`
+  const traces: string[] = []
+  Error.prepareStackTrace = error => traces.push(prepare(error, [frame] as unknown as NodeJS.CallSite[]) as string)
+  const closed = connection.close()
+  Error.prepareStackTrace = before
+  await closed
+  t.same(traces, [`Error: close trace\n    at ${frame}`])
 })
