@@ -141,8 +141,12 @@ function mixed({ commit, wire, token = '' }: Release, missing: string | undefine
       if (token !== '') {
         const [status, text] = await addUser()
         t.equal(status, 201, text)
-        const headers = { authorization: `Bearer ${(JSON.parse(text) as { token: string }).token}` }
-        t.equal((await third.ask('/api/v1/buckets/mixed/keys/k-0-0', { headers })).status, 200, 'a new user, at another host')
+        const added = JSON.parse(text) as { token: string; unconfirmed: string[] }
+        t.same(added.unconfirmed, [])
+        // A host confirms a user before its doors, which run on other threads, have heard of it.
+        const headers = { authorization: `Bearer ${added.token}` }
+        const isLetIn = async () => (await third.ask('/api/v1/buckets/mixed/keys/k-0-0', { headers })).status === 200
+        await until('another host lets the new user in', isLetIn, 5_000)
       }
 
       await cluster.compareReplicas()
