@@ -50,7 +50,8 @@ export class PacedLoad {
   #tick = (): void => {
     if (this.#isEnding) return
     const nowMs = performance.now()
-    const due = Math.floor((nowMs - this.#startMs) * this.#perMs)
+    // The first operation is due at the start.
+    const due = 1 + Math.floor((nowMs - this.#startMs) * this.#perMs)
     while (this.#started < due && this.#inFlight < inFlightMax) {
       const plannedMs = this.#startMs + this.#started++ / this.#perMs
       this.#startOne(nowMs - plannedMs > latenessMs ? plannedMs : nowMs)

@@ -43,6 +43,12 @@ t.test('targets: a paced load keeps its rate, and counts failures by error code'
   t.equal(figures.failures, `timeout ${Math.floor(started / 4)}`)
 })
 
+t.test('targets: a paced load starts an operation when it is due → its latency does not include the interval', async t => {
+  const oncePerHour = 1 / 3_600
+  const figures = await new PacedLoad(async () => {}, oncePerHour).end()
+  t.equal(figures.operations, 1)
+})
+
 t.test('targets: a host is started, measured and restarted → its data stay, no process is left', async t => {
   const data = mkdtempSync(join(tmpdir(), 'carillon-targets-test-'))
   t.teardown(() => rmSync(data, { recursive: true, force: true }))
