@@ -86,8 +86,8 @@ export interface HttpOptions {
   extend?(app: FastifyInstance): void
 }
 
-/** By default, Node checks its timeouts only every 30 s. */
-const timeoutsCheckedMs = 1_000
+/** Each check closes all connections that have timed out, and requests wait meanwhile. Frequent checks keep that pause short. */
+const timeoutsCheckedMs = 100
 
 /** The HTTP door, not yet listening. `close` ends its connections and streams, but not the core. */
 export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> {
