@@ -1,8 +1,8 @@
 /*
  * How much do thousands of idle or slow connections slow down requests? Starts one host on loopback, and a process that holds the
- * connections, half of them at the HTTP port and half at the NATS port. Slow connections send one byte per second. Rounds with
- * and without the extra connections alternate. Everything is closed at the end.
- *   node build/bench/connections.js [--idle 10000] [--slow 1000] [--rate 400] [--seconds 10] [--rounds 3] [--json]
+ * connections, half of them at the HTTP port and half at the NATS port. Slow connections send one byte per second, and arrive
+ * within `--arrival` seconds. Rounds with and without the extra connections alternate. Everything is closed at the end.
+ *   node build/bench/connections.js [--idle 10000] [--slow 1000] [--arrival 10] [--rate 400] [--seconds 10] [--rounds 5] [--json]
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -22,6 +22,8 @@ import { TargetHost } from './targets/target-host.ts'
 
 const keys = 1_000
 const settleMs = 2_000
+/** A host's p99 falls for about 30 s, while its code is compiled. A cold round without the connections would lower the ratio. */
+const warmUpRounds = 3
 
 /** Puts and gets alternate, and each get reads the key of the put before it. */
 function stepOf(count: number): { readonly operation: 'put' | 'get'; readonly key: number; readonly value?: string } {
@@ -59,15 +61,28 @@ function overNats(connection: NatsConnection): () => Promise<void> {
 }
 
 async function crowd(order: CrowdOrder): Promise<{ child: ChildProcess; opened: CrowdReport }> {
-  const child = fork(new URL('connections/crowd.js', import.meta.url))
+  const child = fork(new URL('connections/crowd.js', import.meta.url), { detached: true })
   child.send(order)
   const [opened] = (await once(child, 'message')) as [CrowdReport]
   return { child, opened }
 }
 
+interface RoundP99s {
+  readonly alone: number
+  readonly beside: number
+}
+
+/** Noise on the machine raises both figures of a round, and so lowers `ratio`. It affects the best rounds least. */
+function ratiosOf(rounds: readonly RoundP99s[]): { ratio: number; of_best_rounds: number } {
+  return {
+    ratio: median(rounds.map(({ alone, beside }) => beside / alone)),
+    of_best_rounds: Math.min(...rounds.map(each => each.beside)) / Math.min(...rounds.map(each => each.alone))
+  }
+}
+
 await ask('How much slower are requests beside connections that idle or are slow?', async bench => {
-  const [idle, slow] = [bench.option('idle', 10_000), bench.option('slow', 1_000)]
-  const [rate, seconds, rounds] = [bench.option('rate', 400), bench.option('seconds', 10), bench.option('rounds', 3)]
+  const [idle, slow, arrival] = [bench.option('idle', 10_000), bench.option('slow', 1_000), bench.option('arrival', 10)]
+  const [rate, seconds, rounds] = [bench.option('rate', 400), bench.option('seconds', 10), bench.option('rounds', 5)]
   const data = await mkdtemp(join(tmpdir(), 'carillon-connections-'))
   const [place] = devHosts({ hosts: 1, data, basePort: await claimBasePort(1) })
   const host = new TargetHost(place!, [])
@@ -99,22 +114,21 @@ await ask('How much slower are requests beside connections that idle or are slow
       }
       return p99s
     }
-    await measure('warming up')
-    const ratios: Record<string, number[]> = { HTTP: [], NATS: [] }
+    for (let round = 0; round < warmUpRounds; round++) await measure('warming up')
+    const p99s: Record<string, RoundP99s[]> = { HTTP: [], NATS: [] }
     for (let round = 0; round < rounds; round++) {
       const alone = await measure('no other connections')
-      const { child, opened } = await crowd({ httpPort, natsPort, idle, slow })
+      const { child, opened } = await crowd({ httpPort, natsPort, idle, slow, arrivalMs: arrival * 1_000 })
       held = child
       bench.row({ what: 'other connections', open: opened.open, closed_by_host: opened.closed, failures: opened.failures })
       const beside = await measure(`${idle} idle and ${slow} slow connections`)
-      for (const [door, ratio] of Object.entries(ratios)) ratio.push(beside[door]! / alone[door]!)
+      for (const [door, all] of Object.entries(p99s)) all.push({ alone: alone[door]!, beside: beside[door]! })
       child.send('report')
       const [left] = (await once(child, 'message')) as [CrowdReport]
       bench.row({ what: 'other connections', open: left.open, closed_by_host: left.closed, failures: left.failures })
       await release()
     }
-    for (const [door, ratio] of Object.entries(ratios))
-      bench.row({ what: `${door}: p99 with them / without`, ratio: median(ratio) })
+    for (const [door, all] of Object.entries(p99s)) bench.row({ what: `${door}: p99 with them / without`, ...ratiosOf(all) })
   } finally {
     await release()
     agent.destroy()

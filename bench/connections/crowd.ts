@@ -2,7 +2,10 @@
  * Child process of `bench/connections.ts`. It opens idle and slow connections, and replaces those that the host closes. It exits
  * when its parent does.
  */
+import { existsSync, writeFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
+import { constants, setPriority } from 'node:os'
+import { setTimeout as wait } from 'node:timers/promises'
 
 /** What the parent asks for. */
 export interface CrowdOrder {
@@ -10,6 +13,8 @@ export interface CrowdOrder {
   readonly natsPort: number
   readonly idle: number
   readonly slow: number
+  /** The slow connections are opened evenly over this time. If it is short, they also time out and come back all at once. */
+  readonly arrivalMs: number
 }
 
 export interface CrowdReport {
@@ -24,6 +29,7 @@ export interface CrowdReport {
 const openingMax = 200
 const byteIntervalMs = 1_000
 const reconnectMs = 100
+const autogroup = '/proc/self/autogroup'
 
 interface Kind {
   readonly port: 'httpPort' | 'natsPort'
@@ -47,9 +53,14 @@ const slowKinds: readonly Kind[] = [
 ]
 
 const sockets = new Set<Socket>()
-const slow = new Map<Socket, { readonly text: string; at: number }>()
 const failures = new Map<string, number>()
 let closed = 0
+
+function sendSlowly(socket: Socket, text: string): void {
+  let at = 0
+  const timer = setInterval(() => socket.writable && socket.write(text[at++ % text.length]!), byteIntervalMs)
+  socket.once('close', () => clearInterval(timer))
+}
 
 function open(order: CrowdOrder, kind: Kind): Promise<void> {
   return new Promise(resolve => {
@@ -57,15 +68,16 @@ function open(order: CrowdOrder, kind: Kind): Promise<void> {
     socket.once('connect', () => {
       sockets.add(socket)
       if (kind.first !== '') socket.write(kind.first)
-      if (kind.slowly !== '') slow.set(socket, { text: kind.slowly, at: 0 })
+      if (kind.slowly !== '') sendSlowly(socket, kind.slowly)
       resolve()
     })
     socket.on('data', (chunk: Buffer) => {
       if (kind.port === 'natsPort' && chunk.includes('PING\r\n') && kind.slowly === '') socket.write('PONG\r\n')
     })
-    socket.on('error', ({ code = 'unknown' }: NodeJS.ErrnoException) => failures.set(code, (failures.get(code) ?? 0) + 1))
+    socket.on('error', ({ code = 'unknown' }: NodeJS.ErrnoException) => {
+      if (!sockets.has(socket)) failures.set(code, (failures.get(code) ?? 0) + 1)
+    })
     socket.once('close', () => {
-      slow.delete(socket)
       if (sockets.delete(socket)) closed++
       resolve()
       setTimeout(() => void open(order, kind), reconnectMs)
@@ -74,15 +86,16 @@ function open(order: CrowdOrder, kind: Kind): Promise<void> {
 }
 
 async function openAll(order: CrowdOrder): Promise<void> {
-  const kinds = [
-    ...Array.from({ length: order.idle }, (_, at) => idleKinds[at % idleKinds.length]!),
-    ...Array.from({ length: order.slow }, (_, at) => slowKinds[at % slowKinds.length]!)
-  ]
-  const next = kinds.values()
+  const next = Array.from({ length: order.idle }, (_, at) => idleKinds[at % idleKinds.length]!).values()
   const opener = async (): Promise<void> => {
     for (const kind of next) await open(order, kind)
   }
   await Promise.all(Array.from({ length: openingMax }, opener))
+  const arrive = async (at: number): Promise<void> => {
+    await wait((order.arrivalMs * at) / order.slow)
+    await open(order, slowKinds[at % slowKinds.length]!)
+  }
+  await Promise.all(Array.from({ length: order.slow }, (_, at) => arrive(at)))
 }
 
 function report(): void {
@@ -90,9 +103,11 @@ function report(): void {
   process.send?.({ open: sockets.size, closed, failures: codes } satisfies CrowdReport)
 }
 
-setInterval(() => {
-  for (const [socket, sent] of slow) if (socket.writable) socket.write(sent.text[sent.at++ % sent.text.length]!)
-}, byteIntervalMs)
+// This process stands for clients on other machines, so it should get only the CPU that the host leaves.
+setPriority(constants.priority.PRIORITY_LOW)
+// Linux can divide the CPU among sessions first. The parent has given this process a session of its own.
+if (existsSync(autogroup)) writeFileSync(autogroup, String(constants.priority.PRIORITY_LOW))
+
 process.on('message', (order: CrowdOrder | 'report') => {
   if (order === 'report') report()
   else void openAll(order).then(report)
