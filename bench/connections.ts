@@ -60,8 +60,14 @@ function overNats(connection: NatsConnection): () => Promise<void> {
   }
 }
 
+// Scripts are not compiled, so this path leads out of build/.
+const script = new URL('../../scripts/test-file.mjs', import.meta.url)
+const { yieldToOthers } = (await import(script.href)) as { yieldToOthers(pid: number): void }
+
+/** The crowd stands for clients on other machines, so it gets only the CPU that the host leaves. */
 async function crowd(order: CrowdOrder): Promise<{ child: ChildProcess; opened: CrowdReport }> {
   const child = fork(new URL('connections/crowd.js', import.meta.url), { detached: true })
+  yieldToOthers(child.pid!)
   child.send(order)
   const [opened] = (await once(child, 'message')) as [CrowdReport]
   return { child, opened }
@@ -115,20 +121,21 @@ await ask('How much slower are requests beside connections that idle or are slow
       return p99s
     }
     for (let round = 0; round < warmUpRounds; round++) await measure('warming up')
-    const p99s: Record<string, RoundP99s[]> = { HTTP: [], NATS: [] }
+    const roundsByDoor: Record<string, RoundP99s[]> = { HTTP: [], NATS: [] }
     for (let round = 0; round < rounds; round++) {
       const alone = await measure('no other connections')
       const { child, opened } = await crowd({ httpPort, natsPort, idle, slow, arrivalMs: arrival * 1_000 })
       held = child
       bench.row({ what: 'other connections', open: opened.open, closed_by_host: opened.closed, failures: opened.failures })
       const beside = await measure(`${idle} idle and ${slow} slow connections`)
-      for (const [door, all] of Object.entries(p99s)) all.push({ alone: alone[door]!, beside: beside[door]! })
+      for (const [door, all] of Object.entries(roundsByDoor)) all.push({ alone: alone[door]!, beside: beside[door]! })
       child.send('report')
       const [left] = (await once(child, 'message')) as [CrowdReport]
       bench.row({ what: 'other connections', open: left.open, closed_by_host: left.closed, failures: left.failures })
       await release()
     }
-    for (const [door, all] of Object.entries(p99s)) bench.row({ what: `${door}: p99 with them / without`, ...ratiosOf(all) })
+    for (const [door, all] of Object.entries(roundsByDoor))
+      bench.row({ what: `${door}: p99 with them / without`, ...ratiosOf(all) })
   } finally {
     await release()
     agent.destroy()

@@ -2,9 +2,7 @@
  * Child process of `bench/connections.ts`. It opens idle and slow connections, and replaces those that the host closes. It exits
  * when its parent does.
  */
-import { existsSync, writeFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
-import { constants, setPriority } from 'node:os'
 import { setTimeout as wait } from 'node:timers/promises'
 
 /** What the parent asks for. */
@@ -29,7 +27,6 @@ export interface CrowdReport {
 const openingMax = 200
 const byteIntervalMs = 1_000
 const reconnectMs = 100
-const autogroup = '/proc/self/autogroup'
 
 interface Kind {
   readonly port: 'httpPort' | 'natsPort'
@@ -102,11 +99,6 @@ function report(): void {
   const codes = [...failures].map(([code, count]) => `${code} ${count}`).join(', ')
   process.send?.({ open: sockets.size, closed, failures: codes } satisfies CrowdReport)
 }
-
-// This process stands for clients on other machines, so it should get only the CPU that the host leaves.
-setPriority(constants.priority.PRIORITY_LOW)
-// Linux can divide the CPU among sessions first. The parent has given this process a session of its own.
-if (existsSync(autogroup)) writeFileSync(autogroup, String(constants.priority.PRIORITY_LOW))
 
 process.on('message', (order: CrowdOrder | 'report') => {
   if (order === 'report') report()
