@@ -1,6 +1,5 @@
 import type { Server } from 'node:http'
 import { Server as TlsServer } from 'node:tls'
-import helmet from '@fastify/helmet'
 import { fastify, type FastifyInstance } from 'fastify'
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import { type Log, silentLog } from '../../runtime/log.ts'
@@ -18,6 +17,7 @@ import { methodsOf } from './allowed-methods.ts'
 import { credentialsMissing, declareNeeds, requireAccess } from './authentication.ts'
 import { actorRoutes } from './actor-routes.ts'
 import { batchRoutes } from './batch-routes.ts'
+import { protectBrowsers } from './browser-headers.ts'
 import { bucketRoutes } from './bucket-routes.ts'
 import { certificateRoutes } from './certificate-routes.ts'
 import { changeRoutes } from './change-routes.ts'
@@ -127,7 +127,7 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   await permitOrigins(app, settings.corsOrigins)
   declareNeeds(app)
   requireAccess(app, gate, settings.cluster, (request, access) => noteRefusal(audit, request, access))
-  await protect(app, settings)
+  protectBrowsers(app, settings.tls !== undefined)
   limitClients(app, settings, options.metrics ?? silentMetrics, log)
   refuseMisreadBodies(app)
   const answerOtherMethods = methodsOf(app)
@@ -185,18 +185,4 @@ function serversOf(app: FastifyInstance): readonly Server[] {
   const bindings = Object.getOwnPropertySymbols(app).find(each => each.description === 'fastify.serverBindings')
   const others: unknown = bindings === undefined ? [] : Reflect.get(app, bindings)
   return [app.server, ...(Array.isArray(others) ? (others as readonly Server[]) : [])]
-}
-
-async function protect(app: FastifyInstance, settings: HttpSettings): Promise<void> {
-  await app.register(helmet, {
-    // Without TLS, this header would lock browsers out.
-    strictTransportSecurity: settings.tls !== undefined,
-    // Only for outdated browsers, and each header adds to every reply.
-    dnsPrefetchControl: false,
-    ieNoOpen: false,
-    permittedCrossDomainPolicies: false,
-    originAgentCluster: false,
-    xssFilter: false,
-    contentSecurityPolicy: { directives: { 'upgrade-insecure-requests': settings.tls === undefined ? null : [] } }
-  })
 }

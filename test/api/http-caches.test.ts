@@ -44,3 +44,20 @@ t.test('cache headers: administration, writes and refusals → no-store', async 
   }
   t.equal((await ask('GET', raw)).headers['cache-control'], 'no-store', 'without a token')
 })
+
+t.test('browser headers: without TLS → replies and errors forbid framing and sniffing, but do not demand HTTPS', async t => {
+  const { ask } = await httpRig(t)
+  for (const url of ['/healthz', raw, '/no-such-path']) {
+    const { headers } = await ask('GET', url)
+    t.has(headers, {
+      'cross-origin-opener-policy': 'same-origin',
+      'cross-origin-resource-policy': 'same-origin',
+      'referrer-policy': 'no-referrer',
+      'x-content-type-options': 'nosniff',
+      'x-frame-options': 'SAMEORIGIN'
+    })
+    t.match(headers['content-security-policy'], /^default-src 'self';/)
+    t.notMatch(headers['content-security-policy'], /upgrade-insecure-requests/)
+    t.equal(headers['strict-transport-security'], undefined)
+  }
+})

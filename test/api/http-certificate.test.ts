@@ -28,3 +28,11 @@ t.test('HTTP door on localhost: its certificate is renewed → both addresses pr
   renewCertificate(app, settingsOf(second))
   t.same(new Set(await shown()), new Set([serialOf(second.cert)]))
 })
+
+t.test('HTTP door with TLS: any reply → tells browsers to use only HTTPS', async t => {
+  const { cert, key } = await issue(t, 'a.example')
+  const { ask } = await httpRig(t, { settings: { tls: { cert, key, minVersion: 'TLSv1.2' } } })
+  const { headers } = await ask('GET', '/healthz')
+  t.match(headers['strict-transport-security'], /^max-age=\d+/)
+  t.match(headers['content-security-policy'], /upgrade-insecure-requests/)
+})

@@ -1,0 +1,35 @@
+import { IncomingMessage, type OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import { Socket } from 'node:net'
+import type { FastifyInstance } from 'fastify'
+import helmet from 'helmet'
+
+/**
+ * Adds the headers that protect browsers to each reply. They are computed once. Fastify's plugin for helmet computes them for each
+ * request, and keeps the request alive until the next major garbage collection.
+ */
+export function protectBrowsers(app: FastifyInstance, hasTls: boolean): void {
+  const headers = Object.entries(headersOf(hasTls))
+  app.addHook('onRequest', (_request, reply, done) => {
+    for (const [name, value] of headers) reply.header(name, value)
+    done()
+  })
+}
+
+function headersOf(hasTls: boolean): OutgoingHttpHeaders {
+  const setHeaders = helmet({
+    // Without TLS, this header would lock browsers out.
+    strictTransportSecurity: hasTls,
+    // Only for outdated browsers, and each header adds to every reply.
+    dnsPrefetchControl: false,
+    ieNoOpen: false,
+    permittedCrossDomainPolicies: false,
+    originAgentCluster: false,
+    xssFilter: false,
+    contentSecurityPolicy: { directives: { 'upgrade-insecure-requests': hasTls ? [] : null } }
+  })
+  const sample = new ServerResponse(new IncomingMessage(new Socket()))
+  setHeaders(sample.req, sample, error => {
+    if (error !== undefined) throw error
+  })
+  return sample.getHeaders()
+}
