@@ -243,7 +243,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   const written =
     message.update === undefined
       ? write(local, seen, sibling, dots.isWhole)
-      : applied(local, message.update, { ...sibling, isWhole: dots.isWhole, next: () => dots.next(), nowMs: context.wallMs() })
+      : applied(local, message.update, { isWhole: dots.isWhole, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })
   const resolved = message.resolver === 'last-write-wins' ? resolveLastWriteWins(written) : written
   const siblings = encodeSiblings(resolved)
   const sizeBefore = sizeOf(local, before?.length ?? 0)

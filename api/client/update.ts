@@ -72,7 +72,7 @@ export async function update<T>(
     if (value === undefined) return undefined
     try {
       const written = await key.write(value, reading, isNew ? '' : etagOf(got))
-      return { ...storedOf(written), value, attempts }
+      return Object.assign(storedOf(written), { value, attempts })
     } catch (error) {
       if (!hasChanged(error) || attempts >= attemptsMax) throw error
     }

@@ -2,7 +2,7 @@ import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { StoreError } from '../client/errors.ts'
-import type { KeyStore } from '../client/store-core.ts'
+import type { KeyStore, PutOf } from '../client/store-core.ts'
 import { type JsonMembers, textMember } from '../json-text.ts'
 import { writeOnCondition } from './matched-write.ts'
 import { contextOf, type OperationTerms } from './operation.ts'
@@ -32,10 +32,18 @@ export async function putValue(
   try {
     const { bytes, contentType } = value
     const { options, ttlSeconds, traceparent } = operation
-    const about = { key, value: bytes, contentType, context, ttlSeconds }
-    return await writeOnCondition(operation, ({ ifMatch, isAbsent, timeoutMs }) =>
-      core.put({ ...about, mode: create || isAbsent ? 'create' : 'put', ifMatch }, options, timeoutMs, traceparent)
-    )
+    return await writeOnCondition(operation, ({ ifMatch, isAbsent, timeoutMs }) => {
+      const put: PutOf = {
+        key,
+        value: bytes,
+        contentType,
+        context,
+        ttlSeconds,
+        mode: create || isAbsent ? 'create' : 'put',
+        ifMatch
+      }
+      return core.put(put, options, timeoutMs, traceparent)
+    })
   } catch (error) {
     // A failed If-None-Match is a 412, while a POST to an existing key is a 409.
     if (mode === 'put' && error instanceof StoreError && error.code === 'key_exists') {

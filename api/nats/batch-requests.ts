@@ -58,14 +58,14 @@ export function serveBatch(state: State, incoming: Incoming, startedMs: number, 
       addOutcome(results, index, operation as BatchOperation, outcome, now)
       if (results.isComplete) answer(state, from, results, batch, now)
     }
-    const refusal = isFault(operation) ? operation : begin(state, requestOf(batch, operation), { ...from, take }, context)
+    const refusal = isFault(operation) ? operation : begin(state, requestOf(batch, operation), { take, ...from }, context)
     if (refusal !== undefined) addFault(results, index, refusal)
   }
   if (results.isComplete) answer(state, from, results, batch, context)
 }
 
 function requestOf({ options, about }: Batch, { action }: BatchOperation): KvRequest {
-  return { ...about, action, options: options[action.kind] }
+  return { action, options: options[action.kind], ...about }
 }
 
 function addOutcome(

@@ -52,23 +52,24 @@ export function serve(state: State, { subject, headers, data, reply }: Incoming,
 export function begin(
   state: State,
   request: KvRequest,
-  from: Pick<Pending, 'reply' | 'endpoint' | 'startedMs' | 'take'>,
+  { reply, endpoint, startedMs, take }: Pick<Pending, 'reply' | 'endpoint' | 'startedMs' | 'take'>,
   context: DoorContext
 ): Fault | undefined {
-  const forbidden = request.user === undefined ? undefined : refusalOfUser(state, request.user, request, from.reply)
+  const forbidden = request.user === undefined ? undefined : refusalOfUser(state, request.user, request, reply)
   if (forbidden !== undefined) return forbidden
   const to = state.routes?.pick(partitionIn(state.routes.view, request), request, undefined)
   if (to === undefined) {
     const why = state.routes === undefined ? 'this host does not know the ring yet' : 'no host of the ring can be reached'
     return fault('unavailable', `${why}: try again in a moment`, { outcome: 'refused' })
   }
-  const deadlineMs = from.startedMs + (request.timeoutMs === 0 ? state.args.requestTimeoutMs : request.timeoutMs)
+  const deadlineMs = startedMs + (request.timeoutMs === 0 ? state.args.requestTimeoutMs : request.timeoutMs)
   const leftMs = deadlineMs - context.now()
   if (leftMs <= 0)
     return fault('timeout', 'the request timed out before the door could handle it: retry it', { outcome: 'refused' })
   const trace = state.args.traces?.begin(request.traceparent, request.tracestate, true)
   const read = state.routes === undefined ? undefined : sessionReadOf(request, state.routes.view)
-  attempt(state, { ...from, request, deadlineMs, to, attempts: 1, trace, read }, leftMs, context)
+  const first: Pending = { correlation: 0, request, reply, endpoint, startedMs, deadlineMs, to, attempts: 1, trace, read, take }
+  attempt(state, first, leftMs, context)
   return undefined
 }
 
@@ -100,14 +101,14 @@ export function userRefusal(
 }
 
 /** Each attempt gets a new number. A coordinator would treat a write with a known number as a duplicate. */
-function attempt(state: State, request: Omit<Pending, 'correlation'>, leftMs: number, context: DoorContext): void {
+function attempt(state: State, request: Pending, leftMs: number, context: DoorContext): void {
   const correlation = state.correlation >= 0xffff_ffff ? 1 : state.correlation + 1
   state.correlation = correlation
   state.pending.set(correlation, { ...request, correlation })
   const { action } = request.request
   const options = optionsOf(request)
   const timeoutMs = Math.round(request.deadlineMs - request.startedMs)
-  const message = { ...action, options, hops: 0, timeoutMs, replyTo: context.replyRef(correlation) } as StoreRequest
+  const message = { options, hops: 0, timeoutMs, replyTo: context.replyRef(correlation), ...action } as StoreRequest
   context.send(request.to as Ref<StoreRequest>, message, leftMs, request.trace?.traceparent)
   watchDeadlines(state, context)
 }

@@ -3,7 +3,7 @@ import type { Got, QuorumOptions, Written } from '../../actors/coordinator/coord
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { Session } from '../../model/session/session.ts'
 import { tokenOf } from '../../model/session/session-token.ts'
-import { datacenterOf, noteWrite, SessionRead, writeOptionsOf } from '../session/session-read.ts'
+import { datacenterOf, noteWrite, SessionRead, withReceipt } from '../session/session-read.ts'
 import type { KvRequest } from './kv-request.ts'
 import type { Pending, State } from './nats-door-state.ts'
 
@@ -17,9 +17,9 @@ export function sessionReadOf({ action, options, session }: KvRequest, view: Rin
 }
 
 /** Options for the next attempt. */
-export function optionsOf({ read, request: { action, options, session } }: Omit<Pending, 'correlation'>): QuorumOptions {
+export function optionsOf({ read, request: { action, options, session } }: Pending): QuorumOptions {
   if (read !== undefined) return read.options
-  return session === undefined || action.kind === 'get' ? options : writeOptionsOf(options)
+  return session === undefined || action.kind === 'get' ? options : withReceipt(options)
 }
 
 /** @returns the reply for the client; undefined if it does not cover what the session has seen */

@@ -60,7 +60,7 @@ export class SessionRead {
     this.#clientOptions = asked
     this.#requiredOwners =
       this.#isWhole || this.#spansDatacenters ? [] : this.#owners.filter(owner => this.#mayBeSoleHolder(owner))
-    this.#firstOptions = isCoordinated || this.#requiredOwners.length > 0 ? { ...asked, receipt: true } : asked
+    this.#firstOptions = isCoordinated || this.#requiredOwners.length > 0 ? withReceipt(asked) : asked
   }
 
   /** Options for the next read. */
@@ -162,9 +162,9 @@ export class SessionRead {
   }
 }
 
-/** Options for a write of a session: the receipt shows which host is certain to have the write. */
-export function writeOptionsOf(asked: QuorumOptions): QuorumOptions {
-  return asked.receipt === true ? asked : { ...asked, receipt: true }
+/** Options for a request of a session: the receipt shows which hosts are certain to have the value. */
+export function withReceipt(asked: QuorumOptions): QuorumOptions {
+  return asked.receipt === true ? asked : Object.assign({}, asked, { receipt: true })
 }
 
 /** Records a write in the session. @param asked the client's options @returns the reply for the client */

@@ -4,7 +4,7 @@ import { Session } from '../../model/session/session.ts'
 import { tokenOf } from '../../model/session/session-token.ts'
 import { errorOf, StoreError } from '../client/errors.ts'
 import type { DeleteOf, KeyStore, PutOf } from '../client/store-core.ts'
-import { datacenterOf, noteWrite, SessionRead, writeOptionsOf } from './session-read.ts'
+import { datacenterOf, noteWrite, SessionRead, withReceipt } from './session-read.ts'
 
 export interface SessionTerms {
   /** Whether a coordinator serves all reads: see `SessionRead`. */
@@ -59,11 +59,11 @@ export class SessionStore implements KeyStore {
   }
 
   async put(put: PutOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
-    return this.#recordWrite(put, await this.#store.put(put, writeOptionsOf(options), timeoutMs, traceparent), options)
+    return this.#recordWrite(put, await this.#store.put(put, withReceipt(options), timeoutMs, traceparent), options)
   }
 
   async delete(del: DeleteOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
-    return this.#recordWrite(del, await this.#store.delete(del, writeOptionsOf(options), timeoutMs, traceparent), options)
+    return this.#recordWrite(del, await this.#store.delete(del, withReceipt(options), timeoutMs, traceparent), options)
   }
 
   #recordWrite(write: PutOf | DeleteOf, written: Written, options: QuorumOptions): Written {
