@@ -2,28 +2,28 @@
  * How much do thousands of idle or slow connections slow down requests? Starts one host on loopback, and a process that holds the
  * connections, half of them at the HTTP port and half at the NATS port. Slow connections send one byte per second, and arrive
  * within `--arrival` seconds. Rounds with and without the extra connections alternate. Everything is closed at the end.
- *   node build/bench/connections.js [--idle 10000] [--slow 1000] [--arrival 10] [--rate 400] [--seconds 10] [--rounds 5] [--json]
+ *   node build/bench/connections.js [--idle 10000] [--slow 1000] [--arrival 10] [--rate 400] [--seconds 40] [--rounds 3] [--json]
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
 import { Agent, request } from 'node:http'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import { connect, type NatsConnection } from 'nats'
 import { devHosts } from '../deploy/dev.ts'
 import { median } from './allocation.ts'
 import type { CrowdOrder, CrowdReport } from './connections/crowd.ts'
 import { claimBasePort } from './peers/free-ports.ts'
-import { ask } from './question.ts'
 import { PacedLoad } from './targets/paced-load.ts'
+import { askTargets, type TargetSetting } from './targets/setting.ts'
 import { TargetHost } from './targets/target-host.ts'
 
 const keys = 1_000
 const settleMs = 2_000
-/** A host's p99 falls for about 30 s, while its code is compiled. A cold round without the connections would lower the ratio. */
-const warmUpRounds = 3
+/**
+ * Long enough for slow bodies to time out, and for major garbage collections. One such round also warms the host up: its p99
+ * falls for about 30 s, while its code is compiled.
+ */
+const secondsDefault = 40
 
 /** Puts and gets alternate, and each get reads the key of the put before it. */
 function stepOf(count: number): { readonly operation: 'put' | 'get'; readonly key: number; readonly value?: string } {
@@ -65,12 +65,11 @@ const script = new URL('../../scripts/test-file.mjs', import.meta.url)
 const { yieldToOthers } = (await import(script.href)) as { yieldToOthers(pid: number): void }
 
 /** The crowd stands for clients on other machines, so it gets only the CPU that the host leaves. */
-async function crowd(order: CrowdOrder): Promise<{ child: ChildProcess; opened: CrowdReport }> {
+function startCrowd(order: CrowdOrder): ChildProcess {
   const child = fork(new URL('connections/crowd.js', import.meta.url), { detached: true })
   yieldToOthers(child.pid!)
   child.send(order)
-  const [opened] = (await once(child, 'message')) as [CrowdReport]
-  return { child, opened }
+  return child
 }
 
 interface RoundP99s {
@@ -86,61 +85,61 @@ function ratiosOf(rounds: readonly RoundP99s[]): { ratio: number; of_best_rounds
   }
 }
 
-await ask('How much slower are requests beside connections that idle or are slow?', async bench => {
-  const [idle, slow, arrival] = [bench.option('idle', 10_000), bench.option('slow', 1_000), bench.option('arrival', 10)]
-  const [rate, seconds, rounds] = [bench.option('rate', 400), bench.option('seconds', 10), bench.option('rounds', 5)]
-  const data = await mkdtemp(join(tmpdir(), 'carillon-connections-'))
-  const [place] = devHosts({ hosts: 1, data, basePort: await claimBasePort(1) })
+/** Starts a host with a bucket in which a put replaces the value. With siblings, each round would read more than the last. */
+async function startHost(setting: TargetSetting): Promise<TargetHost> {
+  const [place] = devHosts({ hosts: 1, data: setting.data, basePort: await claimBasePort(1) })
   const host = new TargetHost(place!, [])
+  setting.atEnd(() => host.stop())
+  host.start()
+  await host.ready()
+  const headers = { 'content-type': 'application/json' }
+  const reply = await host.ask('/api/v1/buckets/bench', { method: 'PUT', headers, body: '{"resolver":"last-write-wins"}' })
+  const text = await reply.text()
+  if (!reply.ok) throw new Error(`the host refused the properties of the bucket: ${text}`)
+  return host
+}
+
+await askTargets('How much slower are requests beside connections that idle or are slow?', async (bench, setting) => {
+  const [idle, slow, arrival] = [bench.option('idle', 10_000), bench.option('slow', 1_000), bench.option('arrival', 10)]
+  const [rate, seconds] = [bench.option('rate', 400), bench.option('seconds', secondsDefault)]
+  const host = await startHost(setting)
+  const { httpPort, natsPort } = host.place
   const agent = new Agent({ keepAlive: true, maxSockets: 64 })
-  const { httpPort, natsPort } = place!
-  let nats: NatsConnection | undefined
-  let held: ChildProcess | undefined
-  const release = async (): Promise<void> => {
-    const child = held
-    held = undefined
-    if (child === undefined) return
+  const nats = await connect({ servers: host.nats })
+  setting.atEnd(async () => {
+    agent.destroy()
+    await nats.close()
+  })
+  const workloads = { HTTP: overHttp(httpPort, agent), NATS: overNats(nats) }
+  const measure = async (when: string): Promise<Record<string, number>> => {
+    await wait(settleMs)
+    const loads = Object.entries(workloads).map(([door, work]) => [door, new PacedLoad(work, rate / 2)] as const)
+    await wait(seconds * 1_000)
+    const p99s: Record<string, number> = {}
+    for (const [door, load] of loads) {
+      const { operations, p50Ms, p99Ms, failed, failures } = await load.end()
+      bench.row({ what: `${door}, ${when}`, p50_ms: p50Ms, p99_ms: p99Ms, operations, failed, failures })
+      p99s[door] = p99Ms
+    }
+    return p99s
+  }
+  const count = async (child: ChildProcess): Promise<void> => {
+    const [{ open, closed, failures }] = (await once(child, 'message')) as [CrowdReport]
+    bench.row({ what: 'other connections', open, closed_by_host: closed, failures })
+  }
+  await measure('warming up')
+  const roundsByDoor: Record<string, RoundP99s[]> = { HTTP: [], NATS: [] }
+  for (let round = 0; round < setting.rounds; round++) {
+    const alone = await measure('no other connections')
+    const child = startCrowd({ httpPort, natsPort, idle, slow, arrivalMs: arrival * 1_000 })
+    await count(child)
+    const beside = await measure(`${idle} idle and ${slow} slow connections`)
+    for (const [door, all] of Object.entries(roundsByDoor)) all.push({ alone: alone[door]!, beside: beside[door]! })
+    child.send('report')
+    await count(child)
     child.kill()
     await once(child, 'exit')
   }
-  try {
-    host.start()
-    await host.ready()
-    nats = await connect({ servers: host.nats })
-    const workloads = { HTTP: overHttp(httpPort, agent), NATS: overNats(nats) }
-    const measure = async (when: string): Promise<Record<string, number>> => {
-      await wait(settleMs)
-      const loads = Object.entries(workloads).map(([door, work]) => [door, new PacedLoad(work, rate / 2)] as const)
-      await wait(seconds * 1_000)
-      const p99s: Record<string, number> = {}
-      for (const [door, load] of loads) {
-        const { operations, p50Ms, p99Ms, failed, failures } = await load.end()
-        bench.row({ what: `${door}, ${when}`, p50_ms: p50Ms, p99_ms: p99Ms, operations, failed, failures })
-        p99s[door] = p99Ms
-      }
-      return p99s
-    }
-    for (let round = 0; round < warmUpRounds; round++) await measure('warming up')
-    const roundsByDoor: Record<string, RoundP99s[]> = { HTTP: [], NATS: [] }
-    for (let round = 0; round < rounds; round++) {
-      const alone = await measure('no other connections')
-      const { child, opened } = await crowd({ httpPort, natsPort, idle, slow, arrivalMs: arrival * 1_000 })
-      held = child
-      bench.row({ what: 'other connections', open: opened.open, closed_by_host: opened.closed, failures: opened.failures })
-      const beside = await measure(`${idle} idle and ${slow} slow connections`)
-      for (const [door, all] of Object.entries(roundsByDoor)) all.push({ alone: alone[door]!, beside: beside[door]! })
-      child.send('report')
-      const [left] = (await once(child, 'message')) as [CrowdReport]
-      bench.row({ what: 'other connections', open: left.open, closed_by_host: left.closed, failures: left.failures })
-      await release()
-    }
-    for (const [door, all] of Object.entries(roundsByDoor))
-      bench.row({ what: `${door}: p99 with them / without`, ...ratiosOf(all) })
-  } finally {
-    await release()
-    agent.destroy()
-    await nats?.close()
-    await host.stop()
-    await rm(data, { recursive: true, force: true })
-  }
+  for (const [door, all] of Object.entries(roundsByDoor))
+    bench.row({ what: `${door}: p99 with them / without`, ...ratiosOf(all) })
 })
