@@ -3,6 +3,7 @@ import { interruptible } from '../interruption.ts'
 import { CommandFailure, departed, type Terminal } from '../terminal.ts'
 import type { FaultMessage } from '../../deploy/fault-injection.ts'
 import { addHostOptions, configurationOf, type HostFlags } from './configuration.ts'
+import { letHeapsDouble } from '../../deploy/heap-growth.ts'
 import { HostStartError } from '../../deploy/host-start-error.ts'
 import { watchLauncher } from '../../deploy/launcher-watch.ts'
 
@@ -18,6 +19,7 @@ export function define(command: Command, terminal: Terminal): void {
       const host = await runHost(settings).catch(error => {
         throw startFailure(settings.name, error)
       })
+      letHeapsDouble(process.execArgv)
       const forget = onHangup(() => void host.renewCertificate())
       const failure = await Promise.race([
         host.ended,
