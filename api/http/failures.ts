@@ -1,12 +1,10 @@
 import { randomUUID } from 'node:crypto'
-import { STATUS_CODES } from 'node:http'
-import type { Socket } from 'node:net'
 import type { FastifyError, FastifyInstance, FastifyRequest } from 'fastify'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Log } from '../../runtime/log.ts'
 import { CorruptRecord, StoreError } from '../client/errors.ts'
-import { problemOf, problemType, sendFault } from './problem.ts'
-import { headerBytesMax, type HttpSettings } from './settings.ts'
+import { sendFault } from './problem.ts'
+import type { HttpSettings } from './settings.ts'
 import { slashFault } from './slash-in-path.ts'
 
 /** Turns every error thrown during a request into a problem document. */
@@ -81,38 +79,6 @@ export function faultOf(error: FastifyError): Fault {
   if (error.statusCode !== undefined && error.statusCode >= 400 && error.statusCode < 500)
     return fault('bad_request', error.message)
   return fault('internal', 'the host failed to handle this request: see its log for the reason')
-}
-
-/** Answers data that is not valid HTTP, if the connection still allows it, and closes the connection. */
-export function answerBrokenRequest(error: NodeJS.ErrnoException, socket: Socket): void {
-  if (error.code === 'ECONNRESET' || socket.destroyed) return
-  if (!socket.writable) {
-    socket.destroy()
-    return
-  }
-  const [status, why] = brokenRequest(error)
-  const body = JSON.stringify(problemOf(why, status))
-  const head = [
-    `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? 'Bad Request'}`,
-    `content-type: ${problemType}`,
-    `content-length: ${Buffer.byteLength(body)}`,
-    'connection: close'
-  ]
-  socket.end(`${head.join('\r\n')}\r\n\r\n${body}`)
-}
-
-function brokenRequest(error: NodeJS.ErrnoException): [number, Fault] {
-  if (error.code === 'HPE_HEADER_OVERFLOW') {
-    return [
-      431,
-      fault('too_large', `the request line and headers are over the limit of ${headerBytesMax} bytes: shorten them`, {
-        limit: headerBytesMax
-      })
-    ]
-  }
-  if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT')
-    return [408, fault('timeout', 'the request did not arrive completely in time: send it again')]
-  return [400, fault('bad_request', 'this is not a valid HTTP/1.1 request')]
 }
 
 function shownPath(url: string): string {

@@ -17,6 +17,7 @@ import { methodsOf } from './allowed-methods.ts'
 import { credentialsMissing, declareNeeds, requireAccess } from './authentication.ts'
 import { actorRoutes } from './actor-routes.ts'
 import { batchRoutes } from './batch-routes.ts'
+import { BrokenRequests } from './broken-requests.ts'
 import { protectBrowsers } from './browser-headers.ts'
 import { bucketRoutes } from './bucket-routes.ts'
 import { certificateRoutes } from './certificate-routes.ts'
@@ -33,7 +34,7 @@ import { permitOrigins } from './cross-origin.ts'
 import { describeApi, schemasUnused } from './description.ts'
 import type { Door } from './door.ts'
 import { eventRoutes } from './event-routes.ts'
-import { answerBrokenRequest, answerFailures, faultOf } from './failures.ts'
+import { answerFailures, faultOf } from './failures.ts'
 import { measureRequests } from './http-metrics.ts'
 import { sendFault } from './problem.ts'
 import { auditRoutes } from './audit-routes.ts'
@@ -86,7 +87,7 @@ export interface HttpOptions {
   extend?(app: FastifyInstance): void
 }
 
-/** Each check closes all connections that have timed out, and requests wait meanwhile. Frequent checks keep that pause short. */
+/** Requests wait while Node reports all connections that have timed out since its last check. */
 const timeoutsCheckedMs = 100
 
 /** The HTTP door, not yet listening. `close` ends its connections and streams, but not the core. */
@@ -98,6 +99,7 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   const readiness = options.readiness ?? (() => readinessOf(core.view, admin.hostNamed()))
   const door: Door = { core, admin, settings, log, feed, wallMs, readiness }
   const gate = options.gate ?? new Gate(settings.token)
+  const broken = new BrokenRequests()
 
   const app = fastify({
     logger: false,
@@ -106,7 +108,7 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
     // Accept keys up to the length of the headers, so that the door itself can report an overlong key.
     routerOptions: { maxParamLength: headerBytesMax },
     ...serverOptionsOf(settings),
-    clientErrorHandler: answerBrokenRequest,
+    clientErrorHandler: (error, socket) => broken.answer(error, socket),
     schemaController: schemasUnused,
     frameworkErrors: (error, request, reply) => {
       // Fastify runs no hooks here, so the credentials are checked again.

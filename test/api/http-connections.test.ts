@@ -103,3 +103,35 @@ t.test('HTTP headers or a body that come too slowly → 408 after their time, wh
   for (const answer of answers) t.match(answer, /^HTTP\/1\.1 408 .*"timeout"/s)
   t.equal((await app.inject('/healthz')).statusCode, 200)
 })
+
+t.test('HTTP client gets 408, keeps its side open and sends the rest → nothing is stored, and the host disconnects', async t => {
+  const { app } = await door(t, { headersTimeoutMs: 100, wholeRequestTimeoutMs: 100 })
+  const request = 'PUT /api/v1/buckets/b/keys/k HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\nlate'
+  const sendLate = async (cut: number): Promise<void> => {
+    const socket = connect({ port: (app.server.address() as AddressInfo).port, host: '127.0.0.1', allowHalfOpen: true })
+    t.teardown(() => void socket.destroy())
+    socket.on('error', () => {}).write(request.slice(0, cut))
+    t.match(String(await new Promise(resolve => socket.once('data', resolve))), /^HTTP\/1\.1 408 /)
+    socket.write(request.slice(cut))
+    // A client notices that the other side is gone only when it writes. Empty lines between requests are valid.
+    await until('the host has disconnected', () => {
+      socket.write('\r\n')
+      return socket.destroyed
+    })
+  }
+  await Promise.all([sendLate(request.indexOf('Host')), sendLate(request.indexOf('ate'))])
+  t.equal((await app.inject('/api/v1/buckets/b/keys/k')).statusCode, 404)
+})
+
+t.test('HTTP requests time out together → each gets 408, and another request is served before the last of them', async t => {
+  const { app } = await door(t, { headersTimeoutMs: 500 })
+  const other = await answered(app)
+  const slow = await Promise.all(Array.from({ length: 200 }, () => client(app, 'GET /healthz HTTP/1.1\r\n')))
+  await Promise.race(slow.map(({ closed }) => closed))
+  other.socket.write(whole)
+  await new Promise(resolve => other.socket.once('data', resolve))
+  const answeredBefore = slow.filter(({ text }) => text() !== '').length
+  await Promise.all(slow.map(({ closed }) => closed))
+  t.ok(answeredBefore < 50, `${answeredBefore} were answered before it`)
+  t.same(new Set(slow.map(({ text }) => text().slice(0, 12))), new Set(['HTTP/1.1 408']))
+})
