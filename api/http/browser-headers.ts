@@ -29,7 +29,7 @@ function headersOf(hasTls: boolean): OutgoingHttpHeaders {
   })
   const sample = new ServerResponse(new IncomingMessage(new Socket()))
   setHeaders(sample.req, sample, error => {
-    if (error !== undefined) throw error
+    if (error !== undefined) throw new Error('the headers for browsers are invalid', { cause: error })
   })
   return sample.getHeaders()
 }
