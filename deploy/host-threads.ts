@@ -21,7 +21,7 @@ import { serveEpochs } from './epoch-port.ts'
 import type { Fault as Injection } from './fault-injection.ts'
 import { auditNote } from './audit/thread-audit.ts'
 import type { HostLog } from './log/host-log.ts'
-import { usersChanged } from './host-users.ts'
+import { usersAccepted, usersChanged } from './host-users.ts'
 import { HostRelays } from './host-relays.ts'
 import type { HostTable } from './host-table.ts'
 import { diskOf } from './scale/load-sample.ts'
@@ -257,6 +257,12 @@ export class HostThreads {
   async renewUsers(users: readonly User[]): Promise<void> {
     this.#users = users
     await this.#tellRunning('users', users)
+  }
+
+  /** Lets the host confirm changes of users up to this table. @throws the system thread did not answer */
+  async confirmUsers(table: UserTable): Promise<void> {
+    const system = this.#group.thread('system')
+    if (system?.state === 'running') await system.command(usersAccepted, table)
   }
 
   /**

@@ -10,6 +10,8 @@ import { usersFileIn } from './users-file.ts'
 
 /** Name of the event in which the system thread sends all users after a change. */
 export const usersChanged = 'users-changed'
+/** Name of the command that tells the system thread which users the doors have accepted. */
+export const usersAccepted = 'users-accepted'
 
 /** How long to wait before retrying when a door did not accept the users. */
 const retryMs = 500
@@ -23,6 +25,8 @@ export interface HostUsersOptions {
   readonly metrics: Metrics
   /** Makes every door of the host use these users. Idempotent. @throws {Error} if a door did not accept them */
   use(users: readonly User[]): Promise<unknown>
+  /** Called when all doors use this table. @throws {Error} if that could not be passed on */
+  accepted(table: UserTable): Promise<unknown>
 }
 
 /** The users who may currently log in at this host. Updates the host's doors when users change or a user's access expires. */
@@ -82,7 +86,8 @@ export class HostUsers {
 
   async #updateDoors(): Promise<void> {
     if (this.#isClosed) return
-    const { clock, log, use } = this.#options
+    const { clock, log, use, accepted } = this.#options
+    const table = this.#table
     const used = this.#current
     let waitMs = Math.min(waitMsMax, ...used.map(({ expiresMs = Infinity }) => Math.max(1, expiresMs - clock.wallMs())))
     const text = JSON.stringify(used)
@@ -93,6 +98,7 @@ export class HostUsers {
         await use(used)
         this.#acceptedJson = text
       }
+      await accepted(table)
     } catch (error) {
       log.warn({ error: errorText(errorOf(error)) }, 'a door of this host did not accept a change of users: trying again')
       waitMs = retryMs

@@ -117,7 +117,7 @@ export class RunningHost implements Host {
     this.#audit = new HostAudit({ ...common, data: settings.data, conceal, clientsAt: this.#clientsAt })
     const reload = (users: readonly User[]) => this.#nats?.reload({ users: withCertificates(settings, users) })
     const use = (users: readonly User[]) => Promise.all([this.#threads?.renewUsers(users), reload(users)])
-    this.#users = new HostUsers({ ...common, settings, use })
+    this.#users = new HostUsers({ ...common, settings, use, accepted: async table => this.#threads?.confirmUsers(table) })
     this.#lock = lock
     this.#identity = identity
     this.#store = new HostStore(settings, () => ({

@@ -1,5 +1,5 @@
 import type { HostMessage } from '../actors/membership/host-protocol.ts'
-import { exchangeDefaults, gossipDefaults, type SystemResources } from '../actors/ring/system-resources.ts'
+import { exchangeDefaults, gossipDefaults, type SystemResources, type UsersFile } from '../actors/ring/system-resources.ts'
 import { autoscaler } from '../actors/moves/autoscaler.ts'
 import { systemTree, userKeeperSpec, workBehaviours } from '../actors/tree.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../bus/bus.ts'
@@ -17,7 +17,7 @@ import { breakThread, type Fault } from './fault-injection.ts'
 import { logOfActors } from './log/log-parts.ts'
 import { scaleSettingsOf } from './scale/scale-settings.ts'
 import { threadBus } from './thread-bus.ts'
-import { usersChanged } from './host-users.ts'
+import { usersAccepted, usersChanged } from './host-users.ts'
 import { usersFileIn } from './users-file.ts'
 import { ThreadOperations } from './thread-operations.ts'
 import { bucketDefaultsOf, renewTls, type SystemThreadSettings } from './thread-settings.ts'
@@ -30,7 +30,16 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   const bus = await threadBus(settings, seat.name, 'a', seat.log)
   const main: Ref<HostMessage> = refTo(addressOf(threadAddressOf(host.name, 'main'), 'host'))
   const left = (): void => system.signal<HostMessage>(main, { kind: 'left' })
-  const resources = resourcesOf(settings, left, table => seat.tell(usersChanged, table))
+  const usersFile = usersFileIn(host.data)
+  let usersInUse: UserTable = {}
+  const resources = resourcesOf(settings, left, {
+    load: () => usersFile.load(),
+    save(table) {
+      usersFile.save(table)
+      seat.tell(usersChanged, table)
+    },
+    inUse: () => usersInUse
+  })
   const system = new ActorSystem<SystemResources>({
     host: host.name,
     thread: seat.name,
@@ -58,6 +67,10 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
     command(name, argument) {
       if (name === 'tls') return renewTls(settings, argument as TlsMaterial)
       if (name === 'users') return undefined
+      if (name === usersAccepted) {
+        usersInUse = argument as UserTable
+        return undefined
+      }
       if (operations.knows(name)) return operations.command(name, argument)
       if (name !== 'fault' || !settings.takesFaults) throw new Error(`the system thread knows no command ${name}`)
       return breakThread(argument as Fault)
@@ -70,10 +83,9 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   }
 })
 
-/** @param left see `SystemResources.left` @param tellUsers is called after each change of the users */
-function resourcesOf(settings: SystemThreadSettings, left: () => void, tellUsers: (table: UserTable) => void): SystemResources {
+/** @param left see `SystemResources.left` */
+function resourcesOf(settings: SystemThreadSettings, left: () => void, users: UsersFile): SystemResources {
   const { host } = settings
-  const users = usersFileIn(host.data)
   return {
     clusterName: host.cluster,
     self: {
@@ -105,13 +117,7 @@ function resourcesOf(settings: SystemThreadSettings, left: () => void, tellUsers
     asksFirst: host.newcomers === 'wait',
     defaults: bucketDefaultsOf(host),
     clusterFile: clusterFileIn(host.data),
-    users: {
-      load: () => users.load(),
-      save(table) {
-        users.save(table)
-        tellUsers(table)
-      }
-    },
+    users,
     left,
     exchange: { ...exchangeDefaults, bytesPerSecondMax: host.repairBytesPerSecond },
     gossip: gossipDefaults,

@@ -8,8 +8,11 @@ import type { RingNews } from '../ring/ring-news.ts'
 export type UserKeeperMessage =
   /** Changes a user, and tells the other hosts at once. The reply is `users` or `refused`. */
   | { readonly kind: 'change-user'; readonly name: string; readonly change: UserChange; readonly replyTo: Ref<UserKeeperReply> }
-  /** Returns all users. The reply is `users`. */
-  | { readonly kind: 'describe-users'; readonly replyTo: Ref<UserKeeperReply> }
+  /**
+   * Returns all users; with `isInUse`, as the doors of this host know them, which is a moment later. Earlier releases ignore
+   * that. The reply is `users`.
+   */
+  | { readonly kind: 'describe-users'; readonly isInUse?: boolean; readonly replyTo: Ref<UserKeeperReply> }
   /** From another host, in each round: the digest of its users. If it differs, the reply is `user-rows`. */
   | { readonly kind: 'user-digest'; readonly from: string; readonly digest: number }
   /** From another host: all its users, or only changed ones. `wantsReply` asks for the receiver's users in return. */

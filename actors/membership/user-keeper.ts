@@ -44,8 +44,10 @@ export const userKeeper: Behaviour<State, UserKeeperMessage, undefined, SystemRe
         for (const { name } of recipients) sendRows(name, changed, false, context)
         return context.send<UserKeeperReply>(message.replyTo, { kind: 'users', table: state.table })
       }
-      case 'describe-users':
-        return context.send<UserKeeperReply>(message.replyTo, { kind: 'users', table: state.table })
+      case 'describe-users': {
+        const inUse = message.isInUse === true ? context.resources.users?.inUse() : undefined
+        return context.send<UserKeeperReply>(message.replyTo, { kind: 'users', table: inUse ?? state.table })
+      }
       case 'user-digest':
         if (message.digest !== state.digest) sendRows(message.from, state.table, true, context)
         return

@@ -82,6 +82,8 @@ export interface UsersFile {
   load(): UserTable
   /** Saves all users, and makes the doors of this host use them. */
   save(table: UserTable): void
+  /** The users that all doors of this host have accepted. */
+  inUse(): UserTable
 }
 
 export interface GossipSettings {

@@ -1,15 +1,32 @@
+import type { Access } from '../../model/access/access.ts'
+import { badRequest } from '../client/errors.ts'
 import type { Admin } from './admin.ts'
+import type { UserReplyTime } from './admin-users.ts'
 import { type Members, requiredTextOf } from './request-members.ts'
 
+type Answer = (admin: Admin, request: Members, sender: Access) => Promise<string>
+
 /** Admin requests about users, by name. */
-export const userRequests: Readonly<Record<string, (admin: Admin, request: Members) => Promise<string>>> = Object.freeze({
+export const userRequests: Readonly<Record<string, Answer>> = Object.freeze({
   users: async ({ users }) => JSON.stringify(await users.list()),
   'user-add': async ({ users }, request) => JSON.stringify(await users.add(request)),
-  'user-change': async ({ users }, request) => JSON.stringify(await users.change(requiredTextOf(request, 'user'), request)),
-  'user-grant': async ({ users }, request) =>
-    JSON.stringify(await users.grant(requiredTextOf(request, 'user'), request, 'grant')),
-  'user-revoke': async ({ users }, request) =>
-    JSON.stringify(await users.grant(requiredTextOf(request, 'user'), request, 'revoke')),
-  'user-rotate': async ({ users }, request) => JSON.stringify(await users.rotate(requiredTextOf(request, 'user'))),
-  'user-remove': async ({ users }, request) => JSON.stringify(await users.remove(requiredTextOf(request, 'user')))
+  'user-change': aboutUser(({ users }, name, request, time) => users.change(name, request, time)),
+  'user-grant': aboutUser(({ users }, name, request, time) => users.grant(name, request, 'grant', time)),
+  'user-revoke': aboutUser(({ users }, name, request, time) => users.grant(name, request, 'revoke', time)),
+  'user-remove': aboutUser(({ users }, name, _, time) => users.remove(name, time)),
+  'user-rotate': async ({ users }, request, sender) => {
+    const name = requiredTextOf(request, 'user')
+    if (name !== sender.user) return JSON.stringify(await users.rotate(name))
+    throw badRequest(
+      `${name} cannot replace its own token over NATS, since its connection could close before the new one arrives: use the token of the cluster or of another admin, or POST /api/v1/users/${name}/token`
+    )
+  }
 })
+
+/** nats-server closes the connections of a changed user. So a sender that changes itself is answered before that is confirmed. */
+function aboutUser(change: (admin: Admin, name: string, request: Members, time: UserReplyTime) => Promise<object>): Answer {
+  return async (admin, request, sender) => {
+    const name = requiredTextOf(request, 'user')
+    return JSON.stringify(await change(admin, name, request, name === sender.user ? 'saved' : 'confirmed'))
+  }
+}

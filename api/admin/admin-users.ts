@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type UserKeeperMessage, type UserKeeperReply, userKeeperOf } from '../../actors/membership/user-keeper-protocol.ts'
-import { hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
+import { type HostView, hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
 import { type Grant, givenGrant } from '../../model/access/grant.ts'
 import { type Role, roles } from '../../model/access/role.ts'
 import type { UserChange } from '../../model/access/user-change.ts'
@@ -13,7 +13,7 @@ import { badRequest, errorOf } from '../client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../client/store-core.ts'
 import { type Members, textOf } from './request-members.ts'
 
-/** How long to wait until the other hosts know a change, and how often to ask them. */
+/** How long to wait until the doors of all hosts know a change, and how often to ask them. */
 const spreadMsMax = 2_000
 const spreadPauseMs = 20
 const units: Readonly<Record<string, number>> = Object.freeze({ m: 60_000, h: 3_600_000, d: 86_400_000 })
@@ -35,9 +35,12 @@ export interface UserShown {
 export interface UserChanged extends UserShown {
   /** Set only for a new user or a new token. The token is not shown again. */
   readonly token?: string
-  /** Hosts that have not confirmed the change yet. They learn of it as soon as they are reached. */
+  /** Hosts whose doors have not confirmed the change yet. They learn of it as soon as they are reached. */
   readonly unconfirmed: readonly string[]
 }
+
+/** When a change is answered: once the hosts have confirmed it, or as soon as this host has saved it. */
+export type UserReplyTime = 'confirmed' | 'saved'
 
 /** Users of the cluster. Every method may reject with a `StoreError`. */
 export class UserAdmin {
@@ -83,20 +86,20 @@ export class UserAdmin {
   }
 
   /** @param given the client's request: `role` and `expires`. If `expires` is null, access never expires */
-  async change(name: string, given: Members): Promise<UserChanged> {
+  async change(name: string, given: Members, time: UserReplyTime = 'confirmed'): Promise<UserChanged> {
     checkNames(given, ['user', 'role', 'expires'])
     const role = roleOf(given)
     const expiresMs = expiryOf(given['expires'])
     if (role === undefined && expiresMs === undefined) throw badRequest('the request changes nothing: add "role" or "expires"')
     const change: UserChange = { what: 'change', ...(role && { role }), ...(expiresMs === undefined ? {} : { expiresMs }) }
-    return this.#change(name, change)
+    return this.#change(name, change, time)
   }
 
-  async grant(name: string, given: Members, what: 'grant' | 'revoke'): Promise<UserChanged> {
+  async grant(name: string, given: Members, what: 'grant' | 'revoke', time: UserReplyTime = 'confirmed'): Promise<UserChanged> {
     checkNames(given, ['user', 'grants'])
     const grants = grantsOf(given)
     if (grants.length === 0) throw badRequest('the request has no "grants": add a list of "BUCKET" or "BUCKET:PREFIX"')
-    return this.#change(name, { what, grants })
+    return this.#change(name, { what, grants }, time)
   }
 
   /** Replaces the user's token. The old token stops working at once, and so do all of the user's certificates. */
@@ -105,17 +108,20 @@ export class UserAdmin {
     return { ...(await this.#change(name, { what: 'rotate', ...proof, atMs: Date.now() })), token }
   }
 
-  async remove(name: string): Promise<Pick<UserChanged, 'unconfirmed'> & { readonly user: string }> {
-    const [, unconfirmed] = await this.#applyChange(name, { what: 'remove' })
+  async remove(
+    name: string,
+    time: UserReplyTime = 'confirmed'
+  ): Promise<Pick<UserChanged, 'unconfirmed'> & { readonly user: string }> {
+    const [, unconfirmed] = await this.#applyChange(name, { what: 'remove' }, time)
     return { user: name, unconfirmed }
   }
 
-  async #change(name: string, change: UserChange): Promise<UserChanged> {
-    const [row, unconfirmed] = await this.#applyChange(name, change)
+  async #change(name: string, change: UserChange, time: UserReplyTime = 'confirmed'): Promise<UserChanged> {
+    const [row, unconfirmed] = await this.#applyChange(name, change, time)
     return { ...shown(name, row), unconfirmed }
   }
 
-  async #applyChange(name: string, change: UserChange): Promise<[UserRow, readonly string[]]> {
+  async #applyChange(name: string, change: UserChange, time: UserReplyTime): Promise<[UserRow, readonly string[]]> {
     if (this.#isOpen) throw badRequest('this cluster requires no credentials, so users would have no effect: set a token first')
     const { view } = await this.#describe()
     const hosts = hostsOfAll(view)
@@ -123,15 +129,15 @@ export class UserAdmin {
       throw badRequest('some hosts run a release that has no users: upgrade all hosts first')
     const table = await this.#ask(this.#host, { kind: 'change-user', name, change })
     const row = table[name]!
-    const others = hosts.filter(host => host.name !== this.#host)
-    const known = await Promise.all(others.map(async host => isReachable(host) && this.#isKnownBy(host.name, { [name]: row })))
-    return [row, others.filter((_, index) => known[index] !== true).map(host => host.name)]
+    const asks = (host: HostView): boolean => time === 'confirmed' && isReachable(host)
+    const known = await Promise.all(hosts.map(async host => asks(host) && this.#isKnownBy(host.name, { [name]: row })))
+    return [row, hosts.filter((_, index) => known[index] !== true).map(host => host.name)]
   }
 
   async #isKnownBy(host: string, changed: UserTable): Promise<boolean> {
     const untilMs = performance.now() + spreadMsMax
     while (performance.now() < untilMs) {
-      const table = await this.#ask(host, { kind: 'describe-users' }).catch(() => undefined)
+      const table = await this.#ask(host, { kind: 'describe-users', isInUse: true }).catch(() => undefined)
       if (table !== undefined && mergeUsers(table, changed) === table) return true
       await wait(spreadPauseMs)
     }

@@ -1,4 +1,4 @@
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { type Access, fullAccess } from '../../model/access/access.ts'
@@ -14,11 +14,16 @@ declare module 'fastify' {
   interface FastifyContextConfig {
     /** For routes that are not in `routeNeeds`. */
     need?: RouteNeed
+    /** The route may change its own caller, who still has to get the reply. */
+    changesUsers?: boolean
   }
 }
 
 /** The only paths that need no credentials: a probe, and the files of the console, which contain no data. */
 const openPath = /^\/(?:healthz|console(?:\/[\w.-]*)?)(?:\?|$)/
+
+/** Longest time that a connection outlives its user's access, to carry the reply to that change. */
+const keptMsMax = 4_000
 
 const missing = fault('unauthorized', 'send the header Authorization: Bearer TOKEN with the token of this cluster, or of a user')
 
@@ -47,6 +52,14 @@ export function requireAccess(
 ): void {
   const connections = new UserConnections(gate)
   app.decorateRequest('caller', undefined as never)
+  app.addHook('onRoute', route => {
+    if (route.config?.changesUsers !== true) return
+    // Only once the body is complete. Otherwise a removed user could keep its request open, and finish it later.
+    route.preHandler = (request, reply, done) => {
+      connections.keepUntilAnswered(request.raw.socket, reply.raw)
+      done()
+    }
+  })
   app.addHook('onRequest', (request, reply, done) => {
     request.caller = trustedCaller
     const access = accessIn(request.raw, gate, cluster)
@@ -87,12 +100,30 @@ function namedIn({ params, query }: FastifyRequest): Named {
 
 /** Connections on which users have sent requests. They are closed as soon as the user is removed or changed. */
 class UserConnections {
+  readonly #gate: Gate
   readonly #open = new Map<Socket, Set<Access>>()
+  readonly #kept = new Set<Socket>()
 
   constructor(gate: Gate) {
+    this.#gate = gate
     gate.onRenewed(() => {
-      for (const [socket, seen] of this.#open) if (![...seen].every(access => gate.isCurrent(access))) socket.destroy()
+      for (const socket of this.#open.keys()) {
+        if (this.#kept.has(socket)) setTimeout(() => this.#closeIfOutdated(socket), keptMsMax).unref()
+        else this.#closeIfOutdated(socket)
+      }
     })
+  }
+
+  keepUntilAnswered(socket: Socket, response: ServerResponse): void {
+    this.#kept.add(socket)
+    response.once('close', () => {
+      this.#kept.delete(socket)
+      this.#closeIfOutdated(socket)
+    })
+  }
+
+  #closeIfOutdated(socket: Socket): void {
+    if (![...(this.#open.get(socket) ?? [])].every(access => this.#gate.isCurrent(access))) socket.destroy()
   }
 
   /** Behind a proxy, one connection may carry requests of several users. It is closed when any of them is removed or changed. */

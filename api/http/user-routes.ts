@@ -28,7 +28,7 @@ const shownUser = { user: { type: 'string' }, role, grants, expires: { type: ['s
 const unconfirmed = {
   type: 'array',
   items: { type: 'string' },
-  description: 'Hosts that have not confirmed the change yet. They learn of it as soon as they are reached'
+  description: 'Hosts whose doors have not confirmed the change yet. They learn of it as soon as they are reached'
 }
 const token = { type: 'string', description: 'Shown only now: no host stores it' }
 const inPath = { type: 'object', properties: { user: { type: 'string' } }, required: ['user'] }
@@ -86,6 +86,7 @@ const describe = {
 /** `/api/v1/users`: manages the users of the cluster and their permissions. */
 export function userRoutes(app: FastifyInstance, { admin: { users } }: Door): void {
   const path = '/api/v1/users/:user'
+  const config = { changesUsers: true }
 
   app.get('/api/v1/access', { schema: describe.access }, async ({ caller: { access } }, reply) =>
     reply.header('content-type', json).send(JSON.stringify(shownAccess(access)))
@@ -100,23 +101,23 @@ export function userRoutes(app: FastifyInstance, { admin: { users } }: Door): vo
     return reply.code(201).header('content-type', json).send(JSON.stringify(added))
   })
 
-  app.put<OfUser>(path, { schema: describe.change }, async ({ params, body }, reply) =>
+  app.put<OfUser>(path, { schema: describe.change, config }, async ({ params, body }, reply) =>
     reply.header('content-type', json).send(JSON.stringify(await users.change(params.user, jsonOf(body))))
   )
 
-  app.delete<OfUser>(path, { schema: describe.remove }, async ({ params }, reply) =>
+  app.delete<OfUser>(path, { schema: describe.remove, config }, async ({ params }, reply) =>
     reply.header('content-type', json).send(JSON.stringify(await users.remove(params.user)))
   )
 
-  app.post<OfUser>(`${path}/token`, { schema: describe.rotate }, async ({ params }, reply) =>
+  app.post<OfUser>(`${path}/token`, { schema: describe.rotate, config }, async ({ params }, reply) =>
     reply.header('content-type', json).send(JSON.stringify(await users.rotate(params.user)))
   )
 
-  app.post<OfUser>(`${path}/grants`, { schema: describe.grant }, async ({ params, body }, reply) =>
+  app.post<OfUser>(`${path}/grants`, { schema: describe.grant, config }, async ({ params, body }, reply) =>
     reply.header('content-type', json).send(JSON.stringify(await users.grant(params.user, jsonOf(body), 'grant')))
   )
 
-  app.delete<OfUser>(`${path}/grants`, { schema: describe.revoke }, async ({ params, body }, reply) =>
+  app.delete<OfUser>(`${path}/grants`, { schema: describe.revoke, config }, async ({ params, body }, reply) =>
     reply.header('content-type', json).send(JSON.stringify(await users.grant(params.user, jsonOf(body), 'revoke')))
   )
 }

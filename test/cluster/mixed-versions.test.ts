@@ -143,10 +143,9 @@ function mixed({ commit, wire, token = '' }: Release, missing: string | undefine
         t.equal(status, 201, text)
         const added = JSON.parse(text) as { token: string; unconfirmed: string[] }
         t.same(added.unconfirmed, [])
-        // A host confirms a user before its doors, which run on other threads, have heard of it.
         const headers = { authorization: `Bearer ${added.token}` }
-        const isLetIn = async () => (await third.ask('/api/v1/buckets/mixed/keys/k-0-0', { headers })).status === 200
-        await until('another host lets the new user in', isLetIn, 5_000)
+        const { status: asUser } = await third.ask('/api/v1/buckets/mixed/keys/k-0-0', { headers })
+        t.equal(asUser, 200, 'another host lets the new user in')
       }
 
       await cluster.compareReplicas()

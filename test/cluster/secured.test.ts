@@ -10,7 +10,7 @@ import { type OpenPort, openPortsOf, ownChildren, saidTo } from './open-ports.ts
 import { hasProc } from './processes.ts'
 import { askTls, securedFiles, startHosts } from './secured-rig.ts'
 import { certificateLogins } from './certificate-logins.ts'
-import { usersAtEveryDoor } from './user-access.ts'
+import { adminsChangeThemselves, usersAtEveryDoor } from './user-access.ts'
 
 interface Cluster {
   readonly hosts: readonly { readonly name: string; readonly state: string; readonly http: string; readonly nats: string }[]
@@ -90,6 +90,7 @@ t.test(
     t.equal(found.string(), '42', 'any NATS client can use the port of a data thread, with TLS and the token')
 
     await t.test('users with roles and grants, at every door', t => usersAtEveryDoor(t, { hosts, ca, token }))
+    await t.test('admins that change themselves', t => adminsChangeThemselves(t, { hosts, ca, token }))
   }
 )
 

@@ -81,6 +81,31 @@ export async function usersAtEveryDoor(t: Test, { hosts, ca, token }: Place): Pr
   t.ok(tookMs < revokedMsMax, `a removed user was out everywhere after ${Math.round(tookMs)} ms`)
 }
 
+/** Admins that change themselves. Each step follows the reply to the one before without a pause. */
+export async function adminsChangeThemselves(t: Test, { hosts, ca, token }: Place): Promise<void> {
+  const { http, nats } = hosts[0]!
+  const post = async (path: string, as: string, body?: object): Promise<UserChanged> => {
+    const text = body === undefined ? {} : { body: JSON.stringify(body) }
+    return JSON.parse(
+      (await askTls(`${http}/api/v1/users${path}`, { ca, token: as, method: 'POST', ...text })).body
+    ) as UserChanged
+  }
+  const statusesWith = (as: string): Promise<number[]> =>
+    Promise.all(hosts.map(async host => (await askTls(`${host.http}/api/v1/access`, { ca, token: as })).status))
+  const [accepted, refused] = [hosts.map(() => 200), hosts.map(() => 401)]
+  const first = (await post('', token, { user: 'boss', role: 'admin' })).token!
+  const { token: second, unconfirmed } = await post('/boss/token', first)
+  t.same(unconfirmed, [])
+  t.same(await Promise.all([statusesWith(first), statusesWith(second!)]), [refused, accepted], 'over HTTP the new token arrives')
+
+  const connection = await login(t, nats, ca, 'boss', second!)
+  const reply = await connection.request('carillon.admin.@boss.user-rotate', '{"user":"boss"}', { timeout: timeoutMs })
+  t.match(reply.json(), { code: 'bad_request', detail: /cannot replace its own token over NATS/ })
+  t.same(await statusesWith(second!), accepted, 'the refusal changes nothing')
+  connection.publish('carillon.admin.@boss.user-remove', '{"user":"boss"}', { reply: '_INBOX.boss.1' })
+  await until('it has removed itself', async () => (await statusesWith(second!)).every(status => status === 401), timeoutMs)
+}
+
 async function login(t: Test, url: string, ca: string, user: string, pass: string): Promise<NatsConnection> {
   const inboxes = user === 'app' ? {} : { inboxPrefix: `_INBOX.${user}` }
   const connection = await connectToNats({ servers: url, user, pass, ...natsTls({ ca }, url), ...inboxes, reconnect: false })

@@ -3,7 +3,7 @@ import { userKeeper } from '../../../actors/membership/user-keeper.ts'
 import { type UserKeeperMessage, type UserKeeperReply, userKeeperOf } from '../../../actors/membership/user-keeper-protocol.ts'
 import { wireCodecs } from '../../../actors/wire.ts'
 import type { Message, Ref } from '../../../bus/bus.ts'
-import { threadAddressOf } from '../../../bus/bus.ts'
+import { addressOf, refTo, threadAddressOf } from '../../../bus/bus.ts'
 import { codecRegistry } from '../../../bus/codec.ts'
 import { MemoryNetwork } from '../../../bus/memory-bus.ts'
 import type { UserChange } from '../../../model/access/user-change.ts'
@@ -24,6 +24,8 @@ const add: UserChange = { what: 'add', role: 'writer', grants: [], digest: 'd', 
 class KeeperRig {
   readonly clock = new VirtualClock()
   readonly saved = new Map<string, UserTable>()
+  readonly inUse = new Map<string, UserTable>()
+  readonly replies: UserKeeperReply[] = []
   readonly crashes: string[] = []
   readonly #network: MemoryNetwork
   readonly #systems = new Map<string, ActorSystem<unknown>>()
@@ -49,6 +51,11 @@ class KeeperRig {
       start: () => undefined,
       receive: (_, { replyTo }, context) => context.signal(replyTo, { kind: 'ring', view, table: {} } as Message)
     }
+    const asker: Behaviour<undefined, UserKeeperReply> = {
+      kind: 'asker',
+      start: () => undefined,
+      receive: (_, reply) => void this.replies.push(reply)
+    }
     const system = new ActorSystem<unknown>({
       host: name,
       thread: 'system',
@@ -56,7 +63,11 @@ class KeeperRig {
       random: new SeededRandom(name.charCodeAt(1)),
       bus: this.#network.bus(threadAddressOf(name, 'system')),
       resources: {
-        users: { load: () => this.saved.get(name) ?? {}, save: (table: UserTable) => void this.saved.set(name, table) }
+        users: {
+          load: () => this.saved.get(name) ?? {},
+          save: (table: UserTable) => void this.saved.set(name, table),
+          inUse: () => this.inUse.get(name) ?? {}
+        }
       },
       log: silentLog,
       metrics: silentMetrics,
@@ -71,6 +82,7 @@ class KeeperRig {
       periodMs: 1_000,
       children: [
         { type: 'actor', name: 'ring-keeper', behaviour: ringKeeper },
+        { type: 'actor', name: 'asker', behaviour: asker },
         ...(name === 'old' ? [] : [{ type: 'actor' as const, name: 'user-keeper', behaviour: userKeeper }])
       ]
     })
@@ -89,6 +101,14 @@ class KeeperRig {
     this.#systems.get(host)!.signal<UserKeeperMessage>(userKeeperOf(host), { kind: 'change-user', name: 'ann', change, replyTo })
   }
 
+  /** Names of the users with which a host answers. */
+  described(host: string, isInUse: boolean): readonly string[] {
+    const replyTo = refTo<UserKeeperReply>(addressOf(threadAddressOf(host, 'system'), 'asker'))
+    this.#systems.get(host)!.signal<UserKeeperMessage>(userKeeperOf(host), { kind: 'describe-users', isInUse, replyTo })
+    this.clock.advance(10)
+    return Object.keys((this.replies.pop() as { table: UserTable }).table)
+  }
+
   digests(): readonly (string | undefined)[] {
     return ['h1', 'h2', 'h3'].map(name => currentUsers(this.saved.get(name) ?? {}, 0)[0]?.digest)
   }
@@ -104,6 +124,17 @@ t.test('users: changed at one host → known at all within moments', t => {
   rig.clock.advance(100)
   t.same(rig.digests(), ['e', 'e', 'e'])
   t.same(rig.crashes, [])
+  t.end()
+})
+
+t.test('users: a host has saved a change → it lists it as in use only when its doors have accepted it', t => {
+  const rig = new KeeperRig()
+  rig.clock.advance(3_000)
+  rig.change('h1', add)
+  rig.clock.advance(100)
+  t.same([rig.described('h2', false), rig.described('h2', true)], [['ann'], []])
+  rig.inUse.set('h2', rig.saved.get('h2')!)
+  t.same(rig.described('h2', true), ['ann'])
   t.end()
 })
 
