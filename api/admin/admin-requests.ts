@@ -12,7 +12,7 @@ import { actorRequests } from './admin-actor-requests.ts'
 import { isAudited, isPartOfAct } from './admin-readings.ts'
 import { requestRefusal } from './request-needs.ts'
 import { backupRequests } from './admin-backup-requests.ts'
-import { userRequests } from './admin-user-requests.ts'
+import { type AdminRequest, userRequests } from './admin-user-requests.ts'
 import { checkedLimit, type KeysPage } from './admin-keys.ts'
 import { flagOf, type Members, numberTextOf, requiredTextOf, textOf } from './request-members.ts'
 import type { Act } from '../audit/audit-trail.ts'
@@ -25,125 +25,119 @@ import { listedMembers } from '../reading.ts'
 const pageBytesMax = 128 * 1024
 
 /** Answers to admin requests over NATS, by name. */
-export const requests: Readonly<Record<string, (admin: Admin, request: Members, sender: Access) => Promise<string>>> =
-  Object.freeze({
-    cluster: async admin => JSON.stringify(await admin.cluster()),
-    ring: async admin => JSON.stringify(await admin.ring()),
-    actors: async (admin, request) => JSON.stringify(await admin.actors(textOf(request, 'host'))),
-    ...actorRequests,
-    history: async (admin, request) =>
-      JSON.stringify(
-        await admin.history(textOf(request, 'host'), {
-          samples: numberTextOf(request, 'samples'),
-          isLive: flagOf(request, 'live')
-        })
-      ),
-    log: async (admin, request) =>
-      JSON.stringify(
-        await admin.log.search(Object.fromEntries(logSearchMembers.map(name => [name, numberTextOf(request, name)])))
-      ),
-    slow: async (admin, request) =>
-      JSON.stringify(
-        await admin.slow(textOf(request, 'host'), {
-          order: textOf(request, 'order'),
-          limit: numberTextOf(request, 'limit'),
-          id: textOf(request, 'id')
-        })
-      ),
-    busiest: async (admin, request) => JSON.stringify(await admin.busiest(textOf(request, 'host'))),
-    audit: async (admin, request) =>
-      JSON.stringify(
-        await admin.audit.search(Object.fromEntries(auditSearchMembers.map(name => [name, numberTextOf(request, name)])))
-      ),
-    'audit-check': async (admin, request) => JSON.stringify(await admin.audit.check(textOf(request, 'host'))),
-    'log-levels-get': async (admin, request) => JSON.stringify(await admin.log.levels(textOf(request, 'host'), noLevels)),
-    'log-levels-set': async (admin, request) => {
-      const change = levelsChangeOf(request['levels'], textOf(request, 'for'))
-      return JSON.stringify(await admin.log.levels(textOf(request, 'host'), change))
-    },
-    reach: async (admin, request) => JSON.stringify(await admin.reach(textOf(request, 'host'))),
-    work: async admin => JSON.stringify(await admin.work()),
-    checkup: async admin => JSON.stringify(await admin.checkup()),
-    replication: async admin => JSON.stringify(await admin.replication()),
-    'replication-keys': async (admin, request) =>
-      JSON.stringify(
-        await admin.owedKeys({
-          to: textOf(request, 'to') ?? '',
-          cursor: textOf(request, 'cursor') ?? '',
-          limit: checkedLimit(Number(textOf(request, 'limit') ?? 100))
-        })
-      ),
-    repair: async admin => JSON.stringify(await admin.repair()),
-    leave: async (admin, request) => JSON.stringify(await admin.leave(requiredTextOf(request, 'host'), orderOf(request))),
-    remove: async (admin, request) => JSON.stringify(await admin.remove(requiredTextOf(request, 'host'), orderOf(request))),
-    'remove-datacenter': async (admin, request) =>
-      JSON.stringify(await admin.removeDatacenter(requiredTextOf(request, 'datacenter'))),
-    plan: async (admin, request) =>
-      JSON.stringify({ plan: await (flagOf(request, 'brief') ? admin.plans.brief() : admin.plans.shown()) }),
-    'plan.stage': async (admin, request) => JSON.stringify({ plan: await admin.plans.stage(wantedChangeOf(request)) }),
-    'plan.commit': async admin => JSON.stringify({ plan: await admin.plans.order({ what: 'commit' }) }),
-    'plan.pause': async admin => JSON.stringify({ plan: await admin.plans.order({ what: 'pause' }) }),
-    'plan.resume': async admin => JSON.stringify({ plan: await admin.plans.order({ what: 'resume' }) }),
-    'plan.abort': async admin => JSON.stringify({ plan: await admin.plans.order({ what: 'abort' }) }),
-    'plan.throttle': async (admin, request) => {
-      const bytesPerSecond = throttleOf(request['bytes_per_second'])
-      return JSON.stringify({ plan: await admin.plans.order({ what: 'throttle', bytesPerSecond }) })
-    },
-    metrics: admin => admin.metrics(),
-    'profile-begin': async (admin, request) => {
-      const host = admin.hostNamed(textOf(request, 'host'))
-      return JSON.stringify(await admin.profiles.begin(host, textOf(request, 'thread'), numberTextOf(request, 'seconds')))
-    },
-    profile: async (admin, request) =>
-      JSON.stringify(await admin.profiles.state(admin.hostNamed(textOf(request, 'host')), numberTextOf(request, 'top'))),
-    'profile-piece': async (admin, request) => {
-      const host = admin.hostNamed(textOf(request, 'host'))
-      const piece = await admin.profiles.piece(host, textOf(request, 'id') ?? '', numberTextOf(request, 'offset'))
-      const { id, offset, size, bytes } = piece
-      return JSON.stringify({ host, id, offset, size, bytes_base64: Buffer.from(bytes).toString('base64') })
-    },
-    explain: async (admin, request) => {
-      const bucket = textOf(request, 'bucket') ?? 'default'
-      const key = keyOfRequest(request)
-      const shown = isUtf8(key) ? { key: key.toString('utf8') } : { key_base64: key.toString('base64') }
-      return JSON.stringify({ bucket, ...shown, ...(await admin.explain(bucket, key)) })
-    },
-    'bucket-get': async (admin, request) => {
-      const bucket = requiredTextOf(request, 'bucket')
-      return JSON.stringify({ bucket, ...(await admin.buckets.properties(bucket)) })
-    },
-    'bucket-set': async (admin, request) => {
-      const bucket = requiredTextOf(request, 'bucket')
-      return JSON.stringify({ bucket, ...(await admin.buckets.set(bucket, request['properties'])) })
-    },
-    'bucket-remove': async (admin, request) => {
-      const bucket = requiredTextOf(request, 'bucket')
-      return JSON.stringify({ bucket, ...(await admin.buckets.reset(bucket)) })
-    },
-    buckets: async (admin, request) => {
-      const buckets = await admin.buckets.names()
-      return JSON.stringify(flagOf(request, 'sizes') ? { buckets, ...(await admin.bucketSizes()) } : { buckets })
-    },
-    keys: async (admin, request) => {
-      const bucket = textOf(request, 'bucket') ?? 'default'
-      const values = flagOf(request, 'values')
-      const { limit = 100 } = request
-      const page = await admin.keys({
-        bucket,
-        prefix: keyPartOf(request, 'prefix') ?? Buffer.alloc(0),
-        from: keyPartOf(request, 'from'),
-        to: keyPartOf(request, 'to'),
-        cursor: textOf(request, 'cursor') ?? '',
-        limit: checkedLimit(Number(limit)),
-        strict: flagOf(request, 'strict'),
-        values,
-        bytesMax: pageBytesMax
+export const requests: Readonly<Record<string, AdminRequest>> = Object.freeze({
+  cluster: async admin => JSON.stringify(await admin.cluster()),
+  ring: async admin => JSON.stringify(await admin.ring()),
+  actors: async (admin, request) => JSON.stringify(await admin.actors(textOf(request, 'host'))),
+  ...actorRequests,
+  history: async (admin, request) =>
+    JSON.stringify(
+      await admin.history(textOf(request, 'host'), { samples: numberTextOf(request, 'samples'), isLive: flagOf(request, 'live') })
+    ),
+  log: async (admin, request) =>
+    JSON.stringify(await admin.log.search(Object.fromEntries(logSearchMembers.map(name => [name, numberTextOf(request, name)])))),
+  slow: async (admin, request) =>
+    JSON.stringify(
+      await admin.slow(textOf(request, 'host'), {
+        order: textOf(request, 'order'),
+        limit: numberTextOf(request, 'limit'),
+        id: textOf(request, 'id')
       })
-      return pageJson(bucket, page, values)
-    },
-    ...backupRequests,
-    ...userRequests
-  })
+    ),
+  busiest: async (admin, request) => JSON.stringify(await admin.busiest(textOf(request, 'host'))),
+  audit: async (admin, request) =>
+    JSON.stringify(
+      await admin.audit.search(Object.fromEntries(auditSearchMembers.map(name => [name, numberTextOf(request, name)])))
+    ),
+  'audit-check': async (admin, request) => JSON.stringify(await admin.audit.check(textOf(request, 'host'))),
+  'log-levels-get': async (admin, request) => JSON.stringify(await admin.log.levels(textOf(request, 'host'), noLevels)),
+  'log-levels-set': async (admin, request) => {
+    const change = levelsChangeOf(request['levels'], textOf(request, 'for'))
+    return JSON.stringify(await admin.log.levels(textOf(request, 'host'), change))
+  },
+  reach: async (admin, request) => JSON.stringify(await admin.reach(textOf(request, 'host'))),
+  work: async admin => JSON.stringify(await admin.work()),
+  checkup: async admin => JSON.stringify(await admin.checkup()),
+  replication: async admin => JSON.stringify(await admin.replication()),
+  'replication-keys': async (admin, request) =>
+    JSON.stringify(
+      await admin.owedKeys({
+        to: textOf(request, 'to') ?? '',
+        cursor: textOf(request, 'cursor') ?? '',
+        limit: checkedLimit(Number(textOf(request, 'limit') ?? 100))
+      })
+    ),
+  repair: async admin => JSON.stringify(await admin.repair()),
+  leave: async (admin, request) => JSON.stringify(await admin.leave(requiredTextOf(request, 'host'), orderOf(request))),
+  remove: async (admin, request) => JSON.stringify(await admin.remove(requiredTextOf(request, 'host'), orderOf(request))),
+  'remove-datacenter': async (admin, request) =>
+    JSON.stringify(await admin.removeDatacenter(requiredTextOf(request, 'datacenter'))),
+  plan: async (admin, request) =>
+    JSON.stringify({ plan: await (flagOf(request, 'brief') ? admin.plans.brief() : admin.plans.shown()) }),
+  'plan.stage': async (admin, request) => JSON.stringify({ plan: await admin.plans.stage(wantedChangeOf(request)) }),
+  'plan.commit': async admin => JSON.stringify({ plan: await admin.plans.order({ what: 'commit' }) }),
+  'plan.pause': async admin => JSON.stringify({ plan: await admin.plans.order({ what: 'pause' }) }),
+  'plan.resume': async admin => JSON.stringify({ plan: await admin.plans.order({ what: 'resume' }) }),
+  'plan.abort': async admin => JSON.stringify({ plan: await admin.plans.order({ what: 'abort' }) }),
+  'plan.throttle': async (admin, request) => {
+    const bytesPerSecond = throttleOf(request['bytes_per_second'])
+    return JSON.stringify({ plan: await admin.plans.order({ what: 'throttle', bytesPerSecond }) })
+  },
+  metrics: admin => admin.metrics(),
+  'profile-begin': async (admin, request) => {
+    const host = admin.hostNamed(textOf(request, 'host'))
+    return JSON.stringify(await admin.profiles.begin(host, textOf(request, 'thread'), numberTextOf(request, 'seconds')))
+  },
+  profile: async (admin, request) =>
+    JSON.stringify(await admin.profiles.state(admin.hostNamed(textOf(request, 'host')), numberTextOf(request, 'top'))),
+  'profile-piece': async (admin, request) => {
+    const host = admin.hostNamed(textOf(request, 'host'))
+    const piece = await admin.profiles.piece(host, textOf(request, 'id') ?? '', numberTextOf(request, 'offset'))
+    const { id, offset, size, bytes } = piece
+    return JSON.stringify({ host, id, offset, size, bytes_base64: Buffer.from(bytes).toString('base64') })
+  },
+  explain: async (admin, request) => {
+    const bucket = textOf(request, 'bucket') ?? 'default'
+    const key = keyOfRequest(request)
+    const shown = isUtf8(key) ? { key: key.toString('utf8') } : { key_base64: key.toString('base64') }
+    return JSON.stringify({ bucket, ...shown, ...(await admin.explain(bucket, key)) })
+  },
+  'bucket-get': async (admin, request) => {
+    const bucket = requiredTextOf(request, 'bucket')
+    return JSON.stringify({ bucket, ...(await admin.buckets.properties(bucket)) })
+  },
+  'bucket-set': async (admin, request) => {
+    const bucket = requiredTextOf(request, 'bucket')
+    return JSON.stringify({ bucket, ...(await admin.buckets.set(bucket, request['properties'])) })
+  },
+  'bucket-remove': async (admin, request) => {
+    const bucket = requiredTextOf(request, 'bucket')
+    return JSON.stringify({ bucket, ...(await admin.buckets.reset(bucket)) })
+  },
+  buckets: async (admin, request) => {
+    const buckets = await admin.buckets.names()
+    return JSON.stringify(flagOf(request, 'sizes') ? { buckets, ...(await admin.bucketSizes()) } : { buckets })
+  },
+  keys: async (admin, request) => {
+    const bucket = textOf(request, 'bucket') ?? 'default'
+    const values = flagOf(request, 'values')
+    const { limit = 100 } = request
+    const page = await admin.keys({
+      bucket,
+      prefix: keyPartOf(request, 'prefix') ?? Buffer.alloc(0),
+      from: keyPartOf(request, 'from'),
+      to: keyPartOf(request, 'to'),
+      cursor: textOf(request, 'cursor') ?? '',
+      limit: checkedLimit(Number(limit)),
+      strict: flagOf(request, 'strict'),
+      values,
+      bytesMax: pageBytesMax
+    })
+    return pageJson(bucket, page, values)
+  },
+  ...backupRequests,
+  ...userRequests
+})
 
 /**
  * Answers one admin request that arrived over NATS.

@@ -4,10 +4,11 @@ import type { Admin } from './admin.ts'
 import type { UserReplyTime } from './admin-users.ts'
 import { type Members, requiredTextOf } from './request-members.ts'
 
-type Answer = (admin: Admin, request: Members, sender: Access) => Promise<string>
+/** Answers one admin request that arrived over NATS. */
+export type AdminRequest = (admin: Admin, request: Members, sender: Access) => Promise<string>
 
 /** Admin requests about users, by name. */
-export const userRequests: Readonly<Record<string, Answer>> = Object.freeze({
+export const userRequests: Readonly<Record<string, AdminRequest>> = Object.freeze({
   users: async ({ users }) => JSON.stringify(await users.list()),
   'user-add': async ({ users }, request) => JSON.stringify(await users.add(request)),
   'user-change': aboutUser(({ users }, name, request, time) => users.change(name, request, time)),
@@ -24,7 +25,7 @@ export const userRequests: Readonly<Record<string, Answer>> = Object.freeze({
 })
 
 /** nats-server closes the connections of a changed user. So a sender that changes itself is answered before that is confirmed. */
-function aboutUser(change: (admin: Admin, name: string, request: Members, time: UserReplyTime) => Promise<object>): Answer {
+function aboutUser(change: (admin: Admin, name: string, request: Members, time: UserReplyTime) => Promise<object>): AdminRequest {
   return async (admin, request, sender) => {
     const name = requiredTextOf(request, 'user')
     return JSON.stringify(await change(admin, name, request, name === sender.user ? 'saved' : 'confirmed'))
