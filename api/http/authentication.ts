@@ -102,7 +102,7 @@ function namedIn({ params, query }: FastifyRequest): Named {
 class UserConnections {
   readonly #gate: Gate
   readonly #open = new Map<Socket, Set<Access>>()
-  readonly #kept = new Set<Socket>()
+  readonly #kept = new WeakSet<Socket>()
 
   constructor(gate: Gate) {
     this.#gate = gate
