@@ -29,10 +29,17 @@ t.test('HTTP door on localhost: its certificate is renewed → both addresses pr
   t.same(new Set(await shown()), new Set([serialOf(second.cert)]))
 })
 
-t.test('HTTP door with TLS: any reply → tells browsers to use only HTTPS', async t => {
+t.test('HTTP door with TLS: a reply, a refusal of credentials, an unknown path → each tells browsers to use HTTPS', async t => {
   const { cert, key } = await issue(t, 'a.example')
-  const { ask } = await httpRig(t, { settings: { tls: { cert, key, minVersion: 'TLSv1.2' } } })
-  const { headers } = await ask('GET', '/healthz')
-  t.match(headers['strict-transport-security'], /^max-age=\d+/)
-  t.match(headers['content-security-policy'], /upgrade-insecure-requests/)
+  const { ask } = await httpRig(t, { settings: { token: 'abcdefgh', tls: { cert, key, minVersion: 'TLSv1.2' } } })
+  for (const [url, token, status] of [
+    ['/healthz', 'abcdefgh', 200],
+    ['/api/v1/store/k', 'wrong', 401],
+    ['/no-such-path', 'abcdefgh', 404]
+  ] as const) {
+    const { headers, statusCode } = await ask('GET', url, undefined, { authorization: `Bearer ${token}` })
+    t.equal(statusCode, status)
+    t.match(headers['strict-transport-security'], /^max-age=\d+/, url)
+    t.match(headers['content-security-policy'], /upgrade-insecure-requests/, url)
+  }
 })
