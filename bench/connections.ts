@@ -10,8 +10,9 @@ import { Agent, request } from 'node:http'
 import { setTimeout as wait } from 'node:timers/promises'
 import { connect, type NatsConnection } from 'nats'
 import { devHosts } from '../deploy/dev.ts'
-import { median } from './allocation.ts'
 import type { CrowdOrder, CrowdReport } from './connections/crowd.ts'
+import { type Measurement, type Round, ratiosOf } from './connections/round-ratios.ts'
+import { watchStolenTime } from './connections/stolen-time.ts'
 import { claimBasePort } from './peers/free-ports.ts'
 import { PacedLoad } from './targets/paced-load.ts'
 import { askTargets, type TargetSetting } from './targets/setting.ts'
@@ -72,19 +73,6 @@ function startCrowd(order: CrowdOrder): ChildProcess {
   return child
 }
 
-interface RoundP99s {
-  readonly alone: number
-  readonly beside: number
-}
-
-/** Noise on the machine raises both figures of a round, and so lowers `ratio`. It affects the best rounds least. */
-function ratiosOf(rounds: readonly RoundP99s[]): { ratio: number; of_best_rounds: number } {
-  return {
-    ratio: median(rounds.map(({ alone, beside }) => beside / alone)),
-    of_best_rounds: Math.min(...rounds.map(each => each.beside)) / Math.min(...rounds.map(each => each.alone))
-  }
-}
-
 /** Starts a host with a bucket in which a put replaces the value. With siblings, each round would read more than the last. */
 async function startHost(setting: TargetSetting): Promise<TargetHost> {
   const [place] = devHosts({ hosts: 1, data: setting.data, basePort: await claimBasePort(1) })
@@ -111,24 +99,27 @@ await askTargets('How much slower are requests beside connections that idle or a
     await nats.close()
   })
   const workloads = { HTTP: overHttp(httpPort, agent), NATS: overNats(nats) }
-  const measure = async (when: string): Promise<Record<string, number>> => {
+  const measure = async (when: string): Promise<Record<string, Measurement>> => {
     await wait(settleMs)
+    const stolenSoFar = watchStolenTime()
     const loads = Object.entries(workloads).map(([door, work]) => [door, new PacedLoad(work, rate / 2)] as const)
     await wait(seconds * 1_000)
-    const p99s: Record<string, number> = {}
+    const stolenPercent = stolenSoFar()
+    const measured: Record<string, Measurement> = {}
     for (const [door, load] of loads) {
       const { operations, p50Ms, p99Ms, failed, failures } = await load.end()
-      bench.row({ what: `${door}, ${when}`, p50_ms: p50Ms, p99_ms: p99Ms, operations, failed, failures })
-      p99s[door] = p99Ms
+      const what = `${door}, ${when}`
+      bench.row({ what, p50_ms: p50Ms, p99_ms: p99Ms, stolen_percent: stolenPercent, operations, failed, failures })
+      measured[door] = { p99Ms, stolenPercent }
     }
-    return p99s
+    return measured
   }
   const count = async (child: ChildProcess): Promise<void> => {
     const [{ open, closed, failures }] = (await once(child, 'message')) as [CrowdReport]
     bench.row({ what: 'other connections', open, closed_by_host: closed, failures })
   }
   await measure('warming up')
-  const roundsByDoor: Record<string, RoundP99s[]> = { HTTP: [], NATS: [] }
+  const roundsByDoor: Record<string, Round[]> = { HTTP: [], NATS: [] }
   for (let round = 0; round < setting.rounds; round++) {
     const alone = await measure('no other connections')
     const child = startCrowd({ httpPort, natsPort, idle, slow, arrivalMs: arrival * 1_000 })
