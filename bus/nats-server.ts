@@ -1,11 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { chmod, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Writable } from 'node:stream'
 import { setTimeout as wait } from 'node:timers/promises'
 import type { LeafPort } from './interest.ts'
+import { writeConfigFile } from './config-file.ts'
 import type { NatsBinary } from './nats-binary.ts'
 import { type Credentials, type NatsConfig, natsConfigText, type NatsPorts, type NatsUser } from './nats-config.ts'
 import type { NatsGateway } from './nats-gateway.ts'
@@ -276,8 +277,7 @@ export class NatsServer {
       servesOwnClients
     }
     const file = join(directory, 'nats-server.conf')
-    await writeFile(`${file}.new`, natsConfigText(config), { mode: 0o600 })
-    await rename(`${file}.new`, file)
+    await writeConfigFile(file, natsConfigText(config))
     return file
   }
 }

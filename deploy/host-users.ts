@@ -1,5 +1,5 @@
 import { Gate } from '../api/access/gate.ts'
-import { currentUsers, type User, type UserTable } from '../model/access/user-table.ts'
+import { currentUsers, mergeUsers, type User, type UserTable } from '../model/access/user-table.ts'
 import type { Cancellable, Clock } from '../runtime/clock.ts'
 import { errorOf, errorText } from '../runtime/crash.ts'
 import type { Log } from '../runtime/log.ts'
@@ -8,7 +8,7 @@ import type { HostSettings } from './configuration/configuration-schema.ts'
 import { certificateSecretOf } from './host-secrets.ts'
 import { usersFileIn } from './users-file.ts'
 
-/** Name of the event in which the system thread sends all users after a change. */
+/** Name of the event in which the system thread sends all users, at its start and after a change. */
 export const usersChanged = 'users-changed'
 /** Name of the command that tells the system thread which users the doors have accepted. */
 export const usersAccepted = 'users-accepted'
@@ -66,8 +66,9 @@ export class HostUsers {
     this.#renew()
   }
 
+  /** Merges, because a restarted system thread lacks the changes that it could not save. */
   take(table: UserTable): void {
-    this.#table = table
+    this.#table = mergeUsers(this.#table, table)
     this.#renew()
   }
 

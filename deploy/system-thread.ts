@@ -12,6 +12,7 @@ import { systemRandom } from '../runtime/random.ts'
 import { systemClock } from '../runtime/system-clock.ts'
 import { runThread } from '../runtime/worker-thread.ts'
 import { spareAddressSpace } from '../storage/address-space.ts'
+import { storageFault } from '../storage/storage-fault.ts'
 import { clusterFileIn } from './cluster-file.ts'
 import { breakThread, type Fault } from './fault-injection.ts'
 import { logOfActors } from './log/log-parts.ts'
@@ -35,9 +36,14 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   const resources = resourcesOf(settings, left, {
     load: () => usersFile.load(),
     save(table) {
-      usersFile.save(table)
-      seat.tell(usersChanged, table)
+      try {
+        usersFile.save(table)
+        return undefined
+      } catch (error) {
+        return storageFault(error, `saving the users at ${host.name}`, false)
+      }
     },
+    use: table => seat.tell(usersChanged, table),
     inUse: () => usersInUse
   })
   const system = new ActorSystem<SystemResources>({

@@ -9,8 +9,8 @@ export type UserKeeperMessage =
   /** Changes a user, and tells the other hosts at once. The reply is `users` or `refused`. */
   | { readonly kind: 'change-user'; readonly name: string; readonly change: UserChange; readonly replyTo: Ref<UserKeeperReply> }
   /**
-   * Returns all users; with `isInUse`, as the doors of this host know them, which is a moment later. Earlier releases ignore
-   * that. The reply is `users`.
+   * Returns all users; with `isInUse`, as the doors of this host know them, which is a moment later, and none while
+   * they are not saved. Earlier releases ignore that. The reply is `users`.
    */
   | { readonly kind: 'describe-users'; readonly isInUse?: boolean; readonly replyTo: Ref<UserKeeperReply> }
   /** From another host, in each round: the digest of its users. If it differs, the reply is `user-rows`. */

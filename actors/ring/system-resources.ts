@@ -1,4 +1,5 @@
 import type { UserTable } from '../../model/access/user-table.ts'
+import type { Fault } from '../../model/fault.ts'
 import type { Member } from '../../model/membership.ts'
 import type { BucketProperties } from './bucket-table.ts'
 import type { ScaleSettings } from '../moves/autoscaler-protocol.ts'
@@ -80,8 +81,10 @@ export interface ClusterFile {
 
 export interface UsersFile {
   load(): UserTable
-  /** Saves all users, and makes the doors of this host use them. */
-  save(table: UserTable): void
+  /** Saves all users. @returns the reason if that failed */
+  save(table: UserTable): Fault | undefined
+  /** Makes the doors of this host use these users. */
+  use(table: UserTable): void
   /** The users that all doors of this host have accepted. */
   inUse(): UserTable
 }

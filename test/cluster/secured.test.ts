@@ -10,7 +10,7 @@ import { type OpenPort, openPortsOf, ownChildren, saidTo } from './open-ports.ts
 import { hasProc } from './processes.ts'
 import { askTls, securedFiles, startHosts } from './secured-rig.ts'
 import { certificateLogins } from './certificate-logins.ts'
-import { adminsChangeThemselves, usersAtEveryDoor } from './user-access.ts'
+import { adminsChangeThemselves, removalWithoutRoom, usersAtEveryDoor } from './user-access.ts'
 
 interface Cluster {
   readonly hosts: readonly { readonly name: string; readonly state: string; readonly http: string; readonly nats: string }[]
@@ -25,9 +25,10 @@ t.test(
     const addresses = ['127.0.0.2', '127.0.0.3', '127.0.0.4']
     const secured = await securedFiles(t, addresses)
     const { ca, token } = secured
+    const data = temporaryDirectory(t)
     const hosts = await startHosts(
       t,
-      addresses.map(bind => ({ bind, ...secured.optionsOf(bind) }))
+      addresses.map(bind => ({ bind, data: `${data}/${bind}`, ...secured.optionsOf(bind) }))
     )
     const viewOf = async (http: string): Promise<Cluster> =>
       JSON.parse((await askTls(`${http}/api/v1/cluster`, { ca, token })).body) as Cluster
@@ -91,6 +92,9 @@ t.test(
 
     await t.test('users with roles and grants, at every door', t => usersAtEveryDoor(t, { hosts, ca, token }))
     await t.test('admins that change themselves', t => adminsChangeThemselves(t, { hosts, ca, token }))
+    await t.test('a host cannot replace its files → it refuses a removed user at once, and saves that later', t =>
+      removalWithoutRoom(t, { hosts, ca, token }, `${data}/${addresses[1]}`)
+    )
   }
 )
 

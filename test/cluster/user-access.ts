@@ -1,3 +1,4 @@
+import { mkdirSync, rmdirSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { headers as natsHeaders, type NatsConnection } from 'nats'
 import type { Test } from 'tap'
@@ -7,6 +8,7 @@ import { connect } from '../../api/client/client.ts'
 import { connectToNats } from '../../bus/nats-connect.ts'
 import { natsTls } from '../../bus/nats-tls.ts'
 import type { Host } from '../../deploy/host.ts'
+import { usersFileIn } from '../../deploy/users-file.ts'
 import { until } from './cluster-rig.ts'
 import { askTls } from './secured-rig.ts'
 
@@ -104,6 +106,27 @@ export async function adminsChangeThemselves(t: Test, { hosts, ca, token }: Plac
   t.same(await statusesWith(second!), accepted, 'the refusal changes nothing')
   connection.publish('carillon.admin.@boss.user-remove', '{"user":"boss"}', { reply: '_INBOX.boss.1' })
   await until('it has removed itself', async () => (await statusesWith(second!)).every(status => status === 401), timeoutMs)
+}
+
+/** @param data data directory of the second host */
+export async function removalWithoutRoom(t: Test, { hosts, ca, token }: Place, data: string): Promise<void> {
+  const [users, host] = [`${hosts[0]!.http}/api/v1/users`, hosts[1]!]
+  const added = await askTls(users, { ca, token, method: 'POST', body: '{"user":"thief","role":"operator"}' })
+  const stolen = (JSON.parse(added.body) as UserChanged).token!
+  const connection = await login(t, host.nats, ca, 'thief', stolen)
+  // A folder in the place of a temporary file fails like a full disk, on any system.
+  const obstacles = [`${data}/users.json.new`, `${data}/nats/nats-server.conf.new`]
+  for (const path of obstacles) mkdirSync(path)
+
+  const removed = await askTls(`${users}/thief`, { ca, token, method: 'DELETE' })
+  t.same((JSON.parse(removed.body) as UserChanged).unconfirmed, [host.name], 'it would forget the change in a restart')
+  await until('its NATS connection is closed', () => connection.isClosed(), revokedMsMax)
+  await t.rejects(login(t, host.nats, ca, 'thief', stolen), /authorization/i)
+  t.equal((await askTls(`${host.http}/api/v1/access`, { ca, token: stolen })).status, 401)
+  t.match((await askTls(`${host.http}/metrics`, { ca, token })).body, /^carillon_user_saves_failed_total\S* [1-9]/m)
+
+  for (const path of obstacles) rmdirSync(path)
+  await until('the removal is saved', () => usersFileIn(data).load()['thief']?.isRemoved === true, timeoutMs)
 }
 
 async function login(t: Test, url: string, ca: string, user: string, pass: string): Promise<NatsConnection> {

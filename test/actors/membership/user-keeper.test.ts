@@ -8,6 +8,7 @@ import { codecRegistry } from '../../../bus/codec.ts'
 import { MemoryNetwork } from '../../../bus/memory-bus.ts'
 import type { UserChange } from '../../../model/access/user-change.ts'
 import { currentUsers, type UserTable } from '../../../model/access/user-table.ts'
+import { fault } from '../../../model/fault.ts'
 import { versionWithRange } from '../../../model/wire-version.ts'
 import { ActorSystem } from '../../../runtime/actor-system.ts'
 import type { Behaviour } from '../../../runtime/actor.ts'
@@ -25,12 +26,17 @@ class KeeperRig {
   readonly clock = new VirtualClock()
   readonly saved = new Map<string, UserTable>()
   readonly inUse = new Map<string, UserTable>()
+  /** What each keeper last passed to its doors. */
+  readonly passed = new Map<string, UserTable>()
+  /** Hosts whose disks are full. */
+  readonly full = new Set<string>()
   readonly replies: UserKeeperReply[] = []
   readonly crashes: string[] = []
   readonly #network: MemoryNetwork
   readonly #systems = new Map<string, ActorSystem<unknown>>()
 
-  constructor() {
+  constructor(saved: Readonly<Record<string, UserTable>> = {}) {
+    for (const [name, table] of Object.entries(saved)) this.saved.set(name, table)
     const random = new SeededRandom(1)
     this.#network = new MemoryNetwork({
       schedule: (delayMs, fn) => void this.clock.after(Math.max(1, delayMs), fn),
@@ -65,7 +71,9 @@ class KeeperRig {
       resources: {
         users: {
           load: () => this.saved.get(name) ?? {},
-          save: (table: UserTable) => void this.saved.set(name, table),
+          save: (table: UserTable) =>
+            this.full.has(name) ? fault('storage_full', 'no space') : void this.saved.set(name, table),
+          use: (table: UserTable) => void this.passed.set(name, table),
           inUse: () => this.inUse.get(name) ?? {}
         }
       },
@@ -97,7 +105,7 @@ class KeeperRig {
   }
 
   change(host: string, change: UserChange): void {
-    const replyTo = { address: 'h1.system.nobody', correlation: 0, incarnation: 0 } as unknown as Ref<UserKeeperReply>
+    const replyTo = refTo<UserKeeperReply>(addressOf(threadAddressOf(host, 'system'), 'asker'))
     this.#systems.get(host)!.signal<UserKeeperMessage>(userKeeperOf(host), { kind: 'change-user', name: 'ann', change, replyTo })
   }
 
@@ -109,8 +117,8 @@ class KeeperRig {
     return Object.keys((this.replies.pop() as { table: UserTable }).table)
   }
 
-  digests(): readonly (string | undefined)[] {
-    return ['h1', 'h2', 'h3'].map(name => currentUsers(this.saved.get(name) ?? {}, 0)[0]?.digest)
+  digests(tables = this.saved): readonly (string | undefined)[] {
+    return ['h1', 'h2', 'h3'].map(name => currentUsers(tables.get(name) ?? {}, 0)[0]?.digest)
   }
 }
 
@@ -151,5 +159,45 @@ t.test('users: a host was cut off while one was removed → it learns of that wh
   rig.clock.advance(10_000)
   t.same(rig.digests(), [undefined, undefined, undefined])
   t.same(rig.crashes, [])
+  t.end()
+})
+
+t.test('users: a host with a full disk hears of a change → it applies it at once, and confirms it when it is saved', t => {
+  const rig = new KeeperRig()
+  rig.clock.advance(3_000)
+  rig.full.add('h3')
+  rig.change('h1', add)
+  rig.clock.advance(100)
+  t.same(rig.digests(rig.passed), ['d', 'd', 'd'])
+  rig.inUse.set('h3', rig.passed.get('h3')!)
+  rig.clock.advance(10_000)
+  t.same([rig.digests(), rig.described('h3', true)], [['d', 'd', undefined], []])
+  rig.full.clear()
+  rig.clock.advance(1_100)
+  t.same([rig.digests(), rig.described('h3', true)], [['d', 'd', 'd'], ['ann']])
+  t.same(rig.crashes, [])
+  t.end()
+})
+
+t.test('users: a host with a full disk is asked for a change → refused, and no host applies it', t => {
+  const rig = new KeeperRig()
+  rig.clock.advance(3_000)
+  rig.full.add('h1')
+  rig.change('h1', add)
+  rig.clock.advance(100)
+  t.match(rig.replies, [{ kind: 'refused', fault: { code: 'storage_full', outcome: 'refused', detail: /at another host/ } }])
+  rig.full.clear()
+  rig.clock.advance(10_000)
+  t.same([...rig.digests(), ...rig.digests(rig.passed)].filter(Boolean), [])
+  t.end()
+})
+
+t.test('users: a keeper starts → it passes the saved users to the doors, which may have missed the last change', t => {
+  const before = new KeeperRig()
+  before.change('h1', add)
+  before.clock.advance(100)
+  const rig = new KeeperRig({ h1: before.saved.get('h1')! })
+  rig.clock.advance(10)
+  t.equal(rig.digests(rig.passed)[0], 'd')
   t.end()
 })
