@@ -4,8 +4,8 @@ import type { ClusterState } from '../actors/membership/gossip-protocol.ts'
 import type { ClusterFile } from '../actors/ring/system-resources.ts'
 import { isGone } from '../model/membership.ts'
 import { versionWithRange, wireRefusal } from '../model/wire-version.ts'
-import { replaceFile } from '../storage/durable-file.ts'
 import { versionedContent } from '../storage/versioned-file.ts'
+import { replaceWithReserve } from './disk-reserve.ts'
 
 const formatVersion = 1
 
@@ -60,7 +60,7 @@ export function clusterFileIn(directory: string): ClusterFile {
       return versionedContent(readFileSync(path, 'utf8'), path, formatVersion)['state'] as ClusterState
     },
     save(state) {
-      replaceFile(path, `${JSON.stringify({ version: formatVersion, state }, undefined, 2)}\n`)
+      replaceWithReserve(path, `${JSON.stringify({ version: formatVersion, state }, undefined, 2)}\n`)
     }
   }
 }

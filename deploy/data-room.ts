@@ -1,21 +1,11 @@
-import { randomBytes } from 'node:crypto'
-import { accessSync, constants, existsSync, mkdirSync, rmSync, statfsSync, statSync } from 'node:fs'
-import { rm, writeFile } from 'node:fs/promises'
-import { dirname, join, resolve } from 'node:path'
+import { accessSync, constants, mkdirSync, statSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
+import { freeBytes, releaseReserve } from './disk-reserve.ts'
 import { HostStartError } from './host-start-error.ts'
 
-/**
- * Reserved disk space, freed when a host starts on a full disk. A start needs space, because it moves the log of the last run to
- * the table before anything can be read. Higher: more of a small disk is unused. Lower: a start after many writes may run out of
- * space.
- */
-const reserveBytes = 8 * 1024 * 1024
-/** The reserve is only created if this much space remains free. */
-const freeBesidesReserveMin = 4 * reserveBytes
 /** With less free space, a start would fail half-way. */
 const startBytesMin = 1024 * 1024
 
-const reserveName = 'reserve'
 const usable = constants.W_OK | constants.X_OK
 
 /**
@@ -33,9 +23,7 @@ export function prepareData(directory: string, option = '--data'): boolean {
   } catch (error) {
     throw failureOf(error, directory, option) ?? new HostStartError('data_unusable', (error as Error).message, { cause: error })
   }
-  const reserve = join(directory, reserveName)
-  const isReleased = freeBytes(directory) < reserveBytes && existsSync(reserve)
-  if (isReleased) rmSync(reserve, { force: true })
+  const isReleased = releaseReserve(directory)
   const free = freeBytes(directory)
   if (free < startBytesMin)
     throw new HostStartError(
@@ -43,14 +31,6 @@ export function prepareData(directory: string, option = '--data'): boolean {
       `the disk of ${directory} is full: ${free} bytes are free, but a start needs ${startBytesMin}; free some space`
     )
   return isReleased
-}
-
-/** Reserves space for the next start, if there is enough. The host also runs without it. */
-export async function keepReserve(directory: string): Promise<void> {
-  const path = join(directory, reserveName)
-  if (existsSync(path) || freeBytes(directory) < reserveBytes + freeBesidesReserveMin) return
-  // Random, since zeros take no space on a file system that compresses.
-  await writeFile(path, randomBytes(reserveBytes), { mode: 0o600 }).catch(() => rm(path, { force: true }))
 }
 
 /**
@@ -84,10 +64,4 @@ function nearestOf(directory: string): string {
   let path = resolve(directory)
   while (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true && dirname(path) !== path) path = dirname(path)
   return path
-}
-
-function freeBytes(directory: string): number {
-  const { bavail, bfree, bsize } = statfsSync(directory)
-  // Only root can use the reserved blocks of a file system.
-  return (process.getuid?.() === 0 ? bfree : bavail) * bsize
 }

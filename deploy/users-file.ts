@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { UserTable } from '../model/access/user-table.ts'
-import { replaceFile } from '../storage/durable-file.ts'
 import { versionedContent } from '../storage/versioned-file.ts'
+import { replaceWithReserve } from './disk-reserve.ts'
 
 const formatVersion = 1
 
@@ -20,6 +20,6 @@ export function usersFileIn(directory: string): UsersFile {
       if (!existsSync(path)) return {}
       return versionedContent(readFileSync(path, 'utf8'), path, formatVersion)['users'] as UserTable
     },
-    save: users => replaceFile(path, `${JSON.stringify({ version: formatVersion, users }, undefined, 2)}\n`, 0o600)
+    save: users => replaceWithReserve(path, `${JSON.stringify({ version: formatVersion, users }, undefined, 2)}\n`, 0o600)
   }
 }

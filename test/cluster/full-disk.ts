@@ -1,7 +1,21 @@
+import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
+import type { Test } from 'tap'
+import { temporaryDirectory } from './cluster-rig.ts'
 
 /** Larger than any disk that a test mounts. */
 const bytesAtFirst = 64 * 1024 * 1024
+
+const isRoot = process.getuid?.() === 0 && process.platform === 'linux'
+export const needsRoot = isRoot ? {} : { skip: 'SKIPPED: mounting a small tmpfs needs root on Linux' }
+
+/** A folder with a tmpfs of its own, until the test ends. */
+export function mounted(t: Test, options: string): string {
+  const folder = temporaryDirectory(t)
+  execFileSync('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', folder])
+  t.teardown(() => void execFileSync('umount', ['-l', folder]))
+  return folder
+}
 
 /** Fills the disk of `path` to its last page. */
 export function fillDisk(path: string): void {

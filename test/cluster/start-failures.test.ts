@@ -1,23 +1,13 @@
 // test: seconds 120
-import { execFileSync, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { CarillonProcess, carillonPath } from './carillon-process.ts'
 import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
-import { fillDisk } from './full-disk.ts'
+import { fillDisk, mounted, needsRoot } from './full-disk.ts'
 import { ask } from './door-rig.ts'
-
-const isRoot = process.getuid?.() === 0 && process.platform === 'linux'
-const needsRoot = isRoot ? {} : { skip: 'SKIPPED: mounting a small tmpfs needs root on Linux' }
-
-function mounted(t: Test, options: string): string {
-  const folder = temporaryDirectory(t)
-  execFileSync('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', folder])
-  t.teardown(() => void execFileSync('umount', ['-l', folder]))
-  return folder
-}
 
 async function hostWords(data: string): Promise<{ readonly port: number; readonly words: readonly string[] }> {
   const base = await freeBasePort()
@@ -29,6 +19,18 @@ async function hostWords(data: string): Promise<{ readonly port: number; readonl
 async function isReady(port: number): Promise<boolean> {
   return (await ask(port, 'GET', '/readyz').catch(() => undefined))?.status === 200
 }
+
+t.test('a host whose disk is full learns of a change → it saves it, and goes on gossiping', needsRoot, async t => {
+  const disk = mounted(t, 'size=64m')
+  const { port, words } = await hostWords(join(disk, 'data'))
+  const host = new CarillonProcess(t, words)
+  await until('the host is ready', () => isReady(port), 30_000)
+  await until('it has its reserve', () => statSync(`${disk}/data/reserve`, { throwIfNoEntry: false })?.size === 8 * 1024 * 1024)
+  fillDisk(join(disk, 'others'))
+  t.equal((await ask(port, 'PUT', '/api/v1/buckets/carts', { resolver: 'last-write-wins' })).status, 200)
+  await until('the change is saved', () => readFileSync(`${disk}/data/cluster.json`, 'utf8').includes('carts'))
+  t.notMatch(host.err, /crashed/)
+})
 
 t.test('a host whose disk is full restarts → it serves its data; without its reserve → one sentence', needsRoot, async t => {
   const disk = mounted(t, 'size=64m')
@@ -92,7 +94,7 @@ t.test("carillon dev: its configuration names a nats-server → its hosts use th
 
 t.test(
   'a data directory that this user may not write to → one sentence that names it',
-  { skip: isRoot && 'SKIPPED: root may write anywhere' },
+  { skip: process.getuid?.() === 0 && 'SKIPPED: root may write anywhere' },
   async t => {
     const data = join(temporaryDirectory(t), 'data')
     mkdirSync(data)

@@ -3,11 +3,10 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { fillDisk } from './full-disk.ts'
+import { fillDisk, needsRoot } from './full-disk.ts'
 import { startCluster, temporaryDirectory, until } from './cluster-rig.ts'
 
 const diskBytes = 48 * 1024 * 1024
-const isRoot = process.getuid?.() === 0 && process.platform === 'linux'
 
 interface Answer {
   readonly status: number
@@ -39,7 +38,7 @@ async function request(port: number, method: string, key: string, value?: string
 
 t.test(
   'I3: the disks of all 3 hosts fill up under load → 507 storage_full with advice, reads continue, writes resume, no process ends',
-  isRoot ? {} : { skip: 'SKIPPED: mounting a small tmpfs needs root on Linux' },
+  needsRoot,
   async t => {
     const data = smallDisks(t, [1, 2, 3])
     const cluster = await startCluster(t, { data, logLevel: 'silent' })

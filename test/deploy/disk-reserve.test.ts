@@ -1,0 +1,28 @@
+import { readFileSync, rmSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { keepReserve, replaceWithReserve } from '../../deploy/disk-reserve.ts'
+import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
+
+const mebibyte = 1024 * 1024
+
+t.test('reserve: a file is replaced again and again on a disk that stays full → each time it succeeds', needsRoot, async t => {
+  const disk = mounted(t, 'size=48m')
+  const [file, reserve, others] = [join(disk, 'state'), join(disk, 'reserve'), join(disk, 'others')]
+  await keepReserve(disk)
+  fillDisk(others)
+  // Together, these are more than the reserve.
+  for (let turn = 0; turn < 10; turn++) {
+    replaceWithReserve(file, String(turn).repeat(mebibyte))
+    fillDisk(others)
+  }
+  t.ok(readFileSync(file, 'utf8') === '9'.repeat(mebibyte))
+  t.equal(statSync(reserve).size, 7 * mebibyte, 'it has lent only the space of the file itself')
+
+  t.throws(() => replaceWithReserve(file, 'x'.repeat(3 * mebibyte)), { code: 'ENOSPC' }, 'half of it is kept for a start')
+  t.same([statSync(file).size, statSync(reserve).size], [mebibyte, 7 * mebibyte])
+
+  for (const path of [others, file]) rmSync(path)
+  await keepReserve(disk)
+  t.equal(statSync(reserve).size, 8 * mebibyte, 'a start with room restores it')
+})
