@@ -7,7 +7,11 @@ import { temporaryDirectory } from './cluster-rig.ts'
 const bytesAtFirst = 64 * 1024 * 1024
 
 const isRoot = process.getuid?.() === 0 && process.platform === 'linux'
-export const needsRoot = isRoot ? {} : { skip: 'SKIPPED: mounting a small tmpfs needs root on Linux' }
+
+/** Options for a test that mounts a disk. Each test needs its own, since tap changes them. */
+export function needsRoot(): { readonly skip?: string } {
+  return isRoot ? {} : { skip: 'SKIPPED: mounting a small tmpfs needs root on Linux' }
+}
 
 /** A folder with a tmpfs of its own, until the test ends. */
 export function mounted(t: Test, options: string): string {

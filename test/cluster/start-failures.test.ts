@@ -20,7 +20,7 @@ async function isReady(port: number): Promise<boolean> {
   return (await ask(port, 'GET', '/readyz').catch(() => undefined))?.status === 200
 }
 
-t.test('a host whose disk is full learns of a change → it saves it, and goes on gossiping', needsRoot, async t => {
+t.test('a host whose disk is full learns of a change → it saves it, and goes on gossiping', needsRoot(), async t => {
   const disk = mounted(t, 'size=64m')
   const { port, words } = await hostWords(join(disk, 'data'))
   const host = new CarillonProcess(t, words)
@@ -32,7 +32,7 @@ t.test('a host whose disk is full learns of a change → it saves it, and goes o
   t.notMatch(host.err, /crashed/)
 })
 
-t.test('a host whose disk is full restarts → it serves its data; without its reserve → one sentence', needsRoot, async t => {
+t.test('a host whose disk is full restarts → it serves its data; without its reserve → one sentence', needsRoot(), async t => {
   const disk = mounted(t, 'size=64m')
   const { port, words } = await hostWords(join(disk, 'data'))
   const first = new CarillonProcess(t, words)
@@ -57,7 +57,7 @@ t.test('a host whose disk is full restarts → it serves its data; without its r
   await until('the host is ready once there is space', () => isReady(port), 30_000)
 })
 
-t.test('carillon host and dev: data on a read-only disk, or below a file → one sentence with the path', needsRoot, async t => {
+t.test('carillon host and dev: data on a read-only disk, or below a file → one sentence with the path', needsRoot(), async t => {
   const disk = mounted(t, 'size=4m,ro')
   const folder = temporaryDirectory(t)
   writeFileSync(join(folder, 'file'), '')

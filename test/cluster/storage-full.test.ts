@@ -38,7 +38,7 @@ async function request(port: number, method: string, key: string, value?: string
 
 t.test(
   'I3: the disks of all 3 hosts fill up under load → 507 storage_full with advice, reads continue, writes resume, no process ends',
-  needsRoot,
+  needsRoot(),
   async t => {
     const data = smallDisks(t, [1, 2, 3])
     const cluster = await startCluster(t, { data, logLevel: 'silent' })

@@ -6,7 +6,7 @@ import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
 
 const mebibyte = 1024 * 1024
 
-t.test('reserve: a file is replaced again and again on a disk that stays full → each time it succeeds', needsRoot, async t => {
+t.test('reserve: a file is replaced again and again on a disk that stays full → each time it succeeds', needsRoot(), async t => {
   const disk = mounted(t, 'size=48m')
   const [file, reserve, others] = [join(disk, 'state'), join(disk, 'reserve'), join(disk, 'others')]
   await keepReserve(disk)
