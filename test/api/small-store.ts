@@ -28,6 +28,7 @@ import { PartLevels } from '../../model/log/part-levels.ts'
 import { RecentLines } from '../../model/log/recent-lines.ts'
 import { fault, type Fault, isFault } from '../../model/fault.ts'
 import { bucketOf, type Key, keyOf, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { mutationType } from '../../model/mergeable/mutation.ts'
 import { contextAfterWrite, emptySiblings, isDeleted, live, merge, type Siblings, write } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
@@ -276,6 +277,8 @@ export class SmallStore {
     if (request.kind === 'get')
       return { kind: 'got', siblings: present === emptySiblings ? nothing : encodeSiblings(present), ...about }
     const isLive = live(present, Date.now()).length > 0
+    if (request.kind === 'put' && request.contentType === mutationType)
+      return refused(fault('bad_request', 'the bucket holds plain values, which have no operations', { outcome: 'refused' }))
     if (request.kind === 'put' && request.mode === 'create' && isLive)
       return refused(fault('key_exists', 'the key exists', { outcome: 'refused' }))
     const digest = digestOf(encodeSiblings(present)).toString(16)
