@@ -1,4 +1,4 @@
-import { STATUS_CODES } from 'node:http'
+import { type OutgoingHttpHeaders, STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
 import { type Fault, fault } from '../../model/fault.ts'
 import { problemOf, problemType } from './problem.ts'
@@ -21,14 +21,20 @@ const headersTooLarge = fault(
 export class BrokenRequests {
   /** Open connections whose request timed out and has no reply yet, oldest first. */
   readonly #late = new Set<Socket>()
+  readonly #headerLines: readonly string[]
   #timer: NodeJS.Timeout | undefined
+
+  /** @param headers added to each reply */
+  constructor(headers: OutgoingHttpHeaders) {
+    this.#headerLines = Object.entries(headers).map(([name, value]) => `${name}: ${String(value)}`)
+  }
 
   answer(error: NodeJS.ErrnoException, socket: Socket): void {
     if (error.code === 'ECONNRESET' || socket.destroyed || this.#late.has(socket)) return
     if (!socket.writable) socket.destroy()
     else if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') this.#giveUp(socket)
-    else if (error.code === 'HPE_HEADER_OVERFLOW') endWith(socket, 431, headersTooLarge)
-    else endWith(socket, 400, invalid)
+    else if (error.code === 'HPE_HEADER_OVERFLOW') this.#endWith(socket, 431, headersTooLarge)
+    else this.#endWith(socket, 400, invalid)
   }
 
   #giveUp(socket: Socket): void {
@@ -47,19 +53,20 @@ export class BrokenRequests {
     }
     this.#timer?.refresh()
     this.#late.delete(socket)
-    if (socket.writable) endWith(socket, 408, timedOut)
+    if (socket.writable) this.#endWith(socket, 408, timedOut)
     const linger = setTimeout(() => socket.destroy(), lingerMs).unref()
     socket.once('close', () => clearTimeout(linger))
   }
-}
 
-function endWith(socket: Socket, status: number, why: Fault): void {
-  const body = JSON.stringify(problemOf(why, status))
-  const head = [
-    `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
-    `content-type: ${problemType}`,
-    `content-length: ${Buffer.byteLength(body)}`,
-    'connection: close'
-  ]
-  socket.end(`${head.join('\r\n')}\r\n\r\n${body}`)
+  #endWith(socket: Socket, status: number, why: Fault): void {
+    const body = JSON.stringify(problemOf(why, status))
+    const head = [
+      `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
+      `content-type: ${problemType}`,
+      `content-length: ${Buffer.byteLength(body)}`,
+      ...this.#headerLines,
+      'connection: close'
+    ]
+    socket.end(`${head.join('\r\n')}\r\n\r\n${body}`)
+  }
 }

@@ -3,19 +3,20 @@ import { Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import helmet from 'helmet'
 
-/**
- * Adds the headers that protect browsers to each reply. They are computed once. Fastify's plugin for helmet computes them for each
- * request, and keeps the request alive until the next major garbage collection.
- */
-export function protectBrowsers(app: FastifyInstance, hasTls: boolean): void {
-  const headers = Object.entries(headersOf(hasTls))
+/** Adds the headers to each reply that passes Fastify's hooks. */
+export function protectBrowsers(app: FastifyInstance, forBrowsers: OutgoingHttpHeaders): void {
+  const headers = Object.entries(forBrowsers)
   app.addHook('onRequest', (_request, reply, done) => {
     for (const [name, value] of headers) reply.header(name, value)
     done()
   })
 }
 
-function headersOf(hasTls: boolean): OutgoingHttpHeaders {
+/**
+ * The headers that protect browsers. Compute them once: Fastify's plugin for helmet computes them for each request, and keeps the
+ * request alive until the next major garbage collection.
+ */
+export function browserHeaders(hasTls: boolean): OutgoingHttpHeaders {
   const setHeaders = helmet({
     // Without TLS, this header would lock browsers out.
     strictTransportSecurity: hasTls,

@@ -18,7 +18,7 @@ import { credentialsMissing, declareNeeds, requireAccess } from './authenticatio
 import { actorRoutes } from './actor-routes.ts'
 import { batchRoutes } from './batch-routes.ts'
 import { BrokenRequests } from './broken-requests.ts'
-import { protectBrowsers } from './browser-headers.ts'
+import { browserHeaders, protectBrowsers } from './browser-headers.ts'
 import { bucketRoutes } from './bucket-routes.ts'
 import { certificateRoutes } from './certificate-routes.ts'
 import { changeRoutes } from './change-routes.ts'
@@ -99,7 +99,8 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   const readiness = options.readiness ?? (() => readinessOf(core.view, admin.hostNamed()))
   const door: Door = { core, admin, settings, log, feed, wallMs, readiness }
   const gate = options.gate ?? new Gate(settings.token)
-  const broken = new BrokenRequests()
+  const forBrowsers = browserHeaders(settings.tls !== undefined)
+  const broken = new BrokenRequests(forBrowsers)
 
   const app = fastify({
     logger: false,
@@ -114,7 +115,7 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
       // Fastify runs no hooks here, so the credentials are checked again.
       const isKnown = accessIn(request.raw, gate, settings.cluster) !== undefined
       if (!isKnown) noteRefusal(audit, request, undefined)
-      sendFault(reply, isKnown ? faultOf(error) : credentialsMissing)
+      sendFault(reply.headers(forBrowsers), isKnown ? faultOf(error) : credentialsMissing)
     }
   }) as unknown as FastifyInstance
 
@@ -122,7 +123,7 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   takeBodies(app, 'application/json', settings, withoutByteOrderMark)
   readRefusedBodies(app)
   forbidCaching(app)
-  protectBrowsers(app, settings.tls !== undefined)
+  protectBrowsers(app, forBrowsers)
   answerFailures(app, log)
   measureRequests(app, options.metrics ?? silentMetrics)
   countClients(app, options.clients ?? new LoadCounts(limits.clientsCountedMax))

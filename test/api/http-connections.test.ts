@@ -104,6 +104,20 @@ t.test('HTTP headers or a body that come too slowly → 408 after their time, wh
   t.equal((await app.inject('/healthz')).statusCode, 200)
 })
 
+t.test('HTTP requests that are invalid, too large or too slow → their replies have the headers for browsers', async t => {
+  const { app } = await door(t, { headersTimeoutMs: 200 })
+  const get = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n`
+  for (const [request, status] of [
+    ['nonsense\r\n\r\n', 400],
+    [get('/api/v1/store/%zz'), 400],
+    [get(`/${'x'.repeat(20_000)}`), 431],
+    ['GET /', 408]
+  ] as const) {
+    const answer = await rawAnswer(app, send => send(request))
+    t.match(answer, new RegExp(`^HTTP/1.1 ${status} .*\r\nx-content-type-options: nosniff\r\n`, 's'))
+  }
+})
+
 t.test('HTTP client gets 408, keeps its side open and sends the rest → nothing is stored, and the host disconnects', async t => {
   const { app } = await door(t, { headersTimeoutMs: 100, wholeRequestTimeoutMs: 100 })
   const request = 'PUT /api/v1/buckets/b/keys/k HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\nlate'
