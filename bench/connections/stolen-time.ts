@@ -1,7 +1,5 @@
 import { readFileSync } from 'node:fs'
-
-/** On Linux, /proc counts CPU time in hundredths of a second (USER_HZ). */
-const msPerTick = 10
+import { microsecondsPerTick } from '../peers/process-cpu.ts'
 
 /**
  * Time for which the cores of this virtual machine had work, but the hypervisor ran something else. It is the sum over all cores.
@@ -11,7 +9,7 @@ const msPerTick = 10
  */
 export function stolenMsOf(text: string): number | undefined {
   const ticks = /^cpu(?: +\d+){7} +(\d+)/.exec(text)?.[1]
-  return ticks === undefined ? undefined : Number(ticks) * msPerTick
+  return ticks === undefined ? undefined : (Number(ticks) * microsecondsPerTick) / 1_000
 }
 
 /** @returns undefined if the system has no /proc */

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import type { TargetProcess } from './target.ts'
 
 /** On Linux, /proc counts CPU time in hundredths of a second (USER_HZ). */
-const microsecondsPerTick = 10_000
+export const microsecondsPerTick = 10_000
 
 export interface ProcessStat {
   readonly pid: number
