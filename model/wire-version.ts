@@ -14,9 +14,10 @@ export interface WireRange {
  * Versions that this build supports. 1: before ranges were announced. 2: rows announce ranges and joining hosts are checked; ring
  * changes are planned, and data taken over is compared with its source. 3: a seat may have several rows. 4: a joining
  * host that was suspected starts its join over. 5: buckets have types. 6: owners vote on the keys of consistent buckets. 7: there
- * are users. 8: listings over NATS are in key order.
+ * are users. 8: listings over NATS are in key order. 9: a bucket's n changes in steps, expired values are erased, and operations
+ * take any id.
  */
-export const wireRange: WireRange = Object.freeze({ least: 1, most: 8 })
+export const wireRange: WireRange = Object.freeze({ least: 1, most: 9 })
 
 /** First version in which a cluster can plan changes and compare data that was taken over. */
 export const wireOfPlans = 2
@@ -38,6 +39,15 @@ export const wireOfUsers = 7
 
 /** First version in which every host can continue a listing in key order, whichever host began it. */
 export const wireOfOrderedKeys = 8
+
+/** First version in which the old owners of a bucket's keys are asked until the new ones are filled. */
+export const wireOfResizes = 9
+
+/** First version in which expired values are erased. */
+export const wireOfErasure = 9
+
+/** First version in which an operation on a counter, set or map takes any id. */
+export const wireOfAnyIds = 9
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
