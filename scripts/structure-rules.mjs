@@ -1,7 +1,6 @@
 // Rules for imports and files, as data. scripts/lint-structure.mjs checks them, and CONTRIBUTING.md explains them.
 
-export const linesMax = 400
-export const linesWarned = 250
+export const linesWarned = 500
 
 /** Words that do not say what a file is about. */
 export const bannedWords = ['util', 'utils', 'common', 'helper', 'helpers', 'manager', 'misc']

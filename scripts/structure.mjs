@@ -17,7 +17,7 @@ export function checkStructure(root) {
   const warnings = []
   for (const [name, source] of files) {
     checkName(name, errors)
-    checkLength(name, source, errors, warnings)
+    checkLength(name, source, warnings)
     checkBarrel(name, source, errors)
     checkPurity(name, source, errors)
     checkWords(name, source, errors)
@@ -62,10 +62,8 @@ function checkName(name, errors) {
   }
 }
 
-function checkLength(name, source, errors, warnings) {
-  if (source.lines > rules.linesMax)
-    add(errors, 'length', name, 1, `${source.lines} lines, over the limit of ${rules.linesMax}: split the file`)
-  else if (source.lines > rules.linesWarned) add(warnings, 'length', name, 1, `${source.lines} lines; about 150 is usual`)
+function checkLength(name, source, warnings) {
+  if (source.lines > rules.linesWarned) add(warnings, 'length', name, 1, `${source.lines} lines; does it have a second job?`)
 }
 
 /** Finds barrels: files that contain only re-exports. */

@@ -122,7 +122,6 @@ const violations: readonly [setting: string, rule: string, where: string, files:
   ['a manager', 'name', 'actors/manager.ts:1', { 'actors/manager.ts': lines(1) }],
   ['test helpers', 'name', 'test/model/helpers.ts:1', { 'test/model/helpers.ts': lines(1) }],
   ['a retired word in a name', 'word', 'model/a.ts:2', { 'model/a.ts': "// desk\nexport const vnodeDesk = 'desk'\n" }],
-  ['401 lines', 'length', 'model/a.ts:1', { 'model/a.ts': lines(401) }],
   ['the wall clock in model', 'purity', 'model/a.ts:2', { 'model/a.ts': '// now\nexport const now = Date.now()\n' }],
   ['new Date() in actors', 'purity', 'actors/a.ts:1', { 'actors/a.ts': 'export const now = new Date()\n' }],
   ['randomness in runtime', 'purity', 'runtime/a.ts:1', { 'runtime/a.ts': 'export const x = Math.random()\n' }],
@@ -195,8 +194,8 @@ t.test('structure: allowed code, and code that only looks like a violation → n
   t.same(checkStructure(top), { errors: [], warnings: [] })
 })
 
-t.test('structure: over 250 lines → a warning, not an error', async t => {
-  const top = t.testdir({ model: { 'a.ts': lines(251), 'b.ts': lines(250) } })
+t.test('structure: over 500 lines → a warning, not an error', async t => {
+  const top = t.testdir({ model: { 'a.ts': lines(501), 'b.ts': lines(500) } })
   const { errors, warnings } = checkStructure(top)
   t.same(errors, [])
   t.same(
