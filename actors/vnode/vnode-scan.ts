@@ -1,7 +1,7 @@
 import { bucketOf, type Key, keyLengthOf, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { hasValue } from '../../model/mergeable/folded.ts'
 import { NodeSet } from '../../model/node-set.ts'
-import { live } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
 import type { Context } from '../../runtime/actor.ts'
@@ -46,7 +46,7 @@ export function scan(state: Scanned, message: Extract<VnodeMessage, { kind: 'sca
     }
     if (digest !== undefined) pairs.push({ key, siblings: nothing, digest })
     else if (!message.keysOnly) pairs.push({ key, siblings: record })
-    else if (live(decodeSiblings(record), context.wallMs()).length > 0) pairs.push({ key, siblings: nothing })
+    else if (hasValue(decodeSiblings(record), context.wallMs())) pairs.push({ key, siblings: nothing })
   }
   const floors = !message.keysOnly && state.floors.isAny ? state.floors.kept : undefined
   context.send(message.replyTo, { kind: 'page', pairs, next, corrupt: page.corrupt.length, floors })
@@ -62,7 +62,7 @@ export function count(
   const buckets = new Map<string, { keys: number; bytes: number }>()
   for (const { key, record } of page.pairs) {
     const siblings = decodeSiblings(record)
-    if (live(siblings, context.wallMs()).length === 0) continue
+    if (!hasValue(siblings, context.wallMs())) continue
     const bucket = bucketOf(key)
     const sum = buckets.get(bucket) ?? { keys: 0, bytes: 0 }
     buckets.set(bucket, {

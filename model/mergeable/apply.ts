@@ -1,9 +1,10 @@
 import * as contexts from '../causal-context.ts'
 import type { CausalContext } from '../causal-context.ts'
-import { merge, type Sibling, type Siblings } from '../siblings.ts'
+import { nextModifiedMs } from '../consistent/shown-value.ts'
+import { merge, newest, type Sibling, type Siblings } from '../siblings.ts'
 import { epochOf, standInEpochs, uidOf, type VnodeId } from '../version-vector.ts'
 import { type AppliedIds, isListed, type MutationId, mutationIdOf, repeatedIn, withId } from './applied-ids.ts'
-import { type Entry, entryOf, storedEntry, totalEntry, totalOf } from './entry.ts'
+import { type Entry, entryOf, isValue, storedEntry, totalEntry, totalOf } from './entry.ts'
 import { expiryOf } from './folded.ts'
 import type { Mutation, Step } from './mutation.ts'
 
@@ -66,7 +67,8 @@ class Change {
   constructor(local: Siblings, known: Siblings, minter: Minter, id: MutationId | undefined) {
     this.#local = local
     this.#context = known.context
-    this.#minter = minter
+    // The mutation is later than all that it knows, even if the hosts' clocks differ.
+    this.#minter = { ...minter, modifiedMs: nextModifiedMs(newest(known), minter.modifiedMs) }
     this.#id = id
     this.#parts = partsOf(known.versions)
     this.#replaced.push(...known.versions.filter(({ tombstone }) => tombstone))
@@ -121,11 +123,25 @@ class Change {
   }
 
   end(emptyType: 'map' | 'set'): Siblings {
-    const isEmpty = this.#parts.every(({ entry }) => entry.kind === 'ids' || entry.kind === 'empty')
+    const isEmpty = !this.#parts.some(({ entry }) => isValue(entry))
     const isMarked = this.#parts.some(({ entry }) => entry.kind === 'empty')
     if (isEmpty && !isMarked) this.#mint({ kind: 'empty', field: undefined, content: emptyType })
     if (!isEmpty && isMarked) this.#replace(({ entry }) => entry.kind === 'empty')
+    this.#setExpiry()
     return this.#result()
+  }
+
+  /** Adds an `expiry` part if older parts would outlive this mutation's time to live, or if no other part carries it. */
+  #setExpiry(): void {
+    const { expiresMs } = this.#minter
+    const versions = this.#parts.map(({ version }) => version)
+    const isNeeded =
+      versions.at(-1) === this.#added.at(-1)
+        ? expiryOf(versions) > (expiresMs || Number.POSITIVE_INFINITY)
+        : expiresMs > 0 || versions.some(version => version.expiresMs > 0)
+    if (!isNeeded) return
+    this.#replace(({ entry }) => entry.kind === 'expiry')
+    this.#mint({ kind: 'expiry', field: undefined, content: null })
   }
 
   #result(): Siblings {
@@ -151,7 +167,7 @@ class Change {
   }
 
   #set(field: string | undefined, value: unknown): void {
-    this.#replace(({ entry }) => entry.field === field && entry.kind !== 'ids' && entry.kind !== 'empty')
+    this.#replace(({ entry }) => entry.field === field && isValue(entry))
     const isSet = field !== undefined && Array.isArray(value)
     this.#mint({ kind: typeof value === 'boolean' ? 'flag' : 'value', field, content: isSet ? [] : value })
     if (isSet) this.#addElements(field, value)

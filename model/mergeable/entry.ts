@@ -1,6 +1,6 @@
 import type { Sibling } from '../siblings.ts'
 import type { AppliedIds } from './applied-ids.ts'
-import { MalformedValue, plainVersion } from '../value-coding.ts'
+import { MalformedValue, plainType, plainVersion } from '../value-coding.ts'
 
 /**
  * One part of a mergeable value. Each part is a version of the key with a dot of its own. Replicas merge the parts like any
@@ -14,6 +14,7 @@ import { MalformedValue, plainVersion } from '../value-coding.ts'
  * | `flag` | true or false | as `value` |
  * | `ids` | ids of the last mutations of a vnode that changed anything else | one for each vnode |
  * | `empty` | nothing: the set or map has no elements | while there is no other part |
+ * | `expiry` | nothing: the expiry times of older parts no longer count | one, after a mutation that needed it |
  *
  * In a map, each part belongs to a field.
  */
@@ -24,7 +25,7 @@ export interface Entry {
   readonly content: unknown
 }
 
-export type EntryKind = 'total' | 'element' | 'value' | 'flag' | 'ids' | 'empty'
+export type EntryKind = 'total' | 'element' | 'value' | 'flag' | 'ids' | 'empty' | 'expiry'
 
 /** Content of a `total`. */
 export interface Total {
@@ -54,9 +55,20 @@ const letters: Readonly<Record<EntryKind, string>> = Object.freeze({
   value: 'v',
   flag: 'f',
   ids: 'i',
-  empty: 'z'
+  empty: 'z',
+  expiry: 'x'
 })
 const kinds = new Map(Object.entries(letters).map(([kind, letter]) => [mark + letter, kind as EntryKind]))
+
+/** The kind of a part, without reading its content; undefined for any other version. */
+export function kindOf({ contentType }: Pick<Sibling, 'contentType'>): EntryKind | undefined {
+  return kinds.get(plainType(contentType))
+}
+
+/** Whether an entry holds some of the value, and not just a note about it. */
+export function isValue({ kind }: Entry): boolean {
+  return kind !== 'ids' && kind !== 'empty' && kind !== 'expiry'
+}
 
 /** Encodes an entry as the value and content type of a version. */
 export function storedEntry({ kind, field, content }: Entry): { readonly value: Uint8Array; readonly contentType: string } {

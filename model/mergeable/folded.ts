@@ -4,7 +4,7 @@ import { shownRecord } from '../consistent/shown-value.ts'
 import { live, type Sibling, type Siblings } from '../siblings.ts'
 import { countedTwice } from './applied-ids.ts'
 import type { FieldUse } from './mutation.ts'
-import { type Entry, entryOf, isEntry, totalOf } from './entry.ts'
+import { type Entry, entryOf, isEntry, isValue, kindOf, totalOf } from './entry.ts'
 
 /** The expiry time of a version that never expires. It sorts after all others. */
 const never = Number.POSITIVE_INFINITY
@@ -20,16 +20,45 @@ export function shownVersions(siblings: Siblings, nowMs: number): readonly Sibli
   const { versions } = siblings
   if (!versions.some(isEntry)) return live(versions.some(hasBallot) ? shownRecord(heldIn(siblings).value) : siblings, nowMs)
   const parts = versions.filter(isEntry)
-  // Every mutation renews the expiry of the whole value.
-  if (expiryOf(parts) <= nowMs) return []
-  const newest = byTime(parts).at(-1)!
   const expiresMs = expiryOf(parts)
+  // The bucket may have got another type since the value expired.
+  if (expiresMs <= nowMs) return shownVersions({ ...siblings, versions: versions.filter(version => !isEntry(version)) }, nowMs)
+  const newest = byTime(parts).at(-1)!
   const value = Buffer.from(JSON.stringify(folded(parts)), 'utf8')
-  return [{ ...newest, value, contentType: 'application/json', expiresMs: expiresMs === never ? 0 : expiresMs }]
+  const modifiedMs = Math.floor(newest.modifiedMs)
+  return [{ ...newest, value, contentType: 'application/json', modifiedMs, expiresMs: expiresMs === never ? 0 : expiresMs }]
 }
 
+/** Whether a reader sees a value at this time. Cheaper than `shownVersions`, because it reads no content. */
+export function hasValue({ versions }: Siblings, nowMs: number): boolean {
+  return expiryTimes(versions).some((expiresMs, at) => expiresMs > nowMs && !versions[at]!.tombstone)
+}
+
+/**
+ * The versions of a record that have expired. The parts of a mergeable value expire together, so a part's own `expiresMs` says
+ * nothing about it. A replica that has missed a later mutation may report parts that are still in use.
+ */
+export function expiredVersions({ versions }: Siblings, nowMs: number): readonly Sibling[] {
+  const times = expiryTimes(versions)
+  return versions.filter((_, at) => times[at]! <= nowMs)
+}
+
+/** When each version expires, in milliseconds since 1970. Infinity for a tombstone, and for a version that never expires. */
+export function expiryTimes(versions: readonly Sibling[]): readonly number[] {
+  const partsMs = expiryOf(versions.filter(isEntry))
+  return versions.map(version => (version.tombstone ? never : isEntry(version) ? partsMs : version.expiresMs || never))
+}
+
+/**
+ * When a mergeable value expires: with the last of its parts, not counting those older than the newest `expiry` part. A mutation
+ * adds such a part if its time to live would not hold otherwise, so the latest mutation decides.
+ */
 export function expiryOf(parts: readonly Sibling[]): number {
-  return Math.max(...parts.map(({ expiresMs }) => (expiresMs === 0 ? never : expiresMs)))
+  let sinceMs = -never
+  for (const part of parts) if (part.modifiedMs > sinceMs && kindOf(part) === 'expiry') sinceMs = part.modifiedMs
+  let lastMs = -never
+  for (const { modifiedMs, expiresMs } of parts) if (modifiedMs >= sinceMs) lastMs = Math.max(lastMs, expiresMs || never)
+  return lastMs
 }
 
 /** The value that the parts make up. It depends only on the parts, so identical replicas show the same value. */
@@ -47,7 +76,7 @@ export function fieldsOf(parts: readonly Sibling[]): ReadonlyMap<string | undefi
   const fields = new Map<string | undefined, Entry[]>()
   for (const part of byTime(parts)) {
     const entry = entryOf(part)
-    if (entry === undefined || entry.kind === 'ids' || entry.kind === 'empty') continue
+    if (entry === undefined || !isValue(entry)) continue
     const entries = fields.get(entry.field)
     if (entries === undefined) fields.set(entry.field, [entry])
     else entries.push(entry)

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { applied } from '../../model/mergeable/apply.ts'
 import type { MergeableType } from '../../model/mergeable/bucket-type.ts'
-import { shownVersions } from '../../model/mergeable/folded.ts'
+import { storedEntry } from '../../model/mergeable/entry.ts'
+import { expiredVersions, hasValue, shownVersions } from '../../model/mergeable/folded.ts'
 import { assignmentOf, type Mutation, mutationOf } from '../../model/mergeable/mutation.ts'
 import { emptySiblings, merge, type Siblings, write } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
@@ -199,6 +200,64 @@ t.test('expiry: every operation renews it for the whole value; after it the valu
   t.equal(counter.read([0, 1, 2], nowMs + 20), undefined)
   counter.change({ increment: 1 }, 0, 1, { expiresMs: nowMs + 50, now: nowMs + 30 })
   t.equal(counter.read([0, 1, 2], nowMs + 40), 1)
+})
+
+t.test('expiry: operations with any time to live, at hosts whose clocks differ → the latest decides for all parts', async () => {
+  const bodies = {
+    counter: [{ increment: 1 }],
+    set: [{ add: ['a'] }, { add: ['b'] }, { remove: ['b'] }, { remove: ['c'] }],
+    map: [{ set: { a: 1 } }, { increment: { n: 1 } }, { add: { tags: ['x'] } }, { remove: ['n'] }],
+    register: [{ set: 'x' }],
+    flag: [{ set: true }, { set: false }]
+  }
+  const step = fc.record({ pick: fc.nat(3), places, ttlMs: fc.constantFrom(0, 2_000, 3_000, 9_000), skewMs: fc.nat(500) })
+  const type = fc.constantFrom(...(Object.keys(bodies) as MergeableType[]))
+  fc.assert(
+    fc.property(type, fc.array(step, { maxLength: 12 }), (type, steps) => {
+      const stored = new Replicas(type)
+      stored.change(bodies[type][0], 0, 1)
+      return steps.every(({ pick, places, ttlMs, skewMs }) => {
+        const now = nowMs + skewMs
+        const expiresMs = ttlMs === 0 ? 0 : now + ttlMs
+        stored.change(bodies[type][pick % bodies[type].length], ...places, { now, expiresMs })
+        return [0, 1, 2].every(missed => {
+          const record = stored.records.filter((_, at) => at !== missed).reduce(merge)
+          const lastMs = expiresMs === 0 ? 2 * nowMs : expiresMs - 1
+          if (shownVersions(record, lastMs)[0]?.expiresMs !== expiresMs || !hasValue(record, lastMs)) return false
+          if (expiredVersions(record, lastMs).length > 0) return false
+          return (
+            ttlMs === 0 || (!hasValue(record, expiresMs) && expiredVersions(record, expiresMs).length === record.versions.length)
+          )
+        })
+      })
+    })
+  )
+})
+
+t.test('expiry: an earlier release wrote parts with different times → the value lives as long as it did there', async t => {
+  const part = (counter: number, expiresMs: number) => ({
+    ...storedEntry({ kind: 'element', field: undefined, content: counter }),
+    ...{ vnode: 1, counter, modifiedMs: counter, expiresMs, tombstone: false }
+  })
+  const record = { context: { vector: [1, 2], cloud: [] }, versions: [part(1, 0), part(2, 60)] }
+  t.same(expiredVersions(record, nowMs), [])
+  t.equal(Buffer.from(shownVersions(record, nowMs)[0]!.value).toString(), '[1,2]')
+})
+
+t.test('expiry: a counter has expired, and its bucket now holds plain values → the plain value is shown', async t => {
+  const counter = new Replicas('counter')
+  counter.change({ increment: 1 }, 0, 1, { expiresMs: nowMs + 10 })
+  const plain = {
+    vnode: 7,
+    counter: 1,
+    value: Buffer.from('"x"'),
+    contentType: '',
+    modifiedMs: 1,
+    expiresMs: 0,
+    tombstone: false
+  }
+  counter.records[0] = write(counter.records[0]!, emptySiblings.context, plain)
+  t.equal(counter.read([0], nowMs + 10), 'x')
 })
 
 t.test('a deleted counter → starts over', async t => {
