@@ -110,12 +110,8 @@ export function timeoutOption(): Option {
 }
 
 /** `--bucket <NAME>`, validated. */
-export function bucketOption(): Option {
-  return new Option('-b, --bucket <NAME>', 'the bucket').default('default').argParser(text => {
-    const wrong = bucketFault(text)
-    if (wrong !== undefined) throw new InvalidArgumentError(wrong.detail)
-    return text
-  })
+export function bucketOption(description = 'the bucket'): Option {
+  return new Option('-b, --bucket <NAME>', description).default('default').argParser(bucketName)
 }
 
 export function keyEncodingOption(): Option {

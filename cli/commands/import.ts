@@ -4,12 +4,13 @@ import { DamagedDump } from '../dumps/byte-reader.ts'
 import { fileItems, type ImportFormat, importFormats } from '../dumps/file-items.ts'
 import type { TypedBuckets } from '../dumps/redis/redis-items.ts'
 import { type ImportFile, importFileOf } from '../import-file.ts'
-import { withPrefix } from '../import-item.ts'
+import { ifBucketIsUsed, type ImportItem, intoBucket, withPrefix } from '../import-item.ts'
 import { PairImport, type ImportMode, type Refusal } from '../import-pairs.ts'
 import { interruptible } from '../interruption.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
+  bucketName,
   bucketOption,
   requestOptionsOf,
   wholeOption,
@@ -17,7 +18,7 @@ import {
   type ConnectionFlags,
   type QuorumFlags
 } from '../options.ts'
-import { type Progress, startProgress } from '../progress.ts'
+import { startProgress } from '../progress.ts'
 import { counted } from '../quantity.ts'
 import { RefusalReport } from '../refusal-report.ts'
 import { jsonLine } from '../silent-host.ts'
@@ -27,6 +28,7 @@ import { UnreadableForm } from '../unreadable-form.ts'
 
 interface Flags extends ConnectionFlags, QuorumFlags {
   readonly bucket: string
+  readonly into?: string
   readonly from?: ImportFormat
   readonly prefix?: string
   readonly blind?: boolean
@@ -51,7 +53,10 @@ export function define(command: Command, terminal: Terminal): void {
       'FILE',
       'NDJSON with one {"key": "…", "value": …} per line, or a JSON array of them; a dump of Redis (dump.rdb); JSON from “etcdctl get -w json”; the directory of “nats stream backup”. Files may be gzipped; - reads standard input'
     )
-    .addOption(bucketOption())
+    .addOption(bucketOption('bucket for pairs that name none'))
+    .addOption(
+      new Option('--into <NAME>', 'bucket for all pairs, even those that name another').argParser(bucketName).conflicts('bucket')
+    )
     .addOption(new Option('--from <FORMAT>', 'format of the file (default: what its first bytes say)').choices(importFormats))
     .option('-p, --prefix <TEXT>', 'only keys with this prefix')
     .option('--blind', 'write without reading first: faster, but a key that has a value gets a sibling')
@@ -97,7 +102,6 @@ async function run(
   bucket: string | undefined,
   signal: AbortSignal
 ): Promise<void> {
-  await setBucketTypes(cluster, flags.to, flags.timeout)
   const mode: ImportMode = flags.blind === true ? 'blind' : flags.create === true ? 'create' : 'replace'
   const report = new RefusalReport(line => progress.say(line))
   const work = new PairImport(
@@ -112,7 +116,12 @@ async function run(
     text: `${counts.stored} stored, ${counts.refused} refused`
   }))
   try {
-    await work.run(itemsOf(terminal, file, flags, bucket, progress), signal)
+    const say = (remark: string): void => progress.say(flags.json === true ? JSON.stringify({ remark }) : remark)
+    await work.run(itemsOf(terminal, cluster, file, flags, bucket, say), signal)
+    if (counts.read === 0 && !signal.aborted) {
+      const which = flags.prefix === undefined ? '' : ` whose key begins with ${JSON.stringify(flags.prefix)}`
+      say(`warning: ${file.about.name} has no pairs${which}, so nothing was imported`)
+    }
   } catch (error) {
     if (error instanceof UnreadableForm) throw new CommandFailure(`${file.about.name} cannot be imported: ${error.message}`)
     if (error instanceof DamagedDump) throw new CommandFailure(`${file.about.name} was not imported completely: ${error.message}`)
@@ -134,18 +143,36 @@ async function run(
   if (counts.refused > 0) throw new CommandFailure(`${counts.refused} of ${counts.stored + counts.refused} pairs were refused`)
 }
 
-function itemsOf(terminal: Terminal, file: ImportFile, flags: Flags, bucket: string | undefined, progress: Progress) {
+/** @param bucket `--bucket`, if it was given */
+async function* itemsOf(
+  terminal: Terminal,
+  cluster: Cluster,
+  file: ImportFile,
+  flags: Flags,
+  bucket: string | undefined,
+  say: (remark: string) => void
+): AsyncGenerator<ImportItem> {
+  const { into, prefix } = flags
   const options = {
     from: flags.from,
-    bucket,
+    bucket: into ?? bucket,
     typed: flags.to,
     database: flags.database,
     withNumbers: flags.numbers === true,
     leaseTtl: flags.leaseTtl
   }
-  const say = (remark: string): void => progress.say(flags.json === true ? JSON.stringify({ remark }) : remark)
-  const items = fileItems(file, options, terminal.clock, say)
-  return flags.prefix === undefined ? items : withPrefix(items, flags.prefix)
+  const read = (): AsyncIterable<ImportItem> => {
+    const all = fileItems(file, options, terminal.clock, say)
+    const wanted = prefix === undefined ? all : withPrefix(all, prefix)
+    return into === undefined ? wanted : intoBucket(wanted, into)
+  }
+  let hasTypes = false
+  for await (const item of bucket === undefined ? read() : ifBucketIsUsed(read, bucket, file.about.isRepeatable)) {
+    // Only now is it known that the file and the options fit together.
+    if (!hasTypes) await setBucketTypes(cluster, flags.to, flags.timeout)
+    hasTypes = true
+    yield item
+  }
 }
 
 function jsonOf({ line, key, why, code, isIndeterminate }: Refusal): string {

@@ -107,14 +107,27 @@ t.test('import: an unsupported format → one sentence with the reason and what 
   }
 })
 
-t.test('import: a CSV table, and a file in Latin-1 → the reason once, then the numbers of the other lines', async t => {
-  const table = await imported(chunksOf('key,value\n1,2\n'.repeat(50)))
-  t.equal(table.out, '0 stored, 100 refused\n')
-  t.match(
-    table.err,
-    /^refused: line 1: the line is not valid JSON[^\n]*; write \{"key"[^\n]*\nrefused for the same reason as line 1: lines 2, 3, .* and 89 more\n/
-  )
-  t.equal(table.err.trimEnd().split('\n').length, 3)
+t.test('import: a table with commas, semicolons or tabs, short or long → named as CSV once, and nothing is stored', async t => {
+  for (const text of ['key,value\n', 'Stock\n\n"sku";"count"\r\n"a";"{""n"":1}"\r\n', 'sku\tcount\n'.repeat(500)]) {
+    const { status, out, err } = await imported(chunksOf(...cut(Buffer.from(text), 5)))
+    t.strictSame([status, out], [1, '0 stored, 0 refused\n'])
+    t.match(err, /^carillon: standard input cannot be imported: it is CSV[^\n]*\n$/)
+  }
+  const titled = await imported(chunksOf(`Stock, May\nsku, count\n${lines.join('\n')}`))
+  t.equal(titled.out, '3 stored, 2 refused\n', 'pairs below a title are no table')
+})
+
+t.test('import: no pairs in the file, or none with the prefix → a warning, exit 0', async t => {
+  for (const text of ['', `${mark}\r\n \n`, '[]'])
+    t.match(await imported(chunksOf(text)), {
+      status: 0,
+      err: /^warning: standard input has no pairs, so nothing was imported\n$/
+    })
+  const { err } = await imported(chunksOf(lines[0]!), '--prefix', 'x', '--json')
+  t.match(JSON.parse(err), { remark: /no pairs whose key begins with "x"/ })
+})
+
+t.test('import: a file in Latin-1 → the reason once, then the numbers of the other lines', async t => {
   const old = Buffer.from('{"key":"a","value":1}\n{"key":"é","value":1}\n{"key":"ü","value":1}\n', 'latin1')
   const { out, err } = await imported(chunksOf(old))
   t.equal(out, '1 stored, 2 refused\n')

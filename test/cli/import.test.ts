@@ -1,4 +1,5 @@
 import t from 'tap'
+import { ifBucketIsUsed, type ImportItem } from '../../cli/import-item.ts'
 import { fault } from '../../model/fault.ts'
 import { MemoryCluster, putBlind, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
@@ -219,4 +220,43 @@ t.test('import: a missing file → one sentence, exit 1, no connection', async t
   t.equal(await run(terminal, 'import', '/no/such/file.ndjson'), 1)
   t.match(terminal.err, /^carillon: ENOENT.*\n$/)
   t.equal(terminal.connections.length, 0)
+})
+
+const inLive = (key: string) => `{"bucket":"live","key":"${key}","value":"old"}\n`
+
+t.test('import --bucket: all lines name another bucket → refused, and nothing is written; --into stores them', async t => {
+  const cluster = new MemoryCluster()
+  const text = `${inLive('a')}broken\n${inLive('b')}`
+  t.match(await imported(cluster, text, '-b', 'copy'), { status: 2, err: /such as live.*give --into copy/ })
+  t.equal(cluster.pairs.size, 0)
+  t.match(await imported(cluster, text + line('c', 1), '--into', 'copy'), { out: '3 stored, 1 refused\n' })
+  t.strictSame(
+    [cluster.pairs.size, ...['a', 'b', 'c'].flatMap(key => valuesOf(cluster, key, 'copy'))],
+    [3, '"old"', '"old"', '1']
+  )
+  t.match(await imported(cluster, text, '-b', 'copy', '--into', 'copy'), { status: 2, err: /cannot be used with/ })
+})
+
+t.test('import --bucket: only the last line uses it, or the lines name the same bucket → all are stored', async t => {
+  const cluster = new MemoryCluster()
+  t.equal((await imported(cluster, inLive('a') + line('b', 1), '-b', 'copy')).out, '2 stored, 0 refused\n')
+  t.equal((await imported(cluster, inLive('c'), '-b', 'live')).out, '1 stored, 0 refused\n')
+  t.strictSame(
+    [valuesOf(cluster, 'a', 'live'), valuesOf(cluster, 'b', 'copy'), valuesOf(cluster, 'c', 'live')],
+    [['"old"'], ['1'], ['"old"']]
+  )
+})
+
+t.test('import --bucket: its first use comes after 100 MB → a file is read again, a pipe is refused', async t => {
+  const pair = { key: Buffer.from('k'), value: Buffer.alloc(1024 * 1024), contentType: '', ttl: undefined }
+  async function* read(): AsyncGenerator<ImportItem> {
+    for (let at = 1; at <= 102; at++) yield { line: at, pair: { bucket: at === 101 ? 'copy' : 'live', ...pair } }
+  }
+  const seen: unknown[] = []
+  for await (const item of ifBucketIsUsed(read, 'copy', true)) seen.push(item.line)
+  t.strictSame(
+    seen,
+    Array.from({ length: 102 }, (_, at) => at + 1)
+  )
+  await t.rejects(ifBucketIsUsed(read, 'copy', false).next(), { message: /all pairs up to line 64 name another/ })
 })
