@@ -9,6 +9,8 @@ export interface CommandEntry {
   readonly summary: string
   /** Undefined for commands that do not ask a cluster. */
   readonly needs?: CommandNeeds
+  /** Whether the output holds secrets, or all values of a bucket. */
+  readonly isPrivate?: true
   load(): Promise<CommandModule>
 }
 
@@ -76,6 +78,7 @@ async function programOf(
     if (entry.name !== called) continue
     ;(await entry.load()).define(command, terminal)
     explainNeeds(command, entry.needs)
+    if (entry.isPrivate === true) terminal.output.makePrivate?.()
   }
   if (words.length === 0) {
     program.outputHelp({ error: true })

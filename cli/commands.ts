@@ -37,6 +37,7 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
   {
     name: 'export',
     needs: 'range',
+    isPrivate: true,
     summary: 'print all pairs of a bucket as NDJSON',
     load: () => import('./commands/export.ts')
   },
@@ -150,6 +151,12 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
     summary: 'try merge functions for concurrent values',
     load: () => import('./commands/resolvers.ts')
   },
-  { name: 'user', needs: 'admin', summary: 'add, list, change and remove users', load: () => import('./commands/user.ts') },
+  {
+    name: 'user',
+    needs: 'admin',
+    isPrivate: true,
+    summary: 'add, list, change and remove users',
+    load: () => import('./commands/user.ts')
+  },
   { name: 'grant', needs: 'admin', summary: 'let a user read and write more keys', load: () => import('./commands/grant.ts') }
 ])

@@ -13,10 +13,11 @@ export const hostCommands: readonly CommandEntry[] = Object.freeze([
   },
   {
     name: 'init',
+    isPrivate: true,
     summary: 'create certificates, secrets and settings for a new cluster',
     load: () => import('./commands/init.ts')
   },
-  { name: 'token', summary: 'generate a random token or secret', load: () => import('./commands/token.ts') },
+  { name: 'token', isPrivate: true, summary: 'generate a random token or secret', load: () => import('./commands/token.ts') },
   {
     name: 'certificates',
     summary: 'create a private authority and host certificates',

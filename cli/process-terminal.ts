@@ -1,8 +1,9 @@
 import { once } from 'node:events'
+import { fchmodSync, fstatSync } from 'node:fs'
 import type { WriteStream } from 'node:tty'
 import { systemClock } from '../runtime/system-clock.ts'
 import { processScreen } from './screen.ts'
-import type { ClientEnvironment, Terminal, TextSink } from './terminal.ts'
+import { type ClientEnvironment, forTerminal, type Terminal, type TextSink } from './terminal.ts'
 
 /** The terminal of this process. @param environment the variables of the process, read by the program's composition root */
 export function processTerminal(environment: Readonly<Record<string, string | undefined>>): Terminal {
@@ -47,12 +48,20 @@ function clientEnvironment(environment: Readonly<Record<string, string | undefin
   }
 }
 
-function sinkOf(stream: WriteStream, isPlain: boolean): TextSink {
+export function sinkOf(stream: WriteStream & { readonly fd: number }, isPlain: boolean): TextSink {
   return {
     columns: stream.isTTY ? stream.columns || 80 : 0,
     isColoured: stream.isTTY && !isPlain,
     async write(chunk) {
-      if (!stream.write(chunk)) await once(stream, 'drain')
+      if (!stream.write(stream.isTTY ? forTerminal(chunk) : chunk)) await once(stream, 'drain')
+    },
+    makePrivate() {
+      try {
+        const file = fstatSync(stream.fd)
+        if (file.isFile() && file.size === 0) fchmodSync(stream.fd, 0o600)
+      } catch {
+        // The file belongs to another user, who decides, or its file system has no permissions.
+      }
     }
   }
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '../runtime/clock.ts'
-import type { Terminal } from './terminal.ts'
+import { forTerminal, type Terminal } from './terminal.ts'
 
 /** Progress of long-running work. */
 export interface ProgressFigures {
@@ -52,7 +52,7 @@ export async function startProgress(
   const stop = every(terminal.clock, barIntervalMs, redraw)
   return {
     say(line) {
-      process.stderr.write(`\r\u001b[K${line}\n`)
+      process.stderr.write(`\r\u001b[K${forTerminal(line)}\n`)
     },
     async end() {
       stop()

@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { chmod, readFile, stat, writeFile } from 'node:fs/promises'
 import { printable } from '../api/printable.ts'
 import { shownText } from '../deploy/shown-text.ts'
 import { stateView } from '../runtime/state-view.ts'
@@ -49,7 +49,12 @@ interface Outcome {
 export async function replayRecording(terminal: Terminal, flags: ReplayFlags): Promise<void> {
   const recording = await recordingIn(flags.replay)
   const outcome = outcomeOf(recording, flags)
-  if (flags.trace !== undefined) await writeFile(flags.trace, `${outcome.trace.join('\n')}\n`, { mode: 0o600 })
+  if (flags.trace !== undefined) {
+    await writeFile(flags.trace, '', { mode: 0o600 })
+    // The trace holds keys and values, and the file may already exist with other permissions.
+    if ((await stat(flags.trace)).isFile()) await chmod(flags.trace, 0o600)
+    await writeFile(flags.trace, `${outcome.trace.join('\n')}\n`)
+  }
   const { figures, differences, violations, states } = outcome
   if (flags.json === true) {
     const { threads: _, ...info } = recording.info

@@ -5,7 +5,7 @@ import { UsageError } from './terminal.ts'
 
 /** An error as people read it: what happened, with its figures. The stack is added only if it is a bug in Carillon. */
 export function sentenceOf(error: unknown): string {
-  if (error instanceof UsageError || error instanceof WorkFailure) return error.message
+  if (error instanceof UsageError || error instanceof WorkFailure) return printable(error.message)
   const fault = faultOf(error)
   if (fault !== undefined) return faultSentence(fault)
   if (!(error instanceof Error)) return printable(String(error))

@@ -25,6 +25,8 @@ export interface TextSink {
   readonly isColoured: boolean
   /** Resolves once the stream accepts more. */
   write(chunk: string | Uint8Array): Promise<void>
+  /** If the stream goes to an empty file, as after `> FILE`, lets only its owner read it. */
+  makePrivate?(): void
 }
 
 export interface ClientEnvironment {
@@ -70,4 +72,19 @@ export type Colour = keyof typeof colours
 /** `text` in a colour, if the sink shows colours. */
 export function painted(sink: TextSink, colour: Colour, text: string): string {
   return sink.isColoured ? `\u001b[${colours[colour]}m${text}\u001b[0m` : text
+}
+
+const paintCodes = [0, ...Object.values(colours)].join('|')
+/** What `painted` adds, or a control character other than a tab or the end of a line. */
+const controls = new RegExp(`\u001b\\[(?:${paintCodes})m|(?![\\t\\n]|\\r\\n)\\p{Cc}`, 'gu')
+
+/**
+ * The last step before a terminal: escapes control characters, but not the colours of `painted`. JSON stays valid. Use
+ * `printable` for keys and values as well, or they can choose a colour.
+ */
+export function forTerminal(chunk: string | Uint8Array): string {
+  const text = typeof chunk === 'string' ? chunk : Buffer.from(chunk).toString('utf8')
+  return text.replaceAll(controls, found =>
+    found.length > 1 ? found : `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`
+  )
 }

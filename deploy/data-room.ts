@@ -9,7 +9,7 @@ const startBytesMin = 1024 * 1024
 const usable = constants.W_OK | constants.X_OK
 
 /**
- * Creates the data directory, and checks that a host can start in it.
+ * Creates the data directory, private to its owner, and checks that a host can start in it.
  * @param option option for choosing another directory, as the user would write it
  * @returns whether the disk was so full that the reserve was freed
  * @throws {HostStartError} one sentence with the path and the cause
@@ -18,7 +18,7 @@ export function prepareData(directory: string, option = '--data'): boolean {
   try {
     // Checked first, because on a read-only file system mkdir reports a missing directory.
     accessSync(nearestOf(directory), usable)
-    mkdirSync(directory, { recursive: true })
+    mkdirSync(directory, { recursive: true, mode: 0o700 })
     accessSync(directory, usable)
   } catch (error) {
     throw failureOf(error, directory, option) ?? new HostStartError('data_unusable', (error as Error).message, { cause: error })

@@ -1,9 +1,13 @@
 import { randomUUID } from 'node:crypto'
-import { mkdir, open, readdir, readFile, rename, stat, unlink } from 'node:fs/promises'
+import { chmod, mkdir, open, readdir, readFile, rename, stat, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { markedText } from '../marked-text.ts'
 import { BadManifest, decodeManifest, encodeManifest, type Manifest } from './manifest.ts'
 import type { WrittenSegment } from './segment-format.ts'
+
+/** A backup holds all values in plain form, so only its owner may read it. */
+export const fileMode = 0o600
+export const directoryMode = 0o700
 
 const manifestName = /^(\d{8}T\d{6}Z-[0-9a-f]{4})\.json$/
 
@@ -37,13 +41,16 @@ export class BackupDirectory {
     return join(this.path, 'cuts', `${id}.json`)
   }
 
-  /** Creates the missing parts of the directory. */
+  /** Creates the missing parts of the directory, and makes all parts private. */
   async prepare(): Promise<void> {
-    for (const name of ['cuts', 'segments', 'unfinished'])
-      await mkdir(join(this.path, name), { recursive: true }).catch(error => {
+    for (const name of ['cuts', 'segments', 'unfinished']) {
+      await mkdir(join(this.path, name), { recursive: true, mode: directoryMode }).catch(error => {
         if ((error as NodeJS.ErrnoException).code !== 'ENOTDIR') throw error
         throw new BadManifest(`${this.path} is a file, or below one: name a directory, which is created if missing`)
       })
+      // Earlier releases left them readable for all. This fails on file systems without permissions, such as object stores.
+      await chmod(join(this.path, name), directoryMode).catch(() => {})
+    }
   }
 
   /** Ids of all cuts, the oldest first. @throws {BadManifest} there is no backup */
@@ -120,7 +127,7 @@ export function cutIdOf(wallMs: number): string {
 /** After a crash, the file is either complete or missing. */
 async function writeWhole(path: string, text: string): Promise<void> {
   const temporary = join(dirname(path), `.${basename(path)}.${randomUUID()}`)
-  const file = await open(temporary, 'wx')
+  const file = await open(temporary, 'wx', fileMode)
   try {
     await file.writeFile(text)
     await file.sync()

@@ -2,7 +2,7 @@ import { type FileHandle, open, readFile, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseJson } from '../json-value.ts'
 import { WorkFailure } from '../work-failure.ts'
-import type { BackupDirectory } from './backup-directory.ts'
+import { type BackupDirectory, fileMode } from './backup-directory.ts'
 import { isPart, type PartCut } from './manifest.ts'
 
 /** Parameters of a cut. A resumed cut has to have the same ones. */
@@ -34,7 +34,7 @@ export class BackupJournal {
 
   static async begin(directory: BackupDirectory, head: JournalHead): Promise<BackupJournal> {
     const path = join(directory.unfinished, `${head.id}.ndjson`)
-    const file = await open(path, 'wx')
+    const file = await open(path, 'wx', fileMode)
     await file.appendFile(`${JSON.stringify(head)}\n`)
     await file.sync()
     return new BackupJournal(head, new Map(), path, file)

@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto'
 import { type FileHandle, mkdir, open, rename, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { type BackupDirectory, syncDirectory } from './backup-directory.ts'
+import { type BackupDirectory, directoryMode, fileMode, syncDirectory } from './backup-directory.ts'
 import {
   encodeEnd,
   encodeEntry,
@@ -50,7 +50,7 @@ export class SegmentWriter {
     await this.#close()
     const hash = this.#hash.digest('hex')
     const path = this.#directory.segmentPath(hash)
-    await mkdir(dirname(path), { recursive: true })
+    await mkdir(dirname(path), { recursive: true, mode: directoryMode })
     // An existing file of this name has the same content.
     await rename(this.#path, path)
     await syncDirectory(dirname(path))
@@ -70,7 +70,7 @@ export class SegmentWriter {
   }
 
   async #write(): Promise<void> {
-    this.#file ??= await open(this.#path, 'wx')
+    this.#file ??= await open(this.#path, 'wx', fileMode)
     const bytes = Buffer.concat(this.#buffered)
     this.#buffered = []
     this.#bufferedBytes = 0

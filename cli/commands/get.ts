@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { valueMembers } from '../../api/json-value.ts'
+import { printable } from '../../api/printable.ts'
 import type { Cluster, Found } from '../cluster.ts'
 import { throwFailures } from '../key-failures.ts'
 import { keyLine } from '../key-line.ts'
@@ -15,7 +16,7 @@ import {
   type ConnectionFlags,
   type QuorumFlags
 } from '../options.ts'
-import { shownKey } from '../pair-text.ts'
+import { shownKey, textOfBytes } from '../pair-text.ts'
 import { jsonLine } from '../silent-host.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 
@@ -27,7 +28,7 @@ interface Flags extends ConnectionFlags, QuorumFlags {
 }
 
 /**
- * The value's bytes go to standard output unchanged, notes about them to standard error. Several keys are requested at once, and each
+ * The value's bytes go to standard output, unchanged unless it is a terminal; notes about them to standard error. Several keys are requested at once, and each
  * value gets a line with its key.
  */
 export function define(command: Command, terminal: Terminal): void {
@@ -72,9 +73,14 @@ async function showMany(terminal: Terminal, cluster: Cluster, keys: readonly Uin
 async function printLines(terminal: Terminal, key: Uint8Array, found: Found, flags: Flags): Promise<void> {
   const { versions, receipt } = found
   for (const { value } of flags.all === true ? versions : versions.slice(0, 1))
-    await terminal.output.write(Buffer.concat([Buffer.from(`${keyLine(key)}\t`), value, Buffer.from('\n')]))
+    await terminal.output.write(Buffer.concat([Buffer.from(`${keyLine(key)}\t`), shownValue(terminal, value), Buffer.from('\n')]))
   await noteSiblings(terminal, found, flags, `${keyLine(key)} has `)
   if (receipt !== undefined) await terminal.errors.write(`receipt of ${keyLine(key)}: ${JSON.stringify(receipt)}\n`)
+}
+
+/** A terminal would obey the control characters in a value. */
+function shownValue({ output }: Terminal, value: Uint8Array): Uint8Array {
+  return output.columns === 0 ? value : Buffer.from(printable(textOfBytes(value).replaceAll('\r\n', '\n')))
 }
 
 function notFound(key: Uint8Array) {
@@ -94,7 +100,7 @@ async function print(terminal: Terminal, found: Found, flags: Flags): Promise<vo
   const { versions, receipt } = found
   const shown = flags.all === true ? versions : versions.slice(0, 1)
   for (const { value } of shown) {
-    await terminal.output.write(value)
+    await terminal.output.write(shownValue(terminal, value))
     // Programs get the exact bytes. Terminals and lists need a newline at the end.
     if (terminal.output.columns > 0 || flags.all === true) await terminal.output.write('\n')
   }

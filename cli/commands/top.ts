@@ -5,7 +5,7 @@ import { interruptible, until } from '../interruption.ts'
 import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
 import { pause } from '../pause.ts'
 import type { Screen } from '../screen.ts'
-import type { Terminal } from '../terminal.ts'
+import { forTerminal, type Terminal } from '../terminal.ts'
 import { attentionOf, topLines } from '../top-text.ts'
 
 interface Flags extends ConnectionFlags {
@@ -95,7 +95,7 @@ async function showLive(terminal: Terminal, screen: Screen, watch: ClusterWatch,
   const draw = async (): Promise<void> => {
     if (latest === undefined) return
     const lines = await topLines(terminal.output, latest, screen)
-    if (!ending.signal.aborted) screen.draw(lines)
+    if (!ending.signal.aborted) screen.draw(lines.map(forTerminal))
   }
   const close = screen.open(key => {
     if (quitKeys.includes(key)) end()

@@ -1,4 +1,5 @@
 import { type DestinationStream, type Logger, pino } from 'pino'
+import { printable } from '../../api/printable.ts'
 import { fieldsText } from '../../model/log/fields-text.ts'
 import type { LogLevel } from '../../model/log/log-level.ts'
 import type { Log, LogFields } from '../../runtime/log.ts'
@@ -57,7 +58,7 @@ const textStream: DestinationStream = {
     const { level, time, msg, host, ...fields } = JSON.parse(line) as Record<string, unknown>
     const more = fieldsText(fields)
     process.stderr.write(
-      `${String(time).slice(11, 23)} ${levels[Number(level)] ?? level} ${host}: ${msg}${more === '' ? '' : `  ${more}`}\n`
+      `${String(time).slice(11, 23)} ${levels[Number(level)] ?? level} ${host}: ${printable(`${msg}${more === '' ? '' : `  ${more}`}`)}\n`
     )
   }
 }

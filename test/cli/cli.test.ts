@@ -2,6 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { sinkOf } from '../../cli/process-terminal.ts'
+import { painted } from '../../cli/terminal.ts'
 import { MemoryCluster, putBlind, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
 
@@ -392,4 +394,28 @@ t.test('status: all owners joining → exit 0; the only owner down → partition
     t.equal(await run(terminal, 'status'), status)
     t.equal(terminal.out.startsWith('carillon: 8 partitions without a quorum\n'), status === 1)
   }
+})
+
+t.test('get: a value with control characters → escaped on a terminal, exact for a program', async t => {
+  const cluster = new MemoryCluster()
+  const value = 'one\r\n\u001b[32mtwo\u009b2J\r'
+  await putBlind(cluster, 'a', value)
+  const printed = async (columns: number, ...keys: string[]) => {
+    const terminal = new TestTerminal(cluster)
+    terminal.output.columns = columns
+    await run(terminal, 'get', ...keys)
+    return terminal.out
+  }
+  t.equal(await printed(0, 'a'), value)
+  t.equal(await printed(80, 'a'), 'one\n\\x1b[32mtwo\\x9b2J\\x0d\n')
+  t.equal(await printed(80, 'a', 'a'), 'a\tone\n\\x1b[32mtwo\\x9b2J\\x0d\n'.repeat(2))
+})
+
+t.test('any command on a terminal → control characters are escaped, colours stay, and JSON keeps its meaning', async t => {
+  let shown = ''
+  const sink = sinkOf({ isTTY: true, write: (text: string) => (shown = text) } as never, false)
+  await sink.write(`${painted(sink, 'red', 'a\tb')}\u001b]0;title\u0007\u001b[8m\r.\n`)
+  t.equal(shown, '\u001b[31ma\tb\u001b[0m\\u001b]0;title\\u0007\\u001b[8m\\u000d.\n')
+  await sink.write(Buffer.from(JSON.stringify(['\u009b2J\u007fé'])))
+  t.equal(shown, '["\\u009b2J\\u007fé"]')
 })

@@ -1,6 +1,6 @@
 // test: own process
-import { spawn } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { spawn, spawnSync } from 'node:child_process'
+import { chmodSync, closeSync, mkdtempSync, openSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -88,4 +88,17 @@ t.test('host: bound to all addresses without TLS → refused with the reason, ex
   t.equal(status, 1)
   t.match(err, /^carillon: bind is "0\.0\.0\.0" \(--bind\): beyond loopback every port needs TLS and credentials/)
   t.match(await carillon(['host', '--http-prot', '1']), { status: 2, err: /Did you mean --http-port\?/ })
+})
+
+t.test('token: redirected to an empty file → only its owner can read it; appended to a log → the log keeps its mode', async t => {
+  const modes = ['', 'earlier lines\n'].map(text => {
+    const path = join(folder, 'output')
+    writeFileSync(path, text)
+    chmodSync(path, 0o644)
+    const file = openSync(path, 'a')
+    spawnSync(process.execPath, [entry, 'token'], { stdio: ['ignore', file, 'inherit'] })
+    closeSync(file)
+    return statSync(path).mode & 0o777
+  })
+  t.strictSame(modes, [0o600, 0o644])
 })

@@ -1,4 +1,5 @@
-import { rmSync } from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
@@ -217,5 +218,20 @@ t.test('F6: backup during writes → the cut contains every write that was ackno
     [...contents.values()].every(
       hex => Buffer.from(encodeSiblings(decodeSiblings(Buffer.from(hex, 'hex')))).toString('hex') === hex
     )
+  )
+})
+
+t.test('backup: into a folder that all could read → every file and folder in it is private to its owner', async t => {
+  const { cluster, client } = servingCluster({ seed: 431, hosts: 1, partitions })
+  client.put('h1', keyAt(0), 'secret')
+  const directory = backupDirectory(t)
+  mkdirSync(directory.segments)
+  chmodSync(directory.segments, 0o755)
+  await new BackupOperator(cluster).backUp(directory)
+  const names = readdirSync(directory.path, { recursive: true, encoding: 'utf8' })
+  t.ok(names.some(name => name.endsWith('.seg')))
+  t.strictSame(
+    names.filter(name => (statSync(join(directory.path, name)).mode & 0o077) !== 0),
+    []
   )
 })
