@@ -1,4 +1,4 @@
-import type { Got } from '../actors/coordinator/coordinator-protocol.ts'
+import type { Got, Written } from '../actors/coordinator/coordinator-protocol.ts'
 import { emptyContext, encodeContext } from '../model/causal-context.ts'
 import { fault } from '../model/fault.ts'
 import { shownVersions } from '../model/mergeable/folded.ts'
@@ -79,4 +79,9 @@ export function ttlSecondsOf({ expiresMs }: Pick<Sibling, 'expiresMs'>, nowMs: n
 /** The ETag that `If-Match` compares: the digest of context and dots in hex, which changes with every write. */
 export function etagOf(siblings: Uint8Array): string {
   return digestOf(siblings).toString(16)
+}
+
+/** The ETag after a write, with its quotes; undefined if the key has no value left. */
+export function writtenEtag({ digest }: Written): string | undefined {
+  return digest === undefined ? undefined : `"${digest.toString(16)}"`
 }

@@ -49,6 +49,9 @@ export const wireOfErasure = 9
 /** First version in which an operation on a counter, set or map takes any id. */
 export const wireOfAnyIds = 9
 
+/** First version in which the reply to a write has its ETag. Earlier hosts would take it for a value. */
+export const wireOfWrittenEtags = 9
+
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
 

@@ -57,11 +57,11 @@ export class ClientCountedPut {
     return { client: this.#acksTo, slot, epoch: this.#terms.epoch }
   }
 
-  /** This host's replica has stored the write. Sends the client its context. */
-  minted(slot: number, written: CausalContext, context: Pick<Context, 'send'>): void {
+  /** This host's replica has stored the write. Sends the client its context and digest. */
+  minted(slot: number, written: CausalContext, digest: number | undefined, context: Pick<Context, 'send'>): void {
     if (this.#outcome !== undefined) return
     const { needed, asked, strength, epoch } = this.#terms
-    const message: Coordinated = { kind: 'coordinated', slot, needed, asked, strength, epoch, context: written }
+    const message: Coordinated = { kind: 'coordinated', slot, needed, asked, strength, epoch, context: written, digest }
     context.send(this.replyTo as Ref<never> as Ref<Message>, message)
     this.#hasCoordinated = true
     this.#acksSent++

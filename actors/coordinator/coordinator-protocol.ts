@@ -50,7 +50,10 @@ export interface PutRequest {
   readonly key: Key
   readonly value: Uint8Array
   readonly contentType: string
-  /** What the writer had seen. If undefined, it had seen nothing, and the value becomes a sibling of any others. */
+  /**
+   * What the writer had seen. If undefined, it had seen nothing, and the value becomes a sibling of any others. In a consistent
+   * bucket, it is a condition.
+   */
   readonly context: CausalContext | undefined
   /** `create` succeeds only if the key has no live value. */
   readonly mode: 'put' | 'create'
@@ -192,6 +195,8 @@ export interface Written {
   readonly receipt: Receipt | undefined
   /** The value after a mutation, as JSON. */
   readonly value?: Uint8Array | undefined
+  /** Digest of the key's record after the write, which is its ETag. Missing if the key has no value left. */
+  readonly digest?: number | undefined
 }
 
 /** Reply to any request that was not carried out. */

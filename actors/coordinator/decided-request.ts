@@ -1,10 +1,11 @@
-import { nextModifiedMs, shownRecord } from '../../model/consistent/shown-value.ts'
+import { nextModifiedMs, shownDigest, stampIn, stampOf } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Sibling } from '../../model/siblings.ts'
-import { digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import type { TypedValue } from '../../model/value-coding.ts'
 import type { StoreRequest } from './coordinator-protocol.ts'
 import type { RequestCourse } from './kept-request.ts'
+
+type Write = Exclude<StoreRequest, { kind: 'get' }>
 
 /** A request for a key of a consistent bucket. */
 export interface DecidedRequest {
@@ -42,7 +43,7 @@ function effectOf(of: DecidedRequest, before: Sibling | undefined, wallMs: numbe
   const { request, stored, expiresMs } = of
   if (request.kind === 'get') return unchanged(of, before, undefined)
   const isLive = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
-  const refusal = refusalOf(request, isLive ? before : undefined)
+  const refusal = refusalOf(request, before, isLive)
   if (refusal !== undefined) return unchanged(of, before, refusal)
   const isDelete = request.kind === 'delete'
   if (isDelete && !isLive) return unchanged(of, before, undefined)
@@ -56,14 +57,31 @@ function unchanged(of: DecidedRequest, value: Sibling | undefined, refusal: Faul
   return { of, value, isChange: false, refusal }
 }
 
-function refusalOf(request: Exclude<StoreRequest, { kind: 'get' }>, present: Sibling | undefined): Fault | undefined {
+function refusalOf(request: Write, before: Sibling | undefined, isLive: boolean): Fault | undefined {
   const isCreate = request.kind === 'put' && request.mode === 'create'
-  if (!isCreate && request.ifMatch === '') return undefined
-  const etag = present === undefined ? undefined : digestOf(encodeSiblings(shownRecord(present))).toString(16)
+  const isOutdated = hasOutdatedContext(request, before, isLive)
+  if (!isCreate && request.ifMatch === '' && !isOutdated) return undefined
+  const etag = before !== undefined && isLive ? shownDigest(before).toString(16) : undefined
   const figures = { outcome: 'refused', ...(etag === undefined ? {} : { etag: `"${etag}"` }) } as const
   if (isCreate && etag !== undefined)
     return fault('key_exists', 'the key already exists: use PUT with If-Match to replace what you have read', figures)
+  if (isOutdated) {
+    const detail = 'the key has changed since this context, and a consistent bucket keeps no concurrent values: read it again'
+    return fault('precondition_failed', detail, figures)
+  }
   if (request.ifMatch === '' || (etag !== undefined && (request.ifMatch === '*' || request.ifMatch === etag))) return undefined
   const detail = etag === undefined ? 'the key does not exist' : `the key has changed, its ETag is now "${etag}": read it again`
   return fault('precondition_failed', detail, figures)
+}
+
+/**
+ * Whether the key was written after the request's context. Such a request would replace what its client has not seen, or renew a
+ * lock that another client has held meanwhile. A create and an ETag name the state of the key exactly, so they decide alone.
+ */
+function hasOutdatedContext(request: Write, before: Sibling | undefined, isLive: boolean): boolean {
+  const { context, ifMatch } = request
+  if (context === undefined || before === undefined || (ifMatch !== '' && ifMatch !== '*')) return false
+  const stamp = stampIn(context)
+  if (stamp === stampOf(before)) return false
+  return isLive || (request.kind === 'put' && request.mode === 'put' && stamp !== 0)
 }

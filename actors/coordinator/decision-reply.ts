@@ -1,10 +1,11 @@
 import type { Ref } from '../../bus/bus.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
-import { shownContext, shownRecord } from '../../model/consistent/shown-value.ts'
+import { shownContext, shownDigest, shownRecord } from '../../model/consistent/shown-value.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Sibling } from '../../model/siblings.ts'
 import { encodeSiblings } from '../../model/siblings-codec.ts'
 import { plainType } from '../../model/value-coding.ts'
+import { wireOfWrittenEtags } from '../../model/wire-version.ts'
 import type { Accepted, Got, Receipt, Written } from './coordinator-protocol.ts'
 import { answer, type CoordinatorContext, type CoordinatorState, receiptOf } from './coordinator-state.ts'
 import type { DecidedRequest, Effect } from './decided-request.ts'
@@ -33,10 +34,12 @@ export function answerEffect(
   const answered = slots.present.acknowledgements
   const receipt = request.options.receipt === true ? receiptBy(slots, epoch, context) : undefined
   const seen = shownContext(value)
+  const hasEtag = request.kind === 'put' && state.ring!.wire >= wireOfWrittenEtags
+  const digest = hasEtag ? shownDigest(value!) : undefined
   const reply: Got | Written =
     request.kind === 'get'
       ? { kind: 'got', siblings: encodedValue(value), strength: 'strong', answered, epoch, receipt }
-      : { kind: 'written', context: seen, strength: 'strong', answered, epoch, receipt }
+      : { kind: 'written', context: seen, strength: 'strong', answered, epoch, receipt, digest }
   answer(request.replyTo, reply, state, context)
   const nowMs = context.now()
   state.figures[request.kind === 'get' ? 'get' : 'put'].record((nowMs - startedMs) / 1000)

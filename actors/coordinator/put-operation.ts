@@ -2,6 +2,9 @@ import type { UndeliveredReason } from '../../bus/bus.ts'
 import { type CausalContext, emptyContext } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { strength, type Verdict } from '../../model/quorum.ts'
+import { isDeleted, merge } from '../../model/siblings.ts'
+import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
+import { wireOfWrittenEtags } from '../../model/wire-version.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import { shipTo, withOtherDatacenters } from './other-datacenters.ts'
 import { courseOf, noteAccepted, noteRefusedWrite } from './accepted-write.ts'
@@ -117,7 +120,7 @@ export class PutOperation implements RequestInFlight {
         if (reply.newerMs !== undefined && this.#isOutstamped(reply.newerMs, state, context)) return
         this.#slots.answered(slot, reply.durability === 'flushed', context.recently())
         if (this.#seen !== undefined && this.#slots.replicaAt(slot)?.isSelf === true)
-          this.#terms.direct?.minted(slot, this.#seen, context)
+          this.#terms.direct?.minted(slot, this.#seen, this.#digest(state, context), context)
         break
       case 'failed':
         this.#lastFault = reply.fault
@@ -305,11 +308,21 @@ export class PutOperation implements RequestInFlight {
       receipt: terms.wantsReceipt
         ? withOtherDatacenters(receiptOf(grade, terms.needed, this.#storedAt(), context, epoch), terms.others)
         : undefined,
-      value: terms.update === undefined ? undefined : valueAfter(terms.update, this.#siblings, context.wallMs())
+      value: terms.update === undefined ? undefined : valueAfter(terms.update, this.#siblings, context.wallMs()),
+      digest: this.#digest(state, context)
     }
     if (terms.direct?.ended(reply) === false) state.limits.answered(terms.replyTo, reply)
     else answer(terms.replyTo, reply, state, context)
     noteAccepted(terms, this.#slots, written, agoMs, state, context)
+  }
+
+  /** The digest that a read finds, unless another replica has a version that this host lacks. */
+  #digest(state: CoordinatorState, context: CoordinatorContext): number | undefined {
+    const { tombstone, update } = this.#terms
+    const record = this.#siblings
+    if (record === undefined || state.ring!.wire < wireOfWrittenEtags) return undefined
+    if (update !== undefined) return digestOf(encodeSiblings(merge(decodeSiblings(record), update.known)))
+    return tombstone && isDeleted(decodeSiblings(record), context.wallMs()) ? undefined : digestOf(record)
   }
 
   #notMinted(why: Fault, state: CoordinatorState, context: CoordinatorContext): void {

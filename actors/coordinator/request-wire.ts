@@ -30,6 +30,7 @@ const flagContext = 1
 const flagCreate = 2
 const flagConditions = 4
 const flagCounts = 8
+const noValue = new Uint8Array(0)
 
 function writeContext(context: CausalContext, writer: Writer): void {
   const bytes = dotsLength(context.vector) + dotsLength(context.cloud)
@@ -67,7 +68,8 @@ function writeTimeout({ timeoutMs }: StoreRequest, writer: Writer): void {
   if (timeoutMs !== undefined) writer.varint(timeoutMs)
 }
 
-function readTimeout(reader: Reader): number | undefined {
+/** Reads a number at the end of a message, which earlier releases do not write. */
+function readLastNumber(reader: Reader): number | undefined {
   return reader.remaining === 0 ? undefined : reader.varint()
 }
 
@@ -84,7 +86,7 @@ const get: MessageCodec<GetRequest> = {
     const key = reader.latin1() as Key
     const options = readOptions(reader)
     const hops = reader.u8()
-    return { kind: 'get', key, options, hops, timeoutMs: readTimeout(reader), replyTo: noReplyTo }
+    return { kind: 'get', key, options, hops, timeoutMs: readLastNumber(reader), replyTo: noReplyTo }
   }
 }
 
@@ -130,7 +132,7 @@ const put: MessageCodec<PutRequest> = {
       contentType: reader.utf8(),
       value: reader.bytes(),
       countsAcks: (flags & flagCounts) !== 0,
-      timeoutMs: readTimeout(reader),
+      timeoutMs: readLastNumber(reader),
       replyTo: noReplyTo
     }
   }
@@ -154,7 +156,7 @@ const del: MessageCodec<DeleteRequest> = {
     const hops = reader.u8()
     const ifMatch = reader.latin1()
     const context = (reader.u8() & flagContext) === 0 ? undefined : readContextFrom(reader)
-    return { kind: 'delete', key, options, hops, ifMatch, context, timeoutMs: readTimeout(reader), replyTo: noReplyTo }
+    return { kind: 'delete', key, options, hops, ifMatch, context, timeoutMs: readLastNumber(reader), replyTo: noReplyTo }
   }
 }
 
@@ -179,13 +181,15 @@ const written: MessageCodec<Written> = {
   write(message, writer) {
     writeReply(message, writer)
     writeContext(message.context, writer)
-    if (message.value !== undefined) writer.bytes(message.value)
+    if (message.value !== undefined || message.digest !== undefined) writer.bytes(message.value ?? noValue)
+    if (message.digest !== undefined) writer.varint(message.digest)
   },
   read(reader) {
     const { strength, answered, epoch, receipt } = readReply(reader)
     const context = readContextFrom(reader)
-    const reply = { kind: 'written', strength, answered, epoch, receipt, context } as const
-    return reader.remaining === 0 ? reply : { ...reply, value: reader.bytes() }
+    const value = reader.remaining === 0 ? noValue : reader.bytes()
+    const digest = readLastNumber(reader)
+    return { kind: 'written', strength, answered, epoch, receipt, context, value: value.length === 0 ? undefined : value, digest }
   }
 }
 
@@ -235,6 +239,7 @@ const coordinated: MessageCodec<Coordinated> = {
     writer.u8(strengths.indexOf(message.strength))
     writer.latin1(message.epoch)
     writeContext(message.context, writer)
+    if (message.digest !== undefined) writer.varint(message.digest)
   },
   read(reader) {
     const slot = reader.u8()
@@ -242,7 +247,16 @@ const coordinated: MessageCodec<Coordinated> = {
     const asked = reader.u8()
     const strength = at(strengths, reader.u8(), reader)
     const epoch = reader.latin1()
-    return { kind: 'coordinated', slot, needed, asked, strength, epoch, context: readContextFrom(reader) }
+    return {
+      kind: 'coordinated',
+      slot,
+      needed,
+      asked,
+      strength,
+      epoch,
+      context: readContextFrom(reader),
+      digest: readLastNumber(reader)
+    }
   }
 }
 

@@ -1,5 +1,6 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { quorumOf } from '../../model/quorum.ts'
+import { wireSpoken } from '../../model/wire-version.ts'
 import { type HostView, isReachable, type RingView, vnodeAddressOf } from './ring-view.ts'
 import type { CoordinatorMessage } from '../coordinator/coordinator-protocol.ts'
 import type { VnodeMessage } from '../vnode/vnode-protocol.ts'
@@ -40,12 +41,15 @@ export interface ReplicaSet {
 export class RingIndex {
   readonly view: RingView
   readonly self: HostView | undefined
+  /** The wire version that the hosts of the ring use. */
+  readonly wire: number
   readonly #sets: (ReplicaSet | undefined)[] = []
   readonly #setsOfOtherN = new Map<string, ReplicaSet>()
 
   constructor(view: RingView, self: string) {
     this.view = view
     this.self = view.hosts.find(host => host.name === self)
+    this.wire = wireSpoken(view.hosts.map(({ version }) => version)) ?? 0
   }
 
   /** @param n number of replicas that the key's bucket has */

@@ -21,6 +21,8 @@ export interface Coordinated {
   readonly epoch: string
   /** Covers what the writer had seen and its own write. */
   readonly context: CausalContext
+  /** As in `Written`. */
+  readonly digest?: number | undefined
 }
 
 /** Part of a `replicate`: the client to acknowledge to, besides the coordinator. */

@@ -1,8 +1,7 @@
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
-import { encodeContext } from '../../model/causal-context.ts'
 import { type Fault, fault, statusOf } from '../../model/fault.ts'
 import { problemOf } from '../http/problem.ts'
-import { readBody, storedBody } from '../http/store-replies.ts'
+import { etagMember, readBody, storedBody, writtenMembers } from '../http/store-replies.ts'
 import { readingOf } from '../reading.ts'
 import type { BatchOp, BatchOperation } from './batch-operation.ts'
 
@@ -54,7 +53,12 @@ export function addReply(
 ): void {
   if (reply.kind === 'got') {
     const reading = readingOf(reply, nowMs)
-    const result = withStatus(reading.versions.length === 0 ? 404 : 200, op, readBody(shownKey, reply, reading))
+    const body = readBody(shownKey, reply, reading)
+    // A result has no headers, so the ETag is a member.
+    const result =
+      reading.versions.length === 0
+        ? withStatus(404, op, body)
+        : withStatus(200, op, `${body.slice(0, -1)}${etagMember(reading.etag)}}`)
     return results.add(index, result, faultText(noRoom))
   }
   const status = op === 'delete' ? 204 : op === 'update' ? 200 : 201
@@ -68,12 +72,11 @@ export function addFault(results: BatchResults, index: number, why: Fault): void
 
 const noRoom = fault('too_large', 'the reply has no room for this value: read it in another request')
 
-function writtenBody(op: BatchOp, shownKey: string, shownValue: string, { context, receipt, value }: Written): string {
-  const token = encodeContext(context)
-  if (op === 'delete') return `{"message":"deleted","key":${JSON.stringify(shownKey)},"context":"${token}"}`
-  if (op !== 'update') return storedBody(shownKey, shownValue, token, receipt)
-  const changed = Buffer.from(value ?? []).toString('utf8') || 'null'
-  return `{"message":"updated","key":${JSON.stringify(shownKey)},"value":${changed},"context":"${token}"}`
+function writtenBody(op: BatchOp, shownKey: string, shownValue: string, written: Written): string {
+  if (op === 'delete') return `{"message":"deleted","key":${JSON.stringify(shownKey)},${writtenMembers(written)}}`
+  if (op !== 'update') return storedBody(shownKey, shownValue, written)
+  const changed = Buffer.from(written.value ?? []).toString('utf8') || 'null'
+  return `{"message":"updated","key":${JSON.stringify(shownKey)},"value":${changed},${writtenMembers(written)}}`
 }
 
 /** @param body reply body of the single operation */

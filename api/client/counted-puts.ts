@@ -36,8 +36,8 @@ export class CountedPut {
     if (ack.kind === 'coordinated') this.#begin(ack)
     else this.#quorum?.acknowledged(true, false)
     if (this.#coordinated === undefined || this.#quorum?.verdict !== 'met') return undefined
-    const { context, strength, epoch } = this.#coordinated
-    return { kind: 'written', context, strength, answered: this.#answers, epoch, receipt: undefined }
+    const { context, strength, epoch, digest } = this.#coordinated
+    return { kind: 'written', context, strength, answered: this.#answers, epoch, receipt: undefined, digest }
   }
 
   /** The owner that minted the dot reports how many acknowledgements are needed. Other acknowledgements may arrive first. */

@@ -36,6 +36,8 @@ export interface Found<T> {
 export interface Stored {
   /** Pass it to the next write, which then replaces this one. */
   readonly context: string
+  /** Value for `ifMatch`, as a read would return it. Undefined if the key has no value left, as after a delete. */
+  readonly etag: string | undefined
   readonly consistency: Strength
   /** Replicas that had acknowledged when the reply was sent. */
   readonly answered: number
@@ -115,6 +117,7 @@ export function valueOf<T>({ value, contentType }: Sibling, codec: ValueCodec<T>
 export function storedOf(written: Written): Stored {
   return {
     context: encodeContext(written.context),
+    etag: written.digest === undefined ? undefined : hexOf(written.digest),
     consistency: written.strength,
     answered: written.answered,
     receipt: written.receipt

@@ -36,10 +36,10 @@ export interface WriteOptions extends CommonOptions {
   readonly durability?: Durability | undefined
   /**
    * Context from the last read of the key. The write replaces what that read returned. Without it, the write is concurrent with
-   * existing values.
+   * existing values. In a consistent bucket, the write is refused if the key has changed since.
    */
   readonly context?: string | undefined
-  /** The `etag` of the last read. If the value has changed since, the write is refused with `PreconditionFailed`. */
+  /** The `etag` of the last read or write. If the value has changed since, the write is refused with `PreconditionFailed`. */
   readonly ifMatch?: string | undefined
 }
 
@@ -122,7 +122,7 @@ export function ifMatchOf(ifMatch: string | undefined): string {
   if (ifMatch === undefined) return ''
   const found = typeof ifMatch === 'string' ? etagPattern.exec(ifMatch) : null
   const digest = found?.[1] ?? found?.[2] ?? found?.[3]
-  if (digest === undefined) throw bad('ifMatch', ifMatch, 'the etag of a read of this key, or * for any value')
+  if (digest === undefined) throw bad('ifMatch', ifMatch, 'the etag of a read or write of this key, or * for any value')
   return digest
 }
 

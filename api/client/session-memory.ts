@@ -1,4 +1,5 @@
 import { join, type CausalContext } from '../../model/causal-context.ts'
+import { stampIn } from '../../model/consistent/shown-value.ts'
 import type { Key } from '../../model/key.ts'
 import { KeyQueue } from './key-queue.ts'
 
@@ -42,6 +43,8 @@ export class SessionMemory {
 
   /** Records the context that a write returned. */
   remember(key: Key, context: CausalContext): void {
+    // A consistent bucket orders all writes by itself, and would take the context for a condition.
+    if (stampIn(context) !== 0) return void this.#keys.delete(key)
     const seen = this.#keys.get(key)
     if (seen !== undefined) {
       seen.context = join(seen.context, context)

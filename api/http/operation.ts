@@ -8,7 +8,7 @@ import type { Session } from '../../model/session/session.ts'
 import { sessionOf, tokenOf } from '../../model/session/session-token.ts'
 import type { KeyStore } from '../client/store-core.ts'
 import { type KeyEncoding, keyBytesOf, keyEncodings } from '../key-text.ts'
-import type { Reading } from '../reading.ts'
+import { type Reading, writtenEtag } from '../reading.ts'
 import { badParameter, OptionsReader, oneOf, type StoreOperation } from '../request-options.ts'
 import { datacenterOf } from '../session/session-read.ts'
 import { SessionStore } from '../session/session-store.ts'
@@ -176,13 +176,13 @@ export function tellReading(reply: FastifyReply, got: { strength: string; answer
   if (reading.etag !== undefined && reading.versions.length > 0) reply.header('etag', reading.etag)
 }
 
-/** Sets the headers that describe a write. @returns the context token */
-export function tellWritten(reply: FastifyReply, written: Written): string {
-  const context = encodeContext(written.context)
+/** Sets the headers that describe a write. */
+export function tellWritten(reply: FastifyReply, written: Written): void {
   reply.header('carillon-consistency', written.strength)
   reply.header('carillon-answered', String(written.answered))
-  reply.header('carillon-context', context)
-  return context
+  reply.header('carillon-context', encodeContext(written.context))
+  const etag = writtenEtag(written)
+  if (etag !== undefined) reply.header('etag', etag)
 }
 
 /** Evaluates the conditions of a read, which needs no replica. @returns the status to reply with, 0 for the value */

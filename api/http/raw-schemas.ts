@@ -29,7 +29,7 @@ export const describeRaw = {
     headers: sessionHeader,
     querystring: rawWriteQuery,
     body: { description: 'The value; its Content-Type is stored with it', content: { '*/*': bytes } },
-    response: { 201: { description: 'Stored; Carillon-Context holds the new context' }, ...failures }
+    response: { 201: { description: 'Stored; Carillon-Context holds the new context, and ETag the new ETag' }, ...failures }
   },
   post: {
     tags,

@@ -1,6 +1,7 @@
-import type { Got, Receipt } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { Got, Receipt, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import { encodeContext } from '../../model/causal-context.ts'
 import { valueMembers } from '../json-value.ts'
-import type { Reading } from '../reading.ts'
+import { type Reading, writtenEtag } from '../reading.ts'
 
 /* Bodies of the JSON door, built as text, so that a stored JSON value is returned exactly as it was stored. */
 
@@ -16,9 +17,19 @@ export function notFoundBody(shownKey: string, receipt: Receipt | undefined): st
 }
 
 /** @param shownValue the member `value` and those that describe it; '' to leave it out */
-export function storedBody(shownKey: string, shownValue: string, context: string, receipt: Receipt | undefined): string {
+export function storedBody(shownKey: string, shownValue: string, written: Written): string {
   const value = shownValue === '' ? '' : `${shownValue},`
-  return `{"message":"key stored","key":${JSON.stringify(shownKey)},${value}"context":"${context}"${receiptMember(receipt)}}`
+  return `{"message":"key stored","key":${JSON.stringify(shownKey)},${value}${writtenMembers(written)}}`
+}
+
+/** The members that the reply to every write has. */
+export function writtenMembers(written: Written): string {
+  return `"context":"${encodeContext(written.context)}"${etagMember(writtenEtag(written))}${receiptMember(written.receipt)}`
+}
+
+/** The member `etag`, with a leading comma. Its value is that of the header, quotes included. */
+export function etagMember(etag: string | undefined): string {
+  return etag === undefined ? '' : `,"etag":${JSON.stringify(etag)}`
 }
 
 /** Several siblings as a JSON array, newest first. */

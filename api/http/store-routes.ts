@@ -83,13 +83,13 @@ async function put(
   if (isFault(context)) return sendFault(reply, context)
   const written = await putValue(storeFor(operation, core), operation, key, value, context, mode)
   if (isFault(written)) return sendFault(reply, written)
-  const token = tellWritten(reply, written)
+  tellWritten(reply, written)
   tellSession(reply, operation, core)
   if (mode === 'create' && operation.encoding === 'utf8') reply.header('location', locationOf(text, operation))
   return reply
     .code(201)
     .header('content-type', json)
-    .send(storedBody(text, value.shown, token, written.receipt))
+    .send(storedBody(text, value.shown, written))
 }
 
 async function del(

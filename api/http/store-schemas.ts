@@ -27,7 +27,8 @@ const found = jsonReply('Found', {
   },
   context: contextToken
 })
-const stored = jsonReply('Stored', { message: { const: 'key stored' }, key, value: anyJson, context: contextToken })
+const etag = { type: 'string', description: 'For If-Match; the same as the header ETag' }
+const stored = jsonReply('Stored', { message: { const: 'key stored' }, key, value: anyJson, context: contextToken, etag })
 const notFound = jsonReply('Not found', { message: { const: 'not found' }, key, value: { type: 'null' } })
 const failures = { 400: problem, 412: problem, 413: problem, 415: problem, 429: problem, 503: problem, 504: problem }
 

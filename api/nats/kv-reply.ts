@@ -5,7 +5,7 @@ import { type Fault, fault, statusOf } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { bytesType, jsonType, valueMembers } from '../json-value.ts'
 import { CorruptRecord } from '../client/errors.ts'
-import { type Reading, readingOf } from '../reading.ts'
+import { type Reading, readingOf, writtenEtag } from '../reading.ts'
 import type { Shown } from './kv-request.ts'
 import { headerText } from './connection.ts'
 
@@ -70,6 +70,8 @@ export function writtenReply(written: Written): KvReply {
   const head = headers()
   head.set('Carillon-Context', encodeContext(written.context))
   head.set('Carillon-Consistency', written.strength)
+  const etag = writtenEtag(written)
+  if (etag !== undefined) head.set('Carillon-ETag', etag)
   if (written.receipt !== undefined) head.set('Carillon-Receipt', JSON.stringify(written.receipt))
   if (written.value !== undefined) head.set('Content-Type', jsonType)
   return { payload: written.value ?? nothing, headers: head }

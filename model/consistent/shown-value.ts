@@ -1,6 +1,7 @@
 import { type CausalContext, emptyContext } from '../causal-context.ts'
 import { emptySiblings, type Sibling, type Siblings } from '../siblings.ts'
-import type { VnodeId } from '../version-vector.ts'
+import { digestOf, encodeSiblings } from '../siblings-codec.ts'
+import { counterOf, type VnodeId } from '../version-vector.ts'
 import { withoutBallot } from './ballot.ts'
 
 /**
@@ -20,7 +21,7 @@ export function nextModifiedMs(before: Sibling | undefined, wallMs: number): num
 /** The tombstone that is written when the owners must agree that a key has no value. */
 export function neverWritten(wallMs: number): Sibling {
   const modifiedMs = nextModifiedMs(undefined, wallMs)
-  return { vnode: 0, counter: 0, value: new Uint8Array(0), contentType: '', modifiedMs, expiresMs: 0, tombstone: true }
+  return { vnode: 0, counter: 0, value: noBytes, contentType: '', modifiedMs, expiresMs: 0, tombstone: true }
 }
 
 /** The record that clients get for a value or a delete. */
@@ -35,6 +36,18 @@ export function shownContext(value: Sibling | undefined): CausalContext {
   return value === undefined ? emptyContext : { vector: [stampsId, stampOf(value)], cloud: none }
 }
 
+/** The digest of `shownRecord`, which is the value's ETag. */
+export function shownDigest(value: Sibling): number {
+  // The digest does not depend on the bytes, so they need not be copied.
+  return digestOf(encodeSiblings(shownRecord({ ...value, value: noBytes })))
+}
+
+/** The stamp of the value that a client's context is about; 0 unless the context comes from a consistent bucket. */
+export function stampIn({ vector }: CausalContext): number {
+  return counterOf(vector, stampsId)
+}
+
+const noBytes = new Uint8Array(0)
 const none: readonly number[] = Object.freeze([])
 
 export function stampOf({ modifiedMs }: Pick<Sibling, 'modifiedMs'>): number {

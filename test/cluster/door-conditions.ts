@@ -1,4 +1,5 @@
 import type { Test } from 'tap'
+import { connect } from '../../api/client/client.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { faultStatus } from '../../model/fault.ts'
 import { header } from '../api/raw-nats-client.ts'
@@ -55,6 +56,8 @@ export async function conditions(t: Test, rig: DoorRig): Promise<void> {
     'client create': (host, key) => byClient(() => stores[host]!.bucket(bucket).create(key, host))
   }
 
+  await writtenEtags(t, rig)
+
   const hosts = [0, 1, 2, 0, 1, 2]
   const race = async (t: Test, key: string, etag: string, writes: readonly Write[]): Promise<void> => {
     const outcomes = await Promise.all(hosts.map((host, index) => writes[index % writes.length]!(host, key, etag)))
@@ -90,4 +93,54 @@ export async function conditions(t: Test, rig: DoorRig): Promise<void> {
       }
     )
   }
+}
+
+async function writtenEtags(t: Test, { http, kv, stores, cluster }: DoorRig): Promise<void> {
+  const counting = await connect({ servers: cluster.servers[0]!, acksFrom: 'owners', timeoutMs: 20_000 })
+  t.teardown(() => counting.close())
+  const kinds = {
+    plain: {},
+    newest: { resolver: 'last-write-wins' },
+    packed: { compression: 'deflate' },
+    voted: { type: 'consistent' },
+    counted: { type: 'counter' }
+  }
+  for (const [kind, properties] of Object.entries(kinds)) {
+    const name = `etags-${kind}`
+    const keys = `/api/v1/buckets/${name}/keys`
+    await t.test(`ETag of a write: a ${kind} bucket, every door → that of the next read, and If-Match takes it`, async t => {
+      t.match(await http(0, 'PUT', `/api/v1/buckets/${name}`, properties), { status: 200 })
+      const value = kind === 'counted' ? 7 : 'long '.repeat(200)
+      const payload = JSON.stringify(value)
+      const batch = async (operation: object) =>
+        (await http(2, 'POST', `/api/v1/buckets/${name}/batch?w=3`, { operations: [{ key: 'k', ...operation }] })).json.results[0]
+      const headers = { 'Carillon-W': '3' }
+      const writes: Record<string, () => Promise<string | null>> = {
+        raw: async () => (await http(0, 'PUT', `${keys}/k?w=3`, payload)).headers.get('etag'),
+        JSON: async () => (await http(1, 'PUT', `/api/v1/store/k?bucket=${name}&w=3`, { value })).json.etag,
+        batch: async () => (await batch({ op: 'put', value })).etag,
+        NATS: async () => header(await kv(1, `put.${name}.k`, { payload, headers }), 'Carillon-ETag'),
+        client: async () => `"${(await stores[2]!.bucket(name).put('k', value, { w: 3 })).etag}"`,
+        'counting client': async () => `"${(await counting.bucket(name).put('k', value, { w: 3 })).etag}"`
+      }
+      if (kind === 'counted')
+        writes['operation'] = async () => (await http(0, 'POST', `${keys}/k?w=3`, { increment: 1 })).headers.get('etag')
+      let etag: string | null = null
+      for (const [door, write] of Object.entries(writes)) {
+        etag = await write()
+        t.equal(etag, (await batch({ op: 'get' })).etag ?? 'none', door)
+      }
+      const condition = kind === 'counted' ? {} : { 'if-match': etag! }
+      const deleted = await http(1, 'DELETE', `${keys}/k`, undefined, condition)
+      t.same([deleted.status, deleted.headers.get('etag')], [204, null], 'a key without a value has none')
+    })
+  }
+
+  await t.test('ETag of a write: a delete that leaves a concurrent value → that of the next read', async t => {
+    const values = stores[0]!.bucket(bucket)
+    const { context } = await values.put('left', 'seen', { w: 3 })
+    await values.put('left', 'unseen', { w: 3 })
+    const { etag } = await values.delete('left', { context, w: 3 })
+    t.match(await values.get('left'), { value: 'unseen', etag: etag ?? 'none' })
+  })
 }

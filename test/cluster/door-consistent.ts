@@ -56,6 +56,30 @@ export async function consistentBucket(t: Test, { http, kv, stores }: DoorRig): 
     t.equal(await locks[1]!.get('leader'), undefined)
   })
 
+  await t.test('consistent bucket: a former holder writes with its context, at every door → 412, and the lock stays', async t => {
+    const { context } = await locks[0]!.create('held', 'first')
+    await locks[0]!.delete('held', { context })
+    const { etag } = await locks[1]!.create('held', 'second')
+    const headers = { 'Carillon-Context': context }
+    const refused = { status: 412, json: { etag: `"${etag}"` } }
+    t.match(await http(0, 'DELETE', `${path}/held`, undefined, headers), refused)
+    t.match(await http(1, 'PUT', `${path}/held`, '"first"', { ...headers, 'If-Match': '*' }), refused)
+    t.match(await http(2, 'PUT', '/api/v1/store/held?bucket=locks', { value: 'first', context }), refused)
+    const batch = await http(0, 'POST', '/api/v1/buckets/locks/batch', { operations: [{ op: 'delete', key: 'held', context }] })
+    t.match(batch.json.results, [{ status: 412 }])
+    t.equal(header(await kv(1, 'delete.locks.held', { headers }), 'Nats-Service-Error-Code'), '412')
+    await t.rejects(locks[2]!.put('held', 'first', { context }), PreconditionFailed)
+    t.match(await locks[0]!.get('held'), { value: 'second', etag })
+  })
+
+  await t.test('consistent bucket: a session puts without a context after another writer → it replaces the value', async t => {
+    const own = stores[0]!.session().bucket<string>('locks')
+    await own.put('shared', 'mine')
+    await locks[1]!.put('shared', 'theirs')
+    await own.put('shared', 'mine again')
+    t.equal((await own.get('shared'))?.value, 'mine again')
+  })
+
   await t.test('consistent bucket: properties and operations that do not fit → 400 with the reason', async t => {
     const wrong: [change: object, expected: RegExp][] = [
       [{ type: 'plain' }, /stays consistent/],

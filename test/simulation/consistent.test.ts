@@ -2,6 +2,7 @@ import t from 'tap'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { type CausalContext, emptyContext } from '../../model/causal-context.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
 import { ConsistentCrew } from '../../simulation/consistent-crew.ts'
@@ -42,6 +43,23 @@ t.test('consistent bucket: 3 hosts, creates and replacements at any host → one
   t.same(client.values('h3', key), [])
   t.equal(codeOf(client.delete('h1', key)), 'written', 'where there is nothing, too')
   t.equal(codeOf(client.put('h1', key, 'f', undefined, {}, create)), 'written')
+})
+
+t.test('consistent bucket: writes with a context → accepted only if the key was not written since', async t => {
+  const { cluster, client } = servingCluster({ seed: 1, hosts: 3, partitions: 8 })
+  makeConsistent(cluster, 'locks')
+  const contextOf = (reply: StoreReply | undefined) => (reply?.kind === 'written' ? reply.context : undefined)
+  const put = (value: string, context: CausalContext | undefined, more = {}) => client.put('h2', key, value, context, {}, more)
+  const first = contextOf(put('a', undefined, { ttlSeconds: 1 }))
+  cluster.simulation.run(cluster.clock.now() + 2_000)
+  const renewed = contextOf(put('a', first))
+  t.ok(renewed, 'the value had expired, but no other client had written')
+  t.equal(codeOf(put('b', first)), 'precondition_failed')
+  t.equal(codeOf(put('b', emptyContext)), 'precondition_failed', 'a context that has seen no value')
+  const deleted = contextOf(client.delete('h1', key))
+  t.equal(codeOf(put('a', renewed)), 'precondition_failed', 'a delete is a write, too')
+  t.equal(codeOf(put('c', deleted)), 'written')
+  t.same(client.values('h3', key), ['c'])
 })
 
 t.test('consistent bucket: 3 hosts, one is cut off → it refuses, the others go on, and then it sees what they wrote', async t => {

@@ -27,3 +27,18 @@ t.test('requests with the time-out of their client → decoded with it; earlier 
     t.same(bytes.subarray(0, earlier.length), earlier, 'the rest is as before')
   }
 })
+
+t.test('replies to writes with a digest → decoded with it; earlier releases do not send it', async t => {
+  const reply = { strength: 'strong', epoch: 'e', context: { vector: [7, 3], cloud: [] } }
+  const digest = Number.MAX_SAFE_INTEGER
+  for (const earlier of [
+    { ...reply, kind: 'written', answered: 2, value: undefined },
+    { ...reply, kind: 'written', answered: 2, value: Buffer.from('7') },
+    { ...reply, kind: 'coordinated', slot: 0, needed: 2, asked: 3 }
+  ]) {
+    const bytes = bytesOf({ ...earlier, digest })
+    t.has(codec.read(new Reader().open(bytes)), { ...earlier, digest })
+    t.has(codec.read(new Reader().open(bytesOf(earlier))), { ...earlier, digest: undefined })
+    t.same(bytes.subarray(0, bytesOf(earlier).length), bytesOf(earlier), 'the rest is as before')
+  }
+})
