@@ -23,6 +23,12 @@ export interface FileOperations {
 
 export const diskOperations: FileOperations = fs
 
+/**
+ * The flag with which each write to a file returns only once it is durable; 0 if the system has none. On macOS, `O_DSYNC` leaves
+ * the data in the drive's cache. Only `F_FULLFSYNC` empties that, and Node's fsync and fdatasync use it.
+ */
+export const directFlag = process.platform === 'darwin' ? 0 : (fs.constants.O_DSYNC ?? 0)
+
 /** Writes the whole buffer, since a single call may write only a part of it without an error. */
 export function writeWhole(files: FileOperations, fd: number, buffer: Buffer, position: number, done: Done): void {
   const writeFrom = (from: number): void =>

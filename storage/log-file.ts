@@ -1,11 +1,10 @@
 import { constants } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { syncDirectory, type FileOperations, writeWhole } from './file-operations.ts'
+import { directFlag, syncDirectory, type FileOperations, writeWhole } from './file-operations.ts'
 import { endMark, segmentFile, segmentHeader, segmentHeaderBytes, segmentSeed, type SegmentName } from './log-segment.ts'
 import type { Generation } from './memory-table.ts'
 
 const openFlags = constants.O_RDWR | constants.O_CREAT
-const directFlag = constants.O_DSYNC ?? 0
 
 /** Whether a file can be opened so that each write returns only once it is durable. */
 export const canWriteDirectly = directFlag !== 0
@@ -51,11 +50,14 @@ export class LogFile {
     files.open(spare ?? this.path, openFlags | directFlag, (error, directFd) => {
       if (error) return done(error)
       this.directFd = directFd
-      writeWhole(files, directFd, segmentHeader(this.name), 0, writeError => {
+      const durable: Done = writeError => {
         if (writeError) return done(writeError)
         if (spare === undefined) return this.#reopen(files, done)
         files.rename(spare, this.path, renameError => (renameError ? done(renameError) : this.#reopen(files, done)))
-      })
+      }
+      writeWhole(files, directFd, segmentHeader(this.name), 0, writeError =>
+        writeError || canWriteDirectly ? durable(writeError) : files.fdatasync(directFd, durable)
+      )
     })
   }
 

@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import { limits } from '../model/limits.ts'
 import type { Compression } from '../model/value-coding.ts'
 import { Fences } from './fence.ts'
+import { directFlag } from './file-operations.ts'
 import { bySegment, logExtension, segmentNameOf, spareExtension, type SegmentName } from './log-segment.ts'
 import type { RecordFrames } from './record.ts'
 import { placeLength, placeStart, readSegment, type SegmentContent } from './segment-reader.ts'
@@ -270,7 +271,8 @@ export class TableWriter {
   /** Waits until everything committed is durable. */
   async #awaitFlush(): Promise<void> {
     if (this.#sync === 'overlapping') await this.#table.flushed
-    if (this.#sync !== 'data') return
+    // In the other modes LMDB writes its meta page with O_DSYNC, which is not enough on every system.
+    if (this.#sync !== 'data' && directFlag !== 0) return
     const file = await open(join(tableDirectory(this.#directory), 'data.mdb'), 'r+')
     try {
       await file.datasync()

@@ -1,8 +1,4 @@
-import { constants } from 'node:fs'
-import type { FileOperations } from './file-operations.ts'
-
-/** 0 if the system lacks `O_DSYNC`, in which case every flush is an fdatasync. */
-const dsyncFlag = constants.O_DSYNC ?? 0
+import { directFlag, type FileOperations } from './file-operations.ts'
 
 /**
  * Wraps file operations to report how long each flush takes. A flush is an fdatasync, or a write to a file opened with `O_DSYNC`.
@@ -13,7 +9,7 @@ export function timedFlushes(files: FileOperations, now: () => number, onFlushed
   return {
     open: (path, flags, done) =>
       files.open(path, flags, (error, fd) => {
-        if (!error && (flags & dsyncFlag) !== 0) dsyncFds.add(fd)
+        if (!error && (flags & directFlag) !== 0) dsyncFds.add(fd)
         done(error, fd)
       }),
     write(fd, buffer, offset, length, position, done) {

@@ -1,7 +1,7 @@
 import { constants, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { diskOperations, type FileOperations } from '../../storage/file-operations.ts'
+import { directFlag, diskOperations, type FileOperations } from '../../storage/file-operations.ts'
 import { timedFlushes } from '../../storage/timed-flushes.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 
@@ -37,7 +37,7 @@ t.test('flushes: a plain write, an fdatasync, a durable write → the last two a
   t.same(took, [3])
   const direct = await run<number>(done => files.open(path, create | constants.O_DSYNC, done))
   await run(done => files.write(direct, Buffer.from('c'), 0, 1, 2, done))
-  t.same(took, [3, 3])
+  t.same(took, directFlag === 0 ? [3] : [3, 3])
   for (const fd of [plain, direct]) await run(done => files.close(fd, done))
   t.equal(readFileSync(path, 'utf8'), 'abc')
 })

@@ -1,0 +1,66 @@
+// test: own process
+import fs from 'node:fs'
+import promises from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
+import { basename } from 'node:path'
+import t from 'tap'
+
+// The platform is read once, when this module loads. LMDB has to see the real one.
+const { platform } = process
+Object.defineProperty(process, 'platform', { value: 'darwin' })
+await import('../../storage/file-operations.ts')
+Object.defineProperty(process, 'platform', { value: platform })
+const { keyOfText } = await import('../../model/key.ts')
+const { put } = await import('../contract/store-harness.ts')
+const { LmdbHarness } = await import('./lmdb-harness.ts')
+
+t.test('macOS: writes, while segments fill and are reused → each step waits for a full flush of what it depends on', async t => {
+  const unflushed = new Set<number>()
+  const steps: string[] = []
+  t.capture(
+    fs,
+    'write',
+    noting(fs.write, fd => unflushed.add(fd as number))
+  )
+  t.capture(
+    fs,
+    'fdatasync',
+    noting(fs.fdatasync, fd => unflushed.delete(fd as number))
+  )
+  t.capture(
+    fs,
+    'rename',
+    noting(fs.rename, () => steps.push(unflushed.size === 0 ? 'reused' : 'reused before a flush'))
+  )
+  const { open } = promises
+  t.capture(promises, 'open', async (path: string, flags: string) => {
+    const file = await open(path, flags)
+    file.datasync = noting(file.datasync.bind(file), () => steps.push(`flushed ${basename(path)}`))
+    return file
+  })
+  for (const name of ['rename', 'unlink'] as const)
+    t.capture(
+      promises,
+      name,
+      noting(promises[name], () => steps.push('retired'))
+    )
+  syncBuiltinESMExports()
+
+  const harness = new LmdbHarness({ segmentBytes: 2_000, sealAfterMs: 5 })
+  t.teardown(() => harness.end())
+  const store = await harness.open()
+  for (let number = 0; number < 4; number++) {
+    t.equal(await put(store, 1, keyOfText('b', `k${number}`), Buffer.alloc(1_500), 'flushed'), undefined)
+    t.equal(unflushed.size, 0, 'a write is acknowledged after its flush')
+    await harness.settled(store)
+  }
+  t.strictSame(new Set(steps), new Set(['flushed data.mdb', 'retired', 'reused']))
+  t.match(steps.filter(step => step !== 'reused').join(), /^(flushed data\.mdb,retired,?)+$/)
+})
+
+function noting<F extends (...words: never[]) => unknown>(call: F, note: (first: unknown) => unknown): F {
+  return ((...words: never[]) => {
+    note(words[0])
+    return call(...words)
+  }) as F
+}
