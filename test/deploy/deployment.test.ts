@@ -92,6 +92,7 @@ t.test('systemd unit → valid for systemd 247, its settings exist, and it reads
   t.equal(own.data, `/var/lib/${unit.get('Service.StateDirectory')?.[0]}`)
   t.same(unit.get('Service.Restart'), ['always'])
   t.match(unit.get('Service.RestartPreventExitStatus')?.[0], /\b3\b/)
+  t.match(unit.get('Service.RestrictAddressFamilies')?.[0], /\bAF_NETLINK\b/, 'nats-server lists the addresses of the machine')
   t.notMatch(text, /MemoryDenyWriteExecute=yes/, 'V8 needs executable memory')
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { bin: { carillon: string } }
   t.equal(unit.get('Service.ExecStart')?.[0], `/usr/bin/node /opt/carillon/${bin.carillon.replace('./', '')} host`)
