@@ -16,16 +16,18 @@ export function usableCores(root = '/'): number {
     }
   }
   const allowed = /^Cpus_allowed_list:\s*(\S+)$/m.exec(read('proc/self/status'))?.[1]
-  const cores = allowed === undefined ? availableParallelism() : coresIn(allowed)
-  return Math.min(cores, ...quotas(read))
+  if (allowed === undefined) return Math.min(availableParallelism(), ...quotas(read))
+  // The allowed cores include those that are offline, such as the ones that a virtual machine could still be given.
+  const online = coresIn(read('sys/devices/system/cpu/online'))
+  const cores = coresIn(allowed)
+  return Math.min(cores.filter(core => online.includes(core)).length || cores.length, ...quotas(read))
 }
 
-/** Number of cores in a list: 5 for `0-3,8`. */
-function coresIn(list: string): number {
-  return list.split(',').reduce((sum, range) => {
-    const [first = 0, last = first] = range.split('-').map(Number)
-    return sum + last - first + 1
-  }, 0)
+/** The cores in a list such as `0-3,8`. */
+function coresIn(list: string): number[] {
+  return [...list.matchAll(/(\d+)(?:-(\d+))?/g)].flatMap(([, first, last = first]) =>
+    Array.from({ length: Number(last) - Number(first) + 1 }, (_, index) => Number(first) + index)
+  )
 }
 
 /**

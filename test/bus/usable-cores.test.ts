@@ -8,6 +8,14 @@ const machines: readonly { readonly name: string; readonly files: object; readon
   { name: 'no limit', cores: 64, files: { proc: { self: { status: status('0-63'), cgroup: '0::/\n' } } } },
   { name: 'an affinity to 5 of the cores', cores: 5, files: { proc: { self: { status: status('0-3,8'), cgroup: '' } } } },
   {
+    name: 'an affinity to cores of which some are offline',
+    cores: 3,
+    files: {
+      proc: { self: { status: status('2-63'), cgroup: '0::/\n' } },
+      sys: { devices: { system: { cpu: { online: '0-3,6\n' } } } }
+    }
+  },
+  {
     name: 'a pod with a CPU limit of 2500m',
     cores: 2.5,
     files: {
