@@ -101,6 +101,9 @@ tests:
       - { series: 'carillon_log_flush_seconds_bucket{job="carillon",instance="a",le="+Inf"}', values: 0+120x90 }
       - { series: 'carillon_event_loop_delay_seconds_bucket{job="carillon",instance="a",thread="data",le="1"}', values: 0+2400x90 }
       - { series: 'carillon_event_loop_delay_seconds_count{job="carillon",instance="a",thread="data"}', values: 0+2401x90 }
+      - { series: 'carillon_event_loop_delay_seconds_bucket{job="carillon",instance="b",thread="data",le="1.0"}', values: 0+2400x90 }
+      - { series: 'carillon_event_loop_delay_seconds_bucket{job="carillon",instance="b",thread="data",le="10.0"}', values: 0+2401x90 }
+      - { series: 'carillon_event_loop_delay_seconds_count{job="carillon",instance="b",thread="data"}', values: 0+2401x90 }
     alert_rule_test:
       - alertname: CarillonPartitionsAtRisk
         eval_time: 15m
@@ -146,4 +149,8 @@ tests:
           - exp_labels: { severity: warning, instance: a, thread: data }
             exp_annotations:
               summary: A thread of a (data) keeps stopping for more than a second
+              do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile`.
+          - exp_labels: { severity: warning, instance: b, thread: data }
+            exp_annotations:
+              summary: A thread of b (data) keeps stopping for more than a second
               do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile`.

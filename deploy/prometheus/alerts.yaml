@@ -74,10 +74,11 @@ groups:
           summary: "One in 100 flushes to the disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }}, which delays writes"
           do: Look for other programs that use this disk, and for its errors in the log of the system.
 
+      # Prometheus 3 stores the bound 1 as 1.0.
       - alert: CarillonThreadBlocked
         expr: >-
           sum by (instance, thread) (increase(carillon_event_loop_delay_seconds_count[10m]))
-          - sum by (instance, thread) (increase(carillon_event_loop_delay_seconds_bucket{le="1"}[10m])) > 3
+          - sum by (instance, thread) (increase(carillon_event_loop_delay_seconds_bucket{le=~"1|1[.]0"}[10m])) > 3
         for: 10m
         labels: { severity: warning }
         annotations:
