@@ -91,7 +91,8 @@ function row(setting: Setting): string {
 }
 
 function paragraph(setting: Setting): string {
-  return `- **\`${setting.key}\`**: ${setting.description}${setting.standard === undefined ? '' : ` If it is not set, \`${setting.standard}\` applies.`}${setting.isSecret ? ' Secret: never printed or logged.' : ''}`
+  const standard = setting.standard.map(name => `\`${name}\``).join(' or else ')
+  return `- **\`${setting.key}\`**: ${setting.description}${standard === '' ? '' : ` If it is not set, ${standard} applies.`}${setting.isSecret ? ' Secret: never printed or logged.' : ''}`
 }
 
 /** A value as a table shows it. */

@@ -331,8 +331,8 @@ export interface Setting {
   readonly default: unknown
   readonly defaultText: string
   readonly isSecret: boolean
-  /** Environment variable of another standard, which applies if the setting has no value; undefined if there is none. */
-  readonly standard: string | undefined
+  /** Environment variables of other standards. If the setting has no value, the first of them that is set applies. */
+  readonly standard: readonly string[]
   /** Pattern that a text has to match; undefined if only other bounds apply. */
   readonly pattern: string | undefined
 }
@@ -355,7 +355,7 @@ function settingOf(name: SettingName, schema: TSchema): Setting {
     default: schema.default,
     defaultText: schema['defaultText'] ?? textOf(schema.default),
     isSecret: schema['secret'] === true,
-    standard: schema['standard'],
+    standard: schema['standard'] ?? [],
     pattern: schema['pattern']
   })
 }

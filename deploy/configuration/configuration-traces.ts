@@ -1,6 +1,13 @@
 import { limits } from '../../model/limits.ts'
 import { Type } from './setting-types.ts'
 
+const receiverUrl = {
+  default: '',
+  maxLength: 2048,
+  pattern: '^(https?://[^\\s/?#@]+(/[^\\s?#]*)?)?$',
+  allowed: 'http://HOST:PORT or https://HOST:PORT, with a path if necessary'
+}
+
 /** Settings for slow requests and traces, in the format of `configuration-schema.ts`. */
 export const traceSettings = {
   slowRequestMs: Type.Integer({
@@ -12,20 +19,23 @@ export const traceSettings = {
   }),
   tracesEndpoint: Type.String({
     key: 'traces.endpoint',
-    default: '',
-    maxLength: 2048,
-    pattern: '^(https?://[^\\s/?#@]+(/[^\\s?#]*)?)?$',
-    allowed: 'http://HOST:PORT or https://HOST:PORT, with a path if necessary',
-    standard: 'OTEL_EXPORTER_OTLP_ENDPOINT',
+    ...receiverUrl,
+    standard: ['OTEL_EXPORTER_OTLP_ENDPOINT'],
     description:
-      'Receiver of traces, which speaks OTLP over HTTP, usually on port 4318. `/v1/traces` is appended. Empty: no traces are exported.'
+      'Receiver of traces, which speaks OTLP over HTTP, usually on port 4318. `/v1/traces` is appended. If this and `traces.url` are empty, no traces are exported.'
+  }),
+  tracesUrl: Type.String({
+    key: 'traces.url',
+    ...receiverUrl,
+    standard: ['OTEL_EXPORTER_OTLP_TRACES_ENDPOINT'],
+    description: 'Instead of `traces.endpoint`: the whole URL of the receiver of traces. Nothing is appended.'
   }),
   tracesHeaders: Type.String({
     key: 'traces.headers',
     default: '',
     pattern: '^[\\x20-\\x7e]{0,4096}$',
     allowed: 'NAME=VALUE, separated by commas, with special characters written as %XX',
-    standard: 'OTEL_EXPORTER_OTLP_HEADERS',
+    standard: ['OTEL_EXPORTER_OTLP_TRACES_HEADERS', 'OTEL_EXPORTER_OTLP_HEADERS'],
     secret: true,
     description: 'HTTP headers for the receiver of traces, such as credentials.'
   }),

@@ -66,6 +66,7 @@ export function readConfiguration(from: ConfigurationSources): Configuration {
     if (text !== undefined) take(gathered, setting, valueOf(setting, text), setting.flag)
   }
   gatherGiven(gathered, from.given ?? {})
+  chooseTraceReceiver(gathered)
   const { name } = gathered.values
   // A name that is not a string is reported by `problemsOf`.
   gathered.values.data ??= `data/${typeof name === 'string' ? name : 'host'}`
@@ -98,10 +99,20 @@ function gatherDefaults(gathered: Gathered, hostname: string): void {
 /** Reads the variables of other standards. They may be meant for other programs, so an invalid value is ignored. */
 function gatherStandards(gathered: Gathered, environment: Readonly<Record<string, string | undefined>>): void {
   for (const setting of settings) {
-    const text = setting.standard === undefined ? undefined : environment[setting.standard]
-    if (text !== undefined && text !== '' && allows(hostSettingsSchema.properties[setting.name], text))
-      take(gathered, setting, text, setting.standard!)
+    const schema = hostSettingsSchema.properties[setting.name]
+    const variable = setting.standard.find(name => (environment[name] ?? '') !== '' && allows(schema, environment[name]))
+    if (variable !== undefined) take(gathered, setting, environment[variable], variable)
   }
+}
+
+/** Two settings can name the receiver of traces. Our own sources win over OpenTelemetry's variables; among those, the URL wins. */
+function chooseTraceReceiver({ values, sources }: Gathered): void {
+  const isStandard = (name: SettingName): boolean => sources[name]!.startsWith('OTEL_')
+  const isOwn = (name: SettingName): boolean => sources[name] !== 'default' && !isStandard(name)
+  const unused = isOwn('tracesEndpoint') || values.tracesUrl === '' ? 'tracesUrl' : 'tracesEndpoint'
+  if (!isStandard(unused)) return
+  values[unused] = ''
+  sources[unused] = 'default'
 }
 
 function gatherFile(gathered: Gathered, file: ConfigurationFile): void {
@@ -189,6 +200,7 @@ function problemsOf({ values, sources }: Gathered): ConfigurationProblem[] {
       refuse(name, `a whole number from 1 to \`replicas\` (${checked.replicas}), or 0 for a quorum`)
   }
   if (checked.join.some(seed => !isPort(seed.slice(seed.lastIndexOf(':') + 1)))) refuse('join')
+  if (checked.tracesUrl !== '' && checked.tracesEndpoint !== '') refuse('tracesUrl', 'empty if `traces.endpoint` is set')
   refuseGateways(checked, refuse)
   refuseSharedPorts(checked, refuse)
   problems.push(...securityProblems(checked, sources))

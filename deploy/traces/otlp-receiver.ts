@@ -1,6 +1,11 @@
 import { Agent as HttpAgent, type IncomingMessage, request as requestHttp } from 'node:http'
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import { limits } from '../../model/limits.ts'
+import type { Rejection } from './span-exporter.ts'
+
+/** A reply holds a count and a message at most. */
+const replyBytesMax = 64 * 1024
+const reasonCharactersMax = 200
 
 /** A receiver of OTLP over HTTP. */
 export class OtlpReceiver {
@@ -10,11 +15,11 @@ export class OtlpReceiver {
   readonly #agent: HttpAgent
 
   /**
-   * @param endpoint base URL
+   * @param endpoint a base URL as text, to which `/v1/traces` is appended; a `URL` is used as it is
    * @param headers as in `OTEL_EXPORTER_OTLP_HEADERS`: `name=value` pairs, separated by commas
    */
-  constructor(endpoint: string, headers: string) {
-    this.#url = new URL(`${endpoint.replace(/\/+$/, '')}/v1/traces`)
+  constructor(endpoint: string | URL, headers: string) {
+    this.#url = endpoint instanceof URL ? endpoint : new URL(`${endpoint.replace(/\/+$/, '')}/v1/traces`)
     this.#headers = headersOf(headers)
     const agentOptions = { keepAlive: true, maxSockets: 1 }
     this.#agent = this.#url.protocol === 'https:' ? new HttpsAgent(agentOptions) : new HttpAgent(agentOptions)
@@ -25,8 +30,11 @@ export class OtlpReceiver {
     return `${this.#url.origin}${this.#url.pathname}`
   }
 
-  /** @throws {Error} if the receiver did not accept the body in time */
-  async post(body: string): Promise<void> {
+  /**
+   * @returns the spans that the receiver rejected, though it accepted the request
+   * @throws {Error} if the receiver did not accept the body in time
+   */
+  async post(body: string): Promise<Rejection | undefined> {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const request = (this.#url.protocol === 'https:' ? requestHttps : requestHttp)(this.#url, {
         method: 'POST',
@@ -39,9 +47,30 @@ export class OtlpReceiver {
       request.end(body)
     })
     // The connection can be reused only after the reply has been read.
-    response.on('error', () => {}).resume()
+    const chunks: Buffer[] = []
+    let bytes = 0
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      bytes += chunk.length
+      if (bytes > replyBytesMax) break
+      chunks.push(chunk)
+    }
     const { statusCode = 0 } = response
     if (statusCode < 200 || statusCode > 299) throw new Error(`it replied with HTTP status ${statusCode}`)
+    if (bytes > replyBytesMax) throw new Error(`its reply has more than ${replyBytesMax} bytes`)
+    return rejectionIn(Buffer.concat(chunks).toString())
+  }
+}
+
+/** Reads `partialSuccess` in a reply. Its count has 64 bits, so it may be written as text. */
+function rejectionIn(reply: string): Rejection | undefined {
+  try {
+    const { rejectedSpans, errorMessage } = (JSON.parse(reply) as { partialSuccess: Record<string, unknown> }).partialSuccess
+    const count = Math.floor(Number(rejectedSpans))
+    if (!(count > 0)) return undefined
+    return { count, reason: typeof errorMessage === 'string' ? errorMessage.slice(0, reasonCharactersMax) : '' }
+  } catch {
+    // Most replies have no such member, and some are empty.
+    return undefined
   }
 }
 

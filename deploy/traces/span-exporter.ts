@@ -4,9 +4,18 @@ import type { FinishedSpan, SpanSink } from '../../runtime/finished-span.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Counter, Metrics } from '../../runtime/metrics.ts'
 
+/** A receiver may reject some spans of every other batch, so that is logged once in this time. */
+const rejectionLogMs = 3_600_000
+
+/** The part of a batch that the receiver rejected. */
+export interface Rejection {
+  readonly count: number
+  readonly reason: string
+}
+
 export interface SpanExporterOptions {
-  /** Sends spans to the receiver. @throws {Error} if the receiver did not accept them */
-  send(spans: readonly FinishedSpan[]): Promise<void>
+  /** Sends spans to the receiver. @throws {Error} if the receiver did not accept the request */
+  send(spans: readonly FinishedSpan[]): Promise<Rejection | void>
   /** How the receiver is named in the log. */
   readonly receiver: string
   readonly clock: Clock
@@ -26,13 +35,18 @@ export class SpanExporter implements SpanSink {
   #sending: Promise<void> | undefined
   #timer: Cancellable | undefined
   #isFailing = false
+  /** When the log last said that spans were rejected. */
+  #rejectionLoggedMs = -Infinity
   #isClosed = false
 
   constructor(options: SpanExporterOptions) {
     const { metrics } = options
     this.#options = options
     this.#exported = metrics.counter('spans_exported_total', 'Spans of traced requests that the trace receiver accepted')
-    this.#dropped = metrics.counter('spans_dropped_total', 'Spans that were dropped, because the trace receiver was away or slow')
+    this.#dropped = metrics.counter(
+      'spans_dropped_total',
+      'Spans that were dropped, because the trace receiver was away or slow, or rejected them'
+    )
   }
 
   add(span: FinishedSpan): void {
@@ -66,14 +80,24 @@ export class SpanExporter implements SpanSink {
     while (this.#waiting.length > 0) {
       const spans = this.#waiting.splice(0, limits.spansBatchMax)
       try {
-        await this.#options.send(spans)
-        this.#exported.add(spans.length)
+        const rejection = await this.#options.send(spans)
+        const rejected = Math.min(rejection?.count ?? 0, spans.length)
+        this.#exported.add(spans.length - rejected)
+        this.#dropped.add(rejected)
         this.#logOutcome(undefined)
+        if (rejection) this.#logRejection(rejection)
       } catch (error) {
         this.#dropped.add(spans.length)
         return this.#logOutcome((error as Error).message)
       }
     }
+  }
+
+  #logRejection({ count, reason }: Rejection): void {
+    const { clock, log, receiver } = this.#options
+    if (clock.now() - this.#rejectionLoggedMs < rejectionLogMs) return
+    this.#rejectionLoggedMs = clock.now()
+    log.warn({ receiver, rejected: count, reason }, 'the trace receiver rejects spans: they are dropped')
   }
 
   /** Logs the first failure, and the first success after it. */

@@ -19,9 +19,9 @@ export interface ThreadTraces {
 const driftMsMax = 50
 
 export async function threadTraces(settings: CommonSettings, log: Log, metrics: Metrics): Promise<ThreadTraces> {
-  const { tracesEndpoint, tracesShare: share } = settings.host
+  const { tracesEndpoint, tracesUrl, tracesShare: share } = settings.host
   // The exporter's modules are loaded only if a receiver is configured.
-  const spans = tracesEndpoint === '' ? undefined : await exporterTo(settings, logOf(log, 'host'), metrics)
+  const spans = tracesEndpoint === '' && tracesUrl === '' ? undefined : await exporterTo(settings, logOf(log, 'host'), metrics)
   const doors = new DoorTraces({ sink: spans, share, random: systemRandom(), now: () => systemClock.now() })
   return { spans, doors, close: async () => spans?.close() }
 }
@@ -32,7 +32,7 @@ async function exporterTo({ host, version }: CommonSettings, log: Log, metrics: 
     import('./otlp-receiver.ts'),
     import('./otlp-body.ts')
   ])
-  const receiver = new OtlpReceiver(host.tracesEndpoint, host.tracesHeaders)
+  const receiver = new OtlpReceiver(host.tracesUrl === '' ? host.tracesEndpoint : new URL(host.tracesUrl), host.tracesHeaders)
   const resource = {
     'service.name': 'carillon',
     'service.namespace': host.cluster,

@@ -1,7 +1,8 @@
 import t, { type Test } from 'tap'
+import { readConfiguration } from '../../deploy/configuration/configuration.ts'
 import { OtlpReceiver } from '../../deploy/traces/otlp-receiver.ts'
 import { otlpBody } from '../../deploy/traces/otlp-body.ts'
-import { SpanExporter } from '../../deploy/traces/span-exporter.ts'
+import { SpanExporter, type SpanExporterOptions } from '../../deploy/traces/span-exporter.ts'
 import { limits } from '../../model/limits.ts'
 import type { FinishedSpan } from '../../runtime/finished-span.ts'
 import type { Log, LogFields } from '../../runtime/log.ts'
@@ -20,7 +21,7 @@ const span = (number: number): FinishedSpan => ({
   trouble: ''
 })
 
-function exporterRig(send: (spans: readonly FinishedSpan[]) => Promise<void>) {
+function exporterRig(send: SpanExporterOptions['send']) {
   const clock = new VirtualClock()
   const metrics = new MetricRegistry()
   const lines: string[] = []
@@ -96,3 +97,66 @@ t.test('trace receiver: a batch → OTLP as JSON at /v1/traces, with the configu
   collector.status = 503
   await t.rejects(receiver.post('{}'), /HTTP status 503/)
 })
+
+t.test('span exporter: the receiver rejects 2 spans of each batch → they count as dropped, and one line is logged', async t => {
+  const { exporter, lines, count, pass } = exporterRig(async () => ({ count: 2, reason: 'too old' }))
+  for (const size of [5, 1]) {
+    for (let number = 1; number <= size; number++) exporter.add(span(number))
+    await pass(limits.spansIntervalMs + 1)
+  }
+  t.strictSame([count('spans_exported_total'), count('spans_dropped_total')], [3, 3])
+  t.same(lines, ['the trace receiver rejects spans: they are dropped'])
+})
+
+t.test('trace receiver: a whole URL, and replies of status 200 → used as it is; only a count above 0 is a rejection', async t => {
+  const collector = await TraceReceiver.open(t)
+  const receiver = new OtlpReceiver(new URL(`${collector.url}/spans`), '')
+  const outcomeOf = (reply: string) => {
+    collector.reply = reply
+    return receiver.post(otlpBody([span(1)], {}, 0))
+  }
+  t.strictSame(await outcomeOf('{"partialSuccess":{"rejectedSpans":"7","errorMessage":"too old"}}'), {
+    count: 7,
+    reason: 'too old'
+  })
+  t.strictSame(await outcomeOf('{"partialSuccess":{"rejectedSpans":3}}'), { count: 3, reason: '' })
+  for (const reply of [
+    '',
+    'ok',
+    'null',
+    '{"partialSuccess":{}}',
+    '{"partialSuccess":{"rejectedSpans":"0","errorMessage":"a hint"}}'
+  ])
+    t.equal(await outcomeOf(reply), undefined, reply)
+  await t.rejects(outcomeOf(' '.repeat(100_000)), /its reply has more than 65536 bytes/)
+  t.equal(collector.requests[0]?.path, '/spans')
+})
+
+t.test(
+  'trace settings: variables of OpenTelemetry → those for traces win over the general ones, and our own over both',
+  async t => {
+    const environment = {
+      OTEL_EXPORTER_OTLP_ENDPOINT: 'http://all',
+      OTEL_EXPORTER_OTLP_HEADERS: 'for=all',
+      OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: 'http://spans/in',
+      OTEL_EXPORTER_OTLP_TRACES_HEADERS: 'for=spans'
+    }
+    const read = (more: Record<string, string>) => {
+      const { settings } = readConfiguration({ hostname: 'a', workingDirectory: '/', environment: { ...environment, ...more } })
+      return [settings.tracesEndpoint, settings.tracesUrl, settings.tracesHeaders]
+    }
+    t.strictSame(read({}), ['', 'http://spans/in', 'for=spans'])
+    t.strictSame(read({ OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: '', OTEL_EXPORTER_OTLP_TRACES_HEADERS: '' }), [
+      'http://all',
+      '',
+      'for=all'
+    ])
+    t.strictSame(read({ CARILLON_TRACES_ENDPOINT: 'http://own' }), ['http://own', '', 'for=spans'])
+    t.strictSame(read({ CARILLON_TRACES_ENDPOINT: '' }), ['', '', 'for=spans'])
+    t.strictSame(read({ CARILLON_TRACES_URL: 'http://own/in' }), ['', 'http://own/in', 'for=spans'])
+    t.throws(
+      () => read({ CARILLON_TRACES_URL: 'http://a', CARILLON_TRACES_ENDPOINT: 'http://b' }),
+      /empty if `traces.endpoint` is set/
+    )
+  }
+)

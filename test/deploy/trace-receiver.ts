@@ -39,6 +39,7 @@ export class TraceReceiver {
   readonly requests: { readonly path: string; readonly headers: IncomingHttpHeaders }[] = []
   /** HTTP status of its replies. */
   status = 200
+  reply = '{}'
   url = ''
 
   static async open(t: Test): Promise<TraceReceiver> {
@@ -47,7 +48,7 @@ export class TraceReceiver {
       void json(request).then(body => {
         receiver.requests.push({ path: request.url ?? '', headers: request.headers })
         if (receiver.status === 200) receiver.#take(body as Exported)
-        response.writeHead(receiver.status, { 'content-type': 'application/json' }).end('{}')
+        response.writeHead(receiver.status, { 'content-type': 'application/json' }).end(receiver.reply)
       })
     })
     await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))

@@ -42,6 +42,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'deploy/profile-job.ts': own,
   'deploy/record-keys.ts': own,
   'deploy/scale/kubernetes-actuator.ts': trusted,
+  'deploy/traces/otlp-receiver.ts': trusted,
   'deploy/version.ts': own,
   'model/mergeable/apply.ts': own,
   'runtime/random.ts': own,
