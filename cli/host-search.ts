@@ -3,7 +3,9 @@ import { fault } from '../model/fault.ts'
 import type { ClientSettings } from '../api/client/client-options.ts'
 import { errorOf, StoreError } from '../api/client/errors.ts'
 import { nearServerOf } from '../api/client/near-server.ts'
+import { systemClock } from '../runtime/system-clock.ts'
 import { contactOf, type HostContact } from './host-contact.ts'
+import { pause } from './pause.ts'
 import type { SilentHost } from './silent-host.ts'
 
 /**
@@ -190,10 +192,7 @@ function isSocketError(error: Error): boolean {
 }
 
 async function waitAtMost(event: Promise<unknown>, waitMs: number): Promise<void> {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<void>(resolve => {
-    timer = setTimeout(resolve, waitMs)
-  })
-  await Promise.race([event, late])
-  clearTimeout(timer)
+  const ended = new AbortController()
+  await Promise.race([event, pause(systemClock, waitMs, ended.signal)])
+  ended.abort()
 }

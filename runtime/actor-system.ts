@@ -289,6 +289,11 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     return this.#queue.running
   }
 
+  /** The scheduler's latest reading of the clock. Between turns it is as old as the last turn. */
+  get turnNow(): number {
+    return this.#queue.turnNow
+  }
+
   recently(): number {
     return this.#queue.now()
   }

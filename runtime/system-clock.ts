@@ -6,8 +6,8 @@ const delayMsMax = 0x7fff_ffff
 class Timeout implements Cancellable {
   readonly #timeout: NodeJS.Timeout
   constructor(delayMs: number, run: () => void) {
-    // Node truncates fractions, which would fire the timer too early.
-    this.#timeout = setTimeout(run, Math.min(Math.ceil(delayMs), delayMsMax))
+    // Node truncates fractions, which would fire the timer too early. Newer versions warn about a time that has passed.
+    this.#timeout = setTimeout(run, delayMs > 0 ? Math.min(Math.ceil(delayMs), delayMsMax) : 0)
   }
   cancel(): void {
     clearTimeout(this.#timeout)

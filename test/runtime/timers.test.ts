@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { TimerId } from '../../runtime/actor.ts'
 import { limits } from '../../model/limits.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
 import fc from '../properties.ts'
 import { actor, refOf, rig, root, tell } from './rig.ts'
 
@@ -117,5 +118,27 @@ t.test('timers: too many timers, or a delay that is not a number → the actor c
   tell(r, 'a', { kind: 'do', work: context => void context.after(Number.NaN, { kind: 'ping' }) })
   t.match(r.crashes[0]?.error, /a has reached its limit of 65536 timers/)
   t.match(r.crashes[1]?.error, /the delay is NaN: use 0 or more milliseconds/)
+  t.end()
+})
+
+t.test(
+  'system clock: a time that has passed, or is too far away → setTimeout gets a delay that it takes without a warning',
+  t => {
+    const calls = t.capture(globalThis, 'setTimeout')
+    for (const delayMs of [-3.5, Number.NaN, 0.2, 2 ** 40]) systemClock.after(delayMs, () => {})
+    const delays = calls().map(({ args }) => args[1])
+    calls.restore()
+    t.strictSame(delays, [0, 0, 1, 2 ** 31 - 1])
+    t.end()
+  }
+)
+
+t.test('turnNow: time passes between turns → the reading of the last turn', t => {
+  const r = rig()
+  r.system.start(root([actor('a', { history: [] })]))
+  r.clock.run(40)
+  tell(r, 'a', { kind: 'note', text: '' })
+  r.clock.run(90)
+  t.strictSame([r.system.turnNow, r.hostClock.now()], [40, 90])
   t.end()
 })
