@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { certificateName } from '../model/access/certificate-name.ts'
@@ -18,8 +19,13 @@ export interface CertificateOrder {
   /** Name of the cluster; needed for users. */
   readonly cluster?: string
   readonly days: number
+  /** Called if an existing authority expires before the new certificates. */
+  readonly warn?: (text: string) => void
 }
 
+/** A certificate is valid only while its authority is, so the authority has to outlast many renewals: 20 years. */
+const authorityDays = 7_305
+const dayMs = 86_400_000
 const opensslMsMax = 20_000
 /** Loopback names, so that commands on the host itself can use them. */
 const ownNames = ['localhost', '127.0.0.1', '::1']
@@ -29,7 +35,7 @@ const keyOptions = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1',
  * Creates an authority and certificates (P-256) with openssl. Nothing is overwritten: an existing authority is reused, and any
  * other existing certificate is an error.
  * @returns the created files
- * @throws {Error} one sentence: openssl is missing or fails, or a file already exists
+ * @throws {Error} one sentence: openssl is missing or fails, a file already exists, or the authority has expired
  */
 export async function makeCertificates(order: CertificateOrder): Promise<string[]> {
   const { directory, hosts, names, users = [], cluster = '', days } = order
@@ -47,6 +53,7 @@ export async function makeCertificates(order: CertificateOrder): Promise<string[
     throw new Error(
       `${directory} contains ${hasCertificate ? 'ca.pem without ca-key.pem' : 'ca-key.pem without ca.pem'}: add the missing file, or remove the other`
     )
+  if (hasCertificate) await checkAuthority(file('ca.pem'), order)
   await mkdir(directory, { recursive: true, mode: 0o700 })
   const work = await mkdtemp(join(directory, '.new-'))
   const made: string[] = []
@@ -57,7 +64,7 @@ export async function makeCertificates(order: CertificateOrder): Promise<string[
   }
   try {
     if (!hasCertificate) {
-      await authority(work, days)
+      await authority(work)
       await keep('ca-key.pem')
       await keep('ca.pem')
     }
@@ -72,7 +79,22 @@ export async function makeCertificates(order: CertificateOrder): Promise<string[
   }
 }
 
-async function authority(work: string, days: number): Promise<void> {
+async function checkAuthority(path: string, { days, warn }: CertificateOrder): Promise<void> {
+  const text = await readFile(path)
+  let endMs: number
+  try {
+    endMs = Date.parse(new X509Certificate(text).validTo)
+  } catch {
+    throw new Error(`${path} contains no certificate: restore the file, or use a new folder`)
+  }
+  const end = new Date(endMs).toUTCString()
+  const advice = 'replace the authority, as docs/deployment.md describes'
+  if (endMs < Date.now()) throw new Error(`the authority in ${path} expired on ${end}: ${advice}`)
+  if (endMs < Date.now() + days * dayMs)
+    warn?.(`the authority in ${path} expires on ${end}, and the new certificates are not valid after that: ${advice}`)
+}
+
+async function authority(work: string): Promise<void> {
   await writeFile(
     join(work, 'ca.cnf'),
     `[req]
@@ -88,7 +110,7 @@ subjectKeyIdentifier = hash
 `
   )
   const files = ['-keyout', 'ca-key.pem', '-out', 'ca.pem', '-config', 'ca.cnf']
-  await openssl(work, ['req', '-x509', ...keyOptions, '-sha256', '-days', String(days), ...files])
+  await openssl(work, ['req', '-x509', ...keyOptions, '-sha256', '-days', String(authorityDays), ...files])
 }
 
 interface Wanted {

@@ -20,6 +20,8 @@ export interface HostTls {
   readonly asksClients: boolean
   /** When the certificate or a required authority expires, in milliseconds since 1970. */
   readonly expiresMs: number
+  /** Whether an authority expires first, so that a new certificate gains no time. */
+  readonly endsWithAuthority?: boolean
 }
 
 const chainLengthMax = 8
@@ -68,7 +70,8 @@ export function checkedTls(host: HostSettings, { ca, cert, key }: TlsTexts, nowM
   return {
     material: { ca, cert, key, names: [address] },
     asksClients: tlsClients === 'certificate',
-    expiresMs
+    expiresMs,
+    endsWithAuthority: expiresMs < Date.parse(leaf.validTo)
   }
 }
 

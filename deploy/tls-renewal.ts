@@ -143,7 +143,11 @@ export class TlsRenewal {
     const days = daysLeft(this.#used, clock.wallMs())
     if (days >= warningDays || days === this.#daysLeftAtWarning) return
     this.#daysLeftAtWarning = days
-    if (days < 0) log.error({ days, file: host.tlsCert }, 'the certificate has expired, and others refuse it: replace the file')
+    if (this.#used.endsWithAuthority === true) {
+      const text = `the certificate’s authority ${days < 0 ? 'has expired' : 'expires soon'}: replace it, as docs/deployment.md describes`
+      log[days < 0 ? 'error' : 'warn']({ days, file: host.tlsCa }, text)
+    } else if (days < 0)
+      log.error({ days, file: host.tlsCert }, 'the certificate has expired, and others refuse it: replace the file')
     else log.warn({ days, file: host.tlsCert }, 'the certificate expires soon: replace the file (no restart is needed)')
   }
 

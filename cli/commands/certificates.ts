@@ -29,7 +29,8 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(wholeOption('--days <N>', 'days until the certificates expire', 1, daysMax).default(daysDefault))
     .action(async (directory: string, { hosts = [], user: users = [], cluster, san = [], days }: Flags) => {
       if (hosts.length === 0 && users.length === 0) throw new UsageError('there is nothing to create: give --hosts or --user')
-      const made = await makeCertificates({ directory, hosts, names: san, users, cluster, days }).catch((error: Error) => {
+      const warn = (text: string): void => void terminal.errors.write(`warning: ${text}\n`)
+      const made = await makeCertificates({ directory, hosts, names: san, users, cluster, days, warn }).catch((error: Error) => {
         throw new CommandFailure(error.message)
       })
       await terminal.output.write(made.map(file => `${file}\n`).join(''))

@@ -1,4 +1,5 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { X509Certificate } from 'node:crypto'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -6,6 +7,7 @@ import { tlsOf, tokenOf } from '../../cli/credentials.ts'
 import { clientSettings } from '../../api/client/client-options.ts'
 import { concealedTitle } from '../../cli/process-title.ts'
 import { settings } from '../../deploy/configuration/configuration-schema.ts'
+import { shortenAuthority } from '../deploy/certificate-files.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const empty = { servers: '', token: '', cluster: '' }
@@ -90,6 +92,29 @@ t.test('carillon certificates: valid host names → a certificate and key for ea
   for (const hosts of ['', 'a b', '../x', 'a,\nsubjectAltName=DNS:evil', '-x', 'a/b'])
     t.equal(await run(new TestTerminal(), 'certificates', folder, `--hosts=${hosts}`), 2, hosts)
   t.equal(await run(new TestTerminal(), 'certificates', folder, '--hosts', 'ca'), 1)
+})
+
+t.test('carillon certificates: renewals → a new authority outlasts them; one that expires first gets a warning', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'carillon-credentials-'))
+  t.teardown(() => rmSync(folder, { recursive: true }))
+  const issued = async (host: string, days: number) => {
+    const terminal = new TestTerminal()
+    return { status: await run(terminal, 'certificates', folder, '--hosts', host, '--days', `${days}`), err: terminal.err }
+  }
+  const endOf = (name: string): number => Date.parse(new X509Certificate(readFileSync(join(folder, name))).validTo)
+  t.strictSame(await issued('first', 2), { status: 0, err: '' })
+  t.strictSame(await issued('second', 3_650), { status: 0, err: '' })
+  t.ok(endOf('ca.pem') > endOf('second.pem'))
+  shortenAuthority(folder, 5)
+  t.strictSame(await issued('third', 4), { status: 0, err: '' })
+  t.match(await issued('fourth', 6), {
+    status: 0,
+    err: /^warning: the authority in .*ca\.pem expires on .*: replace the authority/
+  })
+  const later = Date.now() + 6 * 86_400_000
+  t.capture(Date, 'now', () => later)
+  t.match(await issued('fifth', 1), { status: 1, err: /the authority in .* expired on/ })
+  t.notOk(existsSync(join(folder, 'fifth.pem')))
 })
 
 t.test('process title: a command line with secrets → the title hides them', async t => {

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { copyFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -21,6 +22,14 @@ export async function issue(t: Test, address: string, days = 60, from?: Issued):
   await makeCertificates({ directory, hosts: [address], names: [], days })
   const file = (name: string): string => readFileSync(join(directory, name), 'utf8')
   return { ca: file('ca.pem'), cert: file(`${address}.pem`), key: file(`${address}-key.pem`), authority: directory }
+}
+
+/** Signs the authority in `directory` again, so that it expires in `days`. @returns its new text */
+export function shortenAuthority(directory: string, days: number): string {
+  const words = ['x509', '-in', 'ca.pem', '-signkey', 'ca-key.pem', '-days', `${days}`]
+  const text = execFileSync('openssl', words, { cwd: directory, encoding: 'utf8', stdio: 'pipe' })
+  writeFileSync(join(directory, 'ca.pem'), text)
+  return text
 }
 
 const parts = ['ca', 'cert', 'key'] as const

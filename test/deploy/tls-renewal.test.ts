@@ -9,7 +9,7 @@ import { MetricRegistry } from '../../runtime/metrics.ts'
 import { VirtualClock } from '../../runtime/virtual-clock.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { until } from '../runtime/until.ts'
-import { issue, TlsFiles } from './certificate-files.ts'
+import { issue, shortenAuthority, TlsFiles } from './certificate-files.ts'
 
 const dayMs = 86_400_000
 const address = '10.1.2.3'
@@ -91,7 +91,7 @@ t.test('TLS renewal: certificate and key replaced one after the other → used o
     rig.used.map(each => each.material.cert),
     [second.cert]
   )
-  t.equal(rig.figure('certificate_days_left'), 59, 'its CA expires first')
+  t.equal(rig.figure('certificate_days_left'), 89)
   t.equal(rig.figure('certificate_renewals_total', 'taken'), 1)
   t.equal(rig.figure('certificate_renewals_total', 'refused'), 1)
   await rig.readings(5)
@@ -235,6 +235,14 @@ t.test(
     t.equal(rig.figure('certificate_days_left'), -3)
   }
 )
+
+t.test('TLS renewal: the authority expires before the certificate → the warning names the authority and its file', async t => {
+  const issued = await issue(t, address)
+  const files = new TlsFiles(t, { ...issued, ca: shortenAuthority(issued.authority, 10) })
+  const rig = await rigFor(t, files.settings)
+  await rig.readings(1)
+  t.match(rig.warnings, [/authority expires soon.*"days":9,"file":".*ca\.pem"/])
+})
 
 t.test('TLS renewal: a thread does not accept the new certificate → one warning, and retries until it does', async t => {
   const first = await issue(t, address)
