@@ -1,5 +1,5 @@
 import { covers as isSeen } from './causal-context.ts'
-import type { Sibling, Siblings } from './siblings.ts'
+import { hasVersion, type Sibling, type Siblings } from './siblings.ts'
 import { counterOf, covers, descends, join, type VersionVector } from './version-vector.ts'
 
 /**
@@ -145,6 +145,23 @@ export function provenFloor(witnesses: readonly FloorWitness[], minting: readonl
   floor = proven
   for (const witness of witnesses) floor = join(floor, witness.floor)
   return floor
+}
+
+/**
+ * The limits that a key sets to a new floor while its writes are in flight. The floor must stay below a version that an owner has
+ * not seen, and below a tombstone if an owner still holds what it replaced.
+ * @param records what each owner holds of the key
+ * @returns [vnode id, counter, …], as for `minting` in `provenFloor`
+ */
+export function unsettledIn(records: readonly Siblings[]): number[] {
+  return records.flatMap(own => {
+    const isReplaced = (version: Sibling): boolean =>
+      isSeen(own.context, version.vnode, version.counter) && !hasVersion(own, version)
+    const isAhead = records.some(({ versions }) => versions.some(isReplaced))
+    return own.versions.flatMap(({ vnode, counter, tombstone }) =>
+      (tombstone && isAhead) || records.some(({ context }) => !isSeen(context, vnode, counter)) ? [vnode, counter - 1] : []
+    )
+  })
 }
 
 function coversAll(floor: Floor, dots: readonly number[]): boolean {

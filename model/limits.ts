@@ -120,8 +120,10 @@ export const limits = Object.freeze({
   changeRecordsBytesMax: 8 * 1024 * 1024,
   /** How long a thread lists changes after a feed last asked for them, in milliseconds. */
   changesKeptMs: 86_400_000,
-  /** Keys that one data thread lists as the next to expire, while it has feeds. */
+  /** Keys that one data thread lists as the next to expire: once to erase them, and once more while it has feeds. */
   expiriesHeld: 65_536,
+  /** Deleted keys that one data thread lists. A partition that exceeds its share is scanned for its tombstones instead. */
+  tombstonesHeld: 262_144,
   /** Change feeds that one data thread serves, and the bytes that all of them together use to remember what they delivered. */
   feedsMax: 256,
   feedMemoryBytes: 64 * 1024 * 1024,

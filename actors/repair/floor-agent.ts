@@ -5,7 +5,7 @@ import type { Behaviour, Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
 import type { FloorAgentMessage, FloorAgentReply } from './floor-agent-protocol.ts'
-import { FloorRound } from './floor-round.ts'
+import { FloorRound, phases } from './floor-round.ts'
 import { type KeyClasses, keyClassesOf } from '../ring/key-classes.ts'
 import { preferenceOf } from '../ring/ring-index.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
@@ -32,6 +32,7 @@ interface Led {
   /** Number of tombstones at the last request to the vnode. */
   tombstones: number
   why: string
+  rounds: number
 }
 
 interface AgentState {
@@ -39,18 +40,20 @@ interface AgentState {
   table: BucketTable
   readonly led: Map<number, Led>
   readonly rounds: Map<number, FloorRound>
+  /** Partitions that wait for a round, in the order of their turns, with the classes that have tombstones. */
+  readonly waiting: Map<number, readonly number[]>
   nextRound: number
   readonly proved: Counter
 }
 
 const slots = limits.hostsMax
 /** Each phase has its own correlation ids, so that a late duplicate is not taken for a reply to another phase. */
-const phases: readonly string[] = ['before', 'guard', 'prepare', 'roots', 'raise', 'sweep']
 const correlations = slots * phases.length
 const wantedCorrelation = 1
 const firstRound = 2
 const roundsMax = 4
-const partitionsPerLookMax = 64
+/** Limits the scans that run at once after a start, when vnodes first count their tombstones. */
+const newPerLookMax = 64
 const phaseMs = 15_000
 const sweepMs = 60_000
 
@@ -69,7 +72,7 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
       'floors_raised_total',
       'Rounds in which all owners of a partition agreed on its obsolete versions'
     )
-    return { view: undefined, table: {}, led: new Map(), rounds: new Map(), nextRound: firstRound, proved }
+    return { view: undefined, table: {}, led: new Map(), rounds: new Map(), waiting: new Map(), nextRound: firstRound, proved }
   },
 
   receive(state, message, context) {
@@ -114,8 +117,10 @@ function roundMsOf(context: AgentContext): number {
 
 function takeRing(state: AgentState, view: RingView): void {
   // Rounds in progress assume that the members have not changed.
-  if (state.view === undefined || epochOfAll(state.view) !== epochOfAll(view) || !isStable(view))
+  if (state.view === undefined || epochOfAll(state.view) !== epochOfAll(view) || !isStable(view)) {
     for (const round of state.rounds.values()) round.give('the ring is changing')
+    state.waiting.clear()
+  }
   state.view = view
 }
 
@@ -147,9 +152,11 @@ function look(state: AgentState, context: AgentContext): void {
       continue
     }
     let led = state.led.get(partition)
+    if (led === undefined && ++looks > newPerLookMax) continue
     if (led === undefined)
-      state.led.set(partition, (led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, why: '' }))
-    if (led.dueMs > nowMs || ++looks > partitionsPerLookMax) continue
+      state.led.set(partition, (led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, why: '', rounds: 0 }))
+    // A partition that is due soon would otherwise wait for almost twice its pause.
+    if (led.dueMs > nowMs + roundMsOf(context) / 2) continue
     const host = view.hosts[self]!
     const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(host, partition))
     const replyTo = context.replyRef<VnodeReply>(wantedCorrelation)
@@ -174,8 +181,7 @@ function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wan
   if (led.tombstones !== reply.tombstones) led.pauseMs = roundMsOf(context)
   led.tombstones = reply.tombstones
   led.dueMs = context.now() + led.pauseMs
-  const [n] = reply.classes
-  if (n === undefined) {
+  if (reply.classes.length === 0) {
     led.why = ''
     return
   }
@@ -184,18 +190,25 @@ function wanted(state: AgentState, reply: Extract<VnodeReply, { kind: 'floor-wan
     led.why = away.length === 0 ? 'the ring is changing' : `hosts are down or suspected: ${away.join(', ')}`
     return
   }
-  if (state.rounds.size >= roundsMax || [...state.rounds.values()].some(round => round.partition === reply.partition)) {
-    led.dueMs = context.now()
-    return
+  state.waiting.set(reply.partition, reply.classes)
+  startRounds(state, context)
+}
+
+function startRounds(state: AgentState, context: AgentContext): void {
+  const { view } = state
+  for (const [partition, classes] of state.waiting) {
+    if (view === undefined || state.rounds.size >= roundsMax) return
+    state.waiting.delete(partition)
+    const led = state.led.get(partition)
+    if (led === undefined || [...state.rounds.values()].some(round => round.partition === partition)) continue
+    // A round covers one class; the next round takes another.
+    const n = classes[led.rounds++ % classes.length]!
+    const id = state.nextRound++
+    const round = new FloorRound(partition, n, ownersOfAll(view, partition, n), view, classesOf(state, view))
+    state.rounds.set(id, round)
+    round.start(refsOf(id, round, context), context)
+    watch(id, round, context)
   }
-  // A round covers one class; the next round takes another.
-  const turn = reply.classes[state.nextRound % reply.classes.length] ?? n
-  const owners = ownersOfAll(view, reply.partition, turn)
-  const id = state.nextRound++
-  const round = new FloorRound(reply.partition, turn, owners, view, classesOf(state, view))
-  state.rounds.set(id, round)
-  round.start(refsOf(id, round, context), context)
-  watch(id, round, context)
 }
 
 function refsOf(id: number, round: FloorRound, context: AgentContext): (slot: number) => Ref<VnodeReply> {
@@ -227,6 +240,7 @@ function replied(state: AgentState, reply: VnodeReply, context: AgentContext): v
 function settle(state: AgentState, id: number, round: FloorRound, context: AgentContext): void {
   if (round.end === undefined) return
   state.rounds.delete(id)
+  startRounds(state, context)
   const led = state.led.get(round.partition)
   if (led === undefined) return
   const { why, purged } = round.end

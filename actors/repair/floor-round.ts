@@ -1,6 +1,10 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
-import { type FloorWitness, provenFloor } from '../../model/floor.ts'
+import { type FloorWitness, provenFloor, unsettledIn } from '../../model/floor.ts'
+import type { Key } from '../../model/key.ts'
+import { MerkleTree } from '../../model/merkle-tree.ts'
+import { decodeSiblingsOrEmpty, digestOf } from '../../model/siblings-codec.ts'
 import { descends, type VersionVector } from '../../model/version-vector.ts'
+import { wireOfErasure, wireSpoken } from '../../model/wire-version.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
 import { classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
@@ -10,7 +14,8 @@ import type { SystemResources } from '../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { TreeRoot } from '../vnode/merkle-protocol.ts'
 
-type Phase = 'before' | 'guard' | 'prepare' | 'roots' | 'raise' | 'sweep'
+export const phases = ['before', 'guard', 'prepare', 'roots', 'snapshot', 'compare', 'raise', 'sweep'] as const
+type Phase = (typeof phases)[number]
 type RoundContext = Context<never, SystemResources>
 
 /** The outcome of a round. */
@@ -21,14 +26,17 @@ export interface RoundEnd {
 }
 
 const askMs = 10_000
+const differ = 'the owners differ until an exchange or a write in flight completes'
 
 /**
  * One attempt to prove a floor for one class of keys in one partition, and to purge what it covers.
  *
- *     before    all owners: roots are equal
+ *     before    all owners: report the counters that they have seen
  *     guard     all hosts: no hints for the partition, no records unless owned; reports minting ids and counters
  *     prepare   all owners: start tracking changes
- *     roots     all owners: roots are still equal
+ *     roots     all owners: roots are equal. If they are not:
+ *     snapshot  all owners: take a snapshot, and report the keys that are written just after it
+ *     compare   all owners: their snapshots differ only in those keys
  *     raise     all owners keep the floor, flushed, unless a change makes it wrong
  *     sweep     all owners erase the tombstones that the floor covers
  *
@@ -49,6 +57,8 @@ export class FloorRound {
   #minting: number[] = []
   #tokens: string[] = []
   #floors: VersionVector[] = []
+  /** Keys whose writes may have been in flight during the snapshots. */
+  #changed: readonly Key[] = []
   #end: RoundEnd | undefined
 
   constructor(partition: number, n: number, owners: readonly HostView[], view: RingView, classes: KeyClasses) {
@@ -113,6 +123,10 @@ export class FloorRound {
         return context.send(to, { kind: 'roots', classes, replyTo }, askMs)
       case 'prepare':
         return context.send(to, { kind: 'prepare-floor', n, replyTo }, askMs)
+      case 'snapshot':
+        return context.send(to, { kind: 'snapshot', n, classes, replyTo }, askMs)
+      case 'compare':
+        return context.send(to, { kind: 'read-snapshot', n, keys: this.#changed, replyTo }, askMs)
       case 'raise':
         return context.send(
           to,
@@ -127,9 +141,9 @@ export class FloorRound {
   #proceed(refOf: (slot: number) => Ref<VnodeReply>, context: RoundContext): void {
     switch (this.#phase) {
       case 'before': {
-        const seen = this.#equalRoots()
-        if (seen === undefined) return
-        this.#seenBefore = seen
+        const roots = this.#roots()
+        if (roots === undefined) return
+        this.#seenBefore = roots.map(({ seen }) => seen)
         return this.#enter('guard', hostsOfAll(this.#view), refOf, context)
       }
       case 'guard':
@@ -143,16 +157,17 @@ export class FloorRound {
         }
         return this.#enter('roots', this.#owners, refOf, context)
       case 'roots': {
-        const seen = this.#equalRoots()
-        if (seen === undefined) return
-        const witnesses = this.#floors.map(
-          (floor, slot): FloorWitness => ({ floor, seen: seen[slot]!, seenBefore: this.#seenBefore[slot]! })
-        )
-        const floor = provenFloor(witnesses, this.#minting)
-        const isKept = this.#floors.every(kept => descends(kept, floor))
-        this.#floors = [floor]
-        return this.#enter(isKept ? 'sweep' : 'raise', this.#owners, refOf, context)
+        const roots = this.#roots()
+        if (roots === undefined) return
+        if (areEqual(roots)) return this.#raise(roots, refOf, context)
+        const wire = wireSpoken(this.#owners.map(({ version }) => version)) ?? 0
+        return wire < wireOfErasure ? this.#stop(differ) : this.#enter('snapshot', this.#owners, refOf, context)
       }
+      case 'snapshot':
+        this.#changed = [...new Set(this.#replies.flatMap(reply => (reply?.kind === 'changed' ? reply.keys : [])))]
+        return this.#enter('compare', this.#owners, refOf, context)
+      case 'compare':
+        return this.#compare(refOf, context)
       case 'raise':
         return this.#enter('sweep', this.#owners, refOf, context)
       case 'sweep': {
@@ -161,6 +176,28 @@ export class FloorRound {
         this.#end = { why: '', purged }
       }
     }
+  }
+
+  /** Raises the floor that the owners prove with these roots. */
+  #raise(roots: readonly TreeRoot[], refOf: (slot: number) => Ref<VnodeReply>, context: RoundContext): void {
+    const witnesses = this.#floors.map(
+      (floor, slot): FloorWitness => ({ floor, seen: roots[slot]!.seen, seenBefore: this.#seenBefore[slot]! })
+    )
+    const floor = provenFloor(witnesses, this.#minting)
+    const isKept = this.#floors.every(kept => descends(kept, floor))
+    this.#floors = [floor]
+    this.#enter(isKept ? 'sweep' : 'raise', this.#owners, refOf, context)
+  }
+
+  /** Compares the snapshots without the changed keys. What is unsettled in those keys limits the floor. */
+  #compare(refOf: (slot: number) => Ref<VnodeReply>, context: RoundContext): void {
+    const snapshots = this.#replies.filter(reply => reply?.kind === 'snapshot-read')
+    if (snapshots.length < this.#owners.length) return this.#stop('unexpected reply')
+    const roots = snapshots.map(({ root, records }) => rootWithout(root, this.#changed, records))
+    if (!areEqual(roots)) return this.#stop(differ)
+    for (const at of this.#changed.keys())
+      this.#minting.push(...unsettledIn(snapshots.map(({ records }) => decodeSiblingsOrEmpty(records[at]!))))
+    this.#raise(roots, refOf, context)
   }
 
   #guarded(): boolean {
@@ -194,8 +231,8 @@ export class FloorRound {
     return !ownersOfAll(this.#view, this.partition, n).some(each => each.name === host?.name)
   }
 
-  /** @returns what each owner has seen; undefined if their trees differ */
-  #equalRoots(): VersionVector[] | undefined {
+  /** @returns undefined if the round has ended because an owner has no sound tree */
+  #roots(): TreeRoot[] | undefined {
     const hash = classesHash(this.#classes)
     const roots: TreeRoot[] = []
     for (const [slot, reply] of this.#replies.entries()) {
@@ -211,11 +248,17 @@ export class FloorRound {
       }
       roots.push(root)
     }
-    const first = roots[0]!
-    if (roots.some(root => root.high !== first.high || root.low !== first.low || root.keys !== first.keys)) {
-      this.#stop('the owners differ until an exchange or a write in flight completes')
-      return undefined
-    }
-    return roots.map(root => root.seen)
+    return roots
   }
+}
+
+function areEqual([first, ...others]: readonly TreeRoot[]): boolean {
+  return others.every(({ high, low, keys }) => high === first?.high && low === first.low && keys === first.keys)
+}
+
+/** The root that the tree would have without these keys. @param records in the order of the keys; empty if there is none */
+function rootWithout(root: TreeRoot, keys: readonly Key[], records: readonly Uint8Array[]): TreeRoot {
+  const tree = new MerkleTree(1)
+  for (const [at, record] of records.entries()) if (record.length > 0) tree.add(keys[at]!, digestOf(record))
+  return { ...root, high: root.high ^ tree.high(0), low: root.low ^ tree.low(0), keys: root.keys - tree.keys }
 }

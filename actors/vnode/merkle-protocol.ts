@@ -47,7 +47,25 @@ export type TreeMessage =
       readonly after: Key | undefined
       readonly replyTo: Ref<TreeReply | TreeFailure>
     }
-  /** Timers of the vnode: continue a scan; forget the listed keys. */
+  /**
+   * Takes a snapshot of a class's tree. The reply is `changed` after a moment, or `failed`. Sent by the floor agent of any host,
+   * from wire version 9 on.
+   */
+  | {
+      readonly kind: 'snapshot'
+      readonly n: number
+      readonly classes: KeyClasses
+      readonly replyTo: Ref<TreeReply | TreeFailure>
+    }
+  /** Asks for these keys as they were in the snapshot, and ends it. The reply is `snapshot-read`, or `failed`. */
+  | {
+      readonly kind: 'read-snapshot'
+      readonly n: number
+      readonly keys: readonly Key[]
+      readonly replyTo: Ref<TreeReply | TreeFailure>
+    }
+  /** Timers of the vnode: reply to `snapshot`; continue a scan; forget the listed keys. */
+  | { readonly kind: 'tell-changed'; readonly to: Ref<TreeReply | TreeFailure> }
   | { readonly kind: 'slice' }
   | { readonly kind: 'forget-listed' }
 
@@ -65,6 +83,10 @@ export type TreeReply =
       /** Number of keys left out of the trees because their record is damaged, as of the last scan. */
       readonly corrupt: number
     }
+  /** The keys that were written since the snapshot. */
+  | { readonly kind: 'changed'; readonly keys: readonly Key[] }
+  /** The root of the snapshot, and its records without their values, in the order of the request. A missing record is empty. */
+  | { readonly kind: 'snapshot-read'; readonly root: TreeRoot; readonly records: readonly Uint8Array[] }
   /** In the order of the request. */
   | { readonly kind: 'nodes'; readonly partition: number; readonly n: number; readonly children: Uint8Array }
   /** Encoded with `encodeListed`. */

@@ -1,16 +1,16 @@
 import type { Ref } from '../../bus/bus.ts'
-import { isIntent } from '../../model/consistent/ballot.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { admitted, type Floor, isPurgeable, stripped } from '../../model/floor.ts'
 import { hintsStart, standInIdOf } from '../../model/hint.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { owedEnd } from '../../model/owed.ts'
 import { emptySiblings, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import { counterOf, covers, join } from '../../model/version-vector.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import { type Completion, retiredMs, type RecordStore } from '../../storage/record-store.ts'
+import { type Completion, readIfSound, retiredMs, type RecordStore } from '../../storage/record-store.ts'
 import { decodeFloor, encodeFloor, floorKeysOf, floorsEnd, floorsStart, type KeptFloor } from '../ring/floor-codec.ts'
 import { type ReceivedVersions, noteReceived } from './received-versions.ts'
 import { ClassLookup, classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
@@ -39,6 +39,8 @@ interface Prepared {
 interface Sweep {
   /** Whether to erase tombstones, because every owner keeps the floor. If false, they are only counted. */
   readonly purges: boolean
+  /** The keys that are left to check; undefined: the whole partition is scanned, and has been up to `after`. */
+  readonly keys: Key[] | undefined
   after: Key | undefined
   purged: number
   /** Number of tombstones that remain, by class. */
@@ -73,6 +75,9 @@ export class VnodeFloors {
   #tombstonesAtSweep = 0
   #classes: KeyClasses | undefined
   #sweep: Sweep | undefined
+  /** Includes every key that has only tombstones, so that a sweep need not scan. Undefined if they are unknown or too many. */
+  #deleted: Set<Key> | undefined
+  #deletedMax = 0
 
   constructor(partition: number, tree: VnodeTree, context: VnodeContext) {
     this.#partition = partition
@@ -157,12 +162,19 @@ export class VnodeFloors {
     this.#intake = undefined
     // Counted again when the floor agent next asks.
     this.#left = undefined
+    this.#deleted = undefined
     return true
   }
 
   /** A tombstone has been written here. */
-  tombstoneCame(): void {
+  tombstoneCame(key: Key): void {
     this.#tombstones++
+    this.mayBeDeleted(key)
+  }
+
+  /** The next sweep has to check this key. */
+  mayBeDeleted(key: Key): void {
+    if (this.#deleted !== undefined && this.#deleted.add(key).size > this.#deletedMax) this.#deleted = undefined
   }
 
   /**
@@ -327,7 +339,18 @@ export class VnodeFloors {
     const isRunning = this.#sweep !== undefined
     // A sweep in progress may have passed keys that can now be purged, so it starts over.
     const waiting = this.#sweep?.waiting ?? []
-    this.#sweep = { purges: purges || this.#sweep?.purges === true, after: systemKeysEnd, purged: 0, left: new Map(), waiting }
+    const isScanning = isRunning && this.#sweep?.keys === undefined
+    const keys = this.#deleted === undefined || isScanning ? undefined : [...this.#deleted]
+    this.#deleted ??= new Set()
+    this.#deletedMax = limits.tombstonesHeld / context.resources.shared.changes.partitions.size
+    this.#sweep = {
+      purges: purges || this.#sweep?.purges === true,
+      keys,
+      after: systemKeysEnd,
+      purged: 0,
+      left: new Map(),
+      waiting
+    }
     if (replyTo !== undefined) this.#sweep.waiting.push(replyTo)
     this.#tombstonesAtSweep = this.#tombstones
     if (!isRunning) context.after(slicePauseMs, { kind: 'sweep-slice' })
@@ -336,11 +359,19 @@ export class VnodeFloors {
   #slice(context: VnodeContext): void {
     const sweep = this.#sweep
     if (sweep === undefined) return
-    const page = context.resources.store.scan(this.#partition, sweep.after, slicePairs)
     const lookup = new ClassLookup(this.#classes ?? { replicas: context.resources.settings.defaults.n, others: [] })
-    for (const { key, record } of page.pairs) this.#consider(sweep, key, record, lookup, context)
-    sweep.after = page.next
-    if (page.next !== undefined) return void context.after(slicePauseMs, { kind: 'sweep-slice' })
+    if (sweep.keys === undefined) {
+      const page = this.#store.scan(this.#partition, sweep.after, slicePairs)
+      for (const { key, record } of page.pairs) this.#consider(sweep, key, record, lookup, context)
+      sweep.after = page.next
+    }
+    for (const key of sweep.keys?.splice(-slicePairs) ?? []) {
+      const record = readIfSound(this.#store, this.#partition, key)
+      this.#deleted?.delete(key)
+      if (record !== undefined) this.#consider(sweep, key, record, lookup, context)
+    }
+    if (sweep.keys === undefined ? sweep.after !== undefined : sweep.keys.length > 0)
+      return void context.after(slicePauseMs, { kind: 'sweep-slice' })
     this.#sweep = undefined
     this.#left = sweep.left
     const left = [...sweep.left.values()].reduce((sum, count) => sum + count, 0)
@@ -349,14 +380,16 @@ export class VnodeFloors {
 
   #consider(sweep: Sweep, key: Key, record: Uint8Array, lookup: ClassLookup, context: VnodeContext): void {
     const siblings = decodeSiblings(record)
-    // An intent beside a value waits for the next value, and can't be purged.
-    if (!siblings.versions.some(version => version.tombstone && (siblings.versions.length === 1 || !isIntent(version)))) return
+    // A tombstone or an intent beside a value stays until the next write replaces it.
+    if (!siblings.versions.every(({ tombstone }) => tombstone)) return
     const floor = this.vectorFor(key)
     if (sweep.purges && floor !== undefined && isPurgeable(floor, siblings)) {
-      this.#erase(key, record, new SettledWrite(this.#partition, context.resources.shared.writeFaults, ignoreOutcome), context)
+      const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.tombstoneCame(key))
+      this.#erase(key, record, new SettledWrite(this.#partition, context.resources.shared.writeFaults, settled), context)
       this.#purged.add()
       sweep.purged++
     } else {
+      this.mayBeDeleted(key)
       const n = lookup.of(key)
       sweep.left.set(n, (sweep.left.get(n) ?? 0) + 1)
     }
@@ -378,6 +411,7 @@ export class VnodeFloors {
     const done = new SettledWrite(this.#partition, context.resources.shared.writeFaults, settled)
     if (left === undefined) return this.#erase(key, record, done, context)
     const bytes = encodeSiblings(left)
+    this.mayBeDeleted(key)
     if (store.write(this.#partition, key, bytes, 'flushed', done)) this.#tree.changed(key, record, bytes)
   }
 }

@@ -105,7 +105,7 @@ export class VnodeIntake {
     const kept = own === undefined || floor === undefined ? own : keptBeside(own, floor, theirs)
     const ownFloor = this.#floors.vectorFor(key)
     const taken = ownFloor === undefined ? theirs : admitted(ownFloor, kept, theirs, floor)
-    if (taken?.versions.some(({ tombstone }) => tombstone)) this.#floors.tombstoneCame()
+    if (taken?.versions.some(({ tombstone }) => tombstone)) this.#floors.tombstoneCame(key)
     const ours = kept === own ? before : bytesOf(kept)
     if (taken === undefined) return this.#keep(key, before, ours, page, context)
     this.#keep(key, before, mergedBytes(ours, taken === theirs ? siblings : encodeSiblings(taken), resolver), page, context)

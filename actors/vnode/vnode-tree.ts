@@ -3,7 +3,7 @@ import { fault } from '../../model/fault.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { depthFor, levelOf, MerkleTree, nodeAt, treeHashOf } from '../../model/merkle-tree.ts'
-import { contextOfBytes, digestOf } from '../../model/siblings-codec.ts'
+import { contextOfBytes, decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import { encodeChildren, encodeListed, type ListedKey } from '../../model/tree-codec.ts'
 import type { VersionVector } from '../../model/version-vector.ts'
 import type { Context } from '../../runtime/actor.ts'
@@ -12,12 +12,13 @@ import { ClassLookup, classesHash, classesIn, type KeyClasses } from '../ring/ke
 import { refuse } from './refusal.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
-import type { FetchedPair, TreeFailure, TreeMessage, TreeReply } from './merkle-protocol.ts'
+import type { FetchedPair, TreeFailure, TreeMessage, TreeReply, TreeRoot } from './merkle-protocol.ts'
 
 type TreeContext = Context<VnodeMessage, StoreResources>
 type ListMessage = Extract<TreeMessage, { kind: 'list' }>
 type FetchMessage = Extract<TreeMessage, { kind: 'fetch' }>
 type PageMessage = Extract<TreeMessage, { kind: 'fetch-page' }>
+type SnapshotRead = Extract<TreeMessage, { kind: 'read-snapshot' }>
 type FloorOf = (key: Key) => VersionVector | undefined
 
 interface Waiter {
@@ -31,6 +32,12 @@ interface Listing extends Waiter {
   readonly levels: readonly number[]
   readonly found: ListedKey[]
   after: Key | undefined
+}
+
+/** One class at one moment: its root, and the earlier records of the keys that were written since. */
+interface Snapshot {
+  readonly root: TreeRoot
+  readonly before: Map<Key, Uint8Array>
 }
 
 /** Pairs read in one slice. Requests are served between slices. */
@@ -47,6 +54,12 @@ const waitersMax = 16
 /** How long to remember listed keys. They are fetched soon, or not at all. */
 const listedMs = 30_000
 const listingsMax = 16
+/** How long a snapshot waits for the writes that were in flight when it was taken. */
+const inFlightMs = 200
+/** A snapshot is given up once this many keys were written. */
+const snapshotKeysMax = 4_096
+const noBytes = new Uint8Array(0)
+const noSnapshot = fault('unavailable', `over ${snapshotKeysMax} keys were written meanwhile, or a write was lost: start over`)
 const nothingBuilt = fault('unavailable', 'the tree is not built: ask for its roots first')
 
 /**
@@ -72,6 +85,7 @@ export class VnodeTree {
   readonly #listed = new Map<number, Key[]>()
   #listedUntilMs = 0
   #isScheduled = false
+  #snapshot: Snapshot | undefined
 
   constructor(partition: number) {
     this.#partition = partition
@@ -82,6 +96,10 @@ export class VnodeTree {
     if (this.#trees === undefined || before === after) return
     if (key <= systemKeysEnd || (this.#position !== undefined && key > this.#position)) return
     this.#put(key, before, after)
+    const snapshot = this.#snapshot
+    if (snapshot === undefined || snapshot.before.has(key) || this.#lookup.of(key) !== snapshot.root.n) return
+    if (snapshot.before.size < snapshotKeysMax) snapshot.before.set(key, withoutValues(before))
+    else this.#snapshot = undefined
   }
 
   /**
@@ -110,12 +128,33 @@ export class VnodeTree {
         return this.#handOut(message, floorOf, context)
       case 'fetch-page':
         return this.#handOutPage(message, floorOf, context)
+      case 'snapshot': {
+        const tree = this.#built(message.n, context)
+        if (tree === undefined || classesHash(message.classes) !== this.#classesHash)
+          return refuse(message.replyTo, nothingBuilt, context)
+        this.#snapshot = { root: rootOf(message.n, tree), before: new Map() }
+        return void context.after(inFlightMs, { kind: 'tell-changed', to: message.replyTo })
+      }
+      case 'tell-changed':
+        if (this.#snapshot === undefined) return refuse(message.to, noSnapshot, context)
+        return context.send(message.to, { kind: 'changed', keys: [...this.#snapshot.before.keys()] })
+      case 'read-snapshot':
+        return this.#readSnapshot(message, context)
       case 'slice':
         this.#isScheduled = false
         return this.#slice(context)
       case 'forget-listed':
         return this.#forgetListed(context)
     }
+  }
+
+  #readSnapshot({ n, keys, replyTo }: SnapshotRead, context: TreeContext): void {
+    const snapshot = this.#snapshot
+    this.#snapshot = undefined
+    if (snapshot?.root.n !== n || !this.#isTrusted(context)) return refuse(replyTo, noSnapshot, context)
+    const { store } = context.resources
+    const records = keys.map(key => snapshot.before.get(key) ?? withoutValues(readIfSound(store, this.#partition, key)))
+    context.send(replyTo, { kind: 'snapshot-read', root: snapshot.root, records })
   }
 
   /** @returns the tree of a class, if it is complete and can be trusted */
@@ -156,6 +195,7 @@ export class VnodeTree {
   }
 
   #begin(context: TreeContext): void {
+    this.#snapshot = undefined
     let most = 0
     for (const tree of this.#trees?.values() ?? []) most = Math.max(most, tree.keys)
     this.#depth = Math.max(buildDepth, depthFor(most))
@@ -206,10 +246,7 @@ export class VnodeTree {
   }
 
   #answer(waiter: Waiter, context: TreeContext): void {
-    const trees = [...this.#trees!].map(([n, tree]) => {
-      const { depth, keys, seen } = tree
-      return { n, depth, keys, high: tree.high(0), low: tree.low(0), seen }
-    })
+    const trees = [...this.#trees!].map(([n, tree]) => rootOf(n, tree))
     context.send(waiter.to, {
       kind: 'roots',
       partition: this.#partition,
@@ -338,4 +375,16 @@ export class VnodeTree {
     const floor = pairs[0] === undefined ? undefined : floorOf(pairs[0].key)
     context.send(replyTo, { kind: 'fetched', partition: this.#partition, n, pairs, floor, taken: 0, next })
   }
+}
+
+function rootOf(n: number, tree: MerkleTree): TreeRoot {
+  const { depth, keys, seen } = tree
+  return { n, depth, keys, high: tree.high(0), low: tree.low(0), seen }
+}
+
+/** A copy of the record that has the same digest, but empty values. */
+function withoutValues(record: Uint8Array | undefined): Uint8Array {
+  if (record === undefined) return noBytes
+  const { context, versions } = decodeSiblings(record)
+  return encodeSiblings({ context, versions: versions.map(version => ({ ...version, value: noBytes, contentType: '' })) })
 }

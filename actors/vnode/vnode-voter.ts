@@ -89,8 +89,9 @@ export class VnodeVoter {
       return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: purgedRound })
     const merged = own === undefined ? admitted : mergeHeld(own, admitted)
     const record = merged === own ? before! : merged === proposed ? siblings : encodeSiblings(merged)
+    if (merged.versions.some(version => version.tombstone && !isIntent(version))) this.#floors.tombstoneCame(key)
     // Most intents are soon replaced by a value. The others are counted the next time that the floors look for tombstones.
-    if (merged.versions.some(version => version.tombstone && !isIntent(version))) this.#floors.tombstoneCame()
+    else if (isOpen) this.#floors.mayBeDeleted(key)
     const reply: VoteReply = isOpen && merged !== proposed ? { kind: 'voted', siblings: record } : voted
     this.#write(message, before, record, heldIn(merged).value?.expiresMs ?? 0, reply, context)
   }

@@ -9,7 +9,12 @@ import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model
 import { epochOf, uidOf, type VersionVector } from '../../model/version-vector.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
-import type { NoteRepair } from './damage-protocol.ts'
+import type { NoteRepair, RepairMessage } from './damage-protocol.ts'
+import type { FloorMessage } from './floor-protocol.ts'
+import type { TreeMessage } from './merkle-protocol.ts'
+import type { OwedMessage } from './owed-protocol.ts'
+import type { RestoreMessage } from './restore-protocol.ts'
+import type { StrayMessage } from './stray-protocol.ts'
 import { refuse } from './refusal.ts'
 import type { ReplicaReader } from './replica-reader.ts'
 import { ReplicaSpan } from './replica-span.ts'
@@ -17,7 +22,7 @@ import type { StoreResources } from './store-resources.ts'
 import { Acknowledgement, stored } from './acknowledgement.ts'
 import type { PeekMessage } from './peek-protocol.ts'
 import { isCrowded, roomFault, sizeOf } from './key-room.ts'
-import type { VnodeMessage, VnodeReply } from './vnode-protocol.ts'
+import type { IntakeMessage, VnodeMessage, VnodeReply } from './vnode-protocol.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import { VnodeFloors } from './vnode-floor.ts'
 import { VnodeOwed } from './vnode-owed.ts'
@@ -36,6 +41,7 @@ import { newerStampOf, stampOf } from './write-stamp.ts'
 type VnodeContext = Context<VnodeMessage, StoreResources>
 type Write = Extract<VnodeMessage, { kind: 'write' }>
 type Replicate = Extract<VnodeMessage, { kind: 'replicate' }>
+type Background = TreeMessage | RepairMessage | FloorMessage | IntakeMessage | StrayMessage | RestoreMessage | OwedMessage
 
 interface VnodeState {
   readonly partition: number
@@ -124,41 +130,8 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
         case 'hint-delivered':
         case 'hints-page':
           return state.hints.receive(message, context)
-        case 'roots':
-        case 'nodes':
-        case 'list':
-        case 'fetch':
-        case 'fetch-page':
-        case 'slice':
-        case 'forget-listed':
-          return state.tree.receive(message, key => state.floors.vectorFor(key), context)
-        case 'scrub':
-        case 'repair-record':
-        case 'remind':
-          return state.repair.receive(message, context)
-        case 'strip':
-        case 'want-floor':
-        case 'guard-floor':
-        case 'prepare-floor':
-        case 'raise-floor':
-        case 'sweep':
-        case 'sweep-slice':
-          return state.floors.receive(message, context)
-        case 'pull-page':
-        case 'page':
-        case 'failed':
-        case 'take':
-          return state.intake.receive(message, context)
-        case 'begin-clearing':
-        case 'forget-strays':
-          return state.strays.receive(message, context)
-        case 'open-restore':
-        case 'close-restore':
-          return markRestore(state.partition, message, context)
-        case 'owed-page':
-        case 'owed-delivered':
-        case 'owed-recount':
-          return state.owed.receive(message, context)
+        default:
+          return maintain(state, message, context)
       }
     } catch (error) {
       if (!(error instanceof CorruptRecord)) throw error
@@ -182,6 +155,50 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
     reads: reader.readsOf(partition),
     hints: hints.pending
   })
+}
+
+/** Handles the messages of background work. */
+function maintain(state: VnodeState, message: Background, context: VnodeContext): void {
+  switch (message.kind) {
+    case 'roots':
+    case 'nodes':
+    case 'list':
+    case 'fetch':
+    case 'fetch-page':
+    case 'snapshot':
+    case 'tell-changed':
+    case 'read-snapshot':
+    case 'slice':
+    case 'forget-listed':
+      return state.tree.receive(message, key => state.floors.vectorFor(key), context)
+    case 'scrub':
+    case 'repair-record':
+    case 'remind':
+      return state.repair.receive(message, context)
+    case 'strip':
+    case 'want-floor':
+    case 'guard-floor':
+    case 'prepare-floor':
+    case 'raise-floor':
+    case 'sweep':
+    case 'sweep-slice':
+      return state.floors.receive(message, context)
+    case 'pull-page':
+    case 'page':
+    case 'failed':
+    case 'take':
+      return state.intake.receive(message, context)
+    case 'begin-clearing':
+    case 'forget-strays':
+      return state.strays.receive(message, context)
+    case 'open-restore':
+    case 'close-restore':
+      return markRestore(state.partition, message, context)
+    case 'owed-page':
+    case 'owed-delivered':
+    case 'owed-recount':
+      return state.owed.receive(message, context)
+  }
 }
 
 /** The caller does not know yet that this host is still joining, or takes it for the host that it replaces. */
@@ -260,7 +277,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   state.tree.changed(message.key, before, siblings)
   shared.changes.expires(state.partition, message.key, expiresMs)
   done.listed = shared.changes.minted(message.key, siblings, context)
-  if (tombstone) state.floors.tombstoneCame()
+  if (tombstone) state.floors.tombstoneCame(message.key)
   context.send(message.replyTo, {
     kind: 'minted',
     siblings,
@@ -287,7 +304,7 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   }
   // The incoming record is empty, so there is nothing to store.
   if (before === undefined && outline.dots.length === 0) return context.send<VnodeReply>(message.replyTo, stored.flushed)
-  if (outline.hasTombstone) state.floors.tombstoneCame()
+  if (outline.hasTombstone) state.floors.tombstoneCame(message.key)
   const merged = mergedBytes(before, incoming, message.resolver, outline)
   state.writes++
   // Write even if nothing is new: the acknowledgement promises durability, and the current record may not be flushed yet.

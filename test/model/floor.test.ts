@@ -1,7 +1,7 @@
 import t from 'tap'
 import { covers as isSeen } from '../../model/causal-context.ts'
-import { admitted, isPurgeable, keptBeside, provenFloor, stripped, withoutPurged } from '../../model/floor.ts'
-import { merge, type Sibling, type Siblings } from '../../model/siblings.ts'
+import { admitted, isPurgeable, keptBeside, provenFloor, stripped, unsettledIn, withoutPurged } from '../../model/floor.ts'
+import { hasVersion, merge, type Sibling, type Siblings } from '../../model/siblings.ts'
 import { covers, descends, type VersionVector } from '../../model/version-vector.ts'
 import fc from '../properties.ts'
 
@@ -178,4 +178,27 @@ t.test('provenFloor: any witnesses → not above what each owner reported both t
   )
   const seen = [3, 6, 5, 2]
   t.same(provenFloor([{ floor: [8, 1], seen, seenBefore: seen }], [3, 4, 5, 0]), [3, 4, 8, 1])
+})
+
+t.test('floor: owners differ in a key → the floor refuses nothing that is current, and purges no tombstone that is needed', t => {
+  fc.assert(
+    fc.property(fc.array(records, { minLength: 2, maxLength: 3 }), held => {
+      const seen = ids.flatMap(id => [id, 6])
+      const floor = provenFloor([{ floor: [], seen, seenBefore: seen }], unsettledIn(held))
+      return held.every(own =>
+        held.every(
+          other =>
+            admitted(floor, own, other, undefined) === other &&
+            (own.versions.length === 0 ||
+              !isPurgeable(floor, own) ||
+              other.versions.every(theirs => hasVersion(own, theirs) || !covers(floor, theirs.vnode, theirs.counter)))
+        )
+      )
+    }),
+    { numRuns: 2_000 }
+  )
+  const [old, next] = [siblings([version(3, 1)], [3, 1]), siblings([version(5, 4)], [3, 1, 5, 4])]
+  t.same(unsettledIn([old, next]), [5, 3], 'an overwritten value does not hold the floor down, however old it is')
+  t.same(unsettledIn([next, next]), [])
+  t.end()
 })

@@ -64,7 +64,7 @@ export class SimulatedClient {
     value: string,
     seen?: CausalContext,
     options: QuorumOptions = {},
-    condition: Partial<Pick<PutRequest, 'mode' | 'ifMatch'>> = {}
+    condition: Partial<Pick<PutRequest, 'mode' | 'ifMatch' | 'ttlSeconds' | 'contentType'>> = {}
   ): StoreReply | undefined {
     return this.#coordinator(host, key, replyTo => ({
       ...plainPut({ key, value: Buffer.from(value), replyTo }),
@@ -72,6 +72,14 @@ export class SimulatedClient {
       options,
       ...condition
     }))
+  }
+
+  /** Sends a put without waiting for its reply. @returns the list that receives the reply */
+  startPut(host: string, key: Key, value: string, ttlSeconds = 0): readonly Message[] {
+    const message = (replyTo: Ref<any>): PutRequest => ({ ...plainPut({ key, value: Buffer.from(value), replyTo }), ttlSeconds })
+    const request: PendingRequest = { to: this.#coordinatorOf(host, key), message, replies: [] }
+    this.#outbox.requests.push(request)
+    return request.replies
   }
 
   delete(host: string, key: Key, options: QuorumOptions = {}): StoreReply | undefined {
@@ -113,9 +121,12 @@ export class SimulatedClient {
   }
 
   #coordinator(host: string, key: Key, message: (replyTo: Ref<any>) => CoordinatorMessage): StoreReply | undefined {
+    return this.#ask(this.#coordinatorOf(host, key), message) as StoreReply | undefined
+  }
+
+  #coordinatorOf(host: string, key: Key): Address {
     const partition = partitionOf(positionOf(key), this.#partitions)
-    const to = addressOf(threadAddressOf(host, `data-${partition % this.#cluster.threads}`), 'coordinator')
-    return this.#ask(to, message) as StoreReply | undefined
+    return addressOf(threadAddressOf(host, `data-${partition % this.#cluster.threads}`), 'coordinator')
   }
 
   #ask(to: Address, message: PendingRequest['message']): Message | undefined {

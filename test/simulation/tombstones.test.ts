@@ -192,3 +192,36 @@ t.test(
     calm(t, cluster)
   }
 )
+
+t.test('tombstones: a partition always has writes in flight → they are purged all the same, and no write is lost', async t => {
+  const weather = { delayMinMs: 20, delayMaxMs: 30 }
+  const { cluster, client } = servingCluster({ seed: 31, hosts: 3, ...quick, weather })
+  const [deleted, ...written] = Array.from({ length: 16_000 }, (_, index) => keyOfText('b', `k${index}`)).filter(
+    key => partitionOf(positionOf(key), partitions) === 0
+  )
+  const replies: (readonly { kind: string }[])[] = []
+  const write = (): void => {
+    replies.push(client.startPut(`h${1 + (replies.length % 3)}`, written[replies.length]!, 'x'))
+    if (replies.length < written.length) cluster.simulation.at(cluster.clock.now() + 4, write)
+  }
+  client.put('h1', deleted!, 'x')
+  write()
+  client.delete('h2', deleted!)
+  t.ok(cluster.simulation.runUntil(() => recordsOf(cluster, deleted!) === 0, 6_000, 100))
+  t.ok(replies.length < written.length, 'the writes have not ended')
+  cluster.clock.run(cluster.clock.now() + 10_000)
+  t.ok(replies.every(([reply]) => reply?.kind === 'written'))
+  t.ok(written.every(key => recordsOf(cluster, key) === 3))
+  calm(t, cluster)
+})
+
+t.test('tombstones: one host leads 256 partitions that all have some → each partition has its turn', async t => {
+  const { cluster, client } = servingCluster({ seed: 32, hosts: 1, partitions: 256 })
+  for (let index = 0; index < 600; index++) {
+    client.put('h1', keyOfText('b', `k${index}`), 'x')
+    client.delete('h1', keyOfText('b', `k${index}`))
+  }
+  t.equal(tombstonesOf(cluster), 600)
+  t.ok(cluster.simulation.runUntil(() => tombstonesOf(cluster) === 0, 90_000, 1_000))
+  calm(t, cluster)
+})
