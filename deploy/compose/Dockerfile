@@ -7,14 +7,18 @@ RUN npm ci
 COPY . .
 RUN node scripts/build.mjs && npm prune --omit=dev
 
+# Debian's nats-server has flaws that a host warns about.
+FROM nats:2.11.17-alpine AS nats
+
 FROM node:22-bookworm-slim
 # tini reaps orphaned processes, which node would not do as the first process.
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends nats-server tini \
+    && apt-get install --yes --no-install-recommends tini \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 carillon \
     && useradd --uid 10001 --gid 10001 --no-create-home --shell /usr/sbin/nologin carillon \
     && install --directory --owner=10001 --group=10001 --mode=0700 /var/lib/carillon
+COPY --from=nats /usr/local/bin/nats-server /usr/local/bin/nats-server
 COPY --from=build /opt/carillon/package.json /opt/carillon/package.json
 COPY --from=build /opt/carillon/node_modules /opt/carillon/node_modules
 COPY --from=build /opt/carillon/build /opt/carillon/build
