@@ -40,3 +40,14 @@ export async function natsServerFor(t: Test, options: Partial<NatsServerOptions>
   t.teardown(() => server.stop())
   return server
 }
+
+/** Ids of the servers to which this one has a route. From 2.10 on, a route is several connections. */
+export async function peersOf({ ports }: NatsServer): Promise<string[]> {
+  const answer = await fetch(`http://127.0.0.1:${ports.monitor}/routez`)
+  const { routes } = (await answer.json()) as { routes: readonly { readonly remote_id: string }[] }
+  return [...new Set(routes.map(each => each.remote_id))]
+}
+
+export async function routesOf(server: NatsServer): Promise<number> {
+  return (await peersOf(server)).length
+}

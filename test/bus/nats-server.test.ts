@@ -15,7 +15,7 @@ import { subjectScheme } from '../../bus/subject.ts'
 import { makeCertificates } from '../../deploy/certificates.ts'
 import { contractCodec, envelopeTo, numberedMessage, Recorder } from '../contract/bus-harness.ts'
 import { until } from '../runtime/until.ts'
-import { anyPorts, folderFor, natsBinary, natsServerFor, ownPorts } from './nats-fixture.ts'
+import { anyPorts, folderFor, natsBinary, natsServerFor, ownPorts, routesOf } from './nats-fixture.ts'
 
 function listens(port: number): Promise<boolean> {
   return new Promise(resolve => {
@@ -26,11 +26,6 @@ function listens(port: number): Promise<boolean> {
     })
     socket.once('error', () => resolve(false))
   })
-}
-
-async function routesOf(server: NatsServer): Promise<number> {
-  const answer = await fetch(`http://127.0.0.1:${server.ports.monitor}/routez`)
-  return ((await answer.json()) as { num_routes: number }).num_routes
 }
 
 const refusal = 'Authorization Violation'

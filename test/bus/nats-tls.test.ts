@@ -9,7 +9,7 @@ import type { NatsServer } from '../../bus/nats-server.ts'
 import { natsTls, type ServerTlsFiles, type TlsMaterial } from '../../bus/nats-tls.ts'
 import { makeCertificates } from '../../deploy/certificates.ts'
 import { until } from '../runtime/until.ts'
-import { folderFor, natsServerFor } from './nats-fixture.ts'
+import { folderFor, natsServerFor, peersOf } from './nats-fixture.ts'
 
 interface Authority {
   readonly ca: string
@@ -36,10 +36,6 @@ async function authorityFor(t: Test, hosts: readonly string[]): Promise<Authorit
 
 interface Varz {
   readonly server_id: string
-}
-
-interface Routez {
-  readonly routes: readonly { readonly remote_id: string }[]
 }
 
 async function monitored<T>({ ports }: NatsServer, page: string): Promise<T> {
@@ -161,14 +157,11 @@ t.test('I25: routes with TLS: another CA, no TLS or a wrong secret → refused; 
   await until('the refusal of the server without TLS', () => hasLogged('no-tls', /rid:.*(closed|error|TLS)/i), 20_000)
   let routesOfPeer: readonly string[] = []
   for (const end = performance.now() + 20_000; performance.now() < end && routesOfPeer.length === 0; ) {
-    routesOfPeer = (await monitored<Routez>(peer, 'routez')).routes.map(each => each.remote_id)
+    routesOfPeer = await peersOf(peer)
   }
   t.same(routesOfPeer, [(await monitored<Varz>(first, 'varz')).server_id])
   const idOfPeer = (await monitored<Varz>(peer, 'varz')).server_id
-  await until('a route from the first server only to its peer', async () => {
-    const { routes: ofFirst } = await monitored<Routez>(first, 'routez')
-    return ofFirst.map(each => each.remote_id).join() === idOfPeer
-  })
+  await until('a route from the first server only to its peer', async () => (await peersOf(first)).join() === idOfPeer)
   const text = [...lines.values()].flat().join('\n')
   t.notMatch(text, /right|wrong(?! )/, 'no secret is logged')
 

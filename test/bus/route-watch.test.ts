@@ -7,14 +7,9 @@ import { type RouteMember, RouteWatch } from '../../bus/route-watch.ts'
 import type { PeerConnection } from '../../model/peer-connection.ts'
 import { freeBasePort, until } from '../cluster/cluster-rig.ts'
 import { proxyTo } from './cuttable-proxy.ts'
-import { anyPorts, folderFor, natsBinary, natsServerFor } from './nats-fixture.ts'
+import { anyPorts, folderFor, natsBinary, natsServerFor, routesOf } from './nats-fixture.ts'
 
 const lookMs = 200
-
-async function routesOf({ ports }: NatsServer): Promise<number> {
-  const answer = await fetch(`http://127.0.0.1:${ports.monitor}/routez`)
-  return ((await answer.json()) as { num_routes: number }).num_routes
-}
 
 interface Watched {
   readonly changes: (readonly string[])[]

@@ -17,9 +17,12 @@ t.test(
     )
     handle('[17] [ERR] Error trying to connect to route (attempt 1): dial tcp 127.0.0.1:7622: connect: permission denied')
     handle('[17] [ERR] 127.0.0.1:53022 - cid:20 - TLS handshake error: EOF')
+    handle(
+      '[17] [ERR] 127.0.0.1:7622 - rid:9 - Not possible to have a dedicated route for account "SYSTEM" between those servers'
+    )
     t.same(
       logged.map(each => each.slice(0, 5).trim()),
-      ['debug', 'debug', 'warn', 'debug']
+      ['debug', 'debug', 'warn', 'debug', 'debug']
     )
   }
 )
@@ -78,3 +81,26 @@ t.test(
     ])
   }
 )
+
+t.test('nats-server log: violations as servers before and since 2.12 write them → in the audit, with their user', async t => {
+  const refused: (readonly [string | null | undefined, string])[] = []
+  const audit = { ...noAudit, refused: (of: Refusal) => void refused.push([of.user, of.act]) }
+  const handle = natsComplaints(silentLog, new MetricRegistry(), audit)
+  for (const text of [
+    '"v1:go" - Publish Violation - User "till", Subject "a.b"',
+    '"v1:go" - "APPLICATION/user:till" - Publish Violation - Subject "a.b"',
+    '"APPLICATION/user:till.certificate" - Subscription Violation - Subject "a.>", SID 4',
+    '"v1:go" - "APPLICATION/user:app" - Publish Violation - Reply "a.c"',
+    String.raw`"v1:go:the \"big\" till" - "APPLICATION/user:till" - Publish Violation - Subject "a.d"`,
+    '"v1:go" - "$G/user:till" - authentication error - User "till"'
+  ])
+    handle(`[17] [ERR] 10.0.0.7:45312 - cid:17 - ${text}`)
+  t.strictSame(refused, [
+    ['till', 'Publish to "a.b"'],
+    ['till', 'Publish to "a.b"'],
+    ['till', 'Subscription to "a.>"'],
+    [null, 'Publish to "a.c"'],
+    ['till', 'Publish to "a.d"'],
+    [undefined, 'authentication error']
+  ])
+})
