@@ -1,5 +1,6 @@
 import { hostOf, type ThreadAddress } from './bus.ts'
 import type { Writer } from './codec.ts'
+import { isRefusal } from './nats-connect.ts'
 import { NatsLink } from './nats-link.ts'
 import type { PeerConnection } from '../model/peer-connection.ts'
 import { lingering } from './server-change.ts'
@@ -16,14 +17,20 @@ export interface LinkAddress {
    * reports at once if the thread is not listening.
    */
   readonly isServer?: boolean
+  /**
+   * Set if the nats-servers are the operator's, whose logins mean nothing at this address. It takes either no login, or only the
+   * tokens of the cluster and its users.
+   */
+  readonly logins?: 'none' | 'tokens' | undefined
 }
 
 /** Parses the address that a thread announced. @returns undefined if it is not a valid address */
 export function addressSaid(said: Uint8Array): LinkAddress | undefined {
   try {
-    const { url, user, password } = (JSON.parse(Buffer.from(said).toString()) ?? {}) as Partial<Record<string, unknown>>
+    const { url, user, password, logins } = (JSON.parse(Buffer.from(said).toString()) ?? {}) as Partial<Record<string, unknown>>
     const isAddress = typeof url === 'string' && [user, password].every(each => each === undefined || typeof each === 'string')
-    return isAddress ? ({ url, user, password } as LinkAddress) : undefined
+    if (!isAddress) return undefined
+    return { url, user, password, ...(logins === 'none' || logins === 'tokens' ? { logins } : {}) } as LinkAddress
   } catch {
     return undefined
   }
@@ -34,6 +41,8 @@ const batchesBefore = 16
 const retryMsMin = 500
 /** Upper limit of the retry delay. If the nats-servers cannot reach the thread either, no messages pass until then. */
 const retryMsMax = 4_000
+/** Retry delay once a thread keeps refusing the credentials. Each refusal fills its log and its audit. */
+const refusedRetryMs = 600_000
 /** A thread that has just ended may refuse a connection or two. */
 const failuresMin = 3
 /** A connection is closed after it has been idle for this long. */
@@ -53,6 +62,8 @@ export interface DirectSlot {
   usedAtMs: number
   retryAtMs: number
   failures: number
+  /** How many of the latest failures were refusals of the credentials. */
+  refusals: number
   /** Time of the first failure since the last connection. */
   failingSinceMs: number
   /** Whether the thread announces an address. Many accept no connections. */
@@ -120,6 +131,7 @@ export class DirectLinks {
         usedAtMs: 0,
         retryAtMs: 0,
         failures: 0,
+        refusals: 0,
         failingSinceMs: 0,
         hasAddress: false,
         isOpening: false,
@@ -183,17 +195,20 @@ export class DirectLinks {
   }
 
   async #openTo(slot: DirectSlot, nowMs: number): Promise<void> {
-    const link = await this.#connect(slot).catch(() => undefined)
+    let isRefused = false
+    const link = await this.#connect(slot).catch((error: unknown) => void (isRefused = isRefusal(error)))
     slot.isOpening = false
     if (link === undefined || this.#isClosed || this.#slots.get(slot.thread) !== slot) {
       this.#open--
-      slot.retryAtMs = nowMs + Math.min(retryMsMin * 2 ** slot.failures, retryMsMax)
+      slot.refusals = isRefused ? slot.refusals + 1 : 0
+      const pauseMs = Math.min(retryMsMin * 2 ** slot.failures, retryMsMax)
+      slot.retryAtMs = nowMs + (slot.refusals < failuresMin ? pauseMs : refusedRetryMs)
       if (slot.failures === 0) slot.failingSinceMs = nowMs
       slot.failures = Math.min(slot.failures + 1, 16)
       await link?.close(0)
       return
     }
-    slot.failures = 0
+    slot.failures = slot.refusals = 0
     slot.openedAtMs = nowMs
     if (link.connected) slot.link = link
     else this.#lost(slot)

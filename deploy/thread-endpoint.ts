@@ -107,8 +107,9 @@ export class ThreadEndpoint {
       const credentials = { user: 'host', password: randomBytes(24).toString('hex') }
       bus.receiveAt(this.#endpoint, { url, ...credentials }, credentials)
     } else {
-      const { token } = this.#host
-      bus.receiveAt(this.#endpoint, { url }, token === '' ? undefined : { user: 'app', password: token }, this.#door)
+      const { token, busServers } = this.#host
+      const logins = busServers.length === 0 ? undefined : token === '' ? 'none' : 'tokens'
+      bus.receiveAt(this.#endpoint, { url, logins }, token === '' ? undefined : { user: 'app', password: token }, this.#door)
       if (token !== '') bus.receiveUsersAt(this.#endpoint, (name, password) => this.#userWith(name, password))
       // Users who may monitor the nats-server may do so here, too. This account comes last, because an application may have the
       // same credentials.

@@ -1,6 +1,7 @@
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { LinkAddress } from '../../bus/direct-links.ts'
-import type { ClientSettings } from './client-options.ts'
+import { userOf } from '../../model/access/user-token.ts'
+import { type ClientSettings, tokenUser } from './client-options.ts'
 
 const loopback = new Set(['127.0.0.1', 'localhost', '[::1]'])
 
@@ -20,13 +21,15 @@ export function nearServerOf(
 
 /** An address that the cluster names, with this client's credentials; undefined if unusable, see `nearServerOf`. */
 export function reachable(
-  { url }: LinkAddress,
+  { url, logins }: LinkAddress,
   { servers, user, password }: Pick<ClientSettings, 'servers' | 'user' | 'password'>
 ): LinkAddress | undefined {
   const name = hostnameOf(url)
   if (name === undefined || (loopback.has(name) && !servers.every(server => loopback.has(hostnameOf(server) ?? ''))))
     return undefined
-  return { url, user, password }
+  if (logins === 'none') return { url }
+  const hasToken = user === tokenUser || userOf(user, password) !== undefined
+  return logins === 'tokens' && !hasToken ? undefined : { url, user, password }
 }
 
 function hostnameOf(url: string): string | undefined {

@@ -2,7 +2,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import { connect as connectNats, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'
 import { addressOf, hostOf, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
-import type { LinkAddress } from '../../bus/direct-links.ts'
+import { DirectLinks, type LinkAddress } from '../../bus/direct-links.ts'
 import { watchingAccount } from '../../bus/endpoint-account.ts'
 import { Endpoint } from '../../bus/endpoint.ts'
 import { NatsBus, type NatsBusOptions } from '../../bus/nats-bus.ts'
@@ -168,6 +168,23 @@ t.test(
     }
   }
 )
+
+t.test('direct links: a thread refuses the credentials three times → no attempt for ten minutes', async t => {
+  const endpoint = await endpointFor(t)
+  const locate = async () => ({ url: urlOf(endpoint), ...secret })
+  const links = new DirectLinks({ linksMax: 1, name: 'a', locate, recycle() {}, opened() {}, endsSoon() {} })
+  t.teardown(() => links.close(0))
+  const slot = links.slotOf(b)
+  const triesAt = async (seconds: number): Promise<boolean> => {
+    for (let batch = 0; batch < 20; batch++) links.linkFor(slot, seconds * 1_000)
+    const { isOpening } = slot
+    await until('the end of the attempt', () => !slot.isOpening)
+    return isOpening
+  }
+  const tried: boolean[] = []
+  for (const seconds of [0, 10, 20, 30, 619, 620]) tried.push(await triesAt(seconds))
+  t.strictSame(tried, [true, true, true, false, false, true])
+})
 
 t.test(
   'direct links: a client sends a request to a thread → replies reach it over the link, and from other hosts over the servers',

@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { connect, startHost } from '../../index.ts'
 import { root } from '../project/checkout.ts'
 import { natsBinary } from '../bus/nats-fixture.ts'
 import { freeBasePort, until } from './cluster-rig.ts'
@@ -74,6 +75,31 @@ t.test('docs/typescript.md: two hosts on a separate nats-server → the document
   writeFileSync(file, moved)
   t.match((await run(process.execPath, [file])).trim(), patternOf(printed))
   t.notMatch(serverLog, /Violation/, 'no permission is missing')
+
+  for (const token of ['', 'the-token-of-this-cluster']) {
+    const options = {
+      name: 'alone',
+      data: join(folder, `alone-${token}`),
+      httpPort: 0,
+      threads: 1,
+      logLevel: 'error',
+      token
+    } as const
+    const servers = `nats://127.0.0.1:${port}`
+    const host = await startHost({ ...options, busServers: [servers], busUser: 'host', busPassword: 'secret-of-hosts' })
+    const store = await connect({ servers, user: 'shop', password: 'secret-of-shop' })
+    try {
+      for (let number = 0; number < 100; number++) await store.bucket('bells').put(`${number}`, 'ding')
+      t.match(
+        await store.admin('audit', {}),
+        { entries: { length: 0 } },
+        'a login of these servers is not tried at a direct link'
+      )
+    } finally {
+      await store.close()
+      await host.stop()
+    }
+  }
 
   const refused = async (from: string, to: string): Promise<string> => {
     writeFileSync(file, `${moved.replace(from, to)}\n`)
