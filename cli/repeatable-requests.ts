@@ -3,7 +3,7 @@ import { readings } from '../api/admin/admin-readings.ts'
 export type Members = Readonly<Record<string, unknown>>
 
 /** Requests whose repetition has no further effect, whatever has changed in between. */
-const idempotent: ReadonlySet<string> = new Set(['repair', 'restore-open', 'restore-close'])
+const idempotent: ReadonlySet<string> = new Set(['repair', 'restore-open', 'restore-close', 'restore-users'])
 
 /**
  * Whether an admin request may be carried out by several hosts, possibly much later by one that was frozen. Changes of a plan or

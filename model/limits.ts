@@ -16,6 +16,8 @@ export const limits = Object.freeze({
   /** Grants of one user. */
   grantsMax: 32,
   grantPrefixBytesMax: 128,
+  /** Users in one request of a backup or restore. */
+  backupUsersMax: 16,
   /** Longest time to live. A value with exactly this time to live never expires. */
   ttlSecondsMax: 2 ** 31,
   /** Sizes of values that are compressed. Smaller ones cost more than they save; larger ones would block the thread. */

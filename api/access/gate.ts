@@ -2,8 +2,19 @@ import { timingSafeEqual } from 'node:crypto'
 import { type Access, accessOf, fullAccess } from '../../model/access/access.ts'
 import type { User } from '../../model/access/user-table.ts'
 import { loginOf, userOfToken } from '../../model/access/user-token.ts'
+import { type Fault, fault } from '../../model/fault.ts'
 import { certificateToken, type CertificateUser } from './certificate-user.ts'
 import { digestOfToken } from './token-digest.ts'
+
+/** For a connection that has outlived the access of its user. */
+const accessEnded = fault(
+  'unauthorized',
+  'this user has expired or was removed, or its token was replaced: ask an admin for access'
+)
+const wrongToken = fault(
+  'unauthorized',
+  'the token is wrong, expired or revoked: send the header Authorization: Bearer TOKEN with the token of this cluster, or of a user'
+)
 
 interface KnownUser {
   readonly user: User
@@ -18,6 +29,8 @@ export class Gate {
   readonly #token: Buffer | undefined
   readonly #certificateSecret: string
   #users: ReadonlyMap<string, KnownUser> = new Map()
+  /** Users whose access expired while this gate knew them, so that they can be told. */
+  readonly #expired = new Map<string, KnownUser>()
   readonly #listeners: (() => void)[] = []
 
   /**
@@ -46,6 +59,21 @@ export class Gate {
     if (known === undefined) return undefined
     const { digest: own, certificateDigest = own, access } = known
     return timingSafeEqual(digest, own) || timingSafeEqual(digest, certificateDigest) ? access : undefined
+  }
+
+  /** Why `accessOf` does not accept this token. */
+  refusalOf(token: string): Fault {
+    const name = userOfToken(token) ?? ''
+    const digest = this.#expired.get(name)?.digest
+    return digest !== undefined && timingSafeEqual(digestOfToken(token), digest) ? this.refusalOfUser(name) : wrongToken
+  }
+
+  /** Why a user that was authenticated has no access any more. */
+  refusalOfUser(name: string): Fault {
+    const expiresMs = this.#expired.get(name)?.user.expiresMs
+    if (expiresMs === undefined) return accessEnded
+    const remedy = `ask an admin to extend it (carillon user change ${name} --expires WHEN)`
+    return fault('unauthorized', `the access of the user ${name} expired at ${new Date(expiresMs).toISOString()}: ${remedy}`)
   }
 
   /**
@@ -84,7 +112,9 @@ export class Gate {
 
   /** @param users all current users. Those that are unchanged keep their connections */
   renew(users: readonly User[]): void {
+    for (const [name, known] of this.#users) if ((known.user.expiresMs ?? Infinity) <= Date.now()) this.#expired.set(name, known)
     this.#users = new Map(users.map(user => [user.name, this.#knownOf(user)]))
+    for (const name of this.#users.keys()) this.#expired.delete(name)
     for (const listener of this.#listeners) listener()
   }
 

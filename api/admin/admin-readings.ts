@@ -31,7 +31,8 @@ export const readings: ReadonlySet<string> = new Set([
   'backup-begin',
   'backup-open',
   'backup-nodes',
-  'backup-page'
+  'backup-page',
+  'backup-users'
 ])
 
 /** Read-only requests that are audited anyway, because they export all data. */

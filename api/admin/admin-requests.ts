@@ -57,7 +57,7 @@ export const requests: Readonly<Record<string, AdminRequest>> = Object.freeze({
   },
   reach: async (admin, request) => JSON.stringify(await admin.reach(textOf(request, 'host'))),
   work: async admin => JSON.stringify(await admin.work()),
-  checkup: async admin => JSON.stringify(await admin.checkup()),
+  checkup: async (admin, _, sender) => JSON.stringify(await admin.checkup(sender)),
   replication: async admin => JSON.stringify(await admin.replication()),
   'replication-keys': async (admin, request) =>
     JSON.stringify(
@@ -83,7 +83,7 @@ export const requests: Readonly<Record<string, AdminRequest>> = Object.freeze({
     const bytesPerSecond = throttleOf(request['bytes_per_second'])
     return JSON.stringify({ plan: await admin.plans.order({ what: 'throttle', bytesPerSecond }) })
   },
-  metrics: admin => admin.metrics(),
+  metrics: (admin, _, sender) => admin.metrics(sender),
   'profile-begin': async (admin, request) => {
     const host = admin.hostNamed(textOf(request, 'host'))
     return JSON.stringify(await admin.profiles.begin(host, textOf(request, 'thread'), numberTextOf(request, 'seconds')))

@@ -1,8 +1,10 @@
 import type { Access } from '../../model/access/access.ts'
+import { isUserTable } from '../../model/access/user-backup.ts'
+import { limits } from '../../model/limits.ts'
 import { badRequest } from '../client/errors.ts'
 import type { Admin } from './admin.ts'
 import type { UserReplyTime } from './admin-users.ts'
-import { type Members, requiredTextOf } from './request-members.ts'
+import { flagOf, type Members, requiredTextOf, textOf } from './request-members.ts'
 
 /** Answers one admin request that arrived over NATS. */
 export type AdminRequest = (admin: Admin, request: Members, sender: Access) => Promise<string>
@@ -10,6 +12,14 @@ export type AdminRequest = (admin: Admin, request: Members, sender: Access) => P
 /** Admin requests about users, by name. */
 export const userRequests: Readonly<Record<string, AdminRequest>> = Object.freeze({
   users: async ({ users }) => JSON.stringify(await users.list()),
+  'backup-users': async ({ users }, request) => JSON.stringify({ users: await users.rowsAfter(textOf(request, 'after') ?? '') }),
+  'restore-users': async ({ users }, request) => {
+    const [rows, id] = [request['users'], requiredTextOf(request, 'id')]
+    if (!isUserTable(rows) || Object.keys(rows).length > limits.backupUsersMax)
+      throw badRequest(`"users" is not valid: expected at most ${limits.backupUsersMax} users, as backup-users returns them`)
+    if (!/^[\w-]{1,64}$/.test(id)) throw badRequest('"id" is not valid: expected the id of the cluster that was backed up')
+    return JSON.stringify(await users.restore(rows, id, flagOf(request, 'dry')))
+  },
   'user-add': async ({ users }, request) => JSON.stringify(await users.add(request)),
   'user-change': aboutUser(({ users }, name, request, time) => users.change(name, request, time)),
   'user-grant': aboutUser(({ users }, name, request, time) => users.grant(name, request, 'grant', time)),

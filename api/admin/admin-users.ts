@@ -1,12 +1,15 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type UserKeeperMessage, type UserKeeperReply, userKeeperOf } from '../../actors/membership/user-keeper-protocol.ts'
-import { type HostView, hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
+import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { type Grant, givenGrant } from '../../model/access/grant.ts'
+import { isSameAccess, keptWarnings } from '../../model/access/grant-effect.ts'
 import { type Role, roles } from '../../model/access/role.ts'
+import { restoredRow } from '../../model/access/user-backup.ts'
 import type { UserChange } from '../../model/access/user-change.ts'
 import { mergeUsers, type UserRow, type UserTable } from '../../model/access/user-table.ts'
 import { isFault } from '../../model/fault.ts'
+import { limits } from '../../model/limits.ts'
 import { wireOfUsers, wireSpoken } from '../../model/wire-version.ts'
 import { newUserToken } from '../access/new-token.ts'
 import { badRequest, errorOf } from '../client/errors.ts'
@@ -37,6 +40,20 @@ export interface UserChanged extends UserShown {
   readonly token?: string
   /** Hosts whose doors have not confirmed the change yet. They learn of it as soon as they are reached. */
   readonly unconfirmed: readonly string[]
+  /** Set if the change had less effect than its sender may expect. */
+  readonly warnings?: readonly string[]
+}
+
+/** Names of the users of a backup, by what a restore does with them. Removed users are not listed. */
+export interface UsersRestored {
+  /** Added, or brought up to date. */
+  readonly restored: string[]
+  /** The cluster has the same, or has changed or removed them since. */
+  readonly known: string[]
+  /** The cluster has, or had, another user of this name. */
+  readonly taken: string[]
+  /** The cluster requires no credentials, so it has no users. */
+  readonly unneeded: string[]
 }
 
 /** When a change is answered: once the hosts have confirmed it, or as soon as this host has saved it. */
@@ -116,22 +133,55 @@ export class UserAdmin {
     return { user: name, unconfirmed }
   }
 
+  /** One page of the table, for a backup. @param after the last name of the previous page, or '' */
+  async rowsAfter(after: string): Promise<UserTable> {
+    const rows = Object.entries(await this.#ask(this.#host, { kind: 'describe-users' })).filter(([name]) => name > after)
+    return Object.fromEntries(rows.sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, limits.backupUsersMax))
+  }
+
+  /** Merges users from a backup. Idempotent. @param cluster id of the cluster that was backed up */
+  async restore(rows: UserTable, cluster: string, isDry: boolean): Promise<UsersRestored> {
+    const { view, cluster: own } = await this.#describe()
+    const table = await this.#ask(this.#host, { kind: 'describe-users' })
+    const outcomes: UsersRestored = { restored: [], known: [], taken: [], unneeded: [] }
+    const changed: [string, UserRow][] = []
+    for (const [name, given] of Object.entries(rows)) {
+      const known = Object.hasOwn(table, name) ? table[name] : undefined
+      const row = this.#isOpen ? undefined : restoredRow(known, given, cluster === own.id ? '' : cluster)
+      const isNews = row !== undefined && mergeUsers(table, { [name]: row }) !== table
+      if (isNews) changed.push([name, row])
+      if (given.isRemoved !== true)
+        outcomes[this.#isOpen ? 'unneeded' : row === undefined ? 'taken' : isNews ? 'restored' : 'known'].push(name)
+    }
+    if (changed.length > 0) checkWire(view)
+    if (isDry || changed.length === 0) return outcomes
+    for (const [name, row] of changed)
+      await this.#ask(this.#host, { kind: 'change-user', name, change: { what: 'restore', row } })
+    await this.#unconfirmed(view, Object.fromEntries(changed), 'confirmed')
+    return outcomes
+  }
+
   async #change(name: string, change: UserChange, time: UserReplyTime = 'confirmed'): Promise<UserChanged> {
+    const table = await this.#ask(this.#host, { kind: 'describe-users' })
     const [row, unconfirmed] = await this.#applyChange(name, change, time)
-    return { ...shown(name, row), unconfirmed }
+    const warnings = warningsOf(name, Object.hasOwn(table, name) ? table[name] : undefined, row, change)
+    return { ...shown(name, row), unconfirmed, ...(warnings.length === 0 ? {} : { warnings }) }
   }
 
   async #applyChange(name: string, change: UserChange, time: UserReplyTime): Promise<[UserRow, readonly string[]]> {
     if (this.#isOpen) throw badRequest('this cluster requires no credentials, so users would have no effect: set a token first')
     const { view } = await this.#describe()
+    checkWire(view)
+    const row = (await this.#ask(this.#host, { kind: 'change-user', name, change }))[name]!
+    return [row, await this.#unconfirmed(view, { [name]: row }, time)]
+  }
+
+  /** @returns the hosts that do not confirm the changed rows in time */
+  async #unconfirmed(view: RingView, changed: UserTable, time: UserReplyTime): Promise<readonly string[]> {
     const hosts = hostsOfAll(view)
-    if ((wireSpoken(hosts.map(({ version }) => version)) ?? 0) < wireOfUsers)
-      throw badRequest('some hosts run a release that has no users: upgrade all hosts first')
-    const table = await this.#ask(this.#host, { kind: 'change-user', name, change })
-    const row = table[name]!
     const asks = (host: HostView): boolean => time === 'confirmed' && isReachable(host)
-    const known = await Promise.all(hosts.map(async host => asks(host) && this.#isKnownBy(host.name, { [name]: row })))
-    return [row, hosts.filter((_, index) => known[index] !== true).map(host => host.name)]
+    const known = await Promise.all(hosts.map(async host => asks(host) && this.#isKnownBy(host.name, changed)))
+    return hosts.filter((_, index) => known[index] !== true).map(host => host.name)
   }
 
   async #isKnownBy(host: string, changed: UserTable): Promise<boolean> {
@@ -149,6 +199,25 @@ export class UserAdmin {
     if (reply.kind === 'refused') throw errorOf(reply.fault)
     return reply.table
   }
+}
+
+function checkWire(view: RingView): void {
+  if ((wireSpoken(hostsOfAll(view).map(({ version }) => version)) ?? 0) < wireOfUsers)
+    throw badRequest('some hosts run a release that has no users: upgrade all hosts first')
+}
+
+/** A request for what already holds succeeds, because scripts repeat theirs. */
+function warningsOf(user: string, known: UserRow | undefined, { rights: after }: UserRow, change: UserChange): readonly string[] {
+  if (after === undefined) return []
+  const before = known?.rights
+  const warnings: string[] = []
+  if ('grants' in change)
+    warnings.push(...keptWarnings(user, after, { what: change.what === 'revoke' ? 'revoke' : 'grant', grants: change.grants }))
+  const isSame = before?.role === after.role && before.expiresMs === after.expiresMs && isSameAccess(before, after)
+  if (isSame && change.what !== 'rotate') warnings.push(`the user ${user} already had this access`)
+  if (after.expiresMs !== undefined && after.expiresMs <= Date.now())
+    warnings.push(`the access of the user ${user} has expired: extend it with carillon user change ${user} --expires WHEN`)
+  return warnings
 }
 
 function shown(user: string, { rights }: UserRow): UserShown {

@@ -3,6 +3,7 @@ import type { ChangeOrder, ChangeReply, DatacenterReply, GossipMessage } from '.
 import type { HostMessage, HostReply } from '../../actors/membership/host-protocol.ts'
 import type { RingKeeperMessage, RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { hostsOfAll, type HostView, type RingView } from '../../actors/ring/ring-view.ts'
+import { type Access, fullAccess, knowsBucket } from '../../model/access/access.ts'
 import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { bucketFault, keyFault, keyOf } from '../../model/key.ts'
@@ -95,6 +96,8 @@ const timeoutMsDefault = 2_000
  */
 const surveyMsMax = 1_000
 const metricsTimeoutMs = 5_000
+/** A line of metrics with the label `bucket`, unless that is `_others`. */
+const bucketSeries = /^\w+\{(?:[^\n]*,)?bucket="([^_"][^"]*)".*\n?/gm
 
 /** How long the sizes of buckets are kept, and how long counting them may take. */
 const sizesKeptMs = 10_000
@@ -249,8 +252,9 @@ export class Admin {
   }
 
   /** What every host reports about its machine, connections, crashes and pending hints. */
-  async checkup(): Promise<CheckupShown> {
-    return checkupOf(this.#core, await this.#describe(), this.#surveyMs, Date.now())
+  async checkup(access: Access = fullAccess): Promise<CheckupShown> {
+    const checkup = await checkupOf(this.#core, await this.#describe(), this.#surveyMs, Date.now())
+    return { ...checkup, buckets: checkup.buckets.filter(({ bucket }) => knowsBucket(access, bucket)) }
   }
 
   /** The writes that each datacenter still owes the others. */
@@ -276,8 +280,8 @@ export class Admin {
     return onlyRepair(await this.work())
   }
 
-  /** Metrics of this host, in the Prometheus text format. */
-  async metrics(): Promise<string> {
+  /** Metrics of this host, in the Prometheus text format, without the series of buckets that the caller may not see. */
+  async metrics(access: Access): Promise<string> {
     const reply = await this.#ask<HostMessage, HostReply>(
       this.#host,
       'main',
@@ -286,7 +290,7 @@ export class Admin {
       metricsTimeoutMs
     )
     if (reply.kind !== 'host-metrics') throw unexpected(reply)
-    return reply.text
+    return reply.text.replaceAll(bucketSeries, (line, bucket: string) => (knowsBucket(access, bucket) ? line : ''))
   }
 
   /** What each replica holds for one key. A replica that does not answer is shown as such. */

@@ -60,6 +60,7 @@ export const requestNeeds: Readonly<Record<string, Exclude<Need, 'keys'>>> = Obj
   'backup-open': 'data',
   'backup-nodes': 'data',
   'backup-page': 'data',
+  'backup-users': 'data',
 
   // These can write any key.
   'restore-open': 'admin',
@@ -67,6 +68,7 @@ export const requestNeeds: Readonly<Record<string, Exclude<Need, 'keys'>>> = Obj
   'restore-close': 'admin',
 
   users: 'admin',
+  'restore-users': 'admin',
   'user-add': 'admin',
   'user-change': 'admin',
   'user-grant': 'admin',

@@ -15,6 +15,8 @@ export interface BackupOptions {
   readonly isResumed: boolean
   readonly isPartial: boolean
   readonly bucket: string | undefined
+  /** Whether a cut of all buckets includes the users. */
+  readonly withUsers?: boolean
   /** Limit on partitions in progress at once. */
   readonly inFlightMax: number
   readonly bytesPerSecond: number
@@ -70,6 +72,10 @@ export class BackupRun {
     const beganMs = this.#clock.wallMs()
     const begun = await this.#requests.begin()
     this.figures.partitions = begun.partitions
+    const wantsUsers = bucket === undefined && this.#options.withUsers === true
+    const users = wantsUsers ? await this.#requests.users() : undefined
+    if (wantsUsers && users === undefined)
+      this.#say('warning: the cut will have no users, because a host runs an earlier release')
     const journal = isResumed ? await this.#resume(begun) : undefined
     const parent = journal === undefined ? await this.#parentFor(begun) : await this.#parentOf(journal)
     const head = {
@@ -104,6 +110,7 @@ export class BackupRun {
       replicas: begun.replicas,
       hosts: begun.hosts,
       buckets: begun.buckets,
+      ...(users && { users }),
       bucket: bucket ?? null,
       began: own.head.began,
       ended: new Date(this.#clock.wallMs()).toISOString(),

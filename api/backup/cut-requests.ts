@@ -1,9 +1,12 @@
 import type { BucketProperties } from '../../actors/ring/bucket-table.ts'
+import type { UserTable } from '../../model/access/user-table.ts'
+import { limits } from '../../model/limits.ts'
 import { type Key, keyBase64Of } from '../../model/key.ts'
 import { faultStatus } from '../../model/fault.ts'
 import { encodeWords } from '../../model/tree-codec.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { CutBegun, PartitionOpened } from '../admin/admin-backup.ts'
+import type { UsersRestored } from '../admin/admin-users.ts'
 import type { RestoredRecord, RestoreOutcome } from '../admin/restore-outcome.ts'
 import { shaped } from '../admin/reply-shape.ts'
 import { WorkFailure } from '../work-failure.ts'
@@ -90,6 +93,36 @@ export class CutRequests {
     return { pairs, next: next === null ? undefined : keyOf(next), corrupt, oversized: oversized.map(keyOf) }
   }
 
+  /** @returns undefined if the host runs a release that does not back up users */
+  async users(): Promise<UserTable | undefined> {
+    const rows: [string, UserTable[string]][] = []
+    for (let after = ''; ; ) {
+      const reply = await this.#cluster.admin('backup-users', { after }, requestMs).catch(unlessUnknown)
+      if (reply === undefined) return undefined
+      const { users } = shaped<{ users: UserTable }>(reply, 'users', 'backup-users')
+      const last = Object.keys(users).sort().at(-1)
+      if (last === undefined) return Object.fromEntries(rows)
+      rows.push(...Object.entries(users))
+      after = last
+    }
+  }
+
+  /** @param id id of the cluster that was backed up @throws {WorkFailure} the host runs a release that does not restore users */
+  async restoreUsers(id: string, users: UserTable, isDry: boolean): Promise<UsersRestored> {
+    const all: UsersRestored = { restored: [], known: [], taken: [], unneeded: [] }
+    for (const rows = Object.entries(users); rows.length > 0; ) {
+      const request = { id, users: Object.fromEntries(rows.splice(0, limits.backupUsersMax)), dry: isDry }
+      const reply = await this.#cluster.admin('restore-users', request, requestMs).catch(unlessUnknown)
+      if (reply === undefined)
+        throw new WorkFailure(
+          'the cut has users, but a host runs a release that cannot restore them: upgrade it, or give --no-users'
+        )
+      const outcomes = shaped<UsersRestored>(reply, 'restored', 'restore-users')
+      for (const outcome of Object.keys(all) as (keyof UsersRestored)[]) all[outcome].push(...outcomes[outcome])
+    }
+    return all
+  }
+
   async bucketSet(bucket: string, properties: Partial<BucketProperties>): Promise<void> {
     await this.#cluster.admin('bucket-set', { bucket, properties }, requestMs)
   }
@@ -127,6 +160,12 @@ export class CutRequests {
       return { outcome, why, mayRetry }
     })
   }
+}
+
+/** Ignores the error of a host that does not know the request. */
+function unlessUnknown(error: unknown): undefined {
+  if (error instanceof StoreError && error.code === 'not_found') return undefined
+  throw error
 }
 
 /** Whether the error may be temporary. */

@@ -1,4 +1,5 @@
 import type { BucketProperties } from '../../actors/ring/bucket-table.ts'
+import type { UserTable } from '../../model/access/user-table.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { digestOfText } from '../../model/text-digest.ts'
@@ -49,6 +50,8 @@ export interface Manifest {
   readonly hosts: readonly { readonly name: string; readonly uid: number }[]
   /** Properties of the buckets that have any of their own. */
   readonly buckets: Readonly<Record<string, Partial<BucketProperties>>>
+  /** With the hashes of their tokens. Missing if they were left out, as by earlier releases, which ignore this member. */
+  readonly users?: UserTable
   /** The only bucket that was read; null for all. */
   readonly bucket: string | null
   /** ISO 8601. The cut contains every write acknowledged before this time. */
@@ -116,10 +119,16 @@ function isManifest(cut: unknown): cut is Manifest {
     Object.entries(membersOf(buckets)).every(
       ([name, properties]) => bucketFault(name) === undefined && areProperties(properties)
     ) &&
+    areRows(membersOf(cut)['users']) &&
     Array.isArray(parts) &&
     parts.length === partitions &&
     parts.every((part, partition) => isPart(part) && part.partition === partition)
   )
+}
+
+/** The cluster checks the rest, so that an invalid user does not keep the records from being restored. */
+function areRows(users: unknown): boolean {
+  return users === undefined || (isObject(users) && Object.values(users).every(isObject))
 }
 
 function areProperties(value: unknown): boolean {

@@ -3,6 +3,7 @@ import { limits } from '../../model/limits.ts'
 import { Pace } from '../../model/pace.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { CutBegun } from '../admin/admin-backup.ts'
+import type { UsersRestored } from '../admin/admin-users.ts'
 import { withoutHome } from '../admin/consistent-bucket.ts'
 import type { RestoredRecord, RestoreOutcome } from '../admin/restore-outcome.ts'
 import type { BackupDirectory } from './backup-directory.ts'
@@ -14,6 +15,8 @@ export interface RestoreOptions {
   readonly isDry: boolean
   readonly asNew: boolean
   readonly bucket: string | undefined
+  /** Whether a restore of all buckets includes the users. */
+  readonly withUsers?: boolean
   readonly inFlightMax: number
   readonly bytesPerSecond: number
   /** Whether the restore stays open, because more cuts of that cluster will follow. */
@@ -61,6 +64,8 @@ export class RestoreRun {
   }
   /** Hosts that did not learn that the restore is over. */
   unreached: readonly string[] = []
+  /** Undefined unless the users of the cut were restored. */
+  users: UsersRestored | undefined
   readonly #requests: CutRequests
   readonly #directory: BackupDirectory
   readonly #clock: Clock
@@ -88,11 +93,20 @@ export class RestoreRun {
   async run(cut: Manifest, signal: AbortSignal): Promise<void> {
     const { isDry, staysOpen } = this.#options
     const begun = await this.#retried(() => this.#requests.begin())
+    // A cluster that cannot take the users says so before anything is written.
+    if (!isDry) await this.#restoreUsers(cut, true)
     const buckets = await this.#setBuckets(cut, begun)
     if (!isDry) await this.#everywhere(begun, (from, count) => this.#requests.openRestore(cut.cluster_id, from, count))
     await this.#restoreParts(cut, begun, buckets, signal)
+    // Last, so that applications do not get in before their data.
+    if (!signal.aborted) this.users = await this.#restoreUsers(cut, isDry)
     // An interrupted restore will be continued, and failed records will be retried.
     if (!isDry && !signal.aborted && this.figures.failed === 0 && !staysOpen) await this.#close(cut, begun)
+  }
+
+  async #restoreUsers({ cluster_id, users }: Manifest, isDry: boolean): Promise<UsersRestored | undefined> {
+    if (users === undefined || this.#options.bucket !== undefined || this.#options.withUsers !== true) return undefined
+    return this.#retried(() => this.#requests.restoreUsers(cluster_id, users, isDry))
   }
 
   /** Ends the restore, complete or not. Floors may be raised again. */

@@ -6,7 +6,7 @@ import type { DirectOptions } from '../../bus/direct-links.ts'
 import { NatsBus } from '../../bus/nats-bus.ts'
 import { clientThread, subjectScheme, userThread } from '../../bus/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
-import { fault } from '../../model/fault.ts'
+import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
@@ -109,9 +109,12 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   const spans = settings.traces ? await import('./client-spans.ts') : undefined
   const { servers, user, password, tls, cluster, name } = settings
   let view: RingView | undefined
+  let openCore: StoreCore | undefined = undefined
+  // The credentials of a host's own store never end, but other servers refuse them while its own restarts.
+  const refused = place.application === undefined ? (why: Fault | undefined) => openCore?.refuse(why) : undefined
   const others = (): readonly string[] => (view?.hosts ?? []).flatMap(({ name }) => nearServerOf(view, name, settings)?.url ?? [])
   const connection = await retryOnSilence(opening, () =>
-    ClusterConnection.connect({ servers, cluster, name, user, password, tls, others })
+    ClusterConnection.connect({ servers, cluster, name, user, password, tls, others, refused })
   )
   opened.push(connection)
   const direct: DirectOptions = {
@@ -133,6 +136,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     onStale: () => void source.refresh().catch(() => {})
   })
   opened.push(core)
+  openCore = core
   const source = new RingSource(
     systemClock,
     () =>

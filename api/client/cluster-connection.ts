@@ -19,6 +19,8 @@ export interface ClusterConnectionOptions extends ServerCredentials {
   readonly cluster: string
   /** Other servers of the cluster to which this client may connect. */
   readonly others?: (() => readonly string[]) | undefined
+  /** See `StandingOptions`. */
+  readonly refused?: ((why: Fault | undefined) => void) | undefined
 }
 
 /** The client's connection for everything except data requests: the ring, events and administration. */
@@ -30,7 +32,7 @@ export class ClusterConnection {
 
   private constructor(
     first: ServerConnection,
-    { servers, cluster, others = () => [], ...credentials }: ClusterConnectionOptions
+    { servers, cluster, others = () => [], refused, ...credentials }: ClusterConnectionOptions
   ) {
     this.#cluster = cluster
     this.#user = userOf(credentials.user, credentials.password)
@@ -39,7 +41,13 @@ export class ClusterConnection {
       credentials,
       others,
       opened: connection => this.#watches.opened(connection),
-      resumed: interruption => this.#watches.resumed(interruption)
+      resumed: interruption => this.#watches.resumed(interruption),
+      refused:
+        refused &&
+        (why => {
+          if (why !== undefined) this.#watches.end(errorOf(why))
+          refused(why)
+        })
     })
     this.#watches = new Watches({ cluster, user: this.#user, place: () => this.#connection, errorOf: requestError })
     this.#watches.opened(first)
@@ -79,7 +87,10 @@ export class ClusterConnection {
 
   /** Events of a bucket, until the queue ends. */
   watch(bucket: string, eventsMax: number, options: WatchOptions): EventQueue<StoreEvent> {
-    return this.#watches.add(bucket, eventsMax, options)
+    const events = this.#watches.add(bucket, eventsMax, options)
+    const { refusal } = this.#connection
+    if (refusal !== undefined) events.end(errorOf(refusal))
+    return events
   }
 
   async close(): Promise<void> {

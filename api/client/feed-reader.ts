@@ -28,6 +28,8 @@ const firstGraceMs = 6_000
 const retryMsMin = 50
 const retryMsMax = 1_000
 const avoidHostMs = 5_000
+/** Errors that another host would answer, too. */
+const finalCodes: readonly string[] = ['bad_request', 'unauthorized', 'forbidden']
 
 /** Follows the changes of a bucket. If a host does not answer, the reader continues from the same position on another host. */
 export class FeedReader {
@@ -55,7 +57,7 @@ export class FeedReader {
    * Returns the next changes, or an empty list if none arrive within `waitMs`. Returns undefined once the signal is aborted or
    * the core is closed.
    * @param failuresMax number of consecutive host failures after which the call throws
-   * @throws {StoreError} `bad_request` for an invalid position; otherwise the error of the last failure
+   * @throws {StoreError} `bad_request` for an invalid position; `unauthorized` or `forbidden` if access has ended; otherwise the error of the last failure
    */
   async next(waitMs: number, failuresMax: number, signal?: AbortSignal): Promise<ChangesPulled | undefined> {
     const { bucket, prefix, share } = this.#options
@@ -81,7 +83,7 @@ export class FeedReader {
         this.#isFollowing = true
         return pulled
       } catch (error) {
-        if (!(error instanceof StoreError) || error.code === 'bad_request' || ++this.#failures >= failuresMax) throw error
+        if (!(error instanceof StoreError) || finalCodes.includes(error.code) || ++this.#failures >= failuresMax) throw error
         this.#host = undefined
         this.#isFollowing = false
         if (host !== undefined) this.#avoided.set(host.name, performance.now() + avoidHostMs)

@@ -5,7 +5,7 @@ import { limits } from '../../model/limits.ts'
 import { errorOf, identify, StoreError } from './errors.ts'
 import type { Request } from './request.ts'
 
-type Code = 'timeout' | 'unavailable' | 'overloaded'
+type Code = 'timeout' | 'unavailable' | 'overloaded' | 'unauthorized'
 
 /** The request ends without a reply. A write that was sent may have been stored. */
 export function unanswered(request: Request, code: Code, why: string): StoreError {

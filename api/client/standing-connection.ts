@@ -1,8 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises'
+import { isRefusal } from '../../bus/nats-connect.ts'
 import { hostnameOf } from '../../bus/nats-tls.ts'
 import { serversBeside } from '../../bus/server-change.ts'
 import { firstToGreet } from '../../bus/server-greeting.ts'
-import { fault } from '../../model/fault.ts'
+import { type Fault, fault } from '../../model/fault.ts'
 import { errorOf } from './errors.ts'
 import { type ConnectionEnd, ServerConnection, type ServerCredentials } from './server-connection.ts'
 
@@ -18,6 +19,15 @@ const propagationMs = 250
 const lingerMs = 500
 /** Most announced shutdowns that are remembered. */
 const leavingMax = 64
+/** Refused logins after which the credentials count as invalid. A single one may come from a server that is reloading its users. */
+const refusalsMin = 2
+/** Pause between logins with invalid credentials. An admin may still extend the user's access. */
+const refusedPauseMs = 1_000
+
+const accessEnded = fault(
+  'unauthorized',
+  'the cluster no longer accepts the credentials of this client, which have expired or were revoked: ask an admin for access'
+)
 
 /** Messages may be missing from `fromMs` on, in wall-clock time. */
 export interface Interruption {
@@ -34,6 +44,11 @@ export interface StandingOptions {
   readonly opened: (connection: ServerConnection) => void
   /** Called when all messages arrive again after an interruption. */
   readonly resumed: (interruption: Interruption) => void
+  /**
+   * Called when all servers that answer refuse the credentials, and with undefined when one accepts them again. If it is missing,
+   * a refusal counts as an outage.
+   */
+  readonly refused: ((why: Fault | undefined) => void) | undefined
 }
 
 /**
@@ -49,6 +64,9 @@ export class StandingConnection {
   #current: ServerConnection | undefined
   #interruption: Interruption | undefined = undefined
   #waiting: (() => void)[] = []
+  /** Logins that were refused since the last one that succeeded. */
+  #refusals = 0
+  #refusal: Fault | undefined = undefined
   #isSearching = false
   #isClosed = false
 
@@ -68,9 +86,14 @@ export class StandingConnection {
     return this.#interruption !== undefined
   }
 
-  /** @throws {StoreError} no connection was established in time */
+  /** Set while the cluster refuses the credentials. */
+  get refusal(): Fault | undefined {
+    return this.#refusal
+  }
+
+  /** @throws {StoreError} no connection was established in time, or the credentials are refused */
   async connection(timeoutMs: number): Promise<ServerConnection> {
-    if (this.#current === undefined && !this.#isClosed) {
+    if (this.#current === undefined && !this.#isClosed && this.#refusal === undefined) {
       let timer: NodeJS.Timeout | undefined
       await new Promise<void>(resolve => {
         timer = setTimeout(resolve, timeoutMs)
@@ -79,6 +102,7 @@ export class StandingConnection {
       clearTimeout(timer)
     }
     if (this.#current !== undefined) return this.#current
+    if (this.#refusal !== undefined && !this.#isClosed) throw errorOf(this.#refusal)
     const detail = this.#isClosed ? 'the client is closed' : `no server of the cluster answered within ${timeoutMs} ms: try again`
     throw errorOf(fault('unavailable', detail))
   }
@@ -119,10 +143,20 @@ export class StandingConnection {
     this.#isSearching = true
     while (!this.#isClosed && (this.#current === undefined || this.#leaving.has(this.#current.serverId))) {
       const next = await this.#open(left)
-      if (next === undefined) await wait(pauseMsMin + Math.random() * pauseMsSpread)
+      this.#noteRefusal(this.#current === undefined && this.#refusals >= refusalsMin ? accessEnded : undefined)
+      if (next === undefined)
+        await wait((this.#refusal === undefined ? pauseMsMin : refusedPauseMs) + Math.random() * pauseMsSpread)
       else if (!(await this.#moveTo(next))) await next.close()
     }
     this.#isSearching = false
+  }
+
+  #noteRefusal(why: Fault | undefined): void {
+    if (why === this.#refusal || this.#options.refused === undefined) return
+    this.#refusal = why
+    // Callers that wait for a connection get the error.
+    if (why !== undefined) this.#use(undefined)
+    this.#options.refused(why)
   }
 
   /** @returns false if the server stopped or fell silent meanwhile */
@@ -167,8 +201,12 @@ export class StandingConnection {
       // its own name.
       const names = servers.includes(server) ? servers.flatMap(each => hostnameOf(each) ?? []) : []
       const shown = { ...credentials, tls: tls && { ...tls, names } }
-      const found = await ServerConnection.open([server], shown, answerMsMax).catch(() => undefined)
+      const found = await ServerConnection.open([server], shown, answerMsMax).catch(error => {
+        if (isRefusal(error) && this.#current === undefined) this.#refusals++
+        return undefined
+      })
       if (found === undefined) continue
+      this.#refusals = 0
       if (!this.#leaving.has(found.serverId)) return found
       await found.close()
     }

@@ -21,7 +21,7 @@ import {
   type Ref,
   type ThreadAddress
 } from '../../bus/bus.ts'
-import { fault } from '../../model/fault.ts'
+import { type Fault, fault } from '../../model/fault.ts'
 import { partitionOf, positionOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -30,6 +30,7 @@ import { Attempts } from './attempts.ts'
 import type { ClientSpan } from './client-spans.ts'
 import { errorOf, type StoreError } from './errors.ts'
 import { Request, type Answer } from './request.ts'
+import { unanswered } from './request-fault.ts'
 import { Routes } from './routes.ts'
 import { StaleRing } from './stale-ring.ts'
 
@@ -107,6 +108,8 @@ export class StoreCore implements Receiver {
   #awaitingView: (() => void)[] = []
   #correlation = 0
   #isClosed = false
+  /** Set while the cluster refuses the credentials. */
+  #unauthorized: Fault | undefined = undefined
 
   constructor(options: StoreCoreOptions) {
     const { bus, clock } = options
@@ -274,6 +277,17 @@ export class StoreCore implements Receiver {
     this.#attempts.disconnected()
   }
 
+  /** Fails all requests, also those in flight, because the cluster refuses the credentials. @param why undefined ends that */
+  refuse(why: Fault | undefined): void {
+    this.#unauthorized = why
+    if (why === undefined) return
+    const { inFlight } = this.#attempts
+    // It may have ended together with another request.
+    for (const request of [...inFlight.values()])
+      if (inFlight.get(request.correlation) === request)
+        this.#attempts.fail(request, unanswered(request, 'unauthorized', why.detail))
+  }
+
   deliver(envelope: Envelope): void {
     const { to, message } = envelope
     if (to.incarnation !== this.#incarnation && to.incarnation !== 0) return
@@ -361,6 +375,7 @@ export class StoreCore implements Receiver {
 
   #refusal(): StoreError | undefined {
     if (this.#isClosed) return errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))
+    if (this.#unauthorized !== undefined) return errorOf({ ...this.#unauthorized, outcome: 'refused' })
     const { size } = this.#attempts.inFlight
     const limit = this.#requestsMax
     if (size < limit) return undefined

@@ -96,8 +96,9 @@ export class Watches {
     this.#askCounts()
   }
 
-  end(): void {
-    for (const { queue } of [...this.#watches]) queue.end()
+  /** @param error thrown by each loop */
+  end(error?: Error): void {
+    for (const { queue } of [...this.#watches]) queue.end(error)
   }
 
   #remove(watch: Watch): void {

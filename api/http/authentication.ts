@@ -3,11 +3,11 @@ import type { Socket } from 'node:net'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { type Access, fullAccess } from '../../model/access/access.ts'
 import { type Named, needRefusal } from '../../model/access/need.ts'
-import { fault } from '../../model/fault.ts'
+import { type Fault, fault } from '../../model/fault.ts'
 import type { Gate } from '../access/gate.ts'
-import { forbidden, trustedCaller, userCaller } from './caller.ts'
-import { accessIn } from './client-certificate.ts'
-import { sendFault } from './problem.ts'
+import { forbidden, tokenIn, trustedCaller, userCaller } from './caller.ts'
+import { accessIn, certificateIn } from './client-certificate.ts'
+import { problemOf, sendFault } from './problem.ts'
 import { type RouteNeed, routeNeeds } from './route-access.ts'
 
 declare module 'fastify' {
@@ -21,6 +21,9 @@ declare module 'fastify' {
 
 /** The only paths that need no credentials: a probe, and the files of the console, which contain no data. */
 const openPath = /^\/(?:healthz|console(?:\/[\w.-]*)?)(?:\?|$)/
+
+/** Routes that send server-sent events. */
+const streamPath = /\/(?:changes|events)$/
 
 /** Longest time that a connection outlives its user's access, to carry the reply to that change. */
 const keptMsMax = 4_000
@@ -66,7 +69,7 @@ export function requireAccess(
     if (access === fullAccess || isOpen(request.raw)) return done()
     if (access === undefined) {
       refused(request, undefined)
-      return sendFault(reply.header('connection', 'close'), missing)
+      return sendFault(reply.header('connection', 'close'), refusalOf(request.raw, gate, cluster))
     }
     const need = request.routeOptions.config?.need ?? 'reader'
     const why = need === 'open' ? undefined : needRefusal(access, need, namedIn(request))
@@ -76,8 +79,16 @@ export function requireAccess(
     }
     request.caller = userCaller(access, () => refused(request, access))
     connections.add(request.raw.socket, access)
+    if (streamPath.test(request.routeOptions.url ?? '')) connections.addStream(request.raw.socket, reply.raw, access)
     done()
   })
+}
+
+function refusalOf(request: IncomingMessage, gate: Gate, cluster: string): Fault {
+  const token = tokenIn(request)
+  if (token !== undefined) return gate.refusalOf(token)
+  const certificate = certificateIn(request, cluster)
+  return certificate === undefined ? missing : gate.refusalOfUser(certificate.user)
 }
 
 function isOpen(request: IncomingMessage): boolean {
@@ -103,6 +114,7 @@ class UserConnections {
   readonly #gate: Gate
   readonly #open = new Map<Socket, Set<Access>>()
   readonly #kept = new WeakSet<Socket>()
+  readonly #streams = new WeakMap<Socket, { readonly response: ServerResponse; readonly user: string }>()
 
   constructor(gate: Gate) {
     this.#gate = gate
@@ -123,7 +135,20 @@ class UserConnections {
   }
 
   #closeIfOutdated(socket: Socket): void {
-    if (![...(this.#open.get(socket) ?? [])].every(access => this.#gate.isCurrent(access))) socket.destroy()
+    if ([...(this.#open.get(socket) ?? [])].every(access => this.#gate.isCurrent(access))) return
+    const { response, user = '' } = this.#streams.get(socket) ?? {}
+    // A user that was only changed gets no error, and connects again.
+    if (response?.headersSent === true && !response.writableEnded && this.#gate.accessOfUser(user) === undefined) {
+      response.write(`event: error\ndata: ${JSON.stringify(problemOf(this.#gate.refusalOfUser(user)))}\n\n`)
+      // Otherwise the write would wait for the next tick.
+      socket.uncork()
+    }
+    socket.destroy()
+  }
+
+  /** A stream of events, which gets the reason as its last event when its user's access ends. */
+  addStream(socket: Socket, response: ServerResponse, { user = '' }: Access): void {
+    this.#streams.set(socket, { response, user })
   }
 
   /** Behind a proxy, one connection may carry requests of several users. It is closed when any of them is removed or changed. */

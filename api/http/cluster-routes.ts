@@ -41,8 +41,8 @@ function probeRoutes(app: FastifyInstance, { admin, readiness }: Door): void {
       .send(JSON.stringify(ready ? { status: 'ready' } : { status: 'not ready', missing }))
   })
 
-  app.get('/metrics', { schema: describeCluster.metrics }, async (_request, reply) =>
-    reply.header('content-type', 'text/plain; version=0.0.4; charset=utf-8').send(await admin.metrics())
+  app.get('/metrics', { schema: describeCluster.metrics }, async ({ caller }, reply) =>
+    reply.header('content-type', 'text/plain; version=0.0.4; charset=utf-8').send(await admin.metrics(caller.access))
   )
 }
 

@@ -32,8 +32,13 @@ const unconfirmed = {
 }
 const token = { type: 'string', description: 'Shown only now: no host stores it' }
 const inPath = { type: 'object', properties: { user: { type: 'string' } }, required: ['user'] }
-const changed = jsonReply('The user', { ...shownUser, unconfirmed })
-const withToken = jsonReply('The user, and its token', { ...shownUser, unconfirmed, token })
+const warnings = {
+  type: 'array',
+  items: { type: 'string' },
+  description: 'Only if the change had less effect than one may expect'
+}
+const changed = jsonReply('The user', { ...shownUser, unconfirmed, warnings })
+const withToken = jsonReply('The user, and its token', { ...shownUser, unconfirmed, warnings, token })
 const failures = { 400: problem, 404: problem, 503: problem }
 
 const describe = {

@@ -88,7 +88,7 @@ export class AdminDoor {
     const inbox = subscribedInbox(reply)
     const { user, name } = adminRequestIn(subject.slice(this.#prefix.length))
     const access = user === undefined ? fullAccess : this.#accessOf(user)
-    if (access === undefined) return this.#refuse(reply, fault('unauthorized', 'this user was removed'))
+    if (access === undefined) return this.#refuse(reply, fault('unauthorized', 'this user has expired or was removed'))
     if (this.#inFlight >= requestsMax) {
       this.#refuse(
         reply,

@@ -215,7 +215,7 @@ export class ClientDoor implements Receiver {
   unreachable(_thread: ThreadAddress): void {}
 }
 
-const removed = fault('unauthorized', 'this user was removed, or its token was replaced', { outcome: 'refused' })
+const removed = fault('unauthorized', 'this user has expired or was removed, or its token was replaced', { outcome: 'refused' })
 
 function idOf({ address, correlation }: Ref): string {
   return `${correlation} ${address}`

@@ -95,7 +95,9 @@ export function userRefusal(
 ): Fault | undefined {
   const access = args.accessOf?.(user)
   const why =
-    access === undefined ? fault('unauthorized', 'this user was removed', { outcome: 'refused' }) : refusalOf(access, use, keys)
+    access === undefined
+      ? fault('unauthorized', 'this user has expired or was removed', { outcome: 'refused' })
+      : refusalOf(access, use, keys)
   if (why !== undefined) args.refused?.(user, act, subscribedInbox(reply))
   return why
 }

@@ -19,6 +19,7 @@ interface CreateFlags extends ConnectionFlags {
   readonly resume?: boolean
   readonly partial?: boolean
   readonly bucket?: string
+  readonly users: boolean
   readonly inFlight: number
   readonly rate: number
   readonly patience: number
@@ -78,7 +79,8 @@ function defineCreate(command: Command, terminal: Terminal): void {
     .argument('DIR', 'directory of the backup, created if missing')
     .option('-i, --incremental', 'add to the latest cut: read and write only what has changed')
     .option('--resume', 'continue an interrupted backup')
-    .option('-b, --bucket <NAME>', 'only this bucket', bucketName)
+    .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
+    .option('--no-users', 'leave out the users, with their grants and the hashes of their tokens')
     .option('--partial', 'continue without hosts that may hold the only copy of a write, and report them')
     .addOption(wholeOption('--patience <SECONDS>', 'seconds to retry a partition that cannot be read', 0, 86_400).default(60))
   addConnectionOptions(addPaceOptions(create)).action((path: string, flags: CreateFlags) =>
@@ -89,6 +91,7 @@ function defineCreate(command: Command, terminal: Terminal): void {
           isResumed: flags.resume === true,
           isPartial: flags.partial === true,
           bucket: flags.bucket,
+          withUsers: flags.users,
           inFlightMax: flags.inFlight,
           bytesPerSecond: flags.rate * megabyte,
           patienceMs: flags.patience * 1_000
@@ -130,6 +133,7 @@ async function printCut(terminal: Terminal, flags: CreateFlags, cut: Manifest, f
   const lines = [
     `cut ${cut.id}: ${counted(shown.records, 'record')}, ${sizeText(shown.bytes)}; ${read} read (${sizeText(readBytes)}), ${unchanged} of ${cut.partitions} partitions unchanged since the previous cut`
   ]
+  if (shown.users !== null && shown.users > 0) lines.push(`with ${counted(shown.users, 'user')}`)
   if (shown.unread.length > 0)
     lines.push(
       shown.is_partial
@@ -156,7 +160,8 @@ export function shownOf(cut: Manifest) {
     bytes: sum(part => part.bytes),
     proven_partitions: sum(part => (part.isProven ? 1 : 0)),
     unread: [...new Set(cut.parts.flatMap(part => part.unread))].sort(),
-    is_partial: cut.isPartial
+    is_partial: cut.isPartial,
+    users: cut.users === undefined ? null : Object.values(cut.users).filter(({ isRemoved }) => isRemoved !== true).length
   }
 }
 

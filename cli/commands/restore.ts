@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { keyBytesOf, bucketOf } from '../../model/key.ts'
+import type { UsersRestored } from '../../api/admin/admin-users.ts'
 import { BackupDirectory } from '../../api/backup/backup-directory.ts'
 import { CutRequests } from '../../api/backup/cut-requests.ts'
 import type { Manifest } from '../../api/backup/manifest.ts'
@@ -19,6 +20,7 @@ interface Flags extends ConnectionFlags {
   readonly dryRun?: boolean
   readonly asNew?: boolean
   readonly bucket?: string
+  readonly users: boolean
   readonly keepOpen?: boolean
   readonly close?: boolean
   readonly verify: boolean
@@ -41,7 +43,8 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--cut <ID>', 'cut to restore (default: the latest)')
     .option('--dry-run', 'report what would happen to each record, and write nothing')
     .option('--as-new', 'write keys that were deleted since the backup as new values, unless they have a value now')
-    .option('-b, --bucket <NAME>', 'only this bucket', bucketName)
+    .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
+    .option('--no-users', 'leave out the users, so that their tokens do not work in this cluster')
     .option('--keep-open', 'keep tombstones, because another cut of the same cluster will be restored next')
     .option('--close', 'end a restore that was interrupted or kept open, without restoring anything')
     .option('--no-verify', 'do not check the whole cut before restoring it')
@@ -67,6 +70,7 @@ function optionsOf(flags: Flags): RestoreOptions {
     isDry: flags.dryRun === true,
     asNew: flags.asNew === true,
     bucket: flags.bucket,
+    withUsers: flags.users,
     inFlightMax: flags.inFlight,
     bytesPerSecond: flags.rate * megabyte,
     staysOpen: flags.keepOpen === true
@@ -129,6 +133,8 @@ async function restore(
     text: `${figures.records} of ${records} records, ${figures.failed} failed`
   }))
   if (isPartial) progress.say(`cut ${cut.id} is partial: ${unread.join(', ')} could not be read when it was made`)
+  if (cut.users === undefined && cut.bucket === null && flags.users && flags.bucket === undefined && flags.json !== true)
+    progress.say(`cut ${cut.id} was made without users: if the cluster had any, add them with carillon user add`)
   try {
     await run.run(cut, signal)
   } finally {
@@ -141,7 +147,7 @@ async function restore(
     )
 }
 
-async function print(terminal: Terminal, flags: Flags, cut: Manifest, { figures, unreached }: RestoreRun): Promise<void> {
+async function print(terminal: Terminal, flags: Flags, cut: Manifest, { figures, unreached, users }: RestoreRun): Promise<void> {
   const { bucketsSet, bucketsKept, new: fresh, ...rest } = figures
   const isDry = flags.dryRun === true
   if (flags.json === true) {
@@ -152,7 +158,8 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, { figures,
       new: fresh,
       buckets_set: bucketsSet,
       buckets_kept: bucketsKept,
-      unreached
+      unreached,
+      users: users ?? null
     }
     return terminal.output.write(`${JSON.stringify(text)}\n`)
   }
@@ -169,8 +176,22 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, { figures,
   if (rest.failed > 0) lines.push(`${rest.failed} failed`)
   if (bucketsSet + bucketsKept > 0)
     lines.push(`${bucketsSet} buckets ${would}given their properties; ${bucketsKept} keep the ones they have`)
+  if (users !== undefined) lines.push(...userLines(users, would))
   if (unreached.length > 0) lines.push(closedText(unreached))
   return terminal.output.write(`${lines.join('\n')}\n`)
+}
+
+function userLines({ restored, known, taken, unneeded }: UsersRestored, would: string): string[] {
+  const lines: string[] = []
+  if (restored.length + known.length > 0)
+    lines.push(`${counted(restored.length, 'user')} ${would}brought back, ${known.length} already present or changed since`)
+  if (taken.length > 0)
+    lines.push(`not brought back, because other users of this cluster have or had the names: ${taken.join(', ')}`)
+  if (unneeded.length > 0)
+    lines.push(
+      `${counted(unneeded.length, 'user')} not brought back, because this cluster requires no credentials: set a token, and restore again`
+    )
+  return lines
 }
 
 function closedText(unreached: readonly string[]): string {

@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander'
 import type { UserChanged, UserShown } from '../../api/admin/admin-users.ts'
 import { shaped } from '../../api/admin/reply-shape.ts'
+import { printable } from '../../api/printable.ts'
 import { grantText } from '../../model/access/grant.ts'
 import { type Role, roles } from '../../model/access/role.ts'
 import type { Cluster } from '../cluster.ts'
@@ -84,10 +85,11 @@ export function change(
     const reply = await cluster.admin(request, members, flags.timeout)
     const changed = shaped<UserChanged>(reply, 'unconfirmed', request)
     if (flags.json === true) return terminal.output.write(jsonLine(cluster, changed))
-    const { user, token, unconfirmed } = changed
+    const { user, token, unconfirmed, warnings = [] } = changed
     if (token !== undefined) await terminal.output.write(`${token}\n`)
     const summary = request === 'user-remove' ? `${user} was removed` : `${user}: ${rightsText(changed)}`
-    await terminal.errors.write(`${summary}\n`)
+    await terminal.errors.write(`${printable(summary)}\n`)
+    for (const warning of warnings) await terminal.errors.write(`warning: ${printable(warning)}\n`)
     if (unconfirmed.length > 0)
       await terminal.errors.write(`not confirmed by ${unconfirmed.join(', ')}: they learn of it when they are reached\n`)
   })

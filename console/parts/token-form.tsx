@@ -16,7 +16,7 @@ export function TokenForm({ access }: { readonly access: Access }) {
       <p>This cluster answers only to its token, or to that of a user. The browser keeps it until this tab is closed.</p>
       {access === 'refused' && (
         <p class="failure" role="alert">
-          The host refused this token.
+          The host refused this token. It is wrong, has expired, or was revoked.
         </p>
       )}
       <label>

@@ -1,6 +1,6 @@
 import { type Key, keyOfText, keyText } from '../key.ts'
 import { everyBucket, type Grant, grantText } from './grant.ts'
-import type { Role } from './role.ts'
+import { isAtLeast, type Role } from './role.ts'
 
 /** What the holder of some credentials may do. */
 export interface Access {
@@ -28,7 +28,8 @@ export function accessOf(user: string, role: Role, grants: readonly Grant[]): Ac
   return { user, role, reads: grants.map(beginningOf), writes: writable.map(beginningOf) }
 }
 
-function beginningOf({ bucket, prefix }: Grant): string {
+/** What all keys of a grant begin with, in the form that `keyOf` returns. */
+export function beginningOf({ bucket, prefix }: Grant): string {
   return bucket === everyBucket ? '' : keyOfText(bucket, prefix)
 }
 
@@ -39,9 +40,9 @@ export function mayUse({ reads, writes }: Access, use: KeyUse, keys: string): bo
   return false
 }
 
-/** Whether the user may read at least one key of the bucket. */
-export function knowsBucket({ reads }: Access, bucket: string): boolean {
-  return reads.some(each => each === '' || each.startsWith(`${bucket}\0`))
+/** Whether the user may see the bucket: it is an operator, or may read at least one of its keys. */
+export function knowsBucket({ role, reads }: Access, bucket: string): boolean {
+  return isAtLeast(role, 'operator') || reads.some(each => each === '' || each.startsWith(`${bucket}\0`))
 }
 
 /** Formats key prefixes as grants: `BUCKET`, `BUCKET:PREFIX`, or `*`. */

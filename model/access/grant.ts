@@ -48,7 +48,7 @@ function checkedGrant(grant: Grant): Grant | Fault {
   if (bucket === everyBucket && prefix !== '')
     return fault('bad_request', 'a grant for every bucket has no prefix: name the bucket, or remove the prefix')
   const size = Buffer.byteLength(prefix)
-  if (size <= limits.grantPrefixBytesMax && !prefix.includes('\ufffd')) return grant
+  if (size <= limits.grantPrefixBytesMax && !/[\ufffd\p{Surrogate}]/u.test(prefix)) return grant
   const limit = limits.grantPrefixBytesMax
   return size > limit
     ? fault('too_large', `the prefix of a grant has ${size} bytes, over the limit of ${limit}: shorten it`, { limit, size })
@@ -57,4 +57,15 @@ function checkedGrant(grant: Grant): Grant | Fault {
 
 export function isSameGrant(one: Grant, other: Grant): boolean {
   return one.bucket === other.bucket && one.prefix === other.prefix
+}
+
+/** Refuses a new grant that would not match the keys that it was meant for. Existing ones can still be revoked and restored. */
+export function unmatchedFault(grant: Grant): Fault | undefined {
+  const { bucket, prefix } = grant
+  if (!prefix.endsWith('*')) return undefined
+  const meant = grantText({ bucket, prefix: prefix.replace(/\*+$/, '') })
+  return fault(
+    'bad_request',
+    `the grant ${JSON.stringify(grantText(grant))} would only match keys with a literal *, since a prefix is not a pattern: grant ${meant}`
+  )
 }

@@ -28,9 +28,7 @@ export function needRefusal(access: Access, need: Need, { bucket, prefix }: Name
       return mayUse(access, 'read', keys) ? undefined : refusalText(access, 'read', keys)
     }
     case 'bucket':
-      return knowsBucket(access, bucket) || isAtLeast(access.role, 'operator')
-        ? undefined
-        : refusalText(access, 'read', `${bucket}\0`)
+      return knowsBucket(access, bucket) ? undefined : refusalText(access, 'read', `${bucket}\0`)
     case 'data': {
       const mayRead = mayUse(access, 'read', '')
       if (isAtLeast(access.role, 'operator') && mayRead) return undefined

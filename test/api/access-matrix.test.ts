@@ -119,6 +119,8 @@ const routesOf: Readonly<Record<string, string | undefined>> = {
   'user-grant': 'POST /api/v1/users/:user/grants',
   'user-revoke': 'DELETE /api/v1/users/:user/grants',
   checkup: undefined,
+  'backup-users': undefined,
+  'restore-users': undefined,
   ...Object.fromEntries(
     ['backup-begin', 'backup-open', 'backup-nodes', 'backup-page', 'restore-open', 'restore-records', 'restore-close'].map(
       name => [name, undefined]

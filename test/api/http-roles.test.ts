@@ -86,6 +86,9 @@ t.test('users over HTTP: added, granted, rotated, removed → the audit names wh
     [{ user: 'x' }, /no "role"/],
     [{ user: 'x', role: 'reader', grants: ['a/b'] }, /not a valid bucket name/],
     [{ user: 'x', role: 'reader', grants: ['*:a'] }, /has no prefix/],
+    [{ user: 'x', role: 'reader', grants: ['a:*'] }, /not a pattern: grant a$/],
+    [{ user: 'x', role: 'reader', grants: [{ bucket: 'a', prefix: 'eu-*' }] }, /not a pattern: grant a:eu-$/],
+    [{ user: 'x', role: 'reader', grants: ['a:\ud800'] }, /not valid text/],
     [{ user: 'x', role: 'reader', expires: '2001-01-01' }, /"expires"/],
     [{ user: 'x', role: 'reader', rights: 1 }, /"rights" is unknown/]
   ] as const)
@@ -113,6 +116,82 @@ t.test('a user is removed, expires or changes → its open connections end, othe
   t.equal((await fetch(`${url}/api/v1/cluster`, { headers: gone.headers })).status, 401)
   t.equal((await fetch(`${url}/api/v1/cluster`, { headers: stays.headers })).status, 200)
   t.equal(await Promise.race([second.ended, pause(50, 'open')]), 'open')
+})
+
+t.test('grants over HTTP: taking access away takes none → refused; takes a part, or repeats a grant → a warning', async t => {
+  const admin = await userWith('root', 'admin')
+  const { ask, store } = await httpRig(t, { settings, gate: gateFor(admin) })
+  const readOnly = (prefix: string) => ({ bucket: 'logs', prefix, read_only: true })
+  const cases: readonly (readonly [
+    role: string,
+    held: unknown[],
+    method: string,
+    grant: unknown,
+    status: number,
+    text: RegExp
+  ])[] = [
+    [
+      'writer',
+      ['logs:a', 'logs:b'],
+      'DELETE',
+      'logs',
+      400,
+      /still use some keys of logs through the grant for logs:a and logs:b/
+    ],
+    ['reader', ['*', 'logs'], 'DELETE', 'logs', 400, /still use logs through the grant for \*/],
+    ['admin', ['logs'], 'DELETE', 'logs', 400, /through the role admin: change the role first/],
+    ['writer', ['logs'], 'DELETE', 'lgos', 400, /has no grant for lgos/],
+    ['writer', ['logs'], 'POST', readOnly('a'), 400, /still write logs:a through the grant for logs:/],
+    [
+      'writer',
+      ['logs', 'logs:a'],
+      'DELETE',
+      'logs',
+      200,
+      /^the user \w+ can still use some keys of logs through the grant for logs:a$/
+    ],
+    ['writer', ['logs:a'], 'POST', readOnly(''), 200, /still write some keys of logs/],
+    ['writer', ['logs'], 'POST', 'logs', 200, /already had this access/],
+    ['writer', ['logs'], 'POST', 'logs:a', 200, /already had this access/],
+    ['writer', [readOnly('')], 'POST', readOnly(''), 200, /already had this access/],
+    ['writer', ['logs'], 'POST', readOnly(''), 200, /^$/],
+    ['writer', ['logs:a', 'logs:b'], 'DELETE', 'logs:a', 200, /^$/]
+  ]
+  for (const [at, [role, grants, method, grant, status, text]] of cases.entries()) {
+    await ask('POST', '/api/v1/users', { user: `u${at}`, role, grants }, admin.headers)
+    const before = store.users
+    const reply = await ask(method, `/api/v1/users/u${at}/grants`, { grants: [grant] }, admin.headers)
+    const { detail, warnings = [] } = reply.json<{ detail?: string; warnings?: string[] }>()
+    t.match([reply.statusCode, detail ?? warnings.join(), store.users === before], [status, text, status === 400], `case ${at}`)
+  }
+})
+
+t.test('/metrics: a reader with a grant for one bucket → no series of other buckets; an operator → all', async t => {
+  const [reader, operator] = [await userWith('ann', 'reader', 'mine:eu-'), await userWith('bob', 'operator')]
+  const { ask, store } = await httpRig(t, { settings, gate: gateFor(reader, operator) })
+  const series = (bucket: string): string => `carillon_bucket_requests_total{host="a",bucket="${bucket}",thread="data-0"} 7\n`
+  const seen = `${series('mine')}${series('_others')}carillon_request_seconds_bucket{le="1"} 3\n`
+  store.metrics = `${series('mine-too')}${seen}carillon_bucket_requests_total{bucket="salaries"} 1\n`
+  t.equal((await ask('GET', '/metrics', undefined, reader.headers)).body, seen)
+  t.equal((await ask('GET', '/metrics', undefined, operator.headers)).body, store.metrics)
+})
+
+t.test('a user expires → its stream ends with that error, and so do its requests; a wrong token learns nothing', async t => {
+  const { user, token, headers } = await userWith('guest', 'reader')
+  const gate = gateFor({ user: { ...user, expiresMs: 1_000 }, token, headers })
+  const { app, ask } = await httpRig(t, { settings, gate })
+  const stream = (await fetch(`${await app.listen({ port: 0, host: '127.0.0.1' })}/api/v1/events`, { headers })).body!.getReader()
+  let text = Buffer.from((await stream.read()).value).toString()
+  const reading = stream.read()
+  gate.renew([])
+  text += Buffer.from((await reading).value).toString()
+  t.match(
+    text,
+    /event: error\ndata: .*"code":"unauthorized","detail":"the access of the user guest expired at 1970-01-01T00:00:01/
+  )
+  t.match(problemOf(await ask('GET', '/api/v1/cluster', undefined, headers)), { status: 401, detail: /guest expired at 1970/ })
+  const guess = { authorization: `Bearer cu_guest.${'a'.repeat(32)}` }
+  t.match(problemOf(await ask('GET', '/api/v1/cluster', undefined, guess)), { status: 401, detail: /^the token is wrong/ })
 })
 
 async function endOf(stream: ReadableStreamDefaultReader<Uint8Array>): Promise<string> {

@@ -88,6 +88,7 @@ export function ringOfHosts(hosts: readonly string[], partitions = 16): RingView
  * tombstones come from the model, and messages are encoded as on the wire.
  */
 export class SmallStore {
+  metrics = '# HELP carillon_up 1\ncarillon_up 1\n'
   readonly view: RingView
   readonly network: MemoryNetwork
   readonly records = new Map<string, Map<Key, Uint8Array>>()
@@ -219,7 +220,7 @@ export class SmallStore {
       if (message.kind === 'read-log')
         return { kind: 'host-log', host, ...this.logs.get(host)!.find((message as LogQuestion).query, Date.now()) } as Message
       return message.kind === 'collect-metrics'
-        ? ({ kind: 'host-metrics', host, text: '# HELP carillon_up 1\ncarillon_up 1\n' } as Message)
+        ? ({ kind: 'host-metrics', host, text: this.metrics } as Message)
         : ({
             kind: 'host-description',
             host,

@@ -72,6 +72,12 @@ export async function usersAtEveryDoor(t: Test, { hosts, ca, token }: Place): Pr
   await t.rejects(secured.put('k7', 1), { code: 'forbidden' })
   await t.rejects(store.bucket('x').delete('k'), { code: 'forbidden' })
 
+  const feed = mine.changes()
+  await feed.ready()
+  const endings = [feed, mine.watch()].map(async events => {
+    for await (const _ of events);
+  })
+  const ended = Promise.all(endings.map(ending => t.rejects(ending, { code: 'unauthorized' })))
   const connections = await Promise.all(hosts.map(({ nats }) => login(t, nats, ca, 'shop', shop.token!)))
   const startedMs = performance.now()
   t.same((await send('DELETE', '/api/v1/users/shop')).unconfirmed, [])
@@ -79,7 +85,9 @@ export async function usersAtEveryDoor(t: Test, { hosts, ca, token }: Place): Pr
   for (const { http } of hosts) t.equal((await askTls(`${http}/api/v1/store/k42?bucket=secured`, own)).status, 401)
   const tookMs = performance.now() - startedMs
   for (const { nats } of hosts) await t.rejects(login(t, nats, ca, 'shop', shop.token!), /authorization/i)
-  await t.rejects(mine.get('k7', { timeoutMs: 500 }))
+  await t.rejects(mine.get('k7'), { code: 'unauthorized' })
+  await ended
+  await t.rejects(store.admin('cluster'), { code: 'unauthorized', message: /expired or were revoked/ })
   t.ok(tookMs < revokedMsMax, `a removed user was out everywhere after ${Math.round(tookMs)} ms`)
 }
 

@@ -8,6 +8,9 @@ import { jsonLike } from '../hostile-json.ts'
 let store: SmallStore | undefined
 
 const cursor = Buffer.from('{"host":"a","partition":1,"after":null}').toString('base64url')
+const written = { version: 1, writer: 'a' }
+const rights = { ...written, role: 'writer', grants: [{ bucket: 'b', prefix: 'p', readOnly: true }], expiresMs: 1 }
+const secret = { ...written, digest: '0'.repeat(64), bcrypt: `$2b$04$${'a'.repeat(53)}` }
 /** Requests that the store answers at once, with their members. */
 const asked: readonly (readonly [name: string, members: object])[] = [
   ['keys', { bucket: 'users', prefix: 'a', limit: 5, values: true, cursor: '' }],
@@ -16,6 +19,11 @@ const asked: readonly (readonly [name: string, members: object])[] = [
   ['explain', { bucket: 'users', key: 'k' }],
   ['bucket-get', { bucket: 'users' }],
   ['bucket-set', { bucket: 'users', properties: { n: 3, r: 2, ttl_seconds: 60 } }],
+  ['backup-users', { after: 'a' }],
+  [
+    'restore-users',
+    { id: 'c1', dry: true, users: { ann: { life: written, rights, secret }, bob: { life: written, isRemoved: true } } }
+  ],
   ['buckets', {}],
   ['ring', {}]
 ]
@@ -25,7 +33,7 @@ export const adminParsers: readonly FuzzedParser[] = [
   fuzzed<string>({
     name: 'admin request',
     share: 0.05,
-    covers: ['api/admin/admin-requests.ts', 'api/admin/admin-replication.ts'],
+    covers: ['api/admin/admin-requests.ts', 'api/admin/admin-replication.ts', 'model/access/user-backup.ts'],
     make(draw) {
       const [name, members] = draw.pick(asked)
       return `${name}\n${jsonLike(draw, members)}`
