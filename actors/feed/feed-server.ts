@@ -192,12 +192,18 @@ function pull(state: State, message: PullChanges, context: ServerContext): void 
 function pullShare(state: State, message: PullChanges, { group, member, seen }: FeedShare, context: ServerContext): void {
   const { replyTo, since, waitMs } = message
   const name = `${message.bucket}\0${message.prefix}\0${group}`
+  const known = state.groups.get(name)
+  // The members may all be gone, so a new one that names its position starts the group over.
+  if (known?.isPaused === true && since !== '' && !known.has(member)) endGroup(state, name, known)
   let feed = state.groups.get(name)
   if (feed === undefined) {
     const session = watchersFault(state, message, context) ?? sessionOf(state, message, context.now())
     if (isFault(session)) return refuse(replyTo, session, context)
     const reply = (to: PullChanges['replyTo'], pulled: ChangesPulled): void => context.send<ChangesPulled>(to, pulled)
-    state.groups.set(name, (feed = new GroupFeed(session, since === sinceFirst ? '' : since, reply, message.client)))
+    state.groups.set(
+      name,
+      (feed = new GroupFeed(session, since === sinceFirst ? '' : since, reply, message.client, state.ports.now))
+    )
   }
   const nowMs = context.now()
   feed.pull(member, seen, { replyTo, untilMs: nowMs + Math.min(waitMs, memberMsMax / 2) }, nowMs)
@@ -231,7 +237,7 @@ function watchersFault(state: State, message: PullChanges, context: ServerContex
   if (ofBucket === 0 && ofClient === 0) return undefined
   const nowMs = context.now()
   const feeds = [...state.feeds].filter(feed => !isLeft(feed, nowMs))
-  const groups = [...state.groups].map(([prefix, { client }]) => ({ prefix, client }))
+  const groups = [...state.groups].flatMap(([prefix, { client, isPaused }]) => (isPaused ? [] : [{ prefix, client }]))
   return state.watchers.excess(message, { ofBucket, ofClient }, [...feeds, ...groups], nowMs)
 }
 
@@ -242,6 +248,11 @@ function isLeft({ pull, pulledMs }: Feed, nowMs: number): boolean {
 function end(state: State, feed: Feed): void {
   feed.session.end()
   state.feeds.delete(feed)
+}
+
+function endGroup(state: State, name: string, group: GroupFeed): void {
+  group.session.end()
+  state.groups.delete(name)
 }
 
 function sessionOf(state: State, { bucket, prefix, since }: PullChanges, nowMs: number): FeedSession | Fault {
@@ -256,6 +267,7 @@ function sessionOf(state: State, { bucket, prefix, since }: PullChanges, nowMs: 
   let size = state.feeds.size + state.groups.size
   if (size >= limits.feedsMax) {
     for (const feed of state.feeds) if (isLeft(feed, nowMs)) end(state, feed)
+    for (const [name, group] of state.groups) if (group.isPaused) endGroup(state, name, group)
     size = state.feeds.size + state.groups.size
   }
   if (size >= limits.feedsMax) {
@@ -316,11 +328,7 @@ function tick(state: State, context: ServerContext): void {
       if (feed.pulledMs + waitMs <= nowMs) answer(state, feed, context)
     } else if (feed.pulledMs + limits.feedIdleMsMax <= nowMs) end(state, feed)
   }
-  for (const [name, group] of state.groups) {
-    if (group.tick(nowMs)) continue
-    group.session.end()
-    state.groups.delete(name)
-  }
+  for (const [name, group] of state.groups) if (!group.tick(nowMs)) endGroup(state, name, group)
   state.isActive = state.feeds.size + state.groups.size + state.early.length > 0 || nowMs < state.activeMs
   if (state.isActive) context.after(tickMs, { kind: 'tick' })
 }

@@ -14,6 +14,7 @@ export class GroupFeed {
   readonly client: string | undefined
   readonly #group: FeedGroup
   readonly #reply: (to: PullChanges['replyTo'], pulled: ChangesPulled) => void
+  readonly #now: () => number
   readonly #pulls = new Map<string, Pull>()
   #isAwaiting = false
 
@@ -22,8 +23,10 @@ export class GroupFeed {
     session: FeedSession,
     since: string,
     reply: (to: PullChanges['replyTo'], pulled: ChangesPulled) => void,
-    client: string | undefined
+    client: string | undefined,
+    now: () => number
   ) {
+    this.#now = now
     this.session = session
     this.client = client
     this.#group = new FeedGroup(since)
@@ -33,6 +36,15 @@ export class GroupFeed {
   /** Reply addresses of the members that wait for changes. */
   get waiting(): PullChanges['replyTo'][] {
     return [...this.#pulls.values()].map(pull => pull.replyTo)
+  }
+
+  /** Whether no member has asked for a while. Such a group does not count as a watcher, and may be closed to make room. */
+  get isPaused(): boolean {
+    return this.#group.isPaused(this.#now())
+  }
+
+  has(member: string): boolean {
+    return this.#group.has(member)
   }
 
   pull(member: string, seen: number, pull: Pull, nowMs: number): void {
@@ -65,6 +77,6 @@ export class GroupFeed {
   #answer(member: string): void {
     const { replyTo } = this.#pulls.get(member)!
     this.#pulls.delete(member)
-    this.#reply(replyTo, this.#group.give(member))
+    this.#reply(replyTo, this.#group.give(member, this.#now()))
   }
 }

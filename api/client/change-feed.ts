@@ -20,7 +20,7 @@ export interface ChangesOptions {
   readonly prefix?: string | undefined
   /**
    * Name of a group of consumers that share the changes: each change goes to one member. Asking for the next changes acknowledges
-   * the previous ones. If a consumer does not ask for 10 seconds, its changes go to the others.
+   * the previous ones. If a consumer does not ask for 10 seconds while others do, its changes go to them.
    */
   readonly group?: string | undefined
   /**
@@ -71,6 +71,8 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
   #index = 0
   #position: string
   #hasStarted = false
+  /** The request for changes that is in flight. The loop and `ready` share it. */
+  #filling: Promise<void> | undefined = undefined
   #queueTail: Promise<unknown> = Promise.resolve()
 
   /** @internal */
@@ -101,9 +103,12 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
     return this.#position
   }
 
-  /** Resolves once the feed has begun: every later write will be delivered. @throws {StoreError} */
+  /**
+   * Resolves once the feed has begun: every later write will be delivered. It also resolves if the feed is closed first.
+   * @throws {StoreError} the feed cannot begin
+   */
   async ready(): Promise<void> {
-    while (!this.#hasStarted && !this.#ended.signal.aborted) await this.#enqueue(() => this.#fill())
+    while (!this.#hasStarted && !this.#ended.signal.aborted) await this.#fill()
   }
 
   next(): Promise<IteratorResult<StoreChange<T>, undefined>> {
@@ -147,11 +152,26 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
     return this.#toStoreChange(change)
   }
 
-  async #fill(): Promise<void> {
-    if (this.#pulled !== undefined) return
+  /** Waits for the next reply, or until the feed is closed. */
+  #fill(): Promise<void> {
+    const { signal } = this.#ended
+    return (this.#filling ??= new Promise((resolve, reject) => {
+      const onEnd = (): void => resolve()
+      signal.addEventListener('abort', onEnd)
+      this.#pull()
+        .finally(() => {
+          signal.removeEventListener('abort', onEnd)
+          this.#filling = undefined
+        })
+        .then(resolve, reject)
+    }))
+  }
+
+  async #pull(): Promise<void> {
+    if (this.#pulled !== undefined || this.#ended.signal.aborted) return
     const pulled = await this.#reader.next(this.#waitMs, this.#hasStarted ? Infinity : initialFailuresMax, this.#ended.signal)
     // The caller exited the loop, or the store was closed.
-    if (pulled === undefined) return this.#ended.abort()
+    if (pulled === undefined || this.#ended.signal.aborted) return this.#ended.abort()
     this.#hasStarted = true
     this.#pulled = pulled
     this.#index = 0

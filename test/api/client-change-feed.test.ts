@@ -1,0 +1,43 @@
+import t from 'tap'
+import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
+import { ChangeFeed } from '../../api/client/change-feed.ts'
+import { badRequest } from '../../api/client/errors.ts'
+import type { FeedCore } from '../../api/client/feed-reader.ts'
+import { anyValue } from '../../api/client/value-codec.ts'
+import { view } from './client-store-rig.ts'
+
+const begun: ChangesPulled = {
+  kind: 'changes-pulled',
+  gap: undefined,
+  changes: [],
+  isCurrent: false,
+  position: 'p1',
+  positionWithin: 'p1'
+}
+
+/** A feed whose host gives these replies, and then none. */
+function feedWith(...replies: (() => Promise<ChangesPulled>)[]): ChangeFeed<unknown> {
+  const core = { view, isClosed: false, ask: () => replies.shift()?.() ?? new Promise(() => {}) }
+  return new ChangeFeed(core as unknown as FeedCore, 'b', {}, anyValue)
+}
+
+t.test('ready(): a loop already waits, and no change comes → resolves once the feed has begun', async t => {
+  const feed = feedWith(async () => begun)
+  const next = feed.next()
+  await feed.ready()
+  t.equal(feed.position, 'p1')
+  await feed.return()
+  t.same(await next, { value: undefined, done: true })
+})
+
+t.test('ready(): the feed is refused while a loop waits → both fail', async t => {
+  const feed = feedWith(() => Promise.reject(badRequest('the position is not valid')))
+  await Promise.all([t.rejects(feed.next(), { code: 'bad_request' }), t.rejects(feed.ready(), { code: 'bad_request' })])
+})
+
+t.test('ready(): the feed is closed while its host is silent → resolves', async t => {
+  const feed = feedWith()
+  const ready = feed.ready()
+  await feed.return()
+  await t.resolves(ready)
+})
