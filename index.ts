@@ -31,7 +31,7 @@ export {
   type StoreFigures
 } from './api/client/store.ts'
 export { Bucket } from './api/client/bucket.ts'
-export type { KeyOutcome, Operation, Outcome } from './api/client/batch.ts'
+export type { BatchOptions, KeyOutcome, Operation, Outcome } from './api/client/batch.ts'
 export type { KeysOptions } from './api/client/bucket-ports.ts'
 export { ChangeFeed, type ChangesGap, type ChangesOptions, type StoreChange } from './api/client/change-feed.ts'
 export type { ApplyOptions, ValueOperation } from './api/client/apply-operation.ts'

@@ -161,3 +161,8 @@ function shown(text: string): string {
 function printable(text: string): string {
   return text.replace(/[^\x20-\x7e]/g, '?').slice(0, 160)
 }
+
+/** Whether a payload says nothing. Some clients cannot send none, and send an empty JSON value instead. */
+export function isEmptyPayload(bytes: Uint8Array): boolean {
+  return bytes.length === 0 || (bytes.length <= 16 && /^\s*(?:\{\s*\}|null|"")?\s*$/.test(String.fromCharCode(...bytes)))
+}

@@ -82,7 +82,13 @@ export class OptionsReader {
     return true
   }
 
-  /** Options for the coordinator. Numbers that do not apply to the operation are omitted. */
+  /** @returns a fault if the request has a time to live, but stores no value that could expire */
+  ttlFault(operation: StoreOperation): Fault | undefined {
+    if (operation === 'put' || this.ttlSeconds === 0) return undefined
+    return fault('bad_request', `a ttl has no effect on a ${operation}: remove it, or put the value with that ttl`)
+  }
+
+  /** Options for the coordinator. Those of reads and of writes may be given together, so that one set fits all operations. */
   optionsOf(operation: StoreOperation): QuorumOptions {
     if (!this.#any) return none
     const reads = operation === 'get'

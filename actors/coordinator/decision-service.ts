@@ -25,6 +25,10 @@ export function decide(state: CoordinatorState, request: StoreRequest, route: Ro
     const detail = `the bucket ${bucket} is consistent, and decided by the hosts of datacenter ${home}: send the request there`
     return refuseRequest(request, fault('bad_request', detail, { outcome: 'refused' }), state, context, course)
   }
+  if (request.kind !== 'get' && request.options.level === 'each_quorum' && state.shipments.others.length > 0) {
+    const detail = `the bucket ${bucket} is consistent, so its writes wait for no other datacenter: use quorum instead of each_quorum`
+    return refuseRequest(request, fault('bad_request', detail, { outcome: 'refused' }), state, context, course)
+  }
   const quorum = needsOf(request.options, route, request.kind === 'get' ? 'read' : 'write')
   if ('code' in quorum) return refuseRequest(request, quorum, state, context, course)
   const ttlSeconds = request.kind === 'put' && request.ttlSeconds > 0 ? request.ttlSeconds : properties.ttl

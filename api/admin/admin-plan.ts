@@ -13,6 +13,7 @@ import { isWhole } from '../../model/value-checks.ts'
 import { type PartitionSize, sizesOf } from './admin-sizes.ts'
 import { badRequest, errorOf, StoreError } from '../client/errors.ts'
 import type { StoreCore } from '../client/store-core.ts'
+import { checkMembers } from './request-members.ts'
 
 /** One change of a plan, with host names. */
 export interface ChangeStaged {
@@ -243,6 +244,7 @@ export function wantedChangeOf(input: unknown): WantedChange {
   if (typeof input !== 'object' || input === null || Array.isArray(input))
     throw badRequest('the change is not a JSON object: send {"change","host","replaces"?,"weight"?}')
   const { change, host, replaces, weight } = input as Record<string, unknown>
+  checkMembers(input, ['change', 'host', ...(change === 'replace' ? ['replaces'] : change === 'weight' ? ['weight'] : [])])
   const name = nameOf('host', host)
   switch (change) {
     case 'join':

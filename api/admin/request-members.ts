@@ -3,6 +3,14 @@ import { badRequest } from '../client/errors.ts'
 /** The JSON object of an admin request. */
 export type Members = Readonly<Record<string, unknown>>
 
+/** @throws {BadRequest} the request has a member that would have no effect */
+export function checkMembers(request: object, known: readonly string[]): void {
+  const [unknown] = Object.entries(request).find(([name, value]) => value !== null && !known.includes(name)) ?? []
+  if (unknown === undefined) return
+  const remedy = known.length === 0 ? 'this request takes none' : `expected one of ${known.join(', ')}`
+  throw badRequest(`the member ${JSON.stringify(unknown.slice(0, 64))} is unknown: ${remedy}`)
+}
+
 /** @throws {BadRequest} the member is not a string */
 export function textOf(request: Members, name: string): string | undefined {
   const value = request[name]

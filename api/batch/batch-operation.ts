@@ -7,6 +7,7 @@ import { pairFault, valueOf } from '../given-value.ts'
 import { elementsOf, type JsonMembers, membersOf, requiredText, textMember, unknownMember } from '../json-text.ts'
 import { type KeyEncoding, keyBytesOf } from '../key-text.ts'
 import type { KvAction } from '../nats/kv-request.ts'
+import { OptionsReader } from '../request-options.ts'
 
 export const batchOps = ['get', 'put', 'create', 'delete', 'update'] as const
 export type BatchOp = (typeof batchOps)[number]
@@ -34,7 +35,14 @@ export interface BatchTerms {
 export const batchMembers = ['operations', 'keys'] as const
 /** Members that describe a change to a counter, set, map, register or flag. */
 const changeMembers = ['increment', 'add', 'remove', 'set', 'id'] as const
-const storeMembers = ['op', 'key', 'value', 'context', 'encoding', 'content_type'] as const
+const valueMembers = ['op', 'key', 'value', 'context', 'encoding', 'content_type', 'ttl'] as const
+const knownMembers: Readonly<Record<BatchOp, readonly string[]>> = Object.freeze({
+  get: ['op', 'key'],
+  put: [...valueMembers, 'if_match'],
+  create: valueMembers,
+  delete: ['op', 'key', 'context', 'if_match'],
+  update: ['op', 'key', ...changeMembers, 'ttl']
+})
 const etagPattern = /^(?:\*|"?[0-9a-f]{1,14}"?)$/
 
 /** @returns the JSON text of each operation; a fault if there are too many, before any of them has run */
@@ -58,7 +66,9 @@ export function batchOperationOf(text: string, settings: BatchTerms): BatchOpera
   const op = requiredText(members, 'op', 'an operation')
   if (isFault(op)) return op
   if (!isOp(op)) return fault('bad_request', `"op" is ${JSON.stringify(op.slice(0, 64))}: expected ${batchOps.join(', ')}`)
-  const unknown = unknownMember(members, knownMembers(op), op === 'update' ? 'an update' : 'an operation')
+  // Clients that have one record type for all operations send null for the members that an operation lacks.
+  const given = op === 'get' || op === 'delete' ? new Map([...members].filter(([, value]) => value !== 'null')) : members
+  const unknown = unknownMember(given, knownMembers[op], op === 'update' ? 'an update' : `a ${op}`)
   if (unknown !== undefined) return unknown
   const shownKey = requiredText(members, 'key', 'an operation')
   if (isFault(shownKey)) return shownKey
@@ -66,7 +76,9 @@ export function batchOperationOf(text: string, settings: BatchTerms): BatchOpera
   if (isFault(bytes)) return bytes
   const key = keyOf(settings.bucket, bytes)
   if (op === 'get') return { op, shownKey, action: { kind: 'get', key }, shownValue: '' }
-  if (op === 'update') return updateOf(members, key, shownKey, settings)
+  const ttlSeconds = ttlIn(given, settings)
+  if (isFault(ttlSeconds)) return ttlSeconds
+  if (op === 'update') return updateOf(members, key, shownKey, { ...settings, ttlSeconds })
   const seen = seenIn(members)
   if (isFault(seen)) return seen
   if (op === 'delete') return { op, shownKey, action: { kind: 'delete', key, ...seen }, shownValue: '' }
@@ -74,7 +86,7 @@ export function batchOperationOf(text: string, settings: BatchTerms): BatchOpera
   if (isFault(value)) return value
   const mode = op === 'create' ? 'create' : 'put'
   const { bytes: stored, contentType, shown } = value
-  const action = { kind: 'put', key, value: stored, contentType, mode, ttlSeconds: settings.ttlSeconds, ...seen } as const
+  const action = { kind: 'put', key, value: stored, contentType, mode, ttlSeconds, ...seen } as const
   return pairFault(key, stored.length, settings.pairBytesMax) ?? { op, shownKey, action, shownValue: shown }
 }
 
@@ -82,9 +94,13 @@ function isOp(text: string): text is BatchOp {
   return (batchOps as readonly string[]).includes(text)
 }
 
-function knownMembers(op: BatchOp): readonly string[] {
-  if (op === 'update') return ['op', 'key', ...changeMembers]
-  return op === 'put' || op === 'delete' ? [...storeMembers, 'if_match'] : storeMembers
+/** The operation's own time to live, or else that of the batch. */
+function ttlIn(members: JsonMembers, { ttlSeconds }: BatchTerms): number | Fault {
+  const text = members.get('ttl')
+  if (text === undefined) return ttlSeconds
+  const reader = new OptionsReader()
+  const taken = reader.take('ttl', text, '"ttl"')
+  return isFault(taken) ? taken : reader.ttlSeconds
 }
 
 /** What the writer has seen, and the condition of its write. */

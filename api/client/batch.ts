@@ -1,14 +1,29 @@
 import type { AppliedValue, ApplyOptions, ValueOperation } from './apply-operation.ts'
 import { badRequest, type StoreError } from './errors.ts'
 import type { Found, Stored } from './found.ts'
-import type { PutOptions, ReadOptions, WriteOptions } from './operation-options.ts'
+import { checkNames, optionNames, type PutOptions, type ReadOptions, type WriteOptions } from './operation-options.ts'
 import type { StoreKey } from './store-key.ts'
 
+/** A key with the options of its operation, which stand beside it or under `options`. */
+type KeyWith<O> = O & { readonly key: StoreKey; readonly options?: O }
+
 export type Operation<T> =
-  | { readonly op: 'get'; readonly key: StoreKey; readonly options?: ReadOptions }
-  | { readonly op: 'put' | 'create'; readonly key: StoreKey; readonly value: T; readonly options?: PutOptions }
-  | { readonly op: 'delete'; readonly key: StoreKey; readonly options?: WriteOptions }
-  | { readonly op: 'apply'; readonly key: StoreKey; readonly operation: ValueOperation; readonly options?: ApplyOptions }
+  | ({ readonly op: 'get' } & KeyWith<ReadOptions>)
+  | ({ readonly op: 'put' | 'create'; readonly value: T } & KeyWith<PutOptions>)
+  | ({ readonly op: 'delete' } & KeyWith<WriteOptions>)
+  | ({ readonly op: 'apply'; readonly operation: ValueOperation } & KeyWith<ApplyOptions>)
+
+/** Options for all operations of a batch that take them. An operation's own come first. */
+export type BatchOptions = ReadOptions & ApplyOptions
+
+/** For each operation: the member with its argument, and the names of its options. */
+const membersByOp: ReadonlyMap<string, { readonly argument?: string; readonly names: readonly string[] }> = new Map([
+  ['get', { names: optionNames.get }],
+  ['put', { argument: 'value', names: optionNames.put }],
+  ['create', { argument: 'value', names: optionNames.put }],
+  ['delete', { names: optionNames.delete }],
+  ['apply', { argument: 'operation', names: optionNames.apply }]
+])
 
 /** Outcome of one operation of a batch. */
 export type Outcome<T> =
@@ -33,28 +48,57 @@ interface SingleOperations<T> {
 type Apply = (key: StoreKey, operation: ValueOperation, options: ApplyOptions | undefined) => Promise<AppliedValue>
 
 /** Runs one operation. It never rejects: a failure is an outcome, too. */
-export async function carryOut<T>(bucket: SingleOperations<T>, apply: Apply, operation: Operation<T>): Promise<Outcome<T>> {
+export async function carryOut<T>(
+  bucket: SingleOperations<T>,
+  apply: Apply,
+  operation: Operation<T>,
+  shared: BatchOptions | undefined
+): Promise<Outcome<T>> {
   const { op } = operation
   try {
+    const options = optionsOf(operation, shared)
     switch (op) {
       case 'get':
-        return { op, ok: true, found: await bucket.get(operation.key, operation.options) }
+        return { op, ok: true, found: await bucket.get(operation.key, options) }
       case 'put':
-        return { op, ok: true, stored: await bucket.put(operation.key, operation.value, operation.options) }
+        return { op, ok: true, stored: await bucket.put(operation.key, operation.value, options) }
       case 'create':
-        return { op, ok: true, stored: await bucket.create(operation.key, operation.value, operation.options) }
+        return { op, ok: true, stored: await bucket.create(operation.key, operation.value, options) }
       case 'delete':
-        return { op, ok: true, stored: await bucket.delete(operation.key, operation.options) }
+        return { op, ok: true, stored: await bucket.delete(operation.key, options) }
       case 'apply': {
-        const { stored, value } = await apply(operation.key, operation.operation, operation.options)
+        const { stored, value } = await apply(operation.key, operation.operation, options)
         return { op, ok: true, stored, value: value as T }
       }
-      default:
-        throw badRequest(`op is ${JSON.stringify(op)}: expected get, put, create, delete, apply`)
     }
   } catch (error) {
     return { op, ok: false, error: error as StoreError }
   }
+}
+
+/** @throws {BadRequest} the batch as a whole is not valid */
+export function checkBatch(operations: unknown, shared: BatchOptions | undefined): void {
+  if (!Array.isArray(operations) || operations.some(each => typeof each !== 'object' || each === null))
+    throw badRequest('operations is not an array of objects: pass one such as [{ op: "get", key: "alice" }]')
+  if (shared !== undefined) checkNames(shared, [...new Set([...optionNames.get, ...optionNames.apply])])
+}
+
+/** Collects the options of an operation. The operation itself refuses those that it does not take. @throws {BadRequest} */
+function optionsOf(operation: Operation<unknown>, shared: BatchOptions | undefined): object | undefined {
+  const members = membersByOp.get(operation.op)
+  if (members === undefined)
+    throw badRequest(`op is ${JSON.stringify(operation.op)}: expected ${[...membersByOp.keys()].join(', ')}`)
+  const { argument, names } = members
+  let options: Readonly<Record<string, unknown>> | undefined = operation.options as Record<string, unknown> | undefined
+  if (options !== undefined) checkNames(options, names)
+  for (const [name, value] of Object.entries(operation)) {
+    if (name === 'op' || name === 'key' || name === 'options' || name === argument || value === undefined) continue
+    if ((options?.[name] ?? value) !== value) throw badRequest(`${name} differs beside the key and in options: give it once`)
+    options = { ...options, [name]: value }
+  }
+  for (const [name, value] of Object.entries(shared ?? {}))
+    if (names.includes(name) && options?.[name] === undefined) options = { ...options, [name]: value }
+  return options
 }
 
 /**

@@ -4,7 +4,7 @@ import { fault, isFault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { applyOperation, type ApplyOptions, type ValueOperation } from './apply-operation.ts'
-import { carryOut, type KeyOutcome, type Operation, type Outcome, together } from './batch.ts'
+import { type BatchOptions, carryOut, checkBatch, type KeyOutcome, type Operation, type Outcome, together } from './batch.ts'
 import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
 import { ChangeFeed, type ChangesOptions } from './change-feed.ts'
 import { badRequest, errorOf, type StoreError } from './errors.ts'
@@ -98,6 +98,7 @@ export class Bucket<T = unknown> {
 
   /** Stores the value only if the key has none. @throws {KeyExists} */
   async create(key: StoreKey, value: T, options?: PutOptions): Promise<Stored> {
+    if (options?.create === false) throw badRequest('create is false in a create: leave it out, or use put')
     const written = await this.#write(keyIn(this.name, key), this.#codec.encode(value), options, optionNames.put, true)
     return storedOf(written)
   }
@@ -156,6 +157,8 @@ export class Bucket<T = unknown> {
   update(key: StoreKey, change: Change<T>, options: UpdateOptions<T> = {}): Promise<Updated<T> | undefined> {
     try {
       checkNames(options, ['merge', 'attempts', 'timeoutMs', 'ttl'])
+      if (options.merge !== undefined && typeof options.merge !== 'function')
+        throw badRequest('merge is not a function: pass one, or leave it out to use the one that the bucket names')
       const attemptsMax =
         options.attempts === undefined ? updateAttemptsDefault : wholeNumber('attempts', options.attempts, 1, updateAttemptsMax)
       const name = keyIn(this.name, key)
@@ -197,9 +200,11 @@ export class Bucket<T = unknown> {
    * Runs many operations at once, in no particular order. It is not a transaction: a failure is reported in the operation's outcome
    * and does not stop the others.
    * @returns one outcome for each operation, in the order of `operations`
+   * @throws {BadRequest} `operations` is not an array of objects, or one of `options` is unknown
    */
-  batch(operations: readonly Operation<T>[]): Promise<Outcome<T>[]> {
-    return together(operations, this.#ports.inFlightMax, operation => carryOut(this, this.#apply, operation))
+  async batch(operations: readonly Operation<T>[], options?: BatchOptions): Promise<Outcome<T>[]> {
+    checkBatch(operations, options)
+    return together(operations, this.#ports.inFlightMax, operation => carryOut(this, this.#apply, operation, options))
   }
 
   /**

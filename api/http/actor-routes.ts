@@ -5,7 +5,7 @@ import { suspensionSeconds, watchDefaults } from '../admin/admin-actors.ts'
 import { oneOf } from '../request-options.ts'
 import type { Door } from './door.ts'
 import { sendFault } from './problem.ts'
-import { type Query, textsOf } from './query-texts.ts'
+import type { Query } from './unused-input.ts'
 import { jsonReply, problem } from './schema-parts.ts'
 
 const json = 'application/json; charset=utf-8'
@@ -153,33 +153,29 @@ export function actorRoutes(app: FastifyInstance, door: Door): void {
 
 function viewRoutes(app: FastifyInstance, { admin }: Door): void {
   app.get<Asked>(path, { schema: describe.show }, async ({ params, query }, reply) => {
-    const asked = textsOf(query, ['host'])
-    const shown = await admin.actor.show(admin.hostNamed(asked['host']), params.actor)
+    const shown = await admin.actor.show(admin.hostNamed(query['host']), params.actor)
     return reply.header('content-type', json).send(JSON.stringify(shown))
   })
 
   app.post<Asked>(`${path}/watch`, { schema: describe.watch }, async ({ params, query }, reply) => {
-    const asked = textsOf(query, ['host', 'seconds', 'messages'])
-    const started = await admin.actor.watch(admin.hostNamed(asked['host']), params.actor, asked['seconds'], asked['messages'])
+    const started = await admin.actor.watch(admin.hostNamed(query['host']), params.actor, query['seconds'], query['messages'])
     return reply.code(202).header('content-type', json).send(JSON.stringify(started))
   })
 
   app.get<Asked>(`${path}/watch`, { schema: describe.watched }, async ({ params, query }, reply) => {
-    const asked = textsOf(query, ['host', 'after'])
-    const shown = await admin.actor.watched(admin.hostNamed(asked['host']), params.actor, asked['after'])
+    const shown = await admin.actor.watched(admin.hostNamed(query['host']), params.actor, query['after'])
     return reply.header('content-type', json).send(JSON.stringify(shown))
   })
 }
 
 function changeRoutes(app: FastifyInstance, { admin }: Door): void {
   app.post<Asked>(`${path}/restart`, { schema: describe.restart }, async ({ params, query }, reply) => {
-    const asked = textsOf(query, ['host'])
-    const shown = await admin.actor.restart(admin.hostNamed(asked['host']), params.actor)
+    const shown = await admin.actor.restart(admin.hostNamed(query['host']), params.actor)
     return reply.header('content-type', json).send(JSON.stringify(shown))
   })
 
   app.post<Asked>(`${path}/suspension`, { schema: describe.suspend }, async ({ params, query }, reply) => {
-    const { host, seconds, force = 'false' } = textsOf(query, ['host', 'seconds', 'force'])
+    const { host, seconds, force = 'false' } = query
     const forced = oneOf('the parameter force', force, ['true', 'false'])
     if (isFault(forced)) return sendFault(reply, forced)
     const shown = await admin.actor.suspend(admin.hostNamed(host), params.actor, seconds, forced === 'true')
@@ -187,8 +183,7 @@ function changeRoutes(app: FastifyInstance, { admin }: Door): void {
   })
 
   app.delete<Asked>(`${path}/suspension`, { schema: describe.resume }, async ({ params, query }, reply) => {
-    const asked = textsOf(query, ['host'])
-    const shown = await admin.actor.resume(admin.hostNamed(asked['host']), params.actor)
+    const shown = await admin.actor.resume(admin.hostNamed(query['host']), params.actor)
     return reply.header('content-type', json).send(JSON.stringify(shown))
   })
 }

@@ -1,8 +1,8 @@
 import type { FastifyInstance } from 'fastify'
 import { limits } from '../../model/limits.ts'
-import { auditEntriesDefault, auditKinds, auditSearchMembers } from '../admin/admin-audit.ts'
+import { auditEntriesDefault, auditKinds } from '../admin/admin-audit.ts'
 import type { Door } from './door.ts'
-import { type Query, textsOf } from './query-texts.ts'
+import type { Query } from './unused-input.ts'
 import { jsonReply, problem } from './schema-parts.ts'
 
 const json = 'application/json; charset=utf-8'
@@ -77,11 +77,11 @@ const describe = {
 /** `/api/v1/audit`: what operators did. */
 export function auditRoutes(app: FastifyInstance, { admin }: Door): void {
   app.get<{ Querystring: Query }>('/api/v1/audit', { schema: describe.list }, async ({ query }, reply) =>
-    reply.header('content-type', json).send(JSON.stringify(await admin.audit.search(textsOf(query, auditSearchMembers))))
+    reply.header('content-type', json).send(JSON.stringify(await admin.audit.search(query)))
   )
 
   app.get<{ Querystring: Query }>('/api/v1/audit/check', { schema: describe.check }, async ({ query }, reply) => {
-    const { host } = textsOf(query, ['host'])
+    const { host } = query
     return reply.header('content-type', json).send(JSON.stringify(await admin.audit.check(host)))
   })
 }

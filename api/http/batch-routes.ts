@@ -51,7 +51,8 @@ type Levels = Readonly<Record<KvAction['kind'], OperationTerms>>
 
 /** Options in the query apply to every operation of the batch. */
 function levelsOf(request: FastifyRequest<{ Params: { bucket: string } }>, door: Door): Levels | Fault {
-  const of = (kind: 'get' | 'put' | 'delete') => operationOf(request, kind, door.settings.requestTimeoutMs, request.params.bucket)
+  const of = (kind: 'get' | 'put' | 'delete') =>
+    operationOf(request, kind, door.settings.requestTimeoutMs, request.params.bucket, true)
   const get = of('get')
   const put = of('put')
   const del = of('delete')

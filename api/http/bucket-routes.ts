@@ -11,6 +11,7 @@ import type { Door } from './door.ts'
 import { revalidated } from './cache-control.ts'
 import { describeBucket, describeKeys } from './bucket-schemas.ts'
 import { sendFault } from './problem.ts'
+import type { Query } from './unused-input.ts'
 
 const json = 'application/json; charset=utf-8'
 const keysPerPageDefault = 100
@@ -22,8 +23,8 @@ type InBucket = { Params: { bucket: string } }
 /** Routes for the properties of buckets, and for listing their keys. */
 export function bucketRoutes(app: FastifyInstance, { admin, wallMs }: Door): void {
   app.get('/api/v1/buckets', { schema: describeBucket.list }, async (request, reply) => {
-    const { sizes = 'true' } = request.query as Readonly<Record<string, string | string[]>>
-    const wanted = oneOf('the parameter sizes', String(sizes), ['true', 'false'])
+    const { sizes = 'true' } = request.query as Query
+    const wanted = oneOf('the parameter sizes', sizes, ['true', 'false'])
     if (isFault(wanted)) return sendFault(reply, wanted)
     const shown = { buckets: await admin.buckets.names(), ...(wanted === 'true' ? await admin.bucketSizes() : {}) }
     return reply.header('content-type', json).send(JSON.stringify(shown))
@@ -52,7 +53,7 @@ export function bucketRoutes(app: FastifyInstance, { admin, wallMs }: Door): voi
 
   app.get<InBucket>('/api/v1/buckets/:bucket/keys', { schema: describeKeys }, async (request, reply) => {
     const { bucket } = request.params
-    const query = keysQueryOf(request.query as Readonly<Record<string, string | string[]>>)
+    const query = keysQueryOf(request.query as Query)
     if (isFault(query)) return sendFault(reply, query)
     const page = await admin.keysInOrder({ bucket, ...query, bytesMax: pageBytesMax })
     const shown = page.pairs.map(pair => shownPair(pair, query, wallMs())).filter(text => text !== undefined)
@@ -74,34 +75,12 @@ interface KeysParameters {
   readonly encoding: 'utf8' | 'base64url'
 }
 
-function keysQueryOf(query: Readonly<Record<string, string | string[]>>): KeysParameters | Fault {
-  let prefix = ''
-  let from: string | undefined
-  let to: string | undefined
-  let cursor = ''
-  let limit: number | Fault = keysPerPageDefault
-  let strict: 'true' | 'false' | Fault = 'false'
-  let values: 'true' | 'false' | Fault = 'false'
-  let encoding: 'utf8' | 'base64url' | Fault = 'utf8'
-  for (const name in query) {
-    const value = query[name]!
-    if (typeof value !== 'string')
-      return fault('bad_request', `the parameter ${name.slice(0, 64)} is given ${value.length} times: give it once`)
-    const shownAs = `the parameter ${name}`
-    if (name === 'prefix') prefix = value
-    else if (name === 'from') from = value
-    else if (name === 'to') to = value
-    else if (name === 'cursor') cursor = value
-    else if (name === 'limit') limit = wholeNumber(shownAs, value, 1, limits.listPageMax)
-    else if (name === 'strict') strict = oneOf(shownAs, value, ['true', 'false'])
-    else if (name === 'values') values = oneOf(shownAs, value, ['true', 'false'])
-    else if (name === 'encoding') encoding = oneOf(shownAs, value, ['utf8', 'base64url'])
-    else
-      return fault(
-        'bad_request',
-        `the parameter ${JSON.stringify(name.slice(0, 64))} is unknown: expected one of prefix, from, to, cursor, limit, strict, values, encoding`
-      )
-  }
+function keysQueryOf(query: Query): KeysParameters | Fault {
+  const { prefix = '', from, to, cursor = '' } = query
+  const limit = wholeNumber('the parameter limit', query['limit'] ?? String(keysPerPageDefault), 1, limits.listPageMax)
+  const strict = oneOf('the parameter strict', query['strict'] ?? 'false', ['true', 'false'])
+  const values = oneOf('the parameter values', query['values'] ?? 'false', ['true', 'false'])
+  const encoding = oneOf('the parameter encoding', query['encoding'] ?? 'utf8', ['utf8', 'base64url'])
   for (const checked of [limit, strict, values, encoding]) if (isFault(checked)) return checked
   const bytesOf = (text: string): Buffer => Buffer.from(text, encoding === 'base64url' ? 'base64url' : 'utf8')
   for (const [name, text = ''] of [

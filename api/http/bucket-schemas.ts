@@ -184,6 +184,7 @@ export const describeBatch = {
             value: anyJson,
             context: contextToken,
             if_match: { type: 'string', description: 'Of a put or delete: the ETag that the value must have, or * for any' },
+            ttl: { type: 'integer', minimum: 0, description: 'Seconds to live, instead of the parameter ttl' },
             encoding: valueEncoding,
             content_type: valueType,
             increment: anyJson,

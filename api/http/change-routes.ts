@@ -11,6 +11,7 @@ import { FeedReader } from '../client/feed-reader.ts'
 import { describeChanges } from './bucket-schemas.ts'
 import type { Door } from './door.ts'
 import { sendFault } from './problem.ts'
+import type { Query } from './unused-input.ts'
 
 /** How often an idle stream is sent its position. This also keeps proxies from closing it. */
 const quietMs = 15_000
@@ -111,21 +112,13 @@ function feedOptionsOf(request: FastifyRequest<InBucket>): { bucket: string; pre
   const { bucket } = request.params
   const wrong = bucketFault(bucket)
   if (wrong !== undefined) return wrong
-  const given = request.query as Readonly<Record<string, string | string[]>>
-  for (const [name, value] of Object.entries(given)) {
-    if (name !== 'since' && name !== 'prefix') {
-      const shown = JSON.stringify(name.slice(0, 64))
-      return fault('bad_request', `the parameter ${shown} is unknown: expected one of since, prefix`)
-    }
-    if (typeof value !== 'string')
-      return fault('bad_request', `the parameter ${name} is given ${value.length} times: give it once`)
-  }
-  const prefix = Buffer.from(String(given['prefix'] ?? ''), 'utf8')
+  const given = request.query as Query
+  const prefix = Buffer.from(given['prefix'] ?? '', 'utf8')
   const [size, limit] = [prefix.length, limits.keyBytesMax]
   if (size > limit)
     return fault('too_large', `prefix has ${size} bytes, over the limit of ${limit} for a key: shorten it`, { limit, size })
   // A browser that reconnects sends the last id that it saw, and the same URL as before.
   const last = request.headers['last-event-id']
-  const since = typeof last === 'string' && last !== '' ? last : String(given['since'] ?? '')
+  const since = typeof last === 'string' && last !== '' ? last : (given['since'] ?? '')
   return { bucket, prefix: prefix.latin1Slice(), since }
 }

@@ -60,6 +60,7 @@ import { recordingRoutes } from './recording-routes.ts'
 import { storeRoutes } from './store-routes.ts'
 import { userRoutes } from './user-routes.ts'
 import { readRefusedBodies } from './unread-body.ts'
+import { refuseUnusedInput } from './unused-input.ts'
 
 export interface HttpOptions {
   /** Owned by the composition root, which updates its view of the ring and closes it. */
@@ -133,6 +134,7 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   requireAccess(app, gate, settings.cluster, (request, access) => noteRefusal(audit, request, access))
   limitClients(app, settings, options.metrics ?? silentMetrics, log)
   refuseMisreadBodies(app)
+  refuseUnusedInput(app)
   const answerOtherMethods = methodsOf(app)
   noteActs(app, audit, gate.isOpen ? 'none' : 'token')
   describeApi(app, settings, options.version ?? '0')

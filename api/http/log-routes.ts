@@ -3,10 +3,10 @@ import { limits } from '../../model/limits.ts'
 import { logLevels } from '../../model/log/log-level.ts'
 import { logParts } from '../../model/log/log-part.ts'
 import { configuredLevel, levelsChangeOf, noLevels } from '../admin/admin-log-levels.ts'
-import { logLinesDefault, logSearchMembers } from '../admin/admin-log.ts'
+import { logLinesDefault } from '../admin/admin-log.ts'
 import { badRequest } from '../client/errors.ts'
 import type { Door } from './door.ts'
-import { type Query, textsOf } from './query-texts.ts'
+import type { Query } from './unused-input.ts'
 import { jsonOf } from './json-body.ts'
 import { jsonReply, problem } from './schema-parts.ts'
 
@@ -117,17 +117,17 @@ const describeLevels = {
 /** `/api/v1/log`: the log lines and log levels of the hosts. */
 export function logRoutes(app: FastifyInstance, { admin }: Door): void {
   app.get<{ Querystring: Query }>('/api/v1/log', { schema: describe }, async ({ query }, reply) =>
-    reply.header('content-type', json).send(JSON.stringify(await admin.log.search(textsOf(query, logSearchMembers))))
+    reply.header('content-type', json).send(JSON.stringify(await admin.log.search(query)))
   )
 
   app.get<{ Querystring: Query }>('/api/v1/log/levels', { schema: describeLevels.get }, async ({ query }, reply) => {
-    const { host } = textsOf(query, ['host'])
+    const { host } = query
     return reply.header('content-type', json).send(JSON.stringify(await admin.log.levels(host, noLevels)))
   })
 
   app.put<{ Querystring: Query }>('/api/v1/log/levels', { schema: describeLevels.put }, async ({ query, body }, reply) => {
-    const { host } = textsOf(query, ['host'])
-    const { levels, for: duration } = jsonOf(body)
+    const { host } = query
+    const { levels, for: duration } = jsonOf(body, ['levels', 'for'])
     if (duration !== undefined && typeof duration !== 'string')
       throw badRequest('"for" is not a duration: send a text such as "10m"')
     return reply.header('content-type', json).send(JSON.stringify(await admin.log.levels(host, levelsChangeOf(levels, duration))))

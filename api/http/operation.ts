@@ -1,6 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { KeyUse } from '../../model/access/access.ts'
-import type { QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { QuorumOptions, Receipt, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { type CausalContext, decodeContext, encodeContext } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, type Key, keyOf } from '../../model/key.ts'
@@ -15,8 +15,21 @@ import { SessionStore } from '../session/session-store.ts'
 import { revalidated } from './cache-control.ts'
 import type { Caller } from './caller.ts'
 import { type Comparison, digestsIn, isEtagList, namesEtag } from './etags.ts'
+import { type Query, repeatedParameter, unknownParameter } from './unused-input.ts'
 
 const sessionHeader = 'carillon-session'
+const headerPrefix = 'carillon-'
+const parameterNames = 'r w pr pw dw consistency durability timeout sloppy receipt ttl bucket encoding context'.split(' ')
+const headersReadElsewhere: readonly string[] = ['context', 'session', 'client', 'if-match']
+/** What to send instead of a `Carillon-` header that only NATS has, or that a client may guess. */
+const spellings: ReadonlyMap<string, string> = new Map([
+  ['key', 'put the key in the path'],
+  ['encoding', 'use the parameter encoding'],
+  ['bucket', 'use the parameter bucket'],
+  ['accept', 'replies have all concurrent values, so remove it'],
+  ['etag', 'use If-Match'],
+  ['if-none-match', 'use If-None-Match']
+])
 /** Sent for an `If-Match` that contains no ETag of this store. Replicas then report that the value does not match. */
 export const noDigest = 'none'
 
@@ -51,7 +64,8 @@ export function operationOf(
   request: FastifyRequest,
   kind: StoreOperation,
   timeoutMsDefault: number,
-  bucket?: string
+  bucket?: string,
+  isInBatch = false
 ): OperationTerms | Fault {
   const reader = new OptionsReader()
   let encoding: KeyEncoding = 'utf8'
@@ -60,8 +74,7 @@ export function operationOf(
   const query = request.query as Readonly<Record<string, string | string[]>>
   for (const name in query) {
     const value = query[name]!
-    if (typeof value !== 'string')
-      return fault('bad_request', `the parameter ${name.slice(0, 64)} is given ${value.length} times: give it once`)
+    if (typeof value !== 'string') return repeatedParameter(name, value)
     const shownAs = `the parameter ${name}`
     if (name === 'bucket') {
       if (bucket !== undefined && bucket !== value)
@@ -75,10 +88,12 @@ export function operationOf(
       context = value
     } else {
       const taken = reader.take(name, value, shownAs)
-      if (taken === false) return unknownParameter(name)
+      if (taken === false) return unknownParameter(name, parameterNames)
       if (taken !== true) return taken
     }
   }
+  const unused = takeHeaders(request, reader) ?? (isInBatch ? undefined : reader.ttlFault(kind))
+  if (unused !== undefined) return unused
   const bucketName = named ?? 'default'
   const wrongBucket = bucketFault(bucketName)
   if (wrongBucket !== undefined) return wrongBucket
@@ -122,9 +137,24 @@ export function tellSession(reply: FastifyReply, { session }: OperationTerms, { 
   if (session !== undefined && view !== undefined) reply.header(sessionHeader, tokenOf(session, datacenterOf(view)))
 }
 
-export function unknownParameter(name: string): Fault {
-  const known = 'r w pr pw dw consistency durability timeout sloppy receipt ttl bucket encoding context'
-  return fault('bad_request', `the parameter ${JSON.stringify(name.slice(0, 64))} is unknown: expected one of ${known}`)
+/** Reads options that are given as headers, as over NATS. @returns a fault if a header would have no effect */
+function takeHeaders(request: FastifyRequest, reader: OptionsReader): Fault | undefined {
+  if (request.headers['if-match'] !== undefined && request.headers['carillon-if-match'] !== undefined)
+    return fault('bad_request', 'If-Match and Carillon-If-Match are the same condition: send only one')
+  for (const header in request.headers) {
+    if (!header.startsWith(headerPrefix)) continue
+    const name = header.slice(headerPrefix.length)
+    const value = headerOf(request, header)!
+    const parameter = (request.query as Query)[name]
+    if (parameter !== undefined && parameter !== value)
+      return fault('bad_request', `the header ${header} and the parameter ${name} differ: send only one`)
+    const taken = headersReadElsewhere.includes(name) || reader.take(name, value, `the header ${header}`)
+    if (taken === true) continue
+    if (taken !== false) return taken
+    const remedy = spellings.get(name) ?? 'see docs/http.md for the supported ones'
+    return fault('bad_request', `the header ${JSON.stringify(header.slice(0, 64))} is unknown over HTTP: ${remedy}`)
+  }
+  return undefined
 }
 
 /** The key that a request names. @returns a fault if it is not valid, or the caller may not use it */
@@ -145,8 +175,10 @@ type Conditions = Pick<OperationTerms, 'ifMatch' | 'digests' | 'create' | 'unles
 const none: Conditions = Object.freeze({ ifMatch: '', digests: Object.freeze([]), create: false, unlessDigests: undefined })
 
 function conditionsOf(request: FastifyRequest): Conditions | Fault {
-  const match = headerOf(request, 'if-match')
+  const match = ifMatchOf(request)
   const noneMatch = headerOf(request, 'if-none-match')
+  if (match === undefined && (request.headers['if-unmodified-since'] ?? request.headers.etag) !== undefined)
+    return fault('bad_request', 'If-Unmodified-Since and ETag are not conditions here: send the ETag of the value in If-Match')
   if (match === undefined && noneMatch === undefined) return none
   if (noneMatch !== undefined) {
     if (match !== undefined) return fault('bad_request', 'a write takes either If-Match or If-None-Match: send only one')
@@ -159,6 +191,11 @@ function conditionsOf(request: FastifyRequest): Conditions | Fault {
   if (match.trim() === '*') return { ...none, ifMatch: '*' }
   const digests = digestsIn(match, 'strong')
   return { ...none, ifMatch: digests[0] ?? noDigest, digests }
+}
+
+/** `If-Match`, or its form over NATS, in which the quotes are optional. */
+function ifMatchOf(request: FastifyRequest): string | undefined {
+  return headerOf(request, 'if-match') ?? headerOf(request, 'carillon-if-match')?.replace(/^[0-9a-f]+$/, '"$&"')
 }
 
 export function headerOf(request: FastifyRequest, name: string): string | undefined {
@@ -176,6 +213,13 @@ export function tellReading(reply: FastifyReply, got: { strength: string; answer
   if (reading.etag !== undefined && reading.versions.length > 0) reply.header('etag', reading.etag)
 }
 
+/** Sets the header with the receipt, for replies without a JSON body. Headers are ASCII, but names of hosts may not be. */
+export function tellReceipt(reply: FastifyReply, receipt: Receipt | undefined): void {
+  if (receipt === undefined) return
+  const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  reply.header('carillon-receipt', JSON.stringify(receipt).replace(/[^\x20-\x7e]/g, escaped))
+}
+
 /** Sets the headers that describe a write. */
 export function tellWritten(reply: FastifyReply, written: Written): void {
   reply.header('carillon-consistency', written.strength)
@@ -190,7 +234,7 @@ export function statusOfConditions(request: FastifyRequest, reading: Reading): 0
   const { etag: present, versions } = reading
   const has = (condition: string, comparison: Comparison): boolean =>
     versions.length > 0 && namesEtag(condition, present!, comparison)
-  const match = headerOf(request, 'if-match')
+  const match = ifMatchOf(request)
   if (match !== undefined && !has(match, 'strong')) return 412
   const noneMatch = headerOf(request, 'if-none-match')
   return noneMatch !== undefined && has(noneMatch, 'weak') ? 304 : 0

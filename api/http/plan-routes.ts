@@ -72,7 +72,7 @@ export function planRoutes(app: FastifyInstance, { admin }: Door): void {
     '/api/v1/plan/throttle',
     { schema: described('Limit how fast each host fetches data: {"bytes_per_second"}; 0: no limit', 200, throttleBody) },
     async (request, reply) => {
-      const bytesPerSecond = throttleOf(jsonOf(request.body)['bytes_per_second'])
+      const bytesPerSecond = throttleOf(jsonOf(request.body, ['bytes_per_second'])['bytes_per_second'])
       return reply.header('content-type', json).send(shown(await plans.order({ what: 'throttle', bytesPerSecond })))
     }
   )

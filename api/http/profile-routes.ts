@@ -3,7 +3,7 @@ import type { FastifyInstance } from 'fastify'
 import { limits } from '../../model/limits.ts'
 import { profileDefaults } from '../admin/admin-profile.ts'
 import type { Door } from './door.ts'
-import { type Query, textsOf } from './query-texts.ts'
+import type { Query } from './unused-input.ts'
 import { jsonReply, problem } from './schema-parts.ts'
 
 const json = 'application/json; charset=utf-8'
@@ -89,14 +89,12 @@ const describe = {
 /** `/api/v1/profile`: shows where a thread of a host spends its time. */
 export function profileRoutes(app: FastifyInstance, { admin }: Door): void {
   app.post<{ Querystring: Query }>('/api/v1/profile', { schema: describe.begin }, async ({ query }, reply) => {
-    const asked = textsOf(query, ['host', 'thread', 'seconds'])
-    const begun = await admin.profiles.begin(admin.hostNamed(asked['host']), asked['thread'], asked['seconds'])
+    const begun = await admin.profiles.begin(admin.hostNamed(query['host']), query['thread'], query['seconds'])
     return reply.code(202).header('content-type', json).send(JSON.stringify(begun))
   })
 
   app.get<{ Querystring: Query }>('/api/v1/profile', { schema: describe.state }, async ({ query }, reply) => {
-    const asked = textsOf(query, ['host', 'top'])
-    const shown = await admin.profiles.state(admin.hostNamed(asked['host']), asked['top'])
+    const shown = await admin.profiles.state(admin.hostNamed(query['host']), query['top'])
     return reply.header('content-type', json).send(JSON.stringify(shown))
   })
 
@@ -104,8 +102,7 @@ export function profileRoutes(app: FastifyInstance, { admin }: Door): void {
     '/api/v1/profile/:id',
     { schema: describe.file, exposeHeadRoute: false },
     async ({ params, query }, reply) => {
-      const asked = textsOf(query, ['host'])
-      const { size, pieces } = await admin.profiles.file(admin.hostNamed(asked['host']), params.id)
+      const { size, pieces } = await admin.profiles.file(admin.hostNamed(query['host']), params.id)
       return (
         reply
           .header('content-type', json)

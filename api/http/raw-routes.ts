@@ -3,6 +3,7 @@ import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { contentTypeFault, pairFault } from '../given-value.ts'
+import { isEmptyPayload } from '../json-text.ts'
 import { bufferOf, bytesType, jsonType } from '../json-value.ts'
 import { type Reading, readingOf, ttlSecondsOf } from '../reading.ts'
 import type { Door } from './door.ts'
@@ -15,6 +16,7 @@ import {
   statusOfConditions,
   storeFor,
   tellReading,
+  tellReceipt,
   tellSession,
   tellWritten
 } from './operation.ts'
@@ -22,7 +24,8 @@ import { sendFault } from './problem.ts'
 import { takeBodies } from './request-body.ts'
 import { describeRaw } from './raw-schemas.ts'
 import { siblingsArray } from './store-replies.ts'
-import { deleteKey, putValue } from './writing.ts'
+import { bodyOf } from './store-routes.ts'
+import { deleteKey, givenContext, putValue } from './writing.ts'
 
 const path = '/api/v1/buckets/:bucket/keys/:key'
 
@@ -36,7 +39,7 @@ export function rawRoutes(app: FastifyInstance, door: Door): void {
   const setWriteHeaders = (reply: FastifyReply, written: Written, operation: OperationTerms): void => {
     tellWritten(reply, written)
     tellSession(reply, operation, core)
-    if (written.receipt !== undefined) reply.header('carillon-receipt', asHeader(written.receipt))
+    tellReceipt(reply, written.receipt)
   }
 
   app.get<RawKey>(path, { schema: describeRaw.get }, async (request, reply) => {
@@ -48,7 +51,7 @@ export function rawRoutes(app: FastifyInstance, door: Door): void {
     const reading = readingOf(got, door.wallMs())
     tellReading(reply, got, reading)
     tellSession(reply, operation, core)
-    if (got.receipt !== undefined) reply.header('carillon-receipt', asHeader(got.receipt))
+    tellReceipt(reply, got.receipt)
     const condition = statusOfConditions(request, reading)
     if (condition === 304) return reply.code(304).send()
     if (condition === 412)
@@ -84,7 +87,7 @@ export function rawRoutes(app: FastifyInstance, door: Door): void {
       operation,
       key,
       { bytes, contentType: mutationType },
-      undefined,
+      operation.context,
       'put'
     )
     if (isFault(written)) return sendFault(reply, written)
@@ -97,7 +100,10 @@ export function rawRoutes(app: FastifyInstance, door: Door): void {
     if (isFault(operation)) return sendFault(reply, operation)
     const key = keyIn(operation, request.params.key)
     if (isFault(key)) return sendFault(reply, key)
-    const written = await deleteKey(storeFor(operation, core), operation, key, operation.context)
+    const members = Buffer.isBuffer(request.body) && !isEmptyPayload(request.body) ? bodyOf(request, ['context']) : undefined
+    const context = isFault(members) ? members : givenContext(operation, members)
+    if (isFault(context)) return sendFault(reply, context)
+    const written = await deleteKey(storeFor(operation, core), operation, key, context)
     if (isFault(written)) return sendFault(reply, written)
     setWriteHeaders(reply, written, operation)
     return reply.code(204).send()
@@ -130,9 +136,4 @@ function sendReading(request: FastifyRequest, reply: FastifyReply, reading: Read
 function wantsJson(request: FastifyRequest): boolean {
   const accept = request.headers.accept ?? ''
   return accept.includes('application/json') && !accept.includes('multipart/mixed')
-}
-
-/** Header values are ASCII, but names of hosts and zones may not be. */
-function asHeader(value: unknown): string {
-  return JSON.stringify(value).replace(/[^\x20-\x7e]/g, unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }

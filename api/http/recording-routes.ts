@@ -6,7 +6,7 @@ import { recordingDefaults } from '../admin/admin-recording.ts'
 import { oneOf } from '../request-options.ts'
 import type { Door } from './door.ts'
 import { sendFault } from './problem.ts'
-import { type Query, textsOf } from './query-texts.ts'
+import type { Query } from './unused-input.ts'
 import { jsonReply, problem } from './schema-parts.ts'
 
 const json = 'application/json; charset=utf-8'
@@ -81,18 +81,17 @@ export function recordingRoutes(app: FastifyInstance, { admin }: Door): void {
   const path = '/api/v1/recording'
 
   app.post<{ Querystring: Query }>(path, { schema: describe.begin }, async ({ query }, reply) => {
-    const asked = textsOf(query, ['host', 'seconds', 'megabytes', 'actors'])
-    const started = await admin.recordings.begin(admin.hostNamed(asked['host']), asked)
+    const started = await admin.recordings.begin(admin.hostNamed(query['host']), query)
     return reply.code(202).header('content-type', json).send(JSON.stringify(started))
   })
 
   app.get<{ Querystring: Query }>(path, { schema: describe.state }, async ({ query }, reply) => {
-    const shown = await admin.recordings.state(admin.hostNamed(textsOf(query, ['host'])['host']))
+    const shown = await admin.recordings.state(admin.hostNamed(query['host']))
     return reply.header('content-type', json).send(JSON.stringify(shown))
   })
 
   app.delete<{ Querystring: Query }>(path, { schema: describe.end }, async ({ query }, reply) => {
-    const { host: name, discard = 'false' } = textsOf(query, ['host', 'discard'])
+    const { host: name, discard = 'false' } = query
     const discards = oneOf('the parameter discard', discard, ['true', 'false'])
     if (isFault(discards)) return sendFault(reply, discards)
     const shown = await admin.recordings.end(admin.hostNamed(name), discards === 'true')
@@ -103,7 +102,7 @@ export function recordingRoutes(app: FastifyInstance, { admin }: Door): void {
     `${path}/:id`,
     { schema: describe.file, exposeHeadRoute: false },
     async ({ params, query }, reply) => {
-      const { size, pieces } = await admin.recordings.file(admin.hostNamed(textsOf(query, ['host'])['host']), params.id)
+      const { size, pieces } = await admin.recordings.file(admin.hostNamed(query['host']), params.id)
       return (
         reply
           .header('content-type', 'application/octet-stream')

@@ -11,6 +11,7 @@ import {
   statusOfConditions,
   storeFor,
   tellReading,
+  tellReceipt,
   tellSession,
   tellWritten
 } from './operation.ts'
@@ -115,6 +116,7 @@ async function del(
   if (isFault(written)) return sendFault(reply, written)
   tellWritten(reply, written)
   tellSession(reply, operation, core)
+  tellReceipt(reply, written.receipt)
   return reply.code(204).send()
 }
 

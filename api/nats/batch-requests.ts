@@ -110,8 +110,10 @@ function batchOf({ args }: State, { subject, headers: sent, data }: Incoming): B
   const given = sent === undefined ? nothingGiven : givenBy(sent, 'batch')
   if (isFault(given)) return given
   const { options, session, traceparent, tracestate, encoding } = given
-  if ((key ?? given.key ?? given.context) !== undefined || given.ifMatch !== '')
+  if ((key ?? given.key ?? given.context) !== undefined || given.ifMatch !== '' || given.isCreate)
     return fault('bad_request', 'a batch has its keys, contexts and conditions in its operations: end the subject at the bucket')
+  if (given.shows !== 0 && given.shows !== 'siblings')
+    return fault('bad_request', 'the results of a batch have all concurrent values: remove Carillon-Accept')
   const text = jsonTextOf(data)
   if (isFault(text)) return text
   const members = membersOf(text, 'the payload')

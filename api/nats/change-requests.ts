@@ -12,6 +12,7 @@ import { feedServerAt, meetingPlace } from '../feed-place.ts'
 import type { Incoming } from './connection.ts'
 import { publish, userBehind, userRefusal } from './door-requests.ts'
 import { faultReply } from './kv-reply.ts'
+import { unusedHeaderFault } from './kv-request.ts'
 import type { DoorContext, State } from './nats-door-state.ts'
 
 /*
@@ -26,11 +27,11 @@ const valueCharactersMax = limits.busMessageBytesMax - 64 * 1024
 const textEncoder = new TextEncoder()
 
 /** @returns whether the message asks for changes; if so, it has been handled */
-export function takePull(state: State, { subject, data, reply }: Incoming, context: DoorContext): boolean {
+export function takePull(state: State, { subject, headers, data, reply }: Incoming, context: DoorContext): boolean {
   const about = parseChangesSubject(state.args.cluster, subject)
   if (about === undefined) return false
   const { bucket, user } = about
-  const terms = bucketFault(bucket) ?? termsOf(data)
+  const terms = bucketFault(bucket) ?? unusedHeaderFault(headers) ?? termsOf(data)
   const asked =
     isFault(terms) || user === undefined
       ? terms

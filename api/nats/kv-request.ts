@@ -8,6 +8,7 @@ import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import type { Session } from '../../model/session/session.ts'
 import { sessionCharactersMax, sessionOf } from '../../model/session/session-token.ts'
+import { isEmptyPayload } from '../json-text.ts'
 import { bytesType } from '../json-value.ts'
 import { keyBytesOf, type KeyEncoding, keyEncodings } from '../key-text.ts'
 import { badParameter, oneOf, OptionsReader } from '../request-options.ts'
@@ -40,6 +41,20 @@ export type Shown = 'siblings' | number
 
 const prefix = 'carillon-'
 const keyName = keyHeader.toLowerCase()
+/** Headers of HTTP and of NATS KV that a client expects to take effect, each with what to send instead. */
+const spellings: ReadonlyMap<string, string> = new Map([
+  ['etag', 'use Carillon-If-Match'],
+  ['carillon-etag', 'use Carillon-If-Match'],
+  ['if-unmodified-since', 'use Carillon-If-Match'],
+  ['carillon-if-none-match', 'use the subject kv.create'],
+  ['context', 'use Carillon-Context'],
+  ['ttl', 'use Carillon-TTL'],
+  ['content-encoding', 'send the value as it is to be stored'],
+  ['content-range', 'send the whole value'],
+  ['nats-ttl', 'use Carillon-TTL'],
+  ['nats-expected-last-subject-sequence', 'use Carillon-If-Match, or the subject kv.create'],
+  ['kv-operation', 'use the subject kv.delete']
+])
 const contentTypePattern = /^[\x20-\x7e]+$/
 
 /**
@@ -67,6 +82,8 @@ export function kvRequestOf(
   const key = keyGiven(asked.bucket, asked.key, given.key)
   if (isFault(key)) return key
   const kind = asked.operation === 'get' || asked.operation === 'delete' ? asked.operation : 'put'
+  const unused = given.options.ttlFault(kind) ?? unusedFault(kind, given, payload)
+  if (unused !== undefined) return unused
   const action = actionOf(asked.operation, key, given, payload, pairBytesMax)
   if (isFault(action)) return action
   return {
@@ -87,6 +104,8 @@ export interface Given {
   readonly key: string | undefined
   readonly context: CausalContext | undefined
   readonly ifMatch: string
+  /** `If-None-Match: *` */
+  readonly isCreate: boolean
   readonly contentType: string
   readonly shows: Shown
   /** How the keys of a batch are written. */
@@ -101,6 +120,7 @@ export const nothingGiven: Given = Object.freeze({
   key: undefined,
   context: undefined,
   ifMatch: '',
+  isCreate: false,
   contentType: bytesType,
   shows: 0,
   encoding: 'utf8',
@@ -114,6 +134,7 @@ export function givenBy(headers: HeaderEntries, operation: KvOperation): Given |
   let key: string | undefined
   let context: CausalContext | undefined
   let ifMatch = ''
+  let isCreate = false
   let contentType = bytesType
   let shows: Shown = 0
   let encoding: KeyEncoding = 'utf8'
@@ -122,29 +143,26 @@ export function givenBy(headers: HeaderEntries, operation: KvOperation): Given |
   let tracestate: string | undefined
   for (const [name, values] of headers) {
     const lower = name.toLowerCase()
-    if (lower === 'content-type') {
-      contentType = values[0] ?? bytesType
-      const max = limits.contentTypeCharactersMax
-      if (contentType.length > max || !contentTypePattern.test(contentType))
-        return badParameter('Content-Type', contentType, `1 to ${max} printable ASCII characters`)
-      continue
-    }
-    if (lower === 'traceparent') traceparent = values[0]
+    if (lower === 'content-type') contentType = values[0] ?? bytesType
+    else if (lower === 'traceparent') traceparent = values[0]
     else if (lower === 'tracestate') tracestate = values.join(',')
-    if (!lower.startsWith(prefix)) continue
+    if (!isForDoor(lower)) continue
     const value = values[0] ?? ''
     if (values.length > 1)
       return fault('bad_request', `the header ${lower.slice(0, 64)} is given ${values.length} times: give it once`)
     if (lower === keyName) {
       key = value
+    } else if (lower === 'if-none-match') {
+      if (value !== '*') return badParameter(name, value, '*, since only HTTP takes ETags here')
+      isCreate = true
     } else if (lower === 'carillon-context') {
       if (operation === 'get') continue
       const decoded = decodeContext(value)
       if (isFault(decoded)) return decoded
       context = decoded
-    } else if (lower === 'carillon-if-match') {
-      if (!/^(?:\*|"?[0-9a-f]{1,14}"?)$/.test(value))
-        return badParameter(name, value, 'the Carillon-ETag of a read of this key, or *')
+    } else if (lower === 'carillon-if-match' || lower === 'if-match') {
+      if (!/^(?:\*|"?[0-9a-f]{1,14}"?)$/.test(value) || (ifMatch !== '' && ifMatch !== value.replaceAll('"', '')))
+        return badParameter(name, value, 'one Carillon-ETag of this key, or *')
       ifMatch = value.replaceAll('"', '')
     } else if (lower === 'carillon-accept') {
       const sibling = /^sibling=(\d{1,4})$/.exec(value)?.[1]
@@ -162,16 +180,44 @@ export function givenBy(headers: HeaderEntries, operation: KvOperation): Given |
       if (isFault(given)) return given
       session = given
     } else {
-      const taken = options.take(lower.slice(prefix.length), value, name)
-      if (taken === false)
-        return fault(
-          'bad_request',
-          `the header ${JSON.stringify(name.slice(0, 64))} is unknown: see docs/nats.md for the supported ones`
-        )
-      if (taken !== true) return taken
+      const taken = lower.startsWith(prefix) && options.take(lower.slice(prefix.length), value, name)
+      if (taken !== true) return taken === false ? unknownHeader(name) : taken
     }
   }
-  return { options, key, context, ifMatch, contentType, shows, encoding, session, traceparent, tracestate }
+  const max = limits.contentTypeCharactersMax
+  if (contentType.length > max || !contentTypePattern.test(contentType))
+    return badParameter('Content-Type', contentType, `1 to ${max} printable ASCII characters`)
+  return { options, key, context, ifMatch, isCreate, contentType, shows, encoding, session, traceparent, tracestate }
+}
+
+/** Whether a header is meant for the store. All others belong to the application or its libraries. */
+function isForDoor(lowerName: string): boolean {
+  return lowerName.startsWith(prefix) || lowerName === 'if-match' || lowerName === 'if-none-match' || spellings.has(lowerName)
+}
+
+function unknownHeader(name: string): Fault {
+  const remedy = spellings.get(name.toLowerCase()) ?? 'see docs/nats.md for the supported ones'
+  return fault('bad_request', `the header ${JSON.stringify(name.slice(0, 64))} is unknown: ${remedy}`)
+}
+
+/** For requests that have all their terms in the payload. Clients may send the session and their timeout with every request. */
+export function unusedHeaderFault(headers: HeaderEntries | undefined): Fault | undefined {
+  for (const [name] of headers ?? []) {
+    const lower = name.toLowerCase()
+    if (isForDoor(lower) && lower !== 'carillon-session' && lower !== 'carillon-timeout')
+      return fault('bad_request', `the header ${name.slice(0, 64)} has no effect on this request: use a member of the payload`)
+  }
+  return undefined
+}
+
+/** @returns a fault if a get or delete has a condition or payload that it would ignore */
+function unusedFault(kind: KvAction['kind'], { ifMatch, isCreate }: Given, payload: Uint8Array): Fault | undefined {
+  if (kind === 'put') return undefined
+  if (isCreate) return fault('bad_request', `If-None-Match has no effect on a ${kind}: remove it`)
+  if (kind === 'get' && ifMatch !== '')
+    return fault('bad_request', 'Carillon-If-Match has no effect on a get: remove it, and compare the Carillon-ETag of the reply')
+  if (isEmptyPayload(payload)) return undefined
+  return fault('bad_request', `a ${kind} takes no payload: send options as headers, such as Carillon-Context`)
 }
 
 function keyGiven(bucket: string, inSubject: string | undefined, inHeader: string | undefined): Key | Fault {
@@ -205,7 +251,7 @@ function actionOf(operation: KvOperation, key: Key, given: Given, payload: Uint8
     value: payload,
     contentType: operation === 'update' ? mutationType : given.contentType,
     context,
-    mode: operation === 'create' ? 'create' : 'put',
+    mode: operation === 'create' || given.isCreate ? 'create' : 'put',
     ifMatch,
     ttlSeconds: given.options.ttlSeconds
   }

@@ -230,3 +230,34 @@ t.test('store: a bucket with its own codec → values are encoded and decoded wi
   t.same((await run(dates.get('d')))?.value, date)
   await store.close()
 })
+
+t.test('batch: options beside the key, or for the whole batch → they take effect, or the operation is refused', async t => {
+  const { store, run, errorOf, cluster } = storeRig()
+  const bucket = store.bucket('b')
+  await run(bucket.put('guarded', 'first'))
+  const outcomes = await run(
+    bucket.batch(
+      [
+        { op: 'put', key: 'own', value: 1, ttl: 5 },
+        { op: 'put', key: 'shared', value: 1 },
+        { op: 'get', key: 'guarded' },
+        { op: 'delete', key: 'guarded', ifMatch: '1f' },
+        { op: 'delete', key: 'guarded', if_match: '1f' } as never,
+        { op: 'delete', key: 'guarded', value: 'other' } as never,
+        { op: 'put', key: 'guarded', value: 1, ttl: 5, options: { ttl: 6 } }
+      ],
+      { ttl: 500 }
+    )
+  )
+  const refused = (message: RegExp) => ({ ok: false, error: { code: 'bad_request', message } })
+  const failures = [{ error: { code: 'precondition_failed' } }, refused(/ifMatch/), refused(/"value"/), refused(/ttl differs/)]
+  t.match(outcomes, [{ ok: true }, { ok: true }, { ok: true }, ...failures])
+  const ttls = cluster.requests.flatMap(({ request }) =>
+    request.kind === 'put' ? [[request.key.slice(2), request.ttlSeconds]] : []
+  )
+  t.same(Object.fromEntries(ttls), { guarded: 0, own: 5, shared: 500 })
+  t.match(await run(bucket.get('guarded')), { value: 'first', siblings: { length: 1 } })
+  t.match(await errorOf(bucket.batch({ op: 'get', key: 'k' } as never)), { message: /not an array/ })
+  t.match(await errorOf(bucket.batch([], { ifMatch: '1f' } as never)), { message: /"ifMatch" is unknown/ })
+  await store.close()
+})

@@ -80,15 +80,15 @@ t.test('audit: an act with its arguments and outcome; wrong credentials → a re
   const audit = new RecordedAudit()
   const { ask } = await httpRig(t, { audit, settings: { token: 'secret' } })
   const headers = { authorization: 'Bearer secret' }
-  await ask('PUT', '/api/v1/buckets/carts?x=1', { ttl: 60 }, headers)
-  await ask('PUT', '/api/v1/buckets/carts', { ttl: -1 }, headers)
+  await ask('PUT', '/api/v1/buckets/carts', { ttl: 60 }, headers)
+  await ask('PUT', '/api/v1/buckets/carts?x=1', { ttl: -1 }, headers)
   await ask('PUT', '/api/v1/buckets/carts', { ttl: 60 })
   await ask('GET', '/api/v1/cluster?token=guess', undefined, { authorization: 'Bearer guess' })
   await ask('DELETE', '/api/v1/cluster', undefined, headers)
   const about = { door: 'http', act: 'PUT /api/v1/buckets/:bucket', address: '127.0.0.1', identity: 'token' }
   t.match(audit.acts, [
-    { ...about, arguments: { bucket: 'carts', x: '1', ttl: 60 }, outcome: 'done' },
-    { ...about, arguments: { bucket: 'carts', ttl: -1 }, outcome: 'bad_request' }
+    { ...about, arguments: { bucket: 'carts', ttl: 60 }, outcome: 'done' },
+    { ...about, arguments: { bucket: 'carts', x: '1', ttl: -1 }, outcome: 'bad_request' }
   ])
   t.equal(audit.acts.length, 2, 'a method that does not exist is no act')
   t.same(audit.refusals, [

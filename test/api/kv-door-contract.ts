@@ -141,6 +141,19 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
     t.equal(code(await ask(`put.${bucket}.cond`, { payload: '2', headers: { 'Carillon-If-Match': etag } })), '')
   })
 
+  await t.test('kv door: the conditions of HTTP → honoured; headers of the application → left alone', async t => {
+    const put = (headers: Record<string, string>) => ask(`put.${bucket}.foreign`, { payload: '1', headers })
+    t.equal(code(await put({ 'If-None-Match': '*', 'X-Tenant': 'a' })), '')
+    t.equal(code(await put({ 'If-None-Match': '*' })), '409')
+    t.equal(code(await put({ 'If-Match': '"1"' })), '412')
+  })
+
+  await t.test('kv door: a delete with options in its payload → 400, and the value stays', async t => {
+    await ask(`put.${bucket}.kept`, { payload: '1' })
+    t.equal(code(await ask(`delete.${bucket}.kept`, { payload: '{"if_match":"1"}' })), '400')
+    t.equal((await ask(`get.${bucket}.kept`, { payload: '{}' })).payload.toString(), '1', 'an empty JSON value is no payload')
+  })
+
   await t.test('kv door: Carillon-Receipt: true → a receipt', async t => {
     const put = await ask(`put.${bucket}.receipt`, { payload: '1', headers: { 'Carillon-Receipt': 'true' } })
     const receipt = JSON.parse(header(put, 'Carillon-Receipt'))
@@ -157,6 +170,16 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
       [`get.${bucket}.k`, { 'Carillon-Timeout': '-1' }, /Carillon-Timeout/],
       [`put.${bucket}.k`, { 'Carillon-TTL': '1.5' }, /Carillon-TTL/],
       [`get.${bucket}.k`, { 'Carillon-Misspelt': '1' }, /Carillon-Misspelt/],
+      [`get.${bucket}.k`, { 'Carillon-TTL': '60' }, /ttl has no effect on a get/],
+      [`delete.${bucket}.k`, { 'Carillon-TTL': '60' }, /ttl has no effect on a delete/],
+      [`get.${bucket}.k`, { 'Carillon-If-Match': '"1"' }, /no effect on a get/],
+      [`delete.${bucket}.k`, { 'If-None-Match': '*' }, /no effect on a delete/],
+      [`put.${bucket}.k`, { 'If-None-Match': '"1"' }, /only HTTP/],
+      [`put.${bucket}.k`, { 'If-Match': '"1"', 'Carillon-If-Match': '"2"' }, /one Carillon-ETag/],
+      [`put.${bucket}.k`, { 'Nats-TTL': '60' }, /use Carillon-TTL/],
+      [`put.${bucket}.k`, { 'Nats-Expected-Last-Subject-Sequence': '0' }, /use Carillon-If-Match/],
+      [`put.${bucket}.k`, { 'Content-Encoding': 'gzip' }, /as it is to be stored/],
+      [`changes.${bucket}`, { 'Carillon-Key': 'YQ' }, /Carillon-Key has no effect/],
       [`get.${bucket}`, {}, /key is missing/],
       [`get.${bucket}`, { 'Carillon-Key': 'a+b' }, /base64url/],
       [`get.${bucket}.k`, { 'Carillon-Key': 'YQ' }, /in both the subject and/],
