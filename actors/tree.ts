@@ -1,6 +1,7 @@
 import { limits } from '../model/limits.ts'
 import type { ActorSpec, SupervisorSpec } from '../runtime/actor.ts'
 import { coordinator, type CoordinatorArguments } from './coordinator/coordinator.ts'
+import { eraser } from './repair/eraser.ts'
 import { exchangeAgent } from './repair/exchange-agent.ts'
 import { exchangeResponderName } from './repair/exchange-protocol.ts'
 import { exchangeResponder } from './repair/exchange-responder.ts'
@@ -33,8 +34,8 @@ import { type WorkBehaviours, workKeeper, type WorkKeeperArguments } from './rep
  *     ├─ doors …                     ├─ floor-agent
  *     ├─ record-repairer             ├─ work-keeper
  *     ├─ change-lister               ├─ work (one-for-one)
- *     └─ feed-server                 │  └─ handoff-HOST, exchange-HOST, scrub-THREAD, clear-HOST, replicate-DC, bridge-HOST …
- *                                    └─ user-keeper
+ *     ├─ feed-server                 │  └─ handoff-HOST, exchange-HOST, scrub-THREAD, clear-HOST, replicate-DC, bridge-HOST …
+ *     └─ eraser                      └─ user-keeper
  *
  * A vnode that fails is restarted alone, up to ten times in ten seconds. After that, all vnodes restart together with the
  * coordinator, which starts them. Each actor may depend on those before it in the list.
@@ -71,7 +72,8 @@ export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): Su
       ...(door === undefined ? [] : [door]),
       { type: 'actor', name: 'record-repairer', behaviour: recordRepairer },
       { type: 'actor', name: changeListerName, behaviour: changeLister, mailboxMax: 16_384 },
-      { type: 'actor', name: feedServerName, behaviour: feedServer, mailboxMax: 32_768 }
+      { type: 'actor', name: feedServerName, behaviour: feedServer, mailboxMax: 32_768 },
+      { type: 'actor', name: 'eraser', behaviour: eraser }
     ]
   }
 }

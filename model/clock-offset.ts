@@ -76,3 +76,36 @@ export function offsetsFromOthers(offsets: readonly ClockOffset[]): readonly Clo
 export function isClockApart({ offsetMs, errorMs }: ClockOffset): boolean {
   return Math.abs(offsetMs) - errorMs > clockOffsetMsMax
 }
+
+/** A wall clock that gains more than this between two readings has jumped. */
+const jumpMsMin = 2_000
+/** How long a wall clock must keep a new setting before `SteadyClock` follows it. */
+export const jumpHeldMs = 3_600_000
+
+/** Follows a wall clock, except that it ignores a jump until that has held for `jumpHeldMs`. */
+export class SteadyClock {
+  /** Wall time minus monotonic time. */
+  #offsetMs: number | undefined
+  #jump: { readonly offsetMs: number; readonly atMs: number } | undefined
+
+  /** @param nowMs monotonic time */
+  read(wallMs: number, nowMs: number): number {
+    const offsetMs = wallMs - nowMs
+    const isNear = (otherMs: number): boolean => Math.abs(offsetMs - otherMs) < jumpMsMin
+    if (isNear((this.#offsetMs ??= offsetMs))) this.#jump = undefined
+    else if (this.#jump === undefined || !isNear(this.#jump.offsetMs)) this.#jump = { offsetMs, atMs: nowMs }
+    if (this.#jump === undefined || nowMs - this.#jump.atMs >= jumpHeldMs) this.#offsetMs = offsetMs
+    return nowMs + this.#offsetMs
+  }
+}
+
+/** What a host's wall clock and its `SteadyClock` show, in milliseconds since 1970. */
+export interface HostTime {
+  readonly wallMs: number
+  readonly steadyMs: number
+}
+
+/** The latest time that the wall clocks of all hosts have reached, and at least one of them without a jump. */
+export function agreedTimeOf(times: readonly HostTime[]): number {
+  return Math.min(...times.map(({ wallMs }) => wallMs), Math.max(...times.map(({ steadyMs }) => steadyMs)))
+}

@@ -107,7 +107,7 @@ export interface SiblingsOutline {
   /** Dots of the versions, flat, in their order. */
   readonly dots: readonly number[]
   readonly hasTombstone: boolean
-  /** The latest expiry of a version, in milliseconds since 1970; 0 if none expires. */
+  /** The earliest expiry of a value, in milliseconds since 1970; 0 if none expires. */
   readonly expiresMs: number
 }
 
@@ -125,7 +125,7 @@ export function outlineOf(bytes: Uint8Array): SiblingsOutline {
   for (let i = 0; i < dots.length; i += 2) {
     readParts(cursor)
     if ((parts.flags & flagTombstone) !== 0) hasTombstone = true
-    if (parts.expiresMs > expiresMs) ({ expiresMs } = parts)
+    else if (parts.expiresMs !== 0 && (expiresMs === 0 || parts.expiresMs < expiresMs)) ({ expiresMs } = parts)
   }
   if (cursor.at !== bytes.length) throw new MalformedBytes('there are extra bytes after the last version', cursor.at)
   return { context, dots, hasTombstone, expiresMs }

@@ -86,6 +86,17 @@ export interface DeleteRequest {
   readonly replyTo: Ref<PutReply>
 }
 
+/**
+ * Handled by the coordinator: deletes the value of a key in a consistent bucket, if it had expired by `byMs`. Comes from the eraser
+ * of the same thread only.
+ */
+export interface EraseRequest {
+  readonly kind: 'erase'
+  readonly key: Key
+  readonly byMs: number
+  readonly replyTo: Ref<PutReply>
+}
+
 export type StoreRequest = GetRequest | PutRequest | DeleteRequest
 
 /**
@@ -227,6 +238,7 @@ export type CoordinatorMessage =
   | PeekRequest
   | PeekListRequest
   | RecallRequest
+  | EraseRequest
   | StoredList
   | VnodeReply
   | AdoptMessage

@@ -10,6 +10,7 @@ import { BucketRequests } from './bucket-requests.ts'
 import { ClientCountedPuts } from './client-counted-put.ts'
 import { DeadlineWheel } from './deadline-wheel.ts'
 import { DecisionQueue } from './decision-queue.ts'
+import { erase } from './decision-service.ts'
 import { RecentWrites } from './recent-writes.ts'
 import { adopt } from './adopt-operation.ts'
 import { listOwed } from './owed-list.ts'
@@ -131,6 +132,8 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'put':
       case 'delete':
         return serve(state, message, context)
+      case 'erase':
+        return erase(state, message, context)
       case 'peek':
         return servePeek(state, message, context)
       case 'peek-list':
@@ -147,6 +150,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'ring':
         if (isOutdated(message.view, state.ring?.view)) return
         state.buckets = message.table
+        context.resources.shared.ring.news = message
         return takeRing(state, message.view, context)
       case 'disk-full':
         return state.fullHosts.heard(message.host, message.share, context.now())

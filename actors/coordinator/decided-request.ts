@@ -18,6 +18,8 @@ export interface DecidedRequest {
   /** What a put stores, and when it expires. */
   readonly stored: TypedValue
   readonly expiresMs: number
+  /** Set if the request is no client's delete, but erases a value that had expired by this time. */
+  readonly erasesByMs?: number | undefined
 }
 
 /** The result of applying a request to a given value. */
@@ -42,6 +44,7 @@ export function effectsOf(requests: readonly DecidedRequest[], before: Sibling |
 function effectOf(of: DecidedRequest, before: Sibling | undefined, wallMs: number): Effect {
   const { request, stored, expiresMs } = of
   if (request.kind === 'get') return unchanged(of, before, undefined)
+  if (of.erasesByMs !== undefined) return erased(of, before, of.erasesByMs, wallMs)
   const isLive = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
   const refusal = refusalOf(request, before, isLive)
   if (refusal !== undefined) return unchanged(of, before, refusal)
@@ -51,6 +54,13 @@ function effectOf(of: DecidedRequest, before: Sibling | undefined, wallMs: numbe
   const modifiedMs = nextModifiedMs(before, wallMs)
   const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone: isDelete }
   return { of, value: after, isChange: true, refusal: undefined }
+}
+
+function erased(of: DecidedRequest, before: Sibling | undefined, byMs: number, wallMs: number): Effect {
+  if (before === undefined || before.tombstone || before.expiresMs === 0 || before.expiresMs > byMs)
+    return unchanged(of, before, undefined)
+  const value: Sibling = { ...before, ...of.stored, modifiedMs: nextModifiedMs(before, wallMs), tombstone: true }
+  return { of, value, isChange: true, refusal: undefined }
 }
 
 function unchanged(of: DecidedRequest, value: Sibling | undefined, refusal: Fault | undefined): Effect {

@@ -41,6 +41,7 @@ export function answerEffect(
       ? { kind: 'got', siblings: encodedValue(value), strength: 'strong', answered, epoch, receipt }
       : { kind: 'written', context: seen, strength: 'strong', answered, epoch, receipt, digest }
   answer(request.replyTo, reply, state, context)
+  if (of.erasesByMs !== undefined) return
   const nowMs = context.now()
   state.figures[request.kind === 'get' ? 'get' : 'put'].record((nowMs - startedMs) / 1000)
   const ms = nowMs - course.begunMs

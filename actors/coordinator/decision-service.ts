@@ -1,19 +1,33 @@
 import { fault } from '../../model/fault.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import type { TypedValue } from '../../model/value-coding.ts'
-import type { StoreRequest } from './coordinator-protocol.ts'
+import type { DeleteRequest, EraseRequest, StoreRequest } from './coordinator-protocol.ts'
 import type { CoordinatorContext, CoordinatorState } from './coordinator-state.ts'
 import type { DecidedRequest } from './decided-request.ts'
 import { Decision } from './decision.ts'
 import { beginCourse, refuseRequest } from './ended-request.ts'
 import { expiresMsOf } from './put-service.ts'
 import { deadlineOf, needsOf } from './request-needs.ts'
-import type { Route } from './request-route.ts'
+import { hopsMax, type Route, routeOf } from './request-route.ts'
 
 const noValue: TypedValue = Object.freeze({ value: new Uint8Array(0), contentType: '' })
 
-/** Handles a request for a key of a consistent bucket. */
-export function decide(state: CoordinatorState, request: StoreRequest, route: Route, context: CoordinatorContext): void {
+/** Decides an erasure like a delete. It is never forwarded, since another host would take it for a client's delete. */
+export function erase(state: CoordinatorState, { key, byMs, replyTo }: EraseRequest, context: CoordinatorContext): void {
+  const request: DeleteRequest = { kind: 'delete', key, context: undefined, ifMatch: '', options: {}, hops: hopsMax, replyTo }
+  const route = routeOf(state, request, context)
+  if (route?.properties.type === 'consistent') decide(state, request, route, context, byMs)
+  else if (route !== undefined) refuseRequest(request, fault('unavailable', 'the type of the bucket has changed'), state, context)
+}
+
+/** Handles a request for a key of a consistent bucket. @param erasesByMs see `DecidedRequest` */
+export function decide(
+  state: CoordinatorState,
+  request: StoreRequest,
+  route: Route,
+  context: CoordinatorContext,
+  erasesByMs?: number
+): void {
   const { properties, bucket } = route
   const { home } = properties
   const course = beginCourse(request, state, context)
@@ -39,7 +53,8 @@ export function decide(state: CoordinatorState, request: StoreRequest, route: Ro
     course,
     needed: quorum.needed,
     stored: request.kind === 'put' ? state.compression.toStore(request, properties.compression, context) : noValue,
-    expiresMs: request.kind === 'put' ? expiresMsOf(ttlSeconds, context) : 0
+    expiresMs: request.kind === 'put' ? expiresMsOf(ttlSeconds, context) : 0,
+    erasesByMs
   }
   state.unanswered++
   state.bytes += decided.stored.value.length

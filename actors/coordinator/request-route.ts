@@ -24,7 +24,7 @@ export interface Route {
   readonly view: RingView
 }
 
-const hopsMax = 2
+export const hopsMax = 2
 
 /**
  * Decides where a request is served, and forwards or refuses it if that is not here.

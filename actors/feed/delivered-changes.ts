@@ -1,11 +1,12 @@
 import { emptyContext } from '../../model/causal-context.ts'
+import { isErased, lastExpiryOf, withoutVersions } from '../../model/erasure.ts'
 import type { Key } from '../../model/key.ts'
-import { shownVersions } from '../../model/mergeable/folded.ts'
+import { expiredVersions, hasValue } from '../../model/mergeable/folded.ts'
 import type { Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, haveEqualHeaders } from '../../model/siblings-codec.ts'
+import { decodeSiblings, encodeSiblings, haveEqualHeaders } from '../../model/siblings-codec.ts'
 import { mergedBytes } from '../vnode/merged-bytes.ts'
 import type { Resolver } from '../vnode/vnode-protocol.ts'
-import type { Change, ChangeKind } from './feed-protocol.ts'
+import type { Change } from './feed-protocol.ts'
 
 /** Minimum time for which changes are remembered, unless there are too many. */
 const halfMs = 5_000
@@ -86,11 +87,14 @@ export class DeliveredChanges {
   next(key: Key, record: Uint8Array, ageMs: number, resolver: Resolver, wallMs: number): Change | undefined {
     const last = this.#newer.changes.get(key) ?? this.#older.changes.get(key)
     if (last !== undefined && record.length === 0) return undefined
-    const siblings = mergedWith(last, record, resolver)
-    const versions = siblings.length === 0 ? undefined : decodeSiblings(siblings)
-    const op = versions === undefined ? 'delete' : this.#kindOf(versions, wallMs)
-    if (siblings === last?.siblings && op === last.op) return undefined
-    const isRepeated = ageMs > 0 && this.#mayBeRepeated(versions, op, ageMs, last !== undefined)
+    const { siblings, versions, op, isExpiry } = shownAt(
+      mergedWith(last, record, resolver),
+      Math.max(wallMs, this.#clock.wallMs())
+    )
+    // The erasure of an expired value is no further change.
+    if (op === last?.op && (siblings === last.siblings || (op === 'expire' && versions?.versions.every(isErased) === true)))
+      return undefined
+    const isRepeated = ageMs > 0 && this.#mayBeRepeated(versions, isExpiry, ageMs, last !== undefined)
     this.#remember(key, { siblings, op }, versions)
     return { key, op, siblings, isRepeated }
   }
@@ -101,9 +105,7 @@ export class DeliveredChanges {
    */
   inSnapshot(key: Key, record: Uint8Array, resolver: Resolver): Change {
     const last = this.#newer.changes.get(key) ?? this.#older.changes.get(key)
-    const siblings = mergedWith(last, record, resolver)
-    const versions = decodeSiblings(siblings)
-    const op = this.#kindOf(versions, 0)
+    const { siblings, versions, op } = shownAt(mergedWith(last, record, resolver), this.#clock.wallMs())
     if (op === 'put') this.#remember(key, { siblings, op }, versions)
     return { key, op, siblings, isRepeated: true }
   }
@@ -122,11 +124,6 @@ export class DeliveredChanges {
     return true
   }
 
-  #kindOf(siblings: Siblings, wallMs: number): ChangeKind {
-    if (shownVersions(siblings, Math.max(wallMs, this.#clock.wallMs())).length > 0) return 'put'
-    return siblings.versions.every(({ tombstone }) => tombstone) ? 'delete' : 'expire'
-  }
-
   #remember(key: Key, delivered: Delivered, siblings: Siblings | undefined): void {
     // What the value replaced counts as delivered, too: another replica may still have it.
     const { vector, cloud } = siblings?.context ?? emptyContext
@@ -139,12 +136,12 @@ export class DeliveredChanges {
     changes.set(key, delivered)
   }
 
-  #mayBeRepeated(siblings: Siblings | undefined, op: ChangeKind, ageMs: number, isRemembered: boolean): boolean {
+  #mayBeRepeated(siblings: Siblings | undefined, isExpiry: boolean, ageMs: number, isRemembered: boolean): boolean {
     const nowMs = this.#clock.now()
     const hasForgotten = this.sinceMs > this.#startedMs && ageMs > nowMs - this.sinceMs
     if (hasForgotten || siblings === undefined) return true
     const predatesFeed = ageMs >= nowMs - this.#startedMs
-    if (op === 'expire') return predatesFeed
+    if (isExpiry) return predatesFeed
     return siblings.versions.every(({ vnode, counter }) => {
       const delivered = this.#delivered.get(vnode)
       // The version may have come from another replica, so long ago that the feed has forgotten it.
@@ -156,6 +153,25 @@ export class DeliveredChanges {
       )
     })
   }
+}
+
+/** A record as a consumer gets it: without the values that have expired, unless all have. */
+function shownAt(
+  record: Uint8Array,
+  nowMs: number
+): Delivered & { readonly versions: Siblings | undefined; readonly isExpiry: boolean } {
+  if (record.length === 0) return { siblings: record, versions: undefined, op: 'delete', isExpiry: false }
+  const all = decodeSiblings(record)
+  if (!hasValue(all, nowMs)) {
+    const isExpiry = all.versions.some(version => !version.tombstone) || all.versions.every(isErased)
+    return { siblings: record, versions: all, op: isExpiry ? 'expire' : 'delete', isExpiry }
+  }
+  const expired = expiredVersions(all, nowMs)
+  if (expired.length === 0) return { siblings: record, versions: all, op: 'put', isExpiry: false }
+  const versions = withoutVersions(all, expired)
+  const expiredMs = lastExpiryOf(all, nowMs)
+  const isExpiry = all.versions.every(({ modifiedMs }) => modifiedMs < expiredMs)
+  return { siblings: encodeSiblings(versions), versions, op: 'put', isExpiry }
 }
 
 /** @returns the merged record; the very bytes that were last delivered if the record adds nothing */

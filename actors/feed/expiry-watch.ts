@@ -1,9 +1,9 @@
-import { expiryOf, shownVersions } from '../../model/mergeable/folded.ts'
+import { lastExpiryOf, nextExpiryOf } from '../../model/erasure.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import type { Context } from '../../runtime/actor.ts'
-import { CorruptRecord } from '../../storage/record-store.ts'
+import { readIfSound } from '../../storage/record-store.ts'
 import { wholeSecond } from '../vnode/expiries.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 
@@ -33,16 +33,16 @@ export class ExpiryWatch {
     const { changes } = context.resources.shared
     if (!changes.isOpen) return false
     const nowMs = context.wallMs()
-    for (const [key, partition] of changes.expiries.take(nowMs)) {
+    for (const [key, partition, dueMs] of changes.expiries.take(nowMs)) {
       if (this.#partitions.length > 0 && this.#due.size < limits.expiriesHeld) this.#due.add(key)
-      this.#checkKey(key, partition, nowMs, context)
+      this.#checkKey(key, partition, dueMs, context)
     }
-    if (this.#scans !== changes.scansWanted || changes.expiries.horizonMs < nowMs + aheadMs) {
+    if (this.#scans !== changes.scansWanted || (this.#partitions.length === 0 && changes.expiries.horizonMs < nowMs + aheadMs)) {
       this.#scans = changes.scansWanted
+      this.#sinceMs = Math.min(wholeSecond(nowMs), changes.expiries.horizonMs - 1_000)
       changes.expiries.clear()
       this.#partitions = [...changes.partitions]
       this.#after = undefined
-      this.#sinceMs = wholeSecond(nowMs)
       this.#due.clear()
     }
     const hasMore = this.#scan(nowMs, context)
@@ -50,20 +50,14 @@ export class ExpiryWatch {
     return hasMore
   }
 
-  #checkKey(key: Key, partition: number, nowMs: number, context: WatchContext): void {
+  /** @param dueMs end of the second in which a value was to expire. A later write may have replaced that value */
+  #checkKey(key: Key, partition: number, dueMs: number, context: WatchContext): void {
     const { store, shared } = context.resources
-    try {
-      const record = store.read(partition, key)
-      if (record === undefined) return
-      const siblings = decodeSiblings(record)
-      if (siblings.versions.every(({ tombstone }) => tombstone)) return
-      if (shownVersions(siblings, nowMs).length === 0) return shared.changes.expired(key, context.now())
-      const expiresMs = expiryOf(siblings.versions.filter(({ tombstone }) => !tombstone))
-      if (Number.isFinite(expiresMs)) shared.changes.expiries.add(partition, key, expiresMs)
-    } catch (error) {
-      // The scrub reports and repairs damaged records.
-      if (!(error instanceof CorruptRecord)) throw error
-    }
+    const record = readIfSound(store, partition, key)
+    if (record === undefined) return
+    const siblings = decodeSiblings(record)
+    if (lastExpiryOf(siblings, dueMs) > dueMs - 1_000) shared.changes.expired(key, context.now())
+    shared.changes.expiries.add(partition, key, nextExpiryOf(siblings, dueMs))
   }
 
   #scan(nowMs: number, context: WatchContext): boolean {
@@ -72,12 +66,11 @@ export class ExpiryWatch {
     if (partition === undefined) return false
     const { pairs, next } = resources.store.scan(partition, this.#after ?? systemKeysEnd, scannedMax)
     for (const { key, record } of pairs) {
-      const { versions } = decodeSiblings(record)
-      if (versions.every(({ expiresMs }) => expiresMs === 0)) continue
-      const expiresMs = expiryOf(versions.filter(({ tombstone }) => !tombstone))
-      if (!Number.isFinite(expiresMs)) continue
-      if (expiresMs > nowMs) resources.shared.changes.expiries.add(partition, key, expiresMs)
-      else if (expiresMs > this.#sinceMs && !this.#due.has(key)) this.#checkKey(key, partition, nowMs, context)
+      const siblings = decodeSiblings(record)
+      if (siblings.versions.every(({ expiresMs }) => expiresMs === 0)) continue
+      if (lastExpiryOf(siblings, nowMs) > this.#sinceMs && !this.#due.has(key))
+        resources.shared.changes.expired(key, context.now())
+      resources.shared.changes.expiries.add(partition, key, nextExpiryOf(siblings, nowMs))
     }
     this.#after = next
     if (next === undefined) this.#partitions.shift()

@@ -49,6 +49,8 @@ export interface ChangesListed {
   /** Keys whose records the feed has to read, and how long ago each changed. */
   readonly others: readonly Key[]
   readonly agesMs: readonly number[]
+  /** Those of `others` whose last value had a time to live. If they have no record any more, they have expired. */
+  readonly expiring?: readonly Key[] | undefined
   /** The thread's wall clock, in milliseconds since 1970. The thread uses it to decide which values have expired. */
   readonly wallMs: number
 }

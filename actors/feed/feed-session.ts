@@ -203,8 +203,8 @@ export class FeedSession {
         return this.#onListed(source, { ...listed, ...all }, askedMs)
       }
       const changes: Change[] = []
-      for (const [at, key] of others.entries()) this.#collectChange(key, read[at]!, agesMs[at]!, listed.wallMs, changes)
-      for (const [at, key] of keys.entries()) this.#collectChange(key, records[at]!, 0, listed.wallMs, changes)
+      for (const [at, key] of others.entries()) this.#collectChange(key, read[at]!, agesMs[at]!, listed, changes)
+      for (const [at, key] of keys.entries()) this.#collectChange(key, records[at]!, 0, listed, changes)
       this.#commit(source, listed, askedMs, changes)
     })
   }
@@ -248,9 +248,10 @@ export class FeedSession {
     this.#queue.retain(uid, vnodes)
   }
 
-  #collectChange(key: Key, record: Uint8Array, ageMs: number, wallMs: number, changes: Change[]): void {
+  #collectChange(key: Key, record: Uint8Array, ageMs: number, { wallMs, expiring }: ChangesListed, changes: Change[]): void {
     const change = this.#delivered.next(key, record, ageMs, this.#ports.resolverOf(bucketOf(key)), wallMs)
-    if (change !== undefined) changes.push(change)
+    if (change === undefined) return
+    changes.push(record.length === 0 && expiring?.includes(key) === true ? { ...change, op: 'expire' } : change)
   }
 
   #add(changes: readonly Change[], isCurrent: boolean, marks: readonly Mark[] = []): void {

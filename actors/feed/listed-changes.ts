@@ -48,7 +48,8 @@ export function listedFor(
     records: page.records,
     oldestMs: page.oldestMs,
     others: [...page.others.keys()],
-    agesMs: [...page.others.values()]
+    agesMs: [...page.others.values()],
+    ...(page.expiring.size === 0 ? {} : { expiring: [...page.expiring] })
   }
 }
 
@@ -76,6 +77,7 @@ class Page {
   readonly records: Uint8Array[] = []
   /** Keys to read, with the age of their latest change. */
   readonly others = new Map<Key, number>()
+  readonly expiring = new Set<Key>()
   isMore = false
   oldestMs = 0
   readonly #request: ListChanges
@@ -102,7 +104,7 @@ class Page {
       if (change.how !== 'minted' || change.state !== 'stored' || !change.key.startsWith(prefix)) continue
       const ageMs = this.#nowMs - change.atMs
       if (change.siblings === undefined || ageMs >= rememberedMs) {
-        this.#addKeyToRead(change.key, ageMs)
+        this.#addKeyToRead(change, ageMs)
         continue
       }
       this.oldestMs = Math.max(this.oldestMs, ageMs)
@@ -122,12 +124,14 @@ class Page {
       if (change.atMs > untilMs || this.#isFull(++examined)) return to
       to = change.number
       if (change.how === 'minted' || change.state !== 'stored' || !change.key.startsWith(prefix)) continue
-      if (!this.#isKnown(change)) this.#addKeyToRead(change.key, this.#nowMs - change.atMs)
+      if (!this.#isKnown(change)) this.#addKeyToRead(change, this.#nowMs - change.atMs)
     }
     return to
   }
 
-  #addKeyToRead(key: Key, ageMs: number): void {
+  #addKeyToRead({ key, expires }: ListedChange, ageMs: number): void {
+    if (expires) this.expiring.add(key)
+    else this.expiring.delete(key)
     if (!this.others.has(key)) this.#bytes += key.length
     this.others.set(key, Math.max(0, ageMs))
   }

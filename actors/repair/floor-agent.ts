@@ -10,8 +10,8 @@ import { type KeyClasses, keyClassesOf } from '../ring/key-classes.ts'
 import { preferenceOf } from '../ring/ring-index.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
-import { epochOfAll, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
-import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
+import { awayOf, epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
+import { type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import { floorDefaults, type SystemResources } from '../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
@@ -122,16 +122,6 @@ function takeRing(state: AgentState, view: RingView): void {
     state.waiting.clear()
   }
   state.view = view
-}
-
-/** Whether no partition is moving and all members are up. */
-function isStable(view: RingView): boolean {
-  if ((view.others ?? []).some(({ isMoving, owners }) => isMoving || owners.some(own => own.length === 0))) return false
-  return view.moving === 0 && view.future.length === 0 && awayOf(view).length === 0
-}
-
-function awayOf(view: RingView): HostView[] {
-  return hostsOfAll(view).filter(host => host.state !== 'up' && host.isWaiting !== true)
 }
 
 function classesOf(state: AgentState, view: RingView): KeyClasses {

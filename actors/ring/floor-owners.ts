@@ -1,5 +1,5 @@
 import { preferenceOf } from './ring-index.ts'
-import type { HostView, RingView } from './ring-view.ts'
+import { type HostView, hostsOfAll, type RingView } from './ring-view.ts'
 
 /** The owners of a partition in all datacenters. Each must know a tombstone before it can be purged. */
 export function ownersOfAll(view: RingView, partition: number, n: number): readonly HostView[] {
@@ -22,4 +22,14 @@ export function leaderOf(view: RingView, partition: number): HostView | undefine
   )
   const index = preferenceOf(first.owners, partition, 1)[0]
   return index === undefined ? undefined : first.hosts[index]
+}
+
+/** Whether no partition is moving and all members are up. */
+export function isStable(view: RingView): boolean {
+  if ((view.others ?? []).some(({ isMoving, owners }) => isMoving || owners.some(own => own.length === 0))) return false
+  return view.moving === 0 && view.future.length === 0 && awayOf(view).length === 0
+}
+
+export function awayOf(view: RingView): HostView[] {
+  return hostsOfAll(view).filter(host => host.state !== 'up' && host.isWaiting !== true)
 }

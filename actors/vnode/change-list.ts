@@ -1,5 +1,7 @@
+import { isOnlyErasure } from '../../model/erasure.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { decodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import type { DotClock } from '../../storage/record-store.ts'
 import { Expiries } from './expiries.ts'
 
@@ -8,7 +10,7 @@ export class ListedChange {
   /** Increases with each change in the list. For a minted version, it is the counter of its dot. */
   readonly number: number
   readonly key: Key
-  /** How the record changed: `minted` here, `merged` with what another replica sent, or its values `expired`. */
+  /** How the record changed: `minted` here, `merged` with what another replica sent, or a value `expired`. */
   readonly how: 'minted' | 'merged' | 'expired'
   /**
    * Dot of the version that was merged. `vnode` is 0 if there were several, or if the local record held something that the
@@ -20,6 +22,8 @@ export class ListedChange {
   readonly atMs: number
   /** The record as it was minted, while there is room for it. */
   siblings: Uint8Array | undefined = undefined
+  /** Whether a value of the record expires, or has expired. */
+  expires = false
   state: 'open' | 'stored' | 'refused' = 'open'
   readonly #list: ChangeList
 
@@ -128,6 +132,13 @@ export class ChangeList {
     if (expiresMs !== 0 && this.#vnode !== 0) this.expiries.add(partition, key, expiresMs)
   }
 
+  /** Whether a changed record has to be listed. An erasure does not, because the expiry was listed before. */
+  isNews(before: Uint8Array | undefined, after: Uint8Array, clock: { wallMs(): number }): boolean {
+    if (this.#vnode === 0 || before === after) return false
+    if (before === undefined || outlineOf(before).expiresMs === 0) return true
+    return !isOnlyErasure(decodeSiblings(before), decodeSiblings(after), clock.wallMs())
+  }
+
   /**
    * Lists a record that changed when it was merged with one from another replica.
    * @param dots the versions of the incoming record if it replaced the local one; otherwise empty
@@ -136,10 +147,12 @@ export class ChangeList {
     return this.#vnode === 0 ? undefined : this.#add(this.#dots.next(), key, 'merged', dots, clock.recently())
   }
 
-  /** Lists a key whose values have all expired. */
+  /** Lists a key of which a value has expired. */
   expired(key: Key, atMs: number): void {
     const change = this.#vnode === 0 ? undefined : this.#add(this.#dots.next(), key, 'expired', none, atMs)
-    change?.settled(true)
+    if (change === undefined) return
+    change.expires = true
+    change.settled(true)
   }
 
   /** Call when records were stored without being listed. The list is then complete only from this point on. */

@@ -1,8 +1,8 @@
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 
-/** A key, and the partition that it is in. */
-export type ExpiringKey = readonly [key: Key, partition: number]
+/** A key, the partition that it is in, and the end of the second in which it expires. */
+export type ExpiringKey = readonly [key: Key, partition: number, dueMs: number]
 
 const second = 1_000
 
@@ -12,7 +12,7 @@ export function wholeSecond(nowMs: number): number {
 }
 
 /**
- * The keys of one data thread whose values expire next. A later write may have changed the expiry, so check the record when a key
+ * The keys whose values expire next. A later write may have changed the expiry, so check the record when a key
  * is due. Only a limited number of keys is held. Keys that expire later are found by a later scan.
  */
 export class Expiries {
@@ -43,7 +43,7 @@ export class Expiries {
     this.#horizon = Number.POSITIVE_INFINITY
   }
 
-  /** @param expiresMs milliseconds since 1970 */
+  /** @param expiresMs milliseconds since 1970; Infinity: never */
   add(partition: number, key: Key, expiresMs: number): void {
     const due = Math.ceil(expiresMs / second)
     if (due >= this.#horizon) return
@@ -54,6 +54,11 @@ export class Expiries {
     if (this.#size > this.#keysMax) this.#shrink()
   }
 
+  hasDue(nowMs: number): boolean {
+    for (const due of this.#seconds.keys()) if (due * second <= nowMs) return true
+    return false
+  }
+
   /** Removes and returns the keys that are due. */
   take(nowMs: number): ExpiringKey[] {
     const taken: ExpiringKey[] = []
@@ -61,7 +66,7 @@ export class Expiries {
       if (due * second > nowMs) continue
       this.#seconds.delete(due)
       this.#size -= keys.size
-      for (const entry of keys) taken.push(entry)
+      for (const [key, partition] of keys) taken.push([key, partition, due * second])
     }
     return taken
   }

@@ -1,4 +1,5 @@
 import type { Ref } from '../../bus/bus.ts'
+import type { HostTime } from '../../model/clock-offset.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import type { VersionVector } from '../../model/version-vector.ts'
@@ -64,6 +65,8 @@ export type FloorReply =
       /** Whether there are user records, including damaged ones. */
       readonly records: boolean
       readonly ids: readonly number[]
+      /** Missing before wire version 9. */
+      readonly clock?: HostTime | undefined
     }
   | {
       readonly kind: 'floor-prepared'

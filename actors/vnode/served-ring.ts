@@ -1,3 +1,5 @@
+import type { RingNews } from '../ring/ring-news.ts'
+
 /** The ring that this thread serves. Its coordinator updates it; vnodes read it. */
 export interface ServedRing {
   epoch: string
@@ -8,4 +10,6 @@ export interface ServedRing {
   voting: string
   /** Whether this host has everything that it owns. If not, a missing record does not mean that the key does not exist. */
   hasAllData: boolean
+  /** The whole ring and the bucket table; undefined until they are known. */
+  news?: RingNews | undefined
 }

@@ -1,9 +1,12 @@
 import { RequestLoads } from '../../model/busiest/request-loads.ts'
+import { SteadyClock } from '../../model/clock-offset.ts'
+import type { Key } from '../../model/key.ts'
 import type { DotClock, RecordStore } from '../../storage/record-store.ts'
 import type { SpanSink } from '../../runtime/finished-span.ts'
 import type { BucketProperties } from '../ring/bucket-table.ts'
 import { AckLedger } from './ack-ledger.ts'
 import { ChangeList } from './change-list.ts'
+import type { Expiries } from './expiries.ts'
 import { HintLedger } from './hint-ledger.ts'
 import type { HostRoom } from './host-room.ts'
 import { OwedLedger } from './owed-ledger.ts'
@@ -32,6 +35,19 @@ export interface SharedState {
   readonly writeFaults: WriteFaults
   readonly loads: RequestLoads
   readonly changes: ChangeList
+  /** The keys that expire next, for each partition in which this thread erases expired values. */
+  readonly erasable: Map<number, Expiries>
+  readonly clock: SteadyClock
+}
+
+/**
+ * Tells the feeds and the eraser when to check a record that was just written.
+ * @param expiresMs milliseconds since 1970; 0 if no value expires
+ */
+export function noteExpiry({ changes, erasable }: SharedState, partition: number, key: Key, expiresMs: number): void {
+  if (expiresMs === 0) return
+  changes.expires(partition, key, expiresMs)
+  erasable.get(partition)?.add(partition, key, expiresMs)
 }
 
 export function storeResources(store: RecordStore, dots: DotClock, settings: StoreSettings, spans?: SpanSink): StoreResources {
@@ -44,7 +60,16 @@ export function storeResources(store: RecordStore, dots: DotClock, settings: Sto
     store,
     dots,
     settings,
-    shared: { ring, room: { fullShare: 0 }, reader, hints, ...ledgers, changes: new ChangeList(dots) },
+    shared: {
+      ring,
+      room: { fullShare: 0 },
+      reader,
+      hints,
+      ...ledgers,
+      changes: new ChangeList(dots),
+      erasable: new Map(),
+      clock: new SteadyClock()
+    },
     spans
   }
 }

@@ -264,7 +264,7 @@ export class VnodeFloors {
   }
 
   #guard(context: VnodeContext): FloorReply {
-    const { dots, store } = context.resources
+    const { dots, store, shared } = context.resources
     const { pairs, corrupt } = store.scan(this.#partition, hintsStart, 1)
     // Writes owed to another datacenter are stored right after the hints, and are in transit just like them.
     const hints = (pairs[0]?.key ?? owedEnd) < owedEnd || (corrupt[0] ?? owedEnd) < owedEnd
@@ -276,8 +276,10 @@ export class VnodeFloors {
     ids.push(dots.vnode, counter, standInIdOf(dots.vnode), counter)
     for (const { vnode, atMs } of dots.retired) if (context.now() - atMs < retiredMs) ids.push(vnode, 0, standInIdOf(vnode), 0)
     const restore = isRestoreOpen(store, this.#partition)
+    const wallMs = context.wallMs()
+    const clock = { wallMs, steadyMs: shared.clock.read(wallMs, context.now()) }
     // Hosts of an earlier release only look at `hints`.
-    return { kind: 'floor-guarded', partition: this.#partition, hints: hints || restore, restore, records, ids }
+    return { kind: 'floor-guarded', partition: this.#partition, hints: hints || restore, restore, records, ids, clock }
   }
 
   #prepare(n: number, replyTo: FloorRef, context: VnodeContext): void {

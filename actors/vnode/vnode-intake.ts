@@ -2,10 +2,10 @@ import type { Fault } from '../../model/fault.ts'
 import { admitted, keptBeside } from '../../model/floor.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import type { Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
-import type { StoreResources } from './store-resources.ts'
+import { noteExpiry, type StoreResources } from './store-resources.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import { PagePull } from './page-pull.ts'
@@ -126,6 +126,7 @@ export class VnodeIntake {
       // An identical record is written again, because the one here may not be flushed yet.
       if (!store.write(this.#partition, key, record, 'flushed', page.writes.expect())) page.isTaken = false
       else this.#tree.changed(key, before, record)
+      if (record !== before) noteExpiry(context.resources.shared, this.#partition, key, outlineOf(record).expiresMs)
     } else if (before !== undefined) {
       if (!store.erase(this.#partition, key, page.writes.expect())) page.isTaken = false
       else this.#tree.changed(key, before, undefined)

@@ -4,13 +4,13 @@ import { hintsEnd, hintsStart } from '../../model/hint.ts'
 import { type Key, keyBytesOf, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { emptySiblings, merge } from '../../model/siblings.ts'
-import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { CorruptRecord, readIfSound } from '../../storage/record-store.ts'
 import type { Settlement } from './floor-protocol.ts'
 import type { RepairWanted } from '../repair/record-repairer-protocol.ts'
-import type { StoreResources } from './store-resources.ts'
+import { noteExpiry, type StoreResources } from './store-resources.ts'
 import type { Failed, VnodeMessage } from './vnode-protocol.ts'
 import type { NoteRepair, RepairMessage, RepairReply } from './damage-protocol.ts'
 import type { VnodeTree } from './vnode-tree.ts'
@@ -147,6 +147,7 @@ export class VnodeRepair {
         : encodeSiblings(merge(decodeSiblings(sound), known))
     const done = new RepairedRecord(this.#partition, replyTo, () => this.#settled(key, this.#repaired, context), context)
     if (store.write(this.#partition, key, repaired, 'flushed', done)) this.#tree.forget()
+    if (!isHint) noteExpiry(context.resources.shared, this.#partition, key, outlineOf(repaired).expiresMs)
   }
 
   #settled(key: Key, counter: Counter, context: VnodeContext): void {

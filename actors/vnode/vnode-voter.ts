@@ -9,7 +9,7 @@ import type { Context } from '../../runtime/actor.ts'
 import type { Completion } from '../../storage/record-store.ts'
 import type { ListedChange } from './change-list.ts'
 import { ReplicaSpan } from './replica-span.ts'
-import type { StoreResources } from './store-resources.ts'
+import { noteExpiry, type StoreResources } from './store-resources.ts'
 import type { Settlement } from './floor-protocol.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
@@ -93,7 +93,7 @@ export class VnodeVoter {
     // Most intents are soon replaced by a value. The others are counted the next time that the floors look for tombstones.
     else if (isOpen) this.#floors.mayBeDeleted(key)
     const reply: VoteReply = isOpen && merged !== proposed ? { kind: 'voted', siblings: record } : voted
-    this.#write(message, before, record, heldIn(merged).value?.expiresMs ?? 0, reply, context)
+    this.#write(message, before, record, isOpen ? 0 : outlineOf(record).expiresMs, reply, context)
   }
 
   /** Writes the record even if it is already here: a vote promises durability, and the stored record may not be flushed yet. */
@@ -110,9 +110,10 @@ export class VnodeVoter {
     this.#unflushed++
     if (!store.write(this.#partition, key, record, 'flushed', done)) return
     this.#tree.changed(key, before, record)
-    shared.changes.expires(this.#partition, key, expiresMs)
+    noteExpiry(shared, this.#partition, key, expiresMs)
     // Feeds have to read the key, since a single vote does not decide its value.
-    if (record !== before) done.listed = shared.changes.merged(key, [], context)
+    if (shared.changes.isNews(before, record, context)) done.listed = shared.changes.merged(key, [], context)
+    if (done.listed !== undefined) done.listed.expires = expiresMs !== 0
   }
 
   /** The highest round that a record purged from this replica can have had. */

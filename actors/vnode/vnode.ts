@@ -1,4 +1,5 @@
 import { counterSeen, emptyContext } from '../../model/causal-context.ts'
+import { isErased, nextExpiryOf } from '../../model/erasure.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -18,7 +19,7 @@ import type { StrayMessage } from './stray-protocol.ts'
 import { refuse } from './refusal.ts'
 import type { ReplicaReader } from './replica-reader.ts'
 import { ReplicaSpan } from './replica-span.ts'
-import type { StoreResources } from './store-resources.ts'
+import { noteExpiry, type StoreResources } from './store-resources.ts'
 import { Acknowledgement, stored } from './acknowledgement.ts'
 import type { PeekMessage } from './peek-protocol.ts'
 import { isCrowded, roomFault, sizeOf } from './key-room.ts'
@@ -255,7 +256,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
     return refuse(message.replyTo, fault('bad_request', detail, { outcome: 'refused' }), context)
   }
   const { value, contentType, expiresMs, tombstone } = message
-  const modifiedMs = stampOf(message.modifiedMs, local, message.resolver)
+  const modifiedMs = isErased(message) ? message.modifiedMs : stampOf(message.modifiedMs, local, message.resolver)
   const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
   const written =
     message.update === undefined
@@ -275,8 +276,14 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   // If the store refuses at once, no other host knows the dot, so the write has no effect.
   if (!store.write(state.partition, message.key, siblings, message.durability, done)) return
   state.tree.changed(message.key, before, siblings)
-  shared.changes.expires(state.partition, message.key, expiresMs)
-  done.listed = shared.changes.minted(message.key, siblings, context)
+  noteExpiry(
+    shared,
+    state.partition,
+    message.key,
+    resolved.versions.length > 1 ? nextExpiryOf(resolved) : tombstone ? 0 : expiresMs
+  )
+  if (!isErased(message)) done.listed = shared.changes.minted(message.key, siblings, context)
+  if (done.listed !== undefined) done.listed.expires = expiresMs !== 0
   if (tombstone) state.floors.tombstoneCame(message.key)
   context.send(message.replyTo, {
     kind: 'minted',
@@ -312,8 +319,10 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   const done = new Acknowledgement(message, state, context, { purged, newerMs })
   if (!store.write(state.partition, message.key, merged, message.durability, done)) return
   state.tree.changed(message.key, before, merged)
-  shared.changes.expires(state.partition, message.key, outline.expiresMs)
-  if (merged !== before) done.listed = shared.changes.merged(message.key, merged === incoming ? outline.dots : [], context)
+  if (merged !== before) noteExpiry(shared, state.partition, message.key, outline.expiresMs)
+  if (shared.changes.isNews(before, merged, context))
+    done.listed = shared.changes.merged(message.key, merged === incoming ? outline.dots : [], context)
+  if (done.listed !== undefined) done.listed.expires = outline.expiresMs !== 0
 }
 
 function answer(state: VnodeState, message: Extract<VnodeMessage, { kind: 'read' }>, context: VnodeContext): void {

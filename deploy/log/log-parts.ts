@@ -11,6 +11,7 @@ const partOfActors: Readonly<Record<string, LogPart>> = Object.freeze({
   'change-lister': 'vnode',
   'feed-server': 'coordinator',
   'record-repairer': 'repair',
+  eraser: 'repair',
   'work-keeper': 'repair',
   'handoff-agent': 'repair',
   'exchange-agent': 'repair',

@@ -112,7 +112,7 @@ t.test(
 function startPull(
   cluster: SimulatedCluster,
   host: string,
-  asked: Pick<PullChanges, 'since' | 'waitMs' | 'share'>
+  asked: Pick<PullChanges, 'since' | 'waitMs' | 'share'> & { bucket?: string }
 ): ChangesPulled[] {
   const replies: ChangesPulled[] = []
   const name = `puller-${++pulls}`
@@ -132,8 +132,43 @@ function startPull(
 }
 
 /** One request for changes, and its reply. */
-function pull(cluster: SimulatedCluster, host: string, since: string, waitMs = 5_000): ChangesPulled {
-  const replies = startPull(cluster, host, { since, waitMs })
+t.test('feeds: values expire and are erased → each expiry is reported once, also that of a sibling, and no erasure', async t => {
+  const { cluster, client } = servingCluster({ seed: 7, hosts: 3, partitions: 8 })
+  client.setBucket('locks', { type: 'consistent' })
+  for (const bucket of ['b', 'locks']) {
+    const reported: string[] = []
+    let { position } = pull(cluster, 'h1', '', 0, bucket)
+    const first = position
+    const follow = (forMs: number): void => {
+      for (const untilMs = cluster.clock.now() + forMs; cluster.clock.now() < untilMs; ) {
+        const pulled = pull(cluster, 'h1', position, 500, bucket)
+        reported.push(...pulled.changes.map(change => `${shown([change])[0]}${change.isRepeated ? ' again' : ''}`))
+        ;({ position } = pulled)
+      }
+    }
+    const put = (name: string, value: string, ttlSeconds: number): void => {
+      client.put('h2', keyOfText(bucket, name), value, undefined, { level: 'all' }, { ttlSeconds })
+      follow(300)
+    }
+    put('banner', 'usual', 0)
+    put('banner', 'sale', 3)
+    put('session', 'alice', 12)
+    follow(60_000)
+    const ofBanner = bucket === 'b' ? ['put banner usual,sale', 'put banner usual'] : ['put banner sale', 'expire banner']
+    const expected = ['put banner usual', ofBanner[0], 'put session alice', ofBanner[1], 'expire session']
+    // A consistent bucket's values have no dot by which a feed could tell that they are new.
+    t.same(bucket === 'b' ? reported : reported.map(text => text.replace(/^(put.*) again$/, '$1')), expected)
+    const late = pull(cluster, 'h3', first, 5_000, bucket).changes.filter(({ key }) => key.endsWith('session'))
+    t.same(
+      late.map(({ op, siblings }) => [op, siblings.length]),
+      [['expire', 0]],
+      'a consumer that resumes after the purge'
+    )
+  }
+})
+
+function pull(cluster: SimulatedCluster, host: string, since: string, waitMs = 5_000, bucket = 'b'): ChangesPulled {
+  const replies = startPull(cluster, host, { since, waitMs, bucket })
   if (!cluster.simulation.runUntil(() => replies.length > 0, 20_000, 10))
     throw new Error(`no answer from ${addressOf(threadAddressOf(host, 'data-0'), '')}`)
   const [reply] = replies
@@ -153,6 +188,8 @@ function pullAll(cluster: SimulatedCluster, host: string, since: string, count: 
 
 function shown(changes: ChangesPulled['changes']): string[] {
   return changes
-    .map(({ op, key, siblings }) => `${op} ${key.slice(2)} ${op === 'put' ? valuesOf(siblings).join() : ''}`.trim())
+    .map(({ op, key, siblings }) =>
+      `${op} ${key.slice(key.indexOf('\0') + 1)} ${op === 'put' ? valuesOf(siblings).join() : ''}`.trim()
+    )
     .sort()
 }

@@ -1,4 +1,5 @@
 import type { CoordinatorMessage, PutRequest, QuorumOptions, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { BucketProperties } from '../../actors/ring/bucket-table.ts'
 import { vnodeNameOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import type { WorkMessage, WorkReply } from '../../actors/repair/work-protocol.ts'
@@ -107,6 +108,13 @@ export class SimulatedClient {
       : live(decodeSiblings(reply.siblings))
           .map(version => Buffer.from(version.value).toString())
           .sort()
+  }
+
+  /** Sets properties of a bucket, and gives them time to spread. */
+  setBucket(bucket: string, properties: Partial<BucketProperties>): void {
+    const to = addressOf(threadAddressOf('h1', 'system'), 'gossip-agent')
+    this.#ask(to, replyTo => ({ kind: 'set-bucket', bucket, properties, replyTo }))
+    this.#cluster.clock.run(this.#cluster.clock.now() + 3_000)
   }
 
   vnode(host: string, key: Key, message: (replyTo: Ref<VnodeReply>) => VnodeMessage): VnodeReply | undefined {

@@ -78,7 +78,8 @@ t.test('outlines: any record with a damaged byte → what decoding it finds, or 
       const expected = resultOf(() => {
         const { context, versions } = decodeSiblings(bytes)
         const dots = versions.flatMap(({ vnode, counter }) => [vnode, counter])
-        const expiresMs = Math.max(0, ...versions.map(version => version.expiresMs))
+        const times = versions.flatMap(({ tombstone, expiresMs }) => (tombstone || expiresMs === 0 ? [] : [expiresMs]))
+        const expiresMs = times.length === 0 ? 0 : Math.min(...times)
         return { context, dots, hasTombstone: versions.some(({ tombstone }) => tombstone), expiresMs }
       })
       return JSON.stringify(resultOf(() => outlineOf(bytes))) === JSON.stringify(expected)

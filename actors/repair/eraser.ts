@@ -1,0 +1,319 @@
+import { addressOf, type Message, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { agreedTimeOf } from '../../model/clock-offset.ts'
+import { heldIn } from '../../model/consistent/held.ts'
+import { erasureOf, nextExpiryOf } from '../../model/erasure.ts'
+import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { isEntry } from '../../model/mergeable/entry.ts'
+import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
+import { wireOfErasure, wireSpoken } from '../../model/wire-version.ts'
+import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
+import type { Counter } from '../../runtime/metrics.ts'
+import { readIfSound } from '../../storage/record-store.ts'
+import type { CoordinatorMessage, PutReply } from '../coordinator/coordinator-protocol.ts'
+import { type BucketProperties, propertiesOf } from '../ring/bucket-table.ts'
+import { epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
+import type { RingNews } from '../ring/ring-news.ts'
+import { type HostView, hostsOfAll, vnodeAddressOf } from '../ring/ring-view.ts'
+import { Expiries } from '../vnode/expiries.ts'
+import type { StoreResources } from '../vnode/store-resources.ts'
+import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
+import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
+
+type Reply = VnodeReply | PutReply
+/** The replies, and two timers: look for expired values; stop waiting for replies, and take the next step. */
+type EraserMessage = Reply | { readonly kind: 'look' } | { readonly kind: 'step' }
+type EraserContext = Context<EraserMessage, StoreResources>
+
+/** A partition whose first owner in its datacenter is this host. */
+interface Led {
+  readonly partition: number
+  readonly expiries: Expiries
+  /** When the last scan ended, on the monotonic clock; undefined if there has been no complete one. */
+  scannedMs: number | undefined
+}
+
+/** The work on one partition. */
+interface Pass {
+  readonly led: Led
+  readonly ring: RingNews
+  /** Keys to check. Those that still expire afterwards are listed again. */
+  keys: Key[]
+  /** The keys whose erasure is in flight. */
+  batch: readonly Key[]
+  /** Set during a scan: the last key that it has read. */
+  after: Key | undefined
+  /** What all hosts have confirmed; undefined until they were asked. */
+  agreed: { readonly byMs: number; readonly hasHints: boolean } | undefined
+  isAsked: boolean
+}
+
+/** How often to look for expired values. */
+const lookMs = 5_000
+/** How long a value stays after it has expired. Feeds report the expiry meanwhile, and writes in flight arrive. */
+const graceMs = 5_000
+const keysInFlightMax = 128
+const scannedMax = 512
+const scanPauseMs = 5
+/** The shortest time between two scans of a partition that has more expiring keys than its list holds. */
+const rescanMs = 30_000
+const askMs = 10_000
+const noBytes = new Uint8Array(0)
+
+/**
+ * Erases expired values in the partitions of its thread that this host owns first. There is one per data thread.
+ * @see docs/decisions/0035-erasing-expired-values.md
+ */
+export const eraser: Behaviour<Eraser, EraserMessage, undefined, StoreResources> = {
+  kind: 'eraser',
+
+  start: (_, context) => new Eraser(context),
+
+  receive(state, message, context) {
+    if (message.kind === 'look') state.look(context)
+    else if (message.kind === 'step') state.step(context)
+    else state.replied(message, context)
+  },
+
+  undelivered: (state, _reason, context) => state.replied(undefined, context),
+
+  summary: state => state.summary()
+}
+
+class Eraser {
+  readonly #erased: Counter
+  readonly #postponed: Counter
+  #led: readonly Led[] = []
+  /** Partitions that have not had their turn since the last look. */
+  #turns: Led[] = []
+  #pass: Pass | undefined
+  /** What to do with each reply that is awaited, by correlation id. */
+  readonly #asked = new Map<number, (reply: Reply) => void>()
+  #correlation = 0
+  #timer: TimerId | undefined
+  #isPostponed = false
+
+  constructor(context: EraserContext) {
+    const { metrics, resources } = context
+    this.#erased = metrics.counter('expired_erased_total', 'Keys whose expired values were erased')
+    this.#postponed = metrics.counter('erasures_postponed_total', 'Times that expired values stayed because a host did not agree')
+    resources.shared.erasable.clear()
+    resources.shared.clock.read(context.wallMs(), context.now())
+    context.after(lookMs, { kind: 'look' })
+  }
+
+  summary(): Record<string, number> {
+    return { led: this.#led.length, expiring: this.#led.reduce((sum, { expiries }) => sum + expiries.size, 0) }
+  }
+
+  look(context: EraserContext): void {
+    const { shared } = context.resources
+    context.after(lookMs, { kind: 'look' })
+    shared.clock.read(context.wallMs(), context.now())
+    const ring = usableRing(context)
+    if (ring === undefined || this.#pass !== undefined) return
+    const { hosts, owners } = ring.view
+    const partitions = [...shared.changes.partitions].filter(
+      partition => hosts[owners[partition]?.[0] ?? -1]?.name === context.host
+    )
+    if (partitions.join() !== this.#led.map(({ partition }) => partition).join()) {
+      const keysMax = limits.expiriesHeld / partitions.length
+      this.#led = partitions.map(partition => ({ partition, expiries: new Expiries(keysMax), scannedMs: undefined }))
+      shared.erasable.clear()
+      for (const { partition, expiries } of this.#led) shared.erasable.set(partition, expiries)
+    }
+    this.#turns = [...this.#led]
+    this.step(context)
+  }
+
+  replied(reply: Reply | undefined, context: EraserContext): void {
+    const onReply = this.#asked.get(context.correlation)
+    if (onReply === undefined) return
+    this.#asked.delete(context.correlation)
+    if (reply !== undefined) onReply(reply)
+    if (this.#asked.size === 0) this.step(context)
+  }
+
+  /** Continues until there is something to wait for. */
+  step(context: EraserContext): void {
+    if (this.#timer !== undefined) context.cancel(this.#timer)
+    this.#timer = undefined
+    this.#asked.clear()
+    while ((this.#pass ??= this.#nextPass(context)) !== undefined) {
+      const pass = this.#pass
+      for (const key of pass.batch) relist(pass.led, key, context)
+      pass.batch = []
+      if (this.#advance(pass, context)) {
+        this.#timer = context.after(this.#asked.size > 0 ? askMs : scanPauseMs, { kind: 'step' })
+        return
+      }
+      for (const key of pass.keys) relist(pass.led, key, context)
+      this.#pass = undefined
+    }
+  }
+
+  #nextPass(context: EraserContext): Pass | undefined {
+    const ring = usableRing(context)
+    const led = this.#turns.shift()
+    if (ring === undefined || led === undefined) return undefined
+    const { expiries, scannedMs } = led
+    const isScanned = scannedMs !== undefined && (expiries.horizonMs > dueByMs(context) || context.now() < scannedMs + rescanMs)
+    if (!isScanned) {
+      led.scannedMs = undefined
+      expiries.clear()
+    }
+    return { led, ring, keys: [], batch: [], after: isScanned ? undefined : systemKeysEnd, agreed: undefined, isAsked: false }
+  }
+
+  /** @returns false if the pass has ended */
+  #advance(pass: Pass, context: EraserContext): boolean {
+    const { led, agreed } = pass
+    const ring = usableRing(context)
+    if (ring === undefined || epochOfAll(ring.view) !== epochOfAll(pass.ring.view)) return false
+    if (pass.isAsked && agreed === undefined) return this.#postpone(context)
+    if (!pass.isAsked && (pass.keys.length > 0 || led.expiries.hasDue(dueByMs(context)))) this.#askAll(pass, context)
+    else if (agreed !== undefined && pass.keys.length > 0) {
+      pass.batch = pass.keys.splice(-keysInFlightMax)
+      for (const key of pass.batch) this.#erase(key, pass, agreed, context)
+    } else if (pass.after !== undefined) scan(pass, agreed?.byMs ?? dueByMs(context), context)
+    else return false
+    return true
+  }
+
+  #postpone(context: EraserContext): false {
+    if (!this.#isPostponed) context.log.info({}, 'expired values are kept until all hosts answer and see the same members')
+    this.#isPostponed = true
+    this.#postponed.add()
+    // The other partitions would wait for the same host.
+    this.#turns = []
+    return false
+  }
+
+  /** Asks every host for its time, and whether it keeps hints of the partition. */
+  #askAll(pass: Pass, context: EraserContext): void {
+    const { view } = pass.ring
+    const hosts = hostsOfAll(view).filter(({ isWaiting }) => isWaiting !== true)
+    const answers: { wallMs: number; steadyMs: number; hints: boolean }[] = []
+    const onReply = (reply: Reply): void => {
+      if (reply.kind === 'floor-guarded' && reply.clock !== undefined) answers.push({ ...reply.clock, hints: reply.hints })
+      if (answers.length < hosts.length) return
+      this.#isPostponed = false
+      pass.agreed = { byMs: agreedTimeOf(answers) - graceMs, hasHints: answers.some(({ hints }) => hints) }
+      for (const [key] of pass.led.expiries.take(pass.agreed.byMs)) pass.keys.push(key)
+    }
+    pass.isAsked = true
+    const question = { kind: 'ask-guard', epoch: epochOfAll(view), partition: pass.led.partition } as const
+    for (const { name } of hosts) {
+      const agent = refTo<FloorAgentMessage>(addressOf(threadAddressOf(name, 'system'), floorAgentName))
+      this.#ask(agent, replyTo => ({ ...question, replyTo }), onReply, context)
+    }
+  }
+
+  #erase(key: Key, { led, ring }: Pass, { byMs, hasHints }: NonNullable<Pass['agreed']>, context: EraserContext): void {
+    const { partition } = led
+    const record = readIfSound(context.resources.store, partition, key)
+    if (record === undefined) return
+    const siblings = decodeSiblings(record)
+    const erasure = erasureOf(siblings, byMs)
+    const properties = propertiesOf(ring.table, bucketOf(key), context.resources.settings.defaults)
+    if (erasure === undefined || !isErasedHere(properties, ring, partition, context)) return
+    const isVoted = properties.type === 'consistent'
+    const decided = isVoted ? heldIn(siblings).value : undefined
+    if (erasure.expired.some(version => version === decided)) return this.#eraseByVote(key, byMs, context)
+    const owners = ownersOfAll(ring.view, partition, properties.n)
+    const others = owners.filter(({ name }) => name !== context.host)
+    const own = owners.filter(({ name }) => name === context.host)
+    const ask = (
+      hosts: readonly HostView[],
+      message: (replyTo: Ref<VnodeReply>) => VnodeMessage,
+      onReply?: (reply: Reply) => void
+    ): void => {
+      for (const host of hosts)
+        this.#ask(refTo<VnodeMessage>(vnodeAddressOf(host, partition)), message, onReply ?? ignore, context)
+    }
+    const terms = { key, resolver: properties.resolver, durability: 'committed' } as const
+    // Anti-entropy reaches an owner that misses this.
+    const spread = (siblings: Uint8Array, to: readonly HostView[]): void => {
+      this.#erased.add()
+      ask(to, replyTo => ({ kind: 'replicate', siblings, replyTo, ...terms }))
+    }
+    const write = (): void => {
+      // In a consistent bucket, these versions have lost against a higher ballot.
+      if (isVoted || erasure.tombstone === undefined) return spread(encodeSiblings(erasure.rest), owners)
+      const tombstone = { value: noBytes, contentType: '', tombstone: true, context: siblings.context, ...erasure.tombstone }
+      const condition = { kind: 'unchanged', seen: siblings.context } as const
+      ask(
+        own,
+        replyTo => ({ kind: 'write', condition, replyTo, ...tombstone, ...terms }),
+        reply => (reply.kind === 'minted' ? spread(reply.siblings, others) : undefined)
+      )
+    }
+    if (!erasure.expired.some(isEntry)) return write()
+    // An operation that this replica has missed may have renewed the value. It would be in a hint, or at another owner.
+    if (hasHints) return
+    let left = others.length
+    if (left === 0) return write()
+    ask(
+      others,
+      replyTo => ({ kind: 'compare', key, digest: digestOf(record), replyTo }),
+      reply => (reply.kind === 'same' && --left === 0 ? write() : undefined)
+    )
+  }
+
+  #eraseByVote(key: Key, byMs: number, context: EraserContext): void {
+    const coordinator = refTo<CoordinatorMessage>(addressOf(context.thread, 'coordinator'))
+    const onReply = (reply: Reply): void => (reply.kind === 'written' ? this.#erased.add() : undefined)
+    this.#ask(coordinator, replyTo => ({ kind: 'erase', key, byMs, replyTo }) as const, onReply, context)
+  }
+
+  /** @param onReply called with the first reply, if there is one */
+  #ask<M extends Message>(
+    to: Ref<M>,
+    message: (replyTo: Ref<Reply>) => M,
+    onReply: (reply: Reply) => void,
+    context: EraserContext
+  ): void {
+    this.#asked.set(++this.#correlation, onReply)
+    context.send(to, message(context.replyRef<Reply>(this.#correlation)), askMs)
+  }
+}
+
+/** The ring, if all hosts are up, none is joining or leaving, and all of them know the tombstones of expired values. */
+function usableRing({ resources }: EraserContext): RingNews | undefined {
+  const { news } = resources.shared.ring
+  if (news === undefined || !isStable(news.view)) return undefined
+  return (wireSpoken(hostsOfAll(news.view).map(({ version }) => version)) ?? 0) >= wireOfErasure ? news : undefined
+}
+
+/** Values that expired by this time are due, if the other hosts' clocks agree. */
+function dueByMs(context: EraserContext): number {
+  return context.wallMs() - graceMs
+}
+
+/** One datacenter erases for all: the one that decides a consistent bucket, otherwise the one that proves floors. */
+function isErasedHere({ type, home }: BucketProperties, { view }: RingNews, partition: number, { host }: EraserContext): boolean {
+  if (type !== 'consistent') return leaderOf(view, partition)?.name === host
+  return home === undefined || home === view.hosts.find(({ name }) => name === host)?.dc
+}
+
+/** Reads the next page of the partition. Keys that are due join the pass, and those that expire later are listed. */
+function scan(pass: Pass, byMs: number, context: EraserContext): void {
+  const { led } = pass
+  const { pairs, next } = context.resources.store.scan(led.partition, pass.after, scannedMax)
+  for (const { key, record } of pairs) {
+    if (outlineOf(record).expiresMs === 0) continue
+    const expiresMs = nextExpiryOf(decodeSiblings(record))
+    if (expiresMs <= byMs) pass.keys.push(key)
+    else led.expiries.add(led.partition, key, expiresMs)
+  }
+  pass.after = next
+  if (next === undefined) led.scannedMs = context.now()
+}
+
+/** Lists a key again if it still has a value that expires. */
+function relist({ partition, expiries }: Led, key: Key, context: EraserContext): void {
+  const record = readIfSound(context.resources.store, partition, key)
+  if (record !== undefined) expiries.add(partition, key, nextExpiryOf(decodeSiblings(record)))
+}
+
+function ignore(): void {}
