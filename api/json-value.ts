@@ -50,3 +50,8 @@ export function parseJson(text: string): unknown {
     return undefined
   }
 }
+
+/** The member `etag`, with a leading comma. Its value is that of the header, quotes included. */
+export function etagMember(etag: string | undefined): string {
+  return etag === undefined ? '' : `,"etag":${JSON.stringify(etag)}`
+}

@@ -29,14 +29,14 @@ export interface Cluster {
   readonly silent: readonly SilentHost[]
   get(bucket: string, key: Uint8Array, options: RequestOptions): Promise<Found | undefined>
   put(bucket: string, key: Uint8Array, pair: NewPair, options: RequestOptions): Promise<Stored>
-  /** Changes a counter, set, map, register or flag. @returns the new value */
+  /** Changes a counter, set, map, register or flag. @returns the new value, and its ETag */
   apply(
     bucket: string,
     key: Uint8Array,
     operation: ValueOperation,
     ttl: number | undefined,
     options: RequestOptions
-  ): Promise<unknown>
+  ): Promise<{ readonly value: unknown; readonly etag?: string | undefined }>
   delete(bucket: string, key: Uint8Array, context: string | undefined, options: RequestOptions): Promise<Stored>
   /** What a merge function in this module makes of the concurrent values in a bucket. Nothing is written. */
   tryMerge(bucket: string, module: URL, prefix: string, timeoutMs: number): AsyncIterable<MergeTrial<unknown>>
@@ -57,6 +57,8 @@ export interface Cluster {
 
 export interface RequestOptions extends QuorumOptions {
   readonly timeoutMs: number
+  /** Condition of a put or delete: the ETag that the value must have, or `*`. */
+  readonly ifMatch?: string | undefined
 }
 
 export interface Version {
@@ -70,6 +72,8 @@ export interface Version {
 export interface Found {
   readonly versions: readonly [Version, ...Version[]]
   readonly context: string
+  /** With its quotes, as over HTTP. */
+  readonly etag?: string | undefined
   readonly strength: Strength
   readonly receipt: Receipt | undefined
 }
@@ -87,6 +91,8 @@ export interface NewPair {
 
 export interface Stored {
   readonly context: string
+  /** As in `Found`; undefined if the key has no value left. */
+  readonly etag?: string | undefined
   readonly strength: Strength
   readonly receipt: Receipt | undefined
 }

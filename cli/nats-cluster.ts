@@ -5,6 +5,8 @@ import { rawBytes } from '../api/client/bucket.ts'
 import type { ChangesOptions, StoreChange } from '../api/client/change-feed.ts'
 import { connectWith, loggedIn } from '../api/client/client.ts'
 import { clientSettings } from '../api/client/client-options.ts'
+import type { Outcome } from '../api/client/batch.ts'
+import type { Stored as ClientStored } from '../api/client/found.ts'
 import type { MergeTrial } from '../api/client/merge-trial.ts'
 import type { Store } from '../api/client/store.ts'
 import type { WatchGap } from '../api/client/watch.ts'
@@ -90,7 +92,13 @@ class NatsCluster implements Cluster {
     const found = await (await this.#store).bucket(bucket).getBytes(key, this.#reading.of(options))
     if (found === undefined) return undefined
     const [newest, ...others] = found.siblings
-    return { versions: [newest!, ...others], context: found.context, strength: found.consistency, receipt: found.receipt }
+    return {
+      versions: [newest!, ...others],
+      context: found.context,
+      etag: quoted(found.etag),
+      strength: found.consistency,
+      receipt: found.receipt
+    }
   }
 
   async put(
@@ -103,7 +111,7 @@ class NatsCluster implements Cluster {
     const stored = await store
       .bucket(bucket)
       .putBytes(key, value, { ...this.#writing.of(options), contentType, context, create, ttl })
-    return { context: stored.context, strength: stored.consistency, receipt: stored.receipt }
+    return storedOf(stored)
   }
 
   async apply(
@@ -112,13 +120,18 @@ class NatsCluster implements Cluster {
     operation: ValueOperation,
     ttl: number | undefined,
     options: RequestOptions
-  ): Promise<unknown> {
-    return (await this.#store).bucket(bucket).apply(key, operation, { ...this.#writing.of(options), ttl })
+  ): ReturnType<Cluster['apply']> {
+    // Only the outcome of a batch has both the value and its ETag.
+    const applying = { op: 'apply', key, operation, options: { ...this.#writing.of(options), ttl } } as const
+    const [outcome] = await (await this.#store).bucket(bucket).batch([applying])
+    if (outcome?.ok === false) throw outcome.error
+    const { value, stored } = outcome as Extract<Outcome<unknown>, { op: 'apply'; ok: true }>
+    return { value, etag: quoted(stored.etag) }
   }
 
   async delete(bucket: string, key: Uint8Array, context: string | undefined, options: RequestOptions): Promise<Stored> {
     const stored = await (await this.#store).bucket(bucket).delete(key, { ...this.#writing.of(options), context })
-    return { context: stored.context, strength: stored.consistency, receipt: stored.receipt }
+    return storedOf(stored)
   }
 
   async *tryMerge(bucket: string, module: URL, prefix: string, timeoutMs: number): AsyncGenerator<MergeTrial<unknown>> {
@@ -174,10 +187,18 @@ class LastGiven<T extends object> {
   }
 }
 
+function storedOf({ context, etag, consistency, receipt }: ClientStored): Stored {
+  return { context, etag: quoted(etag), strength: consistency, receipt }
+}
+
+function quoted(etag: string | undefined): string | undefined {
+  return etag === undefined ? undefined : `"${etag}"`
+}
+
 function readOptions({ timeoutMs, level, replicas, primaries, sloppy, receipt }: RequestOptions) {
   return { timeoutMs, consistency: level, r: replicas, pr: primaries, sloppy, receipt }
 }
 
-function writeOptions({ timeoutMs, level, replicas, primaries, durable, durability, sloppy, receipt }: RequestOptions) {
-  return { timeoutMs, consistency: level, w: replicas, pw: primaries, dw: durable, durability, sloppy, receipt }
+function writeOptions({ timeoutMs, level, replicas, primaries, durable, durability, sloppy, receipt, ifMatch }: RequestOptions) {
+  return { timeoutMs, consistency: level, w: replicas, pw: primaries, dw: durable, durability, sloppy, receipt, ifMatch }
 }

@@ -99,6 +99,10 @@ export function addQuorumOptions(command: Command, kind: 'read' | 'write'): Comm
 }
 
 /** For commands that handle a single key. */
+export function ifMatchOption(): Option {
+  return new Option('--if-match <ETAG>', 'only if the value has this ETag, from the --json of a read or write; * for any value')
+}
+
 export function receiptOption(): Option {
   return new Option('--receipt', 'print which hosts answered or acknowledged')
 }

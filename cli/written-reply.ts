@@ -8,9 +8,9 @@ export async function tellWritten(
   cluster: Cluster,
   flags: { readonly json?: boolean },
   what: { readonly message: string },
-  { context, strength, receipt }: Stored
+  { context, etag, strength, receipt }: Stored
 ): Promise<void> {
-  const reply = { ...what, context, consistency: strength, ...(receipt === undefined ? {} : { receipt }) }
+  const reply = { ...what, context, etag, consistency: strength, ...(receipt === undefined ? {} : { receipt }) }
   if (flags.json === true) await terminal.output.write(jsonLine(cluster, reply))
   else if (receipt !== undefined) await terminal.errors.write(`receipt: ${JSON.stringify(receipt)}\n`)
 }

@@ -1,7 +1,8 @@
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { type Fault, fault, statusOf } from '../../model/fault.ts'
 import { problemOf } from '../http/problem.ts'
-import { etagMember, readBody, storedBody, writtenMembers } from '../http/store-replies.ts'
+import { readBody, storedBody, writtenMembers } from '../http/store-replies.ts'
+import { etagMember } from '../json-value.ts'
 import { readingOf } from '../reading.ts'
 import type { BatchOp, BatchOperation } from './batch-operation.ts'
 

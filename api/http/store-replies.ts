@@ -1,6 +1,6 @@
 import type { Got, Receipt, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { encodeContext } from '../../model/causal-context.ts'
-import { valueMembers } from '../json-value.ts'
+import { etagMember, valueMembers } from '../json-value.ts'
 import { type Reading, writtenEtag } from '../reading.ts'
 
 /* Bodies of the JSON door, built as text, so that a stored JSON value is returned exactly as it was stored. */
@@ -25,11 +25,6 @@ export function storedBody(shownKey: string, shownValue: string, written: Writte
 /** The members that the reply to every write has. */
 export function writtenMembers(written: Written): string {
   return `"context":"${encodeContext(written.context)}"${etagMember(writtenEtag(written))}${receiptMember(written.receipt)}`
-}
-
-/** The member `etag`, with a leading comma. Its value is that of the header, quotes included. */
-export function etagMember(etag: string | undefined): string {
-  return etag === undefined ? '' : `,"etag":${JSON.stringify(etag)}`
 }
 
 /** Several siblings as a JSON array, newest first. */

@@ -4,6 +4,7 @@ import {
   addConnectionOptions,
   addQuorumOptions,
   bucketOption,
+  ifMatchOption,
   keyEncodingOption,
   keyOfArgument,
   receiptOption,
@@ -20,6 +21,7 @@ interface Flags extends ConnectionFlags, QuorumFlags {
   readonly bucket: string
   readonly keyBase64?: boolean
   readonly context?: string
+  readonly ifMatch?: string
   readonly json?: boolean
 }
 
@@ -33,12 +35,15 @@ export function define(command: Command, terminal: Terminal): void {
       '--context <TOKEN>',
       'delete the versions that the read with this context returned (default: those that a quorum holds now)'
     )
+    .addOption(ifMatchOption())
   addConnectionOptions(addQuorumOptions(command, 'write').addOption(receiptOption())).action(
     async (texts: string[], flags: Flags) => {
       const keys = texts.map(text => keyOfArgument(text, flags.keyBase64 === true))
       if (keys.length > 1 && flags.context !== undefined)
         throw new UsageError('--context belongs to a single key: delete the others in another command')
-      const options = requestOptionsOf(flags)
+      if (keys.length > 1 && flags.ifMatch !== undefined)
+        throw new UsageError('--if-match belongs to a single key: delete the others in another command')
+      const options = { ...requestOptionsOf(flags), ifMatch: flags.ifMatch }
       await withCluster(terminal, flags, async cluster => {
         const outcomes = await Promise.allSettled(keys.map(key => cluster.delete(flags.bucket, key, flags.context, options)))
         for (const [index, outcome] of outcomes.entries()) {

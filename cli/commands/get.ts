@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { valueMembers } from '../../api/json-value.ts'
+import { etagMember, valueMembers } from '../../api/json-value.ts'
 import { printable } from '../../api/printable.ts'
 import type { Cluster, Found } from '../cluster.ts'
 import { throwFailures } from '../key-failures.ts'
@@ -87,13 +87,13 @@ function notFound(key: Uint8Array) {
   return { message: 'not found', ...shownKey(key), value: null }
 }
 
-function jsonOf(key: Uint8Array, { versions, context, strength, receipt }: Found, { silent }: Cluster): string {
+function jsonOf(key: Uint8Array, { versions, context, etag, strength, receipt }: Found, { silent }: Cluster): string {
   const members = versions.map(version => valueMembers(version.value, version.contentType))
   const siblings = versions.length > 1 ? `,"siblings":[${members.map(each => `{${each}}`).join(',')}]` : ''
   const shown = JSON.stringify(shownKey(key)).slice(1, -1)
   const who = receipt === undefined ? '' : `,"receipt":${JSON.stringify(receipt)}`
   const silence = silent.length === 0 ? '' : `,"silent":${JSON.stringify(silent)}`
-  return `{"message":"found",${shown},${members[0]}${siblings},"context":${JSON.stringify(context)},"consistency":${JSON.stringify(strength)}${who}${silence}}\n`
+  return `{"message":"found",${shown},${members[0]}${siblings},"context":${JSON.stringify(context)}${etagMember(etag)},"consistency":${JSON.stringify(strength)}${who}${silence}}\n`
 }
 
 async function print(terminal: Terminal, found: Found, flags: Flags): Promise<void> {

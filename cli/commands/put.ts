@@ -5,6 +5,7 @@ import {
   addConnectionOptions,
   addQuorumOptions,
   bucketOption,
+  ifMatchOption,
   keyEncodingOption,
   keyOfArgument,
   receiptOption,
@@ -23,6 +24,7 @@ interface Flags extends ConnectionFlags, QuorumFlags {
   readonly keyBase64?: boolean
   readonly file?: string
   readonly context?: string
+  readonly ifMatch?: string
   readonly contentType?: string
   readonly create?: boolean
   readonly ttl?: number
@@ -48,6 +50,7 @@ export function define(command: Command, terminal: Terminal): void {
         'media type of the value (default: application/json for JSON, text/plain for other text, otherwise application/octet-stream)'
       )
     )
+    .addOption(ifMatchOption())
     .option('--create', 'write only if the key has no value')
     .addOption(
       wholeOption('--ttl <SECONDS>', 'seconds to live; 0: the value never expires (default: the bucket’s)', 0, 2 ** 31 - 1)
@@ -57,11 +60,13 @@ export function define(command: Command, terminal: Terminal): void {
       const key = keyOfArgument(text, flags.keyBase64 === true)
       if (flags.create === true && flags.context !== undefined)
         throw new UsageError('--create and --context exclude each other: give only one')
+      if (flags.create === true && flags.ifMatch !== undefined)
+        throw new UsageError('--create and --if-match exclude each other: give only one')
       const value = await valueOf(terminal, argument, flags.file)
       const contentType = flags.contentType ?? guessedType(value)
       await withCluster(terminal, flags, async cluster => {
         const pair = { value, contentType, context: flags.context, create: flags.create === true, ttl: flags.ttl }
-        const written = await cluster.put(flags.bucket, key, pair, requestOptionsOf(flags))
+        const written = await cluster.put(flags.bucket, key, pair, { ...requestOptionsOf(flags), ifMatch: flags.ifMatch })
         await tellWritten(terminal, cluster, flags, { message: 'key stored', ...shownKey(key) }, written)
       })
     }

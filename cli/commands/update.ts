@@ -45,8 +45,8 @@ export function define(command: Command, terminal: Terminal): void {
     const key = keyOfArgument(text, flags.keyBase64 === true)
     const operation = { ...operationOf(argument), ...(flags.id === undefined ? {} : { id: flags.id }) }
     await withCluster(terminal, flags, async cluster => {
-      const value = await cluster.apply(flags.bucket, key, operation, flags.ttl, requestOptionsOf(flags))
-      await terminal.output.write(flags.json === true ? jsonLine(cluster, { value }) : `${JSON.stringify(value)}\n`)
+      const { value, etag } = await cluster.apply(flags.bucket, key, operation, flags.ttl, requestOptionsOf(flags))
+      await terminal.output.write(flags.json === true ? jsonLine(cluster, { value, etag }) : `${JSON.stringify(value)}\n`)
     })
   })
 }

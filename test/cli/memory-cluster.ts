@@ -85,7 +85,7 @@ export class MemoryCluster implements Cluster {
     })
   }
 
-  async apply(bucket: string, key: Uint8Array, operation: ValueOperation): Promise<unknown> {
+  async apply(bucket: string, key: Uint8Array, operation: ValueOperation): Promise<{ value: unknown }> {
     return this.#during(async () => {
       const name = nameOf(bucket, key)
       const known = this.pairs.get(name) ?? emptySiblings
@@ -95,7 +95,7 @@ export class MemoryCluster implements Cluster {
       const minter = { vnode, next: () => ++this.#counter, isWhole: true, nowMs, modifiedMs: nowMs, expiresMs: 0 }
       const after = applied(known, { known, mutation }, minter)
       this.pairs.set(name, after)
-      return JSON.parse(Buffer.from(shownVersions(after, nowMs)[0]!.value).toString('utf8')) as unknown
+      return { value: JSON.parse(Buffer.from(shownVersions(after, nowMs)[0]!.value).toString('utf8')) as unknown }
     })
   }
 

@@ -1,12 +1,14 @@
 import type { Test } from 'tap'
 import { KeyExists, PreconditionFailed } from '../../api/client/errors.ts'
+import { connectCluster } from '../../cli/nats-cluster.ts'
 import { header } from '../api/raw-nats-client.ts'
+import { run, TestTerminal } from '../cli/test-terminal.ts'
 import type { DoorRig } from './door-rig.ts'
 
 const path = '/api/v1/buckets/locks/keys'
 
 /** Keys that behave like single copies, through every door. */
-export async function consistentBucket(t: Test, { http, kv, stores }: DoorRig): Promise<void> {
+export async function consistentBucket(t: Test, { http, kv, stores, cluster }: DoorRig): Promise<void> {
   t.match(await http(0, 'PUT', '/api/v1/buckets/locks', { type: 'consistent' }), { status: 200, json: { type: 'consistent' } })
   const locks = stores.map(store => store.bucket<string>('locks'))
 
@@ -71,6 +73,25 @@ export async function consistentBucket(t: Test, { http, kv, stores }: DoorRig): 
     await t.rejects(locks[2]!.put('held', 'first', { context }), PreconditionFailed)
     t.match(await locks[0]!.get('held'), { value: 'second', etag })
   })
+
+  await t.test(
+    'consistent bucket: a lock on the command line → renewed and released with the ETag of its last write',
+    async t => {
+      const carillon = async (...words: string[]) => {
+        const terminal = new TestTerminal(undefined, undefined, { servers: cluster.servers[0]! })
+        terminal.connect = connectCluster
+        const status = await run(terminal, ...words, '--bucket', 'locks', '--timeout', '20000', '--json')
+        return { status, etag: status === 0 ? JSON.parse(terminal.out).etag : undefined }
+      }
+      const taken = await carillon('put', 'by-hand', 'me', '--create')
+      const renewed = await carillon('put', 'by-hand', 'me', '--if-match', taken.etag)
+      t.match([taken, renewed], [{ status: 0, etag: /^"\w+"$/ }, await carillon('get', 'by-hand')])
+      t.equal((await carillon('put', 'by-hand', 'late', '--if-match', taken.etag)).status, 1)
+      t.equal((await carillon('delete', 'by-hand', '--if-match', taken.etag)).status, 1)
+      t.equal((await carillon('delete', 'by-hand', '--if-match', renewed.etag)).status, 0)
+      t.equal(await locks[1]!.get('by-hand'), undefined)
+    }
+  )
 
   await t.test('consistent bucket: a session puts without a context after another writer → it replaces the value', async t => {
     const own = stores[0]!.session().bucket<string>('locks')
