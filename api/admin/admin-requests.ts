@@ -14,7 +14,7 @@ import { requestRefusal } from './request-needs.ts'
 import { backupRequests } from './admin-backup-requests.ts'
 import { type AdminRequest, userRequests } from './admin-user-requests.ts'
 import { checkedLimit, type KeysPage } from './admin-keys.ts'
-import { flagOf, type Members, numberTextOf, requiredTextOf, textOf } from './request-members.ts'
+import { checkMembers, flagOf, type Members, numberTextOf, requiredTextOf, textOf } from './request-members.ts'
 import type { Act } from '../audit/audit-trail.ts'
 import { badRequest, errorOf, StoreError } from '../client/errors.ts'
 import { jsonTextOf } from '../json-text.ts'
@@ -140,6 +140,45 @@ export const requests: Readonly<Record<string, AdminRequest>> = Object.freeze({
 })
 
 /**
+ * The members that each request takes. Changes of plans and users check their own. The requests of backups and restores are not
+ * listed, since only our own commands send them.
+ */
+const membersByRequest: ReadonlyMap<string, readonly string[]> = new Map([
+  ...taking([], 'cluster', 'ring', 'work', 'checkup', 'replication', 'repair', 'metrics', 'users'),
+  ...taking([], 'plan.commit', 'plan.pause', 'plan.resume', 'plan.abort'),
+  ...taking(['host'], 'actors', 'busiest', 'audit-check', 'log-levels-get', 'reach', 'recording'),
+  ...taking(['host', 'actor'], 'actor-show', 'actor-restart', 'actor-resume'),
+  ...taking(['host', 'order'], 'leave', 'remove'),
+  ...taking(['host', 'id', 'offset'], 'profile-piece', 'recording-piece'),
+  ...taking(['bucket'], 'bucket-get', 'bucket-remove'),
+  ...taking(['user'], 'user-remove', 'user-rotate'),
+  ['actor-watch', ['host', 'actor', 'seconds', 'messages']],
+  ['actor-watched', ['host', 'actor', 'after']],
+  ['actor-suspend', ['host', 'actor', 'seconds', 'force']],
+  ['recording-begin', ['host', 'seconds', 'megabytes', 'actors']],
+  ['recording-end', ['host', 'discard']],
+  ['history', ['host', 'samples', 'live']],
+  ['log', logSearchMembers],
+  ['log-levels-set', ['host', 'levels', 'for']],
+  ['audit', auditSearchMembers],
+  ['slow', ['host', 'order', 'limit', 'id']],
+  ['replication-keys', ['to', 'cursor', 'limit']],
+  ['remove-datacenter', ['datacenter']],
+  ['plan', ['brief']],
+  ['plan.throttle', ['bytes_per_second']],
+  ['profile-begin', ['host', 'thread', 'seconds']],
+  ['profile', ['host', 'top']],
+  ['explain', ['bucket', 'key', 'key_base64']],
+  ['bucket-set', ['bucket', 'properties']],
+  ['buckets', ['sizes']],
+  ['keys', 'bucket prefix prefix_base64 from from_base64 to to_base64 cursor limit strict values'.split(' ')]
+])
+
+function taking(members: readonly string[], ...names: readonly string[]): (readonly [string, readonly string[]])[] {
+  return names.map(name => [name, members])
+}
+
+/**
  * Answers one admin request that arrived over NATS.
  * @param name end of the subject, a name in `requests`
  * @param payload a JSON object, or empty
@@ -166,10 +205,14 @@ export async function adminAnswer(
   const members = membersOf(payload)
   const why = access === fullAccess ? undefined : requestRefusal(access, name, members)
   if (why !== undefined) throw errorOf(fault('forbidden', why))
-  if (!isAudited(name, members)) return answer(admin, members, access)
+  const checkedAnswer = (): Promise<string> => {
+    checkMembers(members, membersByRequest.get(name) ?? Object.keys(members))
+    return answer(admin, members, access)
+  }
+  if (!isAudited(name, members)) return checkedAnswer()
   const about = { act: name, arguments: members, isPart: isPartOfAct(name) }
   try {
-    const reply = await answer(admin, members, access)
+    const reply = await checkedAnswer()
     note({ ...about, outcome: 'done' })
     return reply
   } catch (error) {
@@ -218,6 +261,8 @@ function keyOfRequest(request: Members): Buffer {
 function keyPartOf(request: Members, name: 'prefix' | 'from' | 'to'): Buffer | undefined {
   const [text, encoded] = [textOf(request, name), textOf(request, `${name}_base64`)]
   if (text === undefined && encoded === undefined) return undefined
+  if (text !== undefined && encoded !== undefined)
+    throw badRequest(`the request has both "${name}" and "${name}_base64": send one of them`)
   const bytes = encoded === undefined ? Buffer.from(text!, 'utf8') : bytesOf(encoded, `${name}_base64`)
   if (bytes.length > limits.keyBytesMax)
     throw badRequest(`${name} has ${bytes.length} bytes, over the limit of ${limits.keyBytesMax} for a key: shorten it`)

@@ -66,7 +66,7 @@ export async function carryOut<T>(
         return { op, ok: true, stored: await bucket.create(operation.key, operation.value, options) }
       case 'delete':
         return { op, ok: true, stored: await bucket.delete(operation.key, options) }
-      case 'apply': {
+      default: {
         const { stored, value } = await apply(operation.key, operation.operation, options)
         return { op, ok: true, stored, value: value as T }
       }

@@ -20,7 +20,7 @@ import { type Query, repeatedParameter, unknownParameter } from './unused-input.
 const sessionHeader = 'carillon-session'
 const headerPrefix = 'carillon-'
 const parameterNames = 'r w pr pw dw consistency durability timeout sloppy receipt ttl bucket encoding context'.split(' ')
-const headersReadElsewhere: readonly string[] = ['context', 'session', 'client', 'if-match']
+const nonOptionHeaders: readonly string[] = ['context', 'session', 'client', 'if-match']
 /** What to send instead of a `Carillon-` header that only NATS has, or that a client may guess. */
 const spellings: ReadonlyMap<string, string> = new Map([
   ['key', 'put the key in the path'],
@@ -148,7 +148,7 @@ function takeHeaders(request: FastifyRequest, reader: OptionsReader): Fault | un
     const parameter = (request.query as Query)[name]
     if (parameter !== undefined && parameter !== value)
       return fault('bad_request', `the header ${header} and the parameter ${name} differ: send only one`)
-    const taken = headersReadElsewhere.includes(name) || reader.take(name, value, `the header ${header}`)
+    const taken = nonOptionHeaders.includes(name) || reader.take(name, value, `the header ${header}`)
     if (taken === true) continue
     if (taken !== false) return taken
     const remedy = spellings.get(name) ?? 'see docs/http.md for the supported ones'

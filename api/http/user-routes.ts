@@ -1,6 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import { type Access, grantTexts } from '../../model/access/access.ts'
 import { roles } from '../../model/access/role.ts'
+import { badRequest } from '../client/errors.ts'
 import type { Door } from './door.ts'
 import { jsonOf } from './json-body.ts'
 import { jsonReply, problem } from './schema-parts.ts'
@@ -107,7 +108,7 @@ export function userRoutes(app: FastifyInstance, { admin: { users } }: Door): vo
   })
 
   app.put<OfUser>(path, { schema: describe.change, config }, async ({ params, body }, reply) =>
-    reply.header('content-type', json).send(JSON.stringify(await users.change(params.user, jsonOf(body))))
+    reply.header('content-type', json).send(JSON.stringify(await users.change(params.user, membersFor(params.user, body))))
   )
 
   app.delete<OfUser>(path, { schema: describe.remove, config }, async ({ params }, reply) =>
@@ -119,12 +120,23 @@ export function userRoutes(app: FastifyInstance, { admin: { users } }: Door): vo
   )
 
   app.post<OfUser>(`${path}/grants`, { schema: describe.grant, config }, async ({ params, body }, reply) =>
-    reply.header('content-type', json).send(JSON.stringify(await users.grant(params.user, jsonOf(body), 'grant')))
+    reply
+      .header('content-type', json)
+      .send(JSON.stringify(await users.grant(params.user, membersFor(params.user, body), 'grant')))
   )
 
   app.delete<OfUser>(`${path}/grants`, { schema: describe.revoke, config }, async ({ params, body }, reply) =>
-    reply.header('content-type', json).send(JSON.stringify(await users.grant(params.user, jsonOf(body), 'revoke')))
+    reply
+      .header('content-type', json)
+      .send(JSON.stringify(await users.grant(params.user, membersFor(params.user, body), 'revoke')))
   )
+}
+
+/** @throws {StoreError} the body is not a JSON object, or names another user than the path */
+function membersFor(user: string, body: unknown): ReturnType<typeof jsonOf> {
+  const members = jsonOf(body)
+  if ((members['user'] ?? user) === user) return members
+  throw badRequest('the users in the path and in the body differ, and a user cannot be renamed: remove the one in the body')
 }
 
 function shownAccess({ user, role: own, reads, writes }: Access) {

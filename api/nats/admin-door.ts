@@ -4,15 +4,16 @@ import type { RingView } from '../../actors/ring/ring-view.ts'
 import { adminSubject, subscribedInbox } from '../../bus/subject.ts'
 import { adminRequestIn, replySubject } from '../../bus/user-subject.ts'
 import { type Access, fullAccess } from '../../model/access/access.ts'
-import { type Fault, fault } from '../../model/fault.ts'
+import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Admin } from '../admin/admin.ts'
 import { adminAnswer } from '../admin/admin-requests.ts'
 import { type Act, type Audit, noAudit } from '../audit/audit-trail.ts'
 import { StoreError } from '../client/errors.ts'
-import type { DoorConnection } from './connection.ts'
+import { type DoorConnection, headersOf } from './connection.ts'
 import { faultReply } from './kv-reply.ts'
+import { unusedHeaderFault } from './kv-request.ts'
 import { RequestQueue } from './request-queue.ts'
 
 /** Most requests in flight at one door; further ones are refused. */
@@ -82,13 +83,17 @@ export class AdminDoor {
     this.#queue.close()
   }
 
-  async #take(subject: string, { reply: given, data }: Msg): Promise<void> {
+  async #take(subject: string, message: Msg): Promise<void> {
+    const { reply: given, data } = message
     const reply = replySubject(this.#cluster, given)
     if (reply === '') return
     const inbox = subscribedInbox(reply)
     const { user, name } = adminRequestIn(subject.slice(this.#prefix.length))
     const access = user === undefined ? fullAccess : this.#accessOf(user)
     if (access === undefined) return this.#refuse(reply, fault('unauthorized', 'this user has expired or was removed'))
+    const sent = headersOf(message)
+    const unused = isFault(sent) ? sent : unusedHeaderFault(sent)
+    if (unused !== undefined) return this.#refuse(reply, unused)
     if (this.#inFlight >= requestsMax) {
       this.#refuse(
         reply,

@@ -58,6 +58,7 @@ t.test('input that would have no effect → 400 that says what to send, and noth
     ['POST', '/api/v1/plan', { change: 'join', host: 'd', weight: 2 }, {}, /"weight" is unknown/],
     ['POST', '/api/v1/plan/throttle', { bytes_per_second: 1, host: 'b' }, {}, /"host" is unknown/],
     ['PUT', '/api/v1/log/levels', { levels: { all: 'debug' }, host: 'b' }, {}, /"host" is unknown/],
+    ['PUT', '/api/v1/users/ann', { user: 'bob', role: 'admin' }, {}, /cannot be renamed/],
     ['GET', '/api/v1/slow?host=a&host=b', undefined, {}, /given 2 times/]
   ]
   for (const [method, url, body, headers, detail] of wrong)

@@ -179,6 +179,10 @@ t.test('admin door: requests of the command line → JSON; wrong requests → er
     ['explain', { bucket: 'no name', key: 'k' }, '400'],
     ['bucket-set', { bucket: 'b', properties: { colour: 1 } }, '400'],
     ['bucket-remove', {}, '400'],
+    ['bucket-remove', { bucket: 'people', drop: true }, '400'],
+    ['bucket-set', { bucket: 'people', properties: {}, ttl: 60 }, '400'],
+    ['repair', { host: 'b' }, '400'],
+    ['keys', { prefix: 'a', prefix_base64: 'Yg==' }, '400'],
     ['keys', { limit: 0 }, '400'],
     ['keys', { cursor: 'x' }, '400'],
     ['actors', { host: 'zz' }, '404'],
@@ -187,6 +191,7 @@ t.test('admin door: requests of the command line → JSON; wrong requests → er
   ]
   for (const [name, request, expected] of wrong) t.equal(code(await ask(name, request)), expected, name)
   t.equal(code(await client.request('carillon.admin.cluster', { payload: '{' })), '400')
+  t.equal(code(await client.request('carillon.admin.buckets', { headers: { 'Carillon-If-Match': '*' } })), '400')
 })
 
 t.test('NATS door: it shuts down with 200 requests in flight → answered or 503, and later ones get 503', async t => {
