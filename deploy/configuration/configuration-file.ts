@@ -11,6 +11,8 @@ export interface ConfigurationFile {
   readonly text: string
 }
 
+type FileEntry = readonly [key: string, value: unknown]
+
 export const defaultConfigurationPath = 'carillon.yaml'
 const fileBytesMax = 64 * 1024
 /** Limit on lines with settings, not counting comments. */
@@ -41,14 +43,15 @@ export function readConfigurationFile(path: string | undefined): ConfigurationFi
  * Flatten groups into dotted keys: `http: { port: 1 }` becomes `http.port`.
  * @throws {ConfigurationError} the file is not valid YAML, or not a map
  */
-export function flattenedFile(file: ConfigurationFile): Map<string, unknown> {
+export function flattenedFile(file: ConfigurationFile): readonly FileEntry[] {
   const excess = excessIn(file.text)
   if (excess !== undefined) throw problem(file.path, excess)
   // Loaded only when there is a file: most hosts are configured by flags and variables.
   const { parseDocument, LineCounter } = require('yaml') as typeof Yaml
   const lines = new LineCounter()
   const document = parseDocument(file.text, { prettyErrors: false, lineCounter: lines })
-  const broken = document.errors[0]
+  // With an unknown tag, as in `!env NAME`, the rest would be taken for the value.
+  const broken = document.errors[0] ?? document.warnings.find(({ code }) => code === 'TAG_RESOLVE_FAILED')
   if (broken !== undefined) {
     const { line, col } = lines.linePos(broken.pos[0])
     throw problem(file.path, nonAsciiSpaceIn(file.text) ?? `is not valid YAML: ${broken.message} at line ${line}, column ${col}.`)
@@ -59,7 +62,7 @@ export function flattenedFile(file: ConfigurationFile): Map<string, unknown> {
   } catch (error) {
     throw problem(file.path, `is not valid YAML: ${(error as Error).message}.`)
   }
-  const flat = new Map<string, unknown>()
+  const flat: FileEntry[] = []
   if (content === null || content === undefined) return flat
   if (!isObject(content)) throw problem(file.path, 'is not a map of settings: write one `key: value` per line.')
   flatten(content, '', 1, flat)
@@ -97,11 +100,11 @@ function nonAsciiSpaceIn(text: string): string | undefined {
   return undefined
 }
 
-function flatten(group: Record<string, unknown>, prefix: string, depth: number, flat: Map<string, unknown>): void {
+function flatten(group: Record<string, unknown>, prefix: string, depth: number, flat: FileEntry[]): void {
   for (const [name, value] of Object.entries(group)) {
     const key = prefix + name
     if (isObject(value) && depth < groupDepthMax) flatten(value, `${key}.`, depth + 1, flat)
-    else flat.set(key, value)
+    else flat.push([key, value])
   }
 }
 

@@ -42,6 +42,9 @@ Both take the flags of \`carillon host\`. The error for an invalid value names i
 
 Lists are separated by commas in the environment and in flags.
 
+In a value of the file, \`\${NAME}\` stands for that environment variable, which must be set and not empty. \`\${NAME:-DEFAULT}\` has a default, and \`$\${\` is the text \`\${\`. Inside \`[…]\`, put such a value in quotes. In \`storage.keysCommand\`, the shell replaces variables.
+In a path from any source, \`~/\` is the home directory. If a path exists exactly as it is written, nothing in it is replaced.
+
 ## Settings
 
 | key in carillon.yaml | environment | flag | default | allowed |

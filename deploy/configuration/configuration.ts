@@ -8,6 +8,7 @@ import {
   type SettingName
 } from './configuration-schema.ts'
 import { ConfigurationError, type ConfigurationProblem } from './configuration-error.ts'
+import { expanded, Unexpanded } from './configuration-expansion.ts'
 import { flattenedFile, type ConfigurationFile } from './configuration-file.ts'
 import { nearestName } from './configuration-spelling.ts'
 import { allows } from './setting-check.ts'
@@ -21,7 +22,7 @@ export interface ConfigurationSources {
   readonly hostname: string
   readonly workingDirectory: string
   readonly file?: ConfigurationFile | undefined
-  /** Only `CARILLON_*` variables are read, and those that settings name as their `standard`. */
+  /** Only `CARILLON_*` variables are read, `HOME`, those that the file uses, and those that settings name as their `standard`. */
   readonly environment?: Readonly<Record<string, string | undefined>>
   /** Flag texts by setting, e.g. `{ httpPort: '7071' }`. */
   readonly flags?: Readonly<Partial<Record<SettingName, string>>>
@@ -49,6 +50,8 @@ interface Gathered {
   readonly sources: Partial<Record<SettingName, string>>
   readonly problems: ConfigurationProblem[]
   readonly ignoredVariables: string[]
+  /** Settings whose problem is already reported. */
+  readonly unexpanded: SettingName[]
 }
 
 /**
@@ -56,16 +59,17 @@ interface Gathered {
  * @throws {ConfigurationError} with every problem, not just the first
  */
 export function readConfiguration(from: ConfigurationSources): Configuration {
-  const gathered: Gathered = { values: {}, sources: {}, problems: [], ignoredVariables: [] }
+  const gathered: Gathered = { values: {}, sources: {}, problems: [], ignoredVariables: [], unexpanded: [] }
   gatherDefaults(gathered, from.hostname)
   gatherStandards(gathered, from.environment ?? {})
   if (from.file !== undefined) gatherFile(gathered, from.file)
-  gatherEnvironment(gathered, from.environment ?? {})
+  gatherEnvironment(gathered, from.environment ?? {}, from.file?.text ?? '')
   for (const setting of settings) {
     const text = from.flags?.[setting.name]
     if (text !== undefined) take(gathered, setting, valueOf(setting, text), setting.flag)
   }
   gatherGiven(gathered, from.given ?? {})
+  expandAll(gathered, from)
   chooseTraceReceiver(gathered)
   const { name } = gathered.values
   // A name that is not a string is reported by `problemsOf`.
@@ -116,28 +120,59 @@ function chooseTraceReceiver({ values, sources }: Gathered): void {
 }
 
 function gatherFile(gathered: Gathered, file: ConfigurationFile): void {
+  const { path } = file
+  const refuse = (key: string, what: string): void => void gathered.problems.push(problem(key, path, what))
   for (const [key, value] of flattenedFile(file)) {
     const setting = settings.find(each => each.key === key || each.name === key)
-    if (setting === undefined) {
+    const inside = settings.find(each => each.key.startsWith(`${key}.`))?.key.slice(key.length + 1)
+    if (inside !== undefined && value === null)
+      refuse(key, `is an empty section: indent its settings below it, such as ${inside}, or remove it`)
+    else if (setting === undefined && inside !== undefined)
+      refuse(key, `is a section, not a setting: indent its settings below it, such as ${inside}`)
+    else if (setting === undefined)
       gathered.problems.push(
         unknown(
           key,
-          file.path,
+          path,
           settings.map(each => each.key)
         )
       )
-    } else {
-      take(gathered, setting, value, file.path)
+    else if (gathered.sources[setting.name] === path && textOf(gathered.values[setting.name]) !== textOf(value))
+      refuse(setting.key, 'is set twice, to different values: remove one')
+    else take(gathered, setting, value, path)
+  }
+}
+
+/** Only values that apply are expanded, so a flag can stand in for a variable that is not set. */
+function expandAll(gathered: Gathered, from: ConfigurationSources): void {
+  for (const setting of settings) {
+    const [value, source] = [gathered.values[setting.name], gathered.sources[setting.name]!]
+    if (source === 'default') continue
+    const expand = (each: unknown) =>
+      typeof each === 'string' ? expanded(setting, each, source === from.file?.path, from) : each
+    try {
+      const result = Array.isArray(value) ? value.map(expand) : expand(value)
+      // As in the environment, the text of a variable may be a number or a list.
+      if (result !== value) take(gathered, setting, typeof result === 'string' ? valueOf(setting, result) : result, source)
+    } catch (error) {
+      if (!(error instanceof Unexpanded)) throw error
+      gathered.problems.push(problem(spelling(setting, source), source, error.message))
+      gathered.unexpanded.push(setting.name)
     }
   }
 }
 
-function gatherEnvironment(gathered: Gathered, environment: Readonly<Record<string, string | undefined>>): void {
+function gatherEnvironment(
+  gathered: Gathered,
+  environment: Readonly<Record<string, string | undefined>>,
+  fileText: string
+): void {
   const variables = [...settings.map(setting => setting.variable), ...otherVariables]
   for (const [variable, text] of Object.entries(environment)) {
     if (text === undefined || !variable.startsWith('CARILLON_') || otherVariables.includes(variable)) continue
     const setting = settings.find(each => each.variable === variable)
     if (setting !== undefined) take(gathered, setting, valueOf(setting, text), variable)
+    else if (fileText.includes(`\${${variable}}`) || fileText.includes(`\${${variable}:-`)) continue
     else if (nearestName(variable, variables, 2) === undefined) gathered.ignoredVariables.push(variable)
     else gathered.problems.push(unknown(variable, 'environment', variables))
   }
@@ -183,11 +218,15 @@ function valueOf(setting: Setting, text: string): unknown {
   return /^-?[0-9]+(\.[0-9]+)?$/.test(text.trim()) ? Number(text) : text
 }
 
-function problemsOf({ values, sources }: Gathered): ConfigurationProblem[] {
+function problemsOf({ values, sources, unexpanded }: Gathered): ConfigurationProblem[] {
   const problems = settings
-    .filter(({ name }) => !allows(hostSettingsSchema.properties[name], values[name]))
-    .map(setting => refused(setting, values[setting.name], sources[setting.name]!))
-  if (problems.length > 0) return problems
+    .filter(({ name }) => !unexpanded.includes(name) && !allows(hostSettingsSchema.properties[name], values[name]))
+    .map(
+      setting =>
+        mistyped(setting, values[setting.name], sources[setting.name]!) ??
+        refused(setting, values[setting.name], sources[setting.name]!)
+    )
+  if (problems.length + unexpanded.length > 0) return problems
 
   const checked = values as HostSettings
   const refuse = (name: SettingName, why?: string): void => {
@@ -230,6 +269,28 @@ function refused(setting: Setting, value: unknown, source: string, allowed = set
   const key = spelling(setting, source)
   const shown = setting.isSecret ? 'not valid' : quoted(value)
   return { key, source, text: `${key} is ${shown}${key === source ? '' : ` (${source})`}: expected ${allowed}.` }
+}
+
+/** Explains a value that looks right, but has the wrong type; undefined for any other value. */
+function mistyped(setting: Setting, value: unknown, source: string): ConfigurationProblem | undefined {
+  const schema = hostSettingsSchema.properties[setting.name]
+  const because = (what: string) => problem(spelling(setting, source), source, what)
+  const shown = setting.isSecret ? '' : ` ${quoted(value)},`
+  if (value === null) return because(`has no value: expected ${setting.allowed}`)
+  const isScalar = typeof value === 'number' || typeof value === 'boolean'
+  if (isScalar && setting.type === 'string' && (setting.isSecret || allows(schema, String(value))))
+    return because(`is${shown} a ${typeof value}, but must be text: put it in quotes`)
+  if (typeof value !== 'string' || !allows(schema, valueOf(setting, value))) return undefined
+  return because(
+    setting.type === 'array'
+      ? `is${shown} a text, but must be a list: put it in [brackets]`
+      : `is${shown} a text, but must be a number: remove the quotes`
+  )
+}
+
+/** @param what continues the sentence after the key */
+function problem(key: string, source: string, what: string): ConfigurationProblem {
+  return { key, source, text: `${key}${key === source ? '' : ` (${source})`} ${what}.` }
 }
 
 function spelling(setting: Setting, source: string): string {

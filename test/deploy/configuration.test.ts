@@ -111,7 +111,7 @@ t.test(
       'http.port is "seventy" (carillon.yaml): expected a port from 1 to 65535, or 0 for any that is free.',
       '--nats-port is 70000: expected a port from 1 to 65535, or 0 for any that is free.',
       'join is "here" (carillon.yaml): expected a list of at most 64 of HOST:ROUTEPORT.',
-      'zone is null (carillon.yaml): expected 1 to 64 of A-Z a-z 0-9 _ . -.',
+      'zone (carillon.yaml) has no value: expected 1 to 64 of A-Z a-z 0-9 _ . -.',
       'CARILLON_WEIGHT is 0: expected a number from 0.01 to 1000.',
       '--threads is 1.5: expected a whole number from 0 to 64.',
       'replicas is 17 (carillon.yaml): expected a whole number from 1 to 16.',
@@ -267,6 +267,57 @@ t.test('configuration: any text for any setting → settings within all limits, 
       )
     })
   )
+})
+
+t.test(
+  'configuration: ${NAME} and ~ in the file → replaced, also in numbers and lists; a shell command is left alone',
+  async t => {
+    const text = `token: \${SECRET}
+data: ~/store/\${CARILLON_NAMES}
+http: { port: "\${PORT}" }
+zone: \${ZONE:-z1}
+join: \${SEEDS}
+clusterSecret: $\${literal}-0123456789
+storage: { keysCommand: 'echo \${KEYS}' }`
+    const environment = { HOME: '/home/ann', SECRET: 'a$&-${PORT}', CARILLON_NAMES: 'n1', PORT: '81', SEEDS: 'a:1,tls://b:2' }
+    const { settings: host } = read({ file: file(text), environment })
+    t.strictSame(
+      [host.token, host.data, host.httpPort, host.zone, host.join, host.clusterSecret, host.storageKeysCommand],
+      ['a$&-${PORT}', '/home/ann/store/n1', 81, 'z1', ['a:1', 'b:2'], '${literal}-0123456789', 'echo ${KEYS}']
+    )
+    t.equal(read({ flags: { tokenFile: '~/token' }, environment: { HOME: '/home/ann' } }).settings.tokenFile, '/home/ann/token')
+    t.equal(read({ file: file('zone: ${UNSET}'), flags: { zone: 'z2' } }).settings.zone, 'z2')
+  }
+)
+
+t.test('configuration: an earlier release made a folder named ~ for its data → the host keeps using it', async t => {
+  const workingDirectory = t.testdir({ '~': { store: {} } })
+  t.equal(read({ file: file('data: ~/store'), workingDirectory }).settings.data, join(workingDirectory, '~', 'store'))
+})
+
+t.test('configuration: a value that only looks right → one error that names the cause, and no secret', async t => {
+  const causes: Readonly<Record<string, RegExp>> = {
+    'token: ${UNSET_TOKEN}': /^token \(carillon.yaml\) uses the variable UNSET_TOKEN, which is not set/,
+    'token: ${EMPTY}': /variable EMPTY, which is not set, or empty/,
+    'token: $SOME_TOKEN': /was not replaced: write \$\{NAME\}/,
+    'token: !env SOME_TOKEN': /Unresolved tag: !env at line 1/,
+    'zone: ${A B}': /begins neither/,
+    'data: ~bob/store': /not with ~\//,
+    'name: 17': /^name \(carillon.yaml\) is 17, a number, but must be text: put it in quotes\.$/,
+    'token: 123456789': /^token \(carillon.yaml\) is a number, but must be text/,
+    'http: { port: "7070" }': /is "7070", a text, but must be a number: remove the quotes/,
+    'join: a:7620': /must be a list/,
+    'tls:\n  # ca: ca.pem': /^tls \(carillon.yaml\) is an empty section/,
+    'autoscale:': /is an empty section/,
+    'http: 7070': /is a section, not a setting: indent its settings below it, such as port/,
+    'zone:': /has no value/,
+    'httpPort: 1\nhttp: { port: 2 }': /http.port \(carillon.yaml\) is set twice/
+  }
+  for (const [text, cause] of Object.entries(causes)) {
+    const problems = problemsOf({ file: file(text), environment: { EMPTY: '' } })
+    t.match([problems.length, problems[0]], [1, cause], text)
+  }
+  t.match(problemsOf({ environment: { CARILLON_TOKEN: '${SOME_TOKEN}' } }), [/^CARILLON_TOKEN looks like a variable/])
 })
 
 t.test('spelling: a setting name with one letter missing → a suggestion; unrelated text → none', async () => {
