@@ -227,6 +227,51 @@ t.test('import of a Redis dump: what has no place here → refused with key and 
     )
 })
 
+t.test(
+  'import of a dump of Redis 8.6, 8.8 and Valkey 9: their new types → stored or refused, and the next key is read',
+  async t => {
+    const lengths = (...numbers: number[]) => Buffer.concat(numbers.map(length))
+    const id = Buffer.alloc(16, 0).fill(7, 7, 8)
+    const node = listpack([1], [0], [1], 'job', [0], [2], [0], [0], 'ring', [4])
+    const stream = (type: number, ...givenBack: Buffer[]) =>
+      entry(
+        type,
+        'jobs',
+        ...[length(1), string(id), string(node), lengths(1, 7, 0, 7, 0, 0, 0, 1)],
+        // One group without consumers, then one producer with one write.
+        ...[length(1), string('workers'), lengths(7, 0, 1, 0, 0), ...givenBack],
+        ...[lengths(100, 100, 1), string('shop'), length(1), string('order-1'), lengths(7, 0, 1, 0)]
+      )
+    const jobs = '[{"id":"7-0","fields":{"job":"ring"}}]'
+    const field = (expiry: number) => [length(1), string('a'), string('b'), Buffer.alloc(8, expiry)]
+    const elements = [
+      lengths(0, 0),
+      string('long text'),
+      lengths(1, 1),
+      double(0),
+      lengths(2, 2),
+      double(0.5),
+      lengths(900, 3),
+      string('x')
+    ]
+    const attached = Buffer.from([0xf3, 1, 9, 9, 9, 9, 2, 5, 0])
+    const cases: readonly (readonly [header: string, value: Buffer, stored: string | RegExp])[] = [
+      ['REDIS0013', stream(26), jobs],
+      ['REDIS0014', stream(27, length(1), id), jobs],
+      ['REDIS0013', Buffer.concat([attached, entry(0, 'jobs', string('5'))]), '5'],
+      ['REDIS0014', entry(28, 'jobs', lengths(4, 1, 900), ...elements), /key jobs: it is an array/],
+      ['VALKEY080', entry(22, 'jobs', ...field(0xff)), '{"a":"b"}'],
+      ['VALKEY080', entry(22, 'jobs', ...field(1)), /key jobs: the hash has fields that expire/]
+    ]
+    for (const [header, value, stored] of cases) {
+      const { cluster, status, err } = await imported(rdbFile(header, value, entry(0, 'next', string('1'))))
+      t.strictSame(valuesOf(cluster, 'next'), ['1'])
+      if (typeof stored === 'string') t.strictSame([status, valuesOf(cluster, 'jobs')], [0, [stored]])
+      else t.match({ status, err }, { status: 1, err: stored })
+    }
+  }
+)
+
 t.test('import of a Redis dump: damaged, cut short, or another file of Redis → says so, exit 1', async t => {
   const flipped = Buffer.from(wholeDump)
   flipped[flipped.indexOf('Alice')]! ^= 1
@@ -237,7 +282,10 @@ t.test('import of a Redis dump: damaged, cut short, or another file of Redis →
       Buffer.concat([wholeDump, Buffer.from('*1\r\n$4\r\nPING\r\n')]),
       /append-only file, and the writes after its snapshot were not/
     ],
-    [rdbFile('REDIS0013', entry(30, 'new', string('x'))), /a part of type 30, which is unknown here/],
+    [rdbFile('REDIS0019', entry(60, 'new', string('x'))), /the key "new" has the unknown type 60, so no key after it was read/],
+    [rdbFile('VALKEY089', entry(25, 'new', string('x'))), /the key "new" has the unknown type 25/],
+    [rdbFile('REDIS0019', Buffer.from([0xf0])), /a part of the unknown type 240, so no key after it was read/],
+    [rdbFile('VALKEY080', Buffer.from([0xf3])), /while slots moved to this server/],
     [Buffer.from('*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n'), /cannot be imported: it is a file of Redis commands/],
     [Buffer.from('file appendonly.aof.1.base.rdb seq 1 type b\n'), /lists the append-only files of Redis/]
   ]

@@ -1,9 +1,10 @@
 import { ByteReader, DamagedDump } from '../byte-reader.ts'
+import { keyText } from '../../pair-text.ts'
 import { UnreadableForm } from '../../unreadable-form.ts'
 import { Crc64 } from './crc64.ts'
-import { skipModuleExtra } from './rdb-module.ts'
+import { skipKeyExtras, skipModuleExtra } from './rdb-module.ts'
 import { RdbReader } from './rdb-reader.ts'
-import { rdbValue, unknownType } from './rdb-value.ts'
+import { rdbValue } from './rdb-value.ts'
 import type { RedisValue } from './redis-value.ts'
 
 export interface RedisEntry {
@@ -19,6 +20,9 @@ const headerBytes = 9
 const checksumBytes = 8
 /** First RDB version with a checksum, introduced in Redis 2.6. */
 const versionWithChecksum = 5
+/** Codes from here on are not types of values. */
+const firstMetadataCode = 0xf0
+const knownVersions = 'only dumps of Redis 5 to 8.8 and of Valkey up to 9.1 are known'
 const noChecksum = '0'.repeat(16)
 
 /**
@@ -73,20 +77,30 @@ async function* entries(reader: RdbReader, isValkey: boolean): AsyncGenerator<Re
       case 0xfc:
         expiresMs = Number((await reader.bytes.take(8)).readBigInt64LE())
         break
-      default:
-        if (code >= 0xf4) {
-          await skipMetadata(reader, code)
+      default: {
+        if (code >= firstMetadataCode) {
+          await skipMetadata(reader, code, isValkey)
           break
         }
-        if (isValkey && code > 21) throw unknownType(code)
-        yield { database, key: await reader.string(), expiresMs, value: await rdbValue(reader, code) }
+        const key = await reader.string()
+        const value = await rdbValue(reader, code, isValkey)
+        if (value === undefined) throw unknownType(key, code)
+        yield { database, key, expiresMs, value }
         expiresMs = undefined
+      }
     }
   }
 }
 
+function unknownType(key: Buffer | undefined, type: number): DamagedDump {
+  const name = key === undefined ? 'a key' : `the key ${JSON.stringify(keyText(key.subarray(0, 200)))}`
+  return new DamagedDump(
+    `${name} has the unknown type ${type}, so no key after it was read (${knownVersions}): make a dump without the keys of that type`
+  )
+}
+
 /** Skips anything that is not a key: settings, sizes, functions and key usage statistics. */
-async function skipMetadata(reader: RdbReader, code: number): Promise<void> {
+async function skipMetadata(reader: RdbReader, code: number, isValkey: boolean): Promise<void> {
   switch (code) {
     case 0xfa:
       await reader.string()
@@ -110,7 +124,12 @@ async function skipMetadata(reader: RdbReader, code: number): Promise<void> {
     case 0xf4:
       for (let left = 3; left > 0; left--) await reader.length()
       return
+    case 0xf3:
+      if (!isValkey) return skipKeyExtras(reader)
+      throw new DamagedDump('it was made while slots moved to this server: make a new dump when they have moved')
     default:
-      throw unknownType(code)
+      throw new DamagedDump(
+        `it has a part of the unknown type ${code}, so no key after it was read (${knownVersions}): copy the keys to such a server, and make a dump there`
+      )
   }
 }

@@ -28,6 +28,15 @@ export async function skipModuleExtra(reader: RdbReader): Promise<void> {
   await skipModuleData(reader)
 }
 
+/** Skips the data that modules attach to the next key, since Redis 8.6. */
+export async function skipKeyExtras(reader: RdbReader): Promise<void> {
+  for (let left = await reader.length(); left > 0; left--) {
+    // The kind of data.
+    await reader.bytes.skip(4)
+    await skipModuleData(reader)
+  }
+}
+
 /** Reads a module type id, which encodes the name at 6 bits per character and the version in the last 10 bits. */
 async function moduleOf(reader: RdbReader): Promise<{ name: string; version: number }> {
   if ((await reader.bytes.byte()) !== 0x81) throw new DamagedDump('the number of a module is not valid: make a new dump')

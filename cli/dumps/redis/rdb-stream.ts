@@ -8,7 +8,7 @@ const sameFieldsFlag = 2
 
 /**
  * Reads the entries of a stream. Its consumer groups are skipped.
- * @param type RDB type code: 15 before Redis 7.0, 19 in 7.0, 21 since 7.2
+ * @param type RDB type code: 15 before Redis 7.0, 19 in 7.0, 21 since 7.2, 26 in 8.6, 27 since 8.8
  */
 export async function streamValue(reader: RdbReader, type: number): Promise<RedisValue> {
   const entries: StreamEntry[] = []
@@ -31,6 +31,7 @@ export async function streamValue(reader: RdbReader, type: number): Promise<Redi
   // Length and last id; since Redis 7.0 also the first id, the last deleted one, and how many were ever added.
   await skipLengths(reader, type >= 19 ? 8 : 3)
   await skipGroups(reader, type)
+  if (type >= 26) await skipProducers(reader)
   return collected.parts === undefined ? tooLarge : { kind: 'stream', entries }
 }
 
@@ -77,7 +78,25 @@ async function skipGroups(reader: RdbReader, type: number): Promise<void> {
       await reader.bytes.skip(type >= 21 ? 16 : 8)
       for (let pending = await reader.length(); pending > 0; pending--) await reader.bytes.skip(16)
     }
+    // Ids of the entries that consumers gave back.
+    if (type >= 27) await reader.bytes.skip(16 * (await reader.length()))
   }
+}
+
+/** Skips what a stream remembers in order to recognise repeated writes. */
+async function skipProducers(reader: RdbReader): Promise<void> {
+  // How long writes are remembered, and how many.
+  await skipLengths(reader, 2)
+  for (let producers = await reader.length(); producers > 0; producers--) {
+    await reader.string()
+    for (let writes = await reader.length(); writes > 0; writes--) {
+      // The producer's id for the write, and the id of its entry.
+      await reader.string()
+      await skipLengths(reader, 2)
+    }
+  }
+  // Counts of writes and of repetitions.
+  await skipLengths(reader, 2)
 }
 
 async function skipLengths(reader: RdbReader, count: number): Promise<void> {

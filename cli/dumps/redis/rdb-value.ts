@@ -25,11 +25,18 @@ const plainTypes: Readonly<Record<number, readonly [kind: ListKind, strings: num
   4: ['hash', 2]
 }
 
+const expiringFields: RedisValue = {
+  kind: 'refused',
+  why: 'the hash has fields that expire, which is not supported: store them under keys of their own'
+}
+
 /**
- * Reads a value. Type codes never change, and each Redis release reads the types of all earlier releases.
- * @throws {DamagedDump} the value is damaged, or its type is unknown, so there is no way to find its end
+ * Reads a value. Type codes never change, but from 22 on Redis and Valkey each have their own.
+ * @returns undefined if the type is unknown, so there is no way to find the end of the value
+ * @throws {DamagedDump} the value is damaged
  */
-export async function rdbValue(reader: RdbReader, type: number): Promise<RedisValue> {
+export async function rdbValue(reader: RdbReader, type: number, isValkey: boolean): Promise<RedisValue | undefined> {
+  if (isValkey && type >= 22) return type === 22 ? valkeyHash(reader) : undefined
   const packed = packedTypes[type]
   if (packed !== undefined) return packedValue(await reader.string(), ...packed)
   const plain = plainTypes[type]
@@ -53,21 +60,20 @@ export async function rdbValue(reader: RdbReader, type: number): Promise<RedisVa
     case 15:
     case 19:
     case 21:
+    case 26:
+    case 27:
       return streamValue(reader, type)
     case 22:
     case 23:
     case 24:
     case 25:
       return hashWithExpiry(reader, type)
+    case 28:
+      await skipArray(reader)
+      return { kind: 'refused', why: 'it is an array, which is not supported: store its elements in a list or a hash' }
     default:
-      throw unknownType(type)
+      return undefined
   }
-}
-
-export function unknownType(type: number): DamagedDump {
-  return new DamagedDump(
-    `it has a part of type ${type}, which is unknown here, and cannot be read any further: make the dump with Redis 5 to 8`
-  )
 }
 
 function packedValue(bytes: Buffer | undefined, kind: ListKind, unpack: (bytes: Buffer) => Buffer[]): RedisValue {
@@ -137,12 +143,33 @@ async function hashWithExpiry(reader: RdbReader, type: number): Promise<RedisVal
       add(await reader.string(), await reader.string(), expires)
     }
   }
-  return hasExpiry
-    ? {
-        kind: 'refused',
-        why: 'the hash has fields that expire, which is not supported: store them under keys of their own'
-      }
-    : valueOf('hash', collected)
+  return hasExpiry ? expiringFields : valueOf('hash', collected)
+}
+
+/** A hash of Valkey 9 or later. Each field has a time of expiry, which is -1 if it has none. */
+async function valkeyHash(reader: RdbReader): Promise<RedisValue> {
+  const collected = new Collected()
+  let hasExpiry = false
+  for (let left = await reader.length(); left > 0; left--) {
+    collected.add(await reader.string())
+    collected.add(await reader.string())
+    if ((await reader.bytes.take(8)).readBigInt64LE() !== -1n) hasExpiry = true
+  }
+  return hasExpiry ? expiringFields : valueOf('hash', collected)
+}
+
+/** Skips an array of Redis 8.8 or later. Each element has its index, its form, and a string or a number of 8 bytes. */
+async function skipArray(reader: RdbReader): Promise<void> {
+  const count = await reader.length()
+  // Whether the index of the last insert follows.
+  if ((await reader.length()) !== 0) await reader.length()
+  for (let left = count; left > 0; left--) {
+    await reader.length()
+    const form = await reader.length()
+    if (form === 1 || form === 2) await reader.bytes.skip(8)
+    else if (form === 0 || form === 3) await reader.string()
+    else throw new DamagedDump('an array is damaged: make a new dump')
+  }
 }
 
 function valueOf(kind: ListKind, { parts: elements }: Collected): RedisValue {
