@@ -1,4 +1,4 @@
-import { createReadStream } from 'node:fs'
+import { createReadStream, existsSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CommandFailure, type Terminal } from './terminal.ts'
@@ -35,7 +35,8 @@ export class ImportFile {
 }
 
 const chunkBytes = 256 * 1024
-const backupData = 'stream.tar.s2'
+/** The name for servers from 2.15 on, and for older ones. */
+const backupDataNames = ['stream.arc.s2', 'stream.tar.s2']
 const backupNotesName = 'backup.json'
 
 /** @param path `-` for standard input, a file, or a directory written by `nats stream backup` */
@@ -47,10 +48,10 @@ export async function importFileOf(terminal: Terminal, path: string): Promise<Im
 }
 
 async function backupIn(folder: string): Promise<ImportFile> {
-  const data = join(folder, backupData)
-  const found = await stat(data).catch(() => undefined)
-  if (found === undefined) throw new CommandFailure(`${folder} is a directory: name a file, or a backup of “nats stream backup”`)
+  const data = backupDataNames.map(name => join(folder, name)).find(path => existsSync(path))
+  if (data === undefined) throw new CommandFailure(`${folder} is a directory: name a file, or a backup of “nats stream backup”`)
   const backupNotes = await readFile(join(folder, backupNotesName), 'utf8').catch(() => undefined)
+  const found = await stat(data)
   // Backups are read twice.
   return new ImportFile({ name: folder, bytes: 2 * found.size, isRepeatable: true, backupNotes }, () => streamOf(data))
 }

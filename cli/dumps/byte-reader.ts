@@ -45,6 +45,17 @@ export class ByteReader {
     return (await this.take(1))[0]!
   }
 
+  /** Reads a number of 7 bits a byte, the lowest first. Numbers beyond 2^53 are rounded. @throws {DamagedDump} */
+  async varint(): Promise<number> {
+    let value = 0
+    for (let shift = 0; shift < 70; shift += 7) {
+      const byte = await this.byte()
+      value += (byte & 0x7f) * 2 ** shift
+      if (byte < 0x80) return value
+    }
+    throw new DamagedDump(`a number is not valid, before byte ${this.position}: the file is damaged, make a new one`)
+  }
+
   /**
    * @param count must be limited by the caller, since all these bytes are held in memory
    * @returns a view that stays valid

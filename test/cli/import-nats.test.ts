@@ -1,6 +1,6 @@
 // test: own process
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -11,7 +11,7 @@ import { SequenceSet } from '../../cli/dumps/nats/sequence-set.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import fc from '../properties.ts'
 import { MemoryCluster, valuesOf } from './memory-cluster.ts'
-import { message, s2, tar } from './nats-backup-file.ts'
+import { archive, archived, index, message, s2, tar } from './nats-backup-file.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'carillon-nats-backup-'))
@@ -48,7 +48,7 @@ const files = {
   'meta.sum': 'x',
   'msgs/1.blk': Buffer.concat(records.slice(0, 5)),
   'msgs/2.blk': Buffer.concat(records.slice(5)),
-  'msgs/index.db': 'x'
+  'msgs/index.db': index(1, 11, { a: 2, c: 2, expired: 1, 'own ttl': 1, gone: 1, large: 1, b: 1, 'before the stream': 1 })
 }
 const whole = s2(tar(files))
 const notes = { state: { first_seq: 2 } }
@@ -65,6 +65,58 @@ t.test('import from NATS: replaced, deleted, purged, erased and expired values �
   t.ok(Math.abs(secondsLeft('own ttl') - (5_400 - 101)) < 5)
   t.strictSame(valuesOf((await imported(whole, notes, '-b', 'other')).cluster, 'a', 'other'), ['{"new":true}'])
 })
+
+t.test('import from NATS 2.10 to 2.14: a purge that only the index knows of → that key stays deleted', async t => {
+  const blocks = {
+    'meta.inf': settings,
+    'msgs/1.blk': Buffer.concat(['kept', 'purged', 'twice', 'twice', 'new'].map((key, at) => message(at + 1, key, 'x')))
+  }
+  const keysWith = async (content: Buffer) => {
+    const { cluster, status, err } = await imported(s2(tar({ ...blocks, 'msgs/index.db': content })))
+    return status === 0 ? [...cluster.pairs.keys()].map(key => key.slice('users\0'.length)).toSorted() : err
+  }
+  for (const version of [1, 2, 3, 4])
+    t.strictSame(
+      await keysWith(index(version, 4, { kept: 1, twice: 2 })),
+      ['kept', 'new', 'twice'],
+      'an index older than the blocks'
+    )
+  t.strictSame(await keysWith(index(1, 9, { kept: 1, later: 1 })), ['kept'], 'a newer one')
+  t.strictSame(await keysWith(index(1, 9, {})), [], 'all keys were purged')
+  t.match(await keysWith(index(5, 5, { kept: 1 })), /its index has the unknown format 5/)
+  t.match(await keysWith(index(1, 5, { kept: 1 }).subarray(0, 32)), /its index is damaged/)
+})
+
+t.test(
+  'import from NATS 2.15: its archive → the last values, with the age limit of backup.json; cut short → nothing',
+  async t => {
+    const content = archive(
+      archived(0, 'state.json', '{}'),
+      archived(0, 'consumers/watch', '{}'),
+      archived(2, '$KV.users.a', 'old'),
+      archived(3, '$KV.users.b', 'x'),
+      archived(5, '$KV.users.a', 'né', '', systemClock.wallMs() - 40_000),
+      archived(6, '$KV.users.b', '', 'KV-Operation: DEL'),
+      archived(7, '$KV.users.expired', 'x', '', systemClock.wallMs() - 101_000),
+      archived(8, '$KV.users.large', 'x'.repeat(600_000)),
+      archived(300, '$KV.users.empty', '')
+    )
+    const about = { config: JSON.parse(settings) as object }
+    const { cluster, status, out } = await imported(s2(content), about)
+    t.strictSame([status, out, valuesOf(cluster, 'a', 'users')], [1, '2 stored, 1 refused\n', ['né']])
+    const leftMs = cluster.pairs.get('users\0a')!.versions[0]!.expiresMs - systemClock.wallMs()
+    t.ok(leftMs > 0 && leftMs <= 61_000)
+
+    renameSync(join(folder, 'stream.tar.s2'), join(folder, 'stream.arc.s2'))
+    const renamed = new TestTerminal(new MemoryCluster())
+    await run(renamed, 'import', folder)
+    rmSync(join(folder, 'stream.arc.s2'))
+    t.equal(renamed.out, out, 'under the name that newer tools give it')
+
+    t.match(await imported(s2(content.subarray(0, -5)), about), { status: 1, out: /^0 stored/, err: /the file is incomplete/ })
+    t.match(await imported(s2(content)), { status: 1, out: /^0 stored/, err: /the settings of its bucket are in backup\.json/ })
+  }
+)
 
 t.test('import from NATS: damaged, from standard input, a directory without a backup → says so, exit 1', async t => {
   const changed = Buffer.from(whole)

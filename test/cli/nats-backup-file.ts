@@ -43,3 +43,36 @@ export function message(sequence: number, key: string, value: string, headers = 
   head.writeUInt16LE(subject.length, 20)
   return Buffer.concat([head, rest])
 }
+
+function varints(...numbers: readonly (number | bigint)[]): Buffer {
+  const bytes: number[] = []
+  for (const number of numbers) {
+    let left = BigInt(number)
+    for (; left >= 0x80n; left >>= 7n) bytes.push(Number(left & 0x7fn) | 0x80)
+    bytes.push(Number(left))
+  }
+  return Buffer.from(bytes)
+}
+
+/** `index.db` of 2.10 to 2.14, without its blocks. @param keys the number of messages of each key */
+export function index(version: number, lastSequence: number, keys: Readonly<Record<string, number>>): Buffer {
+  const subjects = Object.entries(keys).flatMap(([key, count]) => {
+    const subject = Buffer.from(`$KV.users.${key}`)
+    return [varints(subject.length), subject, varints(count, 1, ...(count > 1 || version >= 4 ? [2] : []))]
+  })
+  const count = Object.keys(keys).length
+  const figures = varints(count, 900, 1, 2n ** 61n, lastSequence, 2n ** 61n, count)
+  return Buffer.concat([Buffer.from([11, version]), figures, ...subjects, Buffer.alloc(18)])
+}
+
+/** An entry in a backup of 2.15. */
+export function archived(sequence: number, name: string, value: string, header = '', timeMs = systemClock.wallMs()): Buffer {
+  const headers = header === '' ? '' : `NATS/1.0\r\n${header}\r\n\r\n`
+  const time = BigInt(timeMs) * 2_000_000n
+  const [nameBytes = 0, ...sizes] = [name, headers, value].map(text => Buffer.byteLength(text))
+  return Buffer.concat([varints(nameBytes, time, sequence, ...sizes), Buffer.from(name + headers + value)])
+}
+
+export function archive(...entries: readonly Buffer[]): Buffer {
+  return Buffer.concat([Buffer.from('NATSARC1'), ...entries, Buffer.alloc(5)])
+}

@@ -21,7 +21,7 @@ const checksumBytes = 8
 const hasHeadersBit = 0x80000000
 const isErasedBit = 0x80000000
 const isDeletionBit = 0x40000000
-const headersBytesMax = 64 * 1024
+export const headersBytesMax = 64 * 1024
 
 /**
  * Reads the messages of one block file.

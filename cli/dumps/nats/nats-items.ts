@@ -5,17 +5,17 @@ import { counted } from '../../quantity.ts'
 import { UnreadableForm } from '../../unreadable-form.ts'
 import { secondsLeft } from '../time-left.ts'
 import { LastWrites } from './last-writes.ts'
-import type { BlockRecord } from './message-block.ts'
 import { messageTtlMs } from './message-ttl.ts'
 import { SequenceSet } from './sequence-set.ts'
 import { backupRecords } from './stream-backup.ts'
-
-type Message = Extract<BlockRecord, { kind: 'message' }>
 
 /** The result of the first pass. It is needed because a stream's files also contain values that were replaced or deleted. */
 interface Overview {
   readonly last: LastWrites
   readonly deleted: SequenceSet
+  /** The keys that existed when the message `listedUpTo` was the last one. 0 if the backup has no such list. */
+  readonly listed: LastWrites
+  readonly listedUpTo: number
 }
 
 /**
@@ -34,16 +34,17 @@ export async function* natsItems(
   nowMs: () => number,
   say: (remark: string) => void
 ): AsyncGenerator<ImportItem> {
-  const { last, deleted } = await overviewOf(open())
+  const { last, deleted, listed, listedUpTo } = await overviewOf(open(), notes)
   let first = firstSequenceIn(notes)
   let settings = { name: '', ageMsMax: 0 }
   let expired = 0
   for await (const record of backupRecords(open())) {
-    if (record.kind === 'settings') settings = settingsOf(record.text)
+    if (record.kind === 'settings') settings = settingsOf(record.text, notes)
     else if (record.kind === 'first') first = Math.max(first, record.sequence)
     if (record.kind !== 'message' || record.sequence < first || isDeletion(record.headers)) continue
     const key = keyOf(record)
     if (key === undefined || last.get(key) !== record.sequence || deleted.has(record.sequence)) continue
+    if (record.sequence <= listedUpTo && listed.get(key) === 0) continue
     const expiresMs = record.timeMs + (messageTtlMs(record.headers) ?? (settings.ageMsMax > 0 ? settings.ageMsMax : Infinity))
     const ttl = expiresMs === Infinity ? undefined : secondsLeft(expiresMs, nowMs())
     if (expiresMs !== Infinity && ttl === undefined) expired += 1
@@ -52,19 +53,24 @@ export async function* natsItems(
   if (expired > 0) say(`${counted(expired, 'key')} had expired`)
 }
 
-async function overviewOf(chunks: AsyncIterable<Uint8Array>): Promise<Overview> {
+async function overviewOf(chunks: AsyncIterable<Uint8Array>, notes: string | undefined): Promise<Overview> {
   const last = new LastWrites()
   const deleted = new SequenceSet()
+  const listed = new LastWrites()
+  let listedUpTo = 0
   for await (const record of backupRecords(chunks)) {
     // Rejects other kinds of stream early, before the whole backup is read.
-    if (record.kind === 'settings') settingsOf(record.text)
+    if (record.kind === 'settings') settingsOf(record.text, notes)
     else if (record.kind === 'deleted') deleted.add(record.sequence)
-    else if (record.kind === 'message') {
+    else if (record.kind === 'list') listedUpTo = record.sequence
+    else if (record.kind !== 'first') {
       const key = keyOf(record)
-      if (key !== undefined) last.set(key, record.sequence)
+      if (key === undefined) continue
+      if (record.kind === 'listed') listed.set(key, 1)
+      else last.set(key, record.sequence)
     }
   }
-  return { last, deleted }
+  return { last, deleted, listed, listedUpTo }
 }
 
 function itemOf(bucket: string, key: Buffer, value: Buffer | undefined, ttl: number | undefined): ImportItem {
@@ -79,14 +85,17 @@ function isDeletion(headers: string): boolean {
   return /^(?:KV-Operation: *(?:DEL|PURGE)|Nats-Marker-Reason:)/im.test(headers)
 }
 
-function keyOf({ subject }: Message): Buffer | undefined {
+function keyOf({ subject }: { readonly subject: string }): Buffer | undefined {
   const [, key] = /^\$KV\.[^.]+\.(.+)$/s.exec(subject) ?? []
   return key === undefined ? undefined : Buffer.from(key)
 }
 
-/** @throws {UnreadableForm} the stream is not a key-value bucket */
-function settingsOf(text: string): { name: string; ageMsMax: number } {
-  const { name, max_age: age } = membersIn(text)
+/** @throws {UnreadableForm} the stream is not a key-value bucket, or its settings are missing */
+function settingsOf(text: string | undefined, notes: string | undefined): { name: string; ageMsMax: number } {
+  const settings = text ?? membersIn(notes)['config']
+  if (settings === undefined)
+    throw new UnreadableForm('the settings of its bucket are in backup.json: name the directory that has both files')
+  const { name, max_age: age } = membersIn(settings)
   const stream = typeof name === 'string' ? name : ''
   const [, bucket] = /^KV_([A-Za-z0-9_-]+)$/.exec(stream) ?? []
   if (bucket === undefined)

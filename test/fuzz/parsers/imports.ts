@@ -7,7 +7,7 @@ import { listpackElements, ziplistElements } from '../../../cli/dumps/redis/pack
 import { ImportFile } from '../../../cli/import-file.ts'
 import { UnreadableForm } from '../../../cli/unreadable-form.ts'
 import { systemClock } from '../../../runtime/system-clock.ts'
-import { message, s2, tar } from '../../cli/nats-backup-file.ts'
+import { archive, archived, index, message, s2, tar } from '../../cli/nats-backup-file.ts'
 import { entry, length, listpack, rdbFile, string, ziplist } from '../../cli/rdb-file.ts'
 import type { Draw } from '../draw.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
@@ -70,7 +70,12 @@ export const importParsers: readonly FuzzedParser[] = [
       'cli/dumps/nats/tar-files.ts',
       'cli/dumps/nats/message-ttl.ts'
     ],
-    make: natsArchive,
+    make: draw =>
+      draw.chance(0.3)
+        ? archive(
+            ...draw.list(4, () => archived(draw.below(9), `$KV.users.${draw.token(8)}`, draw.token(20), '', clock.wallMs()))
+          )
+        : natsArchive(draw),
     call: bytes => itemsOf(s2(bytes), 'nats'),
     refusals: [DamagedDump, UnreadableForm]
   }),
@@ -108,7 +113,12 @@ async function itemsOf(bytes: Buffer, from: ImportFormat | undefined): Promise<n
     withNumbers: false,
     leaseTtl: undefined
   }
-  const about = { name: 'drawn', bytes: bytes.length, isRepeatable: true, backupNotes: '{"state":{"first_seq":1}}' }
+  const about = {
+    name: 'drawn',
+    bytes: bytes.length,
+    isRepeatable: true,
+    backupNotes: '{"config":{"name":"KV_users"},"state":{"first_seq":1}}'
+  }
   let pairs = 0
   for await (const item of fileItems(new ImportFile(about, () => chunksOf(bytes)), options, clock, () => {}))
     if ('pair' in item) pairs++
@@ -148,7 +158,7 @@ function redisEntry(draw: Draw): Buffer {
   if (kind === 6) return entry(0, key, Buffer.from([0xc3, 6, 6, 2, 0x61, 0x62, 0x63, 0x20, 2]))
   if (kind === 7) return Buffer.concat([Buffer.from([0xfc]), Buffer.alloc(8, draw.below(256)), entry(0, key, ...strings(1))])
   if (kind === 8) return Buffer.concat([Buffer.from([0xfa]), ...strings(2)])
-  return entry(draw.below(26), key, ...strings(3))
+  return entry(draw.below(30), key, ...strings(3))
 }
 
 function etcdReply(draw: Draw): string {
@@ -166,10 +176,11 @@ function natsArchive(draw: Draw): Buffer {
     bytes.writeBigInt64LE(1_799_999_999_000_000_000n, timeBytesAt)
     return bytes
   })
-  const index = Buffer.from([22, 1, 2, 9, 1, 0, 2, 0, 1, ...Buffer.alloc(8), 1])
+  const blockIndex = Buffer.from([22, 1, 2, 9, 1, 0, 2, 0, 1, ...Buffer.alloc(8), 1])
   return tar({
     'meta.inf': jsonLike(draw, { name: 'KV_users', subjects: ['$KV.users.>'], max_age: 100e9 }, 0.02),
-    ...(draw.chance(0.3) ? { 'msgs/1.idx': index } : {}),
-    'msgs/1.blk': Buffer.concat(messages)
+    ...(draw.chance(0.3) ? { 'msgs/1.idx': blockIndex } : {}),
+    'msgs/1.blk': Buffer.concat(messages),
+    ...(draw.chance(0.3) ? { 'msgs/index.db': index(1 + draw.below(4), draw.below(4), { [draw.token(5)]: draw.below(3) }) } : {})
   })
 }
