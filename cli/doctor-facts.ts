@@ -40,8 +40,17 @@ export async function doctorFacts(terminal: Terminal, flags: DoctorFlags): Promi
     nowMs: terminal.clock.wallMs(),
     cluster,
     silent,
-    local: isHere(hosts.map(({ http }) => http)) ? undefined : await localFacts(flags.config)
+    local: await localFactsBeside(
+      hosts.map(({ http }) => http),
+      flags.config
+    )
   }
+}
+
+/** If a host runs on this machine, it reports for itself, and holds its ports. A configuration that was named is still checked. */
+async function localFactsBeside(hosts: readonly string[], config: string | undefined): Promise<DoctorFacts['local']> {
+  if (!isHere(hosts)) return localFacts(config)
+  return config === undefined ? undefined : { ...(await localFacts(config)), ports: [] }
 }
 
 async function clusterFacts(cluster: Cluster, timeoutMs: number): Promise<ClusterFacts> {

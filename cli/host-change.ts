@@ -3,7 +3,7 @@ import { type ChangeShown, type DatacenterRemoved, describeCluster } from './clu
 import { shaped } from '../api/admin/reply-shape.ts'
 import type { Cluster } from './cluster.ts'
 import { interruptible } from './interruption.ts'
-import { addConnectionOptions, type ConnectionFlags, timeoutOption, wholeOption, withCluster } from './options.ts'
+import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from './options.ts'
 import { pause } from './pause.ts'
 import { stageChange } from './plan-text.ts'
 import { jsonLine } from './silent-host.ts'
@@ -53,6 +53,8 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
       throw new UsageError('--datacenter takes no HOST, --abort or --wait: it takes effect at once and cannot be undone')
     if (named === undefined && datacenter === undefined)
       throw new UsageError('the host is missing: give its name, or --datacenter NAME')
+    if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
+    if (flags.abort === true) refuseUnused(command, ['--wait'], 'with --abort')
     const host = named ?? ''
     return withCluster(terminal, flags, async cluster => {
       if (datacenter !== undefined) return removeDatacenter(terminal, flags, cluster, datacenter)
@@ -63,7 +65,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
       }
       const ask = (order: string) => requestChange(cluster, change, host, order, flags.timeout)
       let shown = await ask(flags.abort === true ? 'give-up' : 'begin')
-      if (flags.wait !== true || flags.abort === true) return print(terminal, flags, cluster, shown)
+      if (flags.wait !== true) return print(terminal, flags, cluster, shown)
       const endMs = terminal.clock.now() + flags.within * 1_000
       let lastText = ''
       const isInterrupted = await interruptible(terminal, async signal => {

@@ -136,6 +136,19 @@ export function wholeOption(flags: string, description: string, min: number, max
   })
 }
 
+/**
+ * Refuses options that would have no effect.
+ * @param flags long names, such as `--within`
+ * @param when ends the sentence "… has no effect", such as `without --wait`
+ * @throws {UsageError} one of them is on the command line
+ */
+export function refuseUnused(command: Command, flags: readonly string[], when: string): void {
+  const given = command.options.find(
+    option => flags.includes(option.long ?? '') && command.getOptionValueSource(option.attributeName()) === 'cli'
+  )
+  if (given !== undefined) throw new UsageError(`${given.long} has no effect ${when}: remove it`)
+}
+
 export function renamed(option: Option, name: string): Option {
   option.attributeName = () => name
   return option

@@ -14,7 +14,11 @@ export interface PairLine {
   readonly contentType: string
   /** Seconds to live, 0 for ever; undefined if the line has none. */
   readonly ttl: number | undefined
+  /** Names of the line's other members, if it has any. */
+  readonly ignored?: readonly string[]
 }
+
+const pairMembers: readonly string[] = ['key', 'key_base64', 'value', 'value_base64', 'bucket', 'content_type', 'ttl']
 
 /** The reason why a line is not a pair, with the key if it could be read. */
 export class BadLine extends Error {
@@ -43,7 +47,9 @@ export function pairOfLine(line: Uint8Array, bucketDefault: string): PairLine {
   const bucket = textOf(members, 'bucket', name) ?? bucketDefault
   const wrong = bucketFault(bucket) ?? keyFault(key.length)
   if (wrong !== undefined) throw new BadLine(wrong.detail, name)
-  return { bucket, key, ...valueOfMembers(members, name), ttl: ttlOfMembers(members, name) }
+  const pair = { bucket, key, ...valueOfMembers(members, name), ttl: ttlOfMembers(members, name) }
+  const ignored = [...members.keys()].filter(member => !pairMembers.includes(member))
+  return ignored.length === 0 ? pair : { ignored, ...pair }
 }
 
 /**

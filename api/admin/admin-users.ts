@@ -213,6 +213,8 @@ function warningsOf(user: string, known: UserRow | undefined, { rights: after }:
   const warnings: string[] = []
   if ('grants' in change)
     warnings.push(...keptWarnings(user, after, { what: change.what === 'revoke' ? 'revoke' : 'grant', grants: change.grants }))
+  if (change.what === 'add' && after.role === 'admin' && after.grants.length > 0)
+    warnings.push(`the user ${user} is an admin, so it can use all keys, whatever its grants`)
   const isSame = before?.role === after.role && before.expiresMs === after.expiresMs && isSameAccess(before, after)
   if (isSame && change.what !== 'rotate') warnings.push(`the user ${user} already had this access`)
   if (after.expiresMs !== undefined && after.expiresMs <= Date.now())

@@ -20,6 +20,7 @@ export interface BenchOptions {
   readonly token?: string | undefined
   readonly tls?: TlsOptions | undefined
   readonly cluster?: string | undefined
+  readonly connectTimeoutMs?: number | undefined
   readonly startCluster?: (() => Promise<StartedCluster>) | undefined
   /** Other systems to measure, by name. With peers, the report also has more modes of this store, and a NATS yardstick. */
   readonly peers?: Readonly<Record<string, OpenTarget>> | undefined

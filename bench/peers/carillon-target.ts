@@ -10,6 +10,7 @@ export interface CarillonTargetOptions {
   readonly token?: string | undefined
   readonly tls?: TlsOptions | undefined
   readonly cluster?: string | undefined
+  readonly connectTimeoutMs?: number | undefined
   readonly bucket: string
   readonly keys: number
   readonly valueBytes: number
@@ -38,6 +39,7 @@ export async function openCarillon(options: CarillonTargetOptions): Promise<Targ
     token: options.token,
     tls: options.tls,
     cluster: options.cluster,
+    connectTimeoutMs: options.connectTimeoutMs,
     readsFrom: options.readsFrom,
     acksFrom: options.acksFrom,
     // High enough to leave the decision to the cluster's own limit.

@@ -58,7 +58,7 @@ export async function openOwn(options: BenchOptions, plan: BenchPlan, opened: Op
   const hasVariants = Object.keys(options.peers ?? {}).length > 0 && plan.run !== 'sustained'
   const isEmpty = options.servers === undefined || options.servers.length === 0
   const shared = { servers, token, tls, cluster, r, w, durability, readsFrom, acksFrom, bucket, keys, valueBytes, version }
-  opened.add(await openCarillon({ ...shared, hasVariants, isEmpty }))
+  opened.add(await openCarillon({ ...shared, hasVariants, isEmpty, connectTimeoutMs: options.connectTimeoutMs }))
   // The yardstick runs without TLS, so a cluster with TLS cannot be compared with it.
   if (hasVariants && tls === undefined && plan.rate === 0 && plan.inFlight.includes(1))
     opened.add(await openNatsRequest({ servers, token }))

@@ -14,7 +14,7 @@ import { limits } from '../../model/limits.ts'
 import { fieldsText } from '../../model/log/fields-text.ts'
 import { checkAges } from '../age-flags.ts'
 import type { Cluster } from '../cluster.ts'
-import { addConnectionOptions, timeoutOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
 import { counted } from '../quantity.ts'
 import { jsonLine } from '../silent-host.ts'
 import { CommandFailure, painted, type Terminal, type TextSink } from '../terminal.ts'
@@ -49,6 +49,7 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--verify', 'check instead whether the files of the hosts were changed')
     .addOption(timeoutOption())
   addConnectionOptions(command).action((flags: Flags) => {
+    if (flags.verify === true) refuseUnused(command, ['--since', '--until', '--kind', '--grep', '--limit'], 'with --verify')
     checkAges(terminal, flags)
     return withCluster(terminal, flags, cluster =>
       flags.verify === true ? verify(terminal, cluster, flags) : list(terminal, cluster, flags)

@@ -133,6 +133,8 @@ async function printCut(terminal: Terminal, flags: CreateFlags, cut: Manifest, f
   const lines = [
     `cut ${cut.id}: ${counted(shown.records, 'record')}, ${sizeText(shown.bytes)}; ${read} read (${sizeText(readBytes)}), ${unchanged} of ${cut.partitions} partitions unchanged since the previous cut`
   ]
+  if (cut.bucket !== null && shown.records === 0)
+    await terminal.errors.write(`warning: the bucket ${cut.bucket} has no records\n`)
   if (shown.users !== null && shown.users > 0) lines.push(`with ${counted(shown.users, 'user')}`)
   if (shown.unread.length > 0)
     lines.push(

@@ -6,7 +6,14 @@ import type { BenchReport } from '../../bench/peers/report.ts'
 import type { OpenTarget } from '../../bench/peers/target.ts'
 import { type Asked, askedNames } from '../../api/client/client-options.ts'
 import { interruptible } from '../interruption.ts'
-import { addConnectionOptions, bucketOption, clusterOptionsOf, wholeOption, type ConnectionFlags } from '../options.ts'
+import {
+  addConnectionOptions,
+  bucketOption,
+  clusterOptionsOf,
+  type ConnectionFlags,
+  refuseUnused,
+  wholeOption
+} from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 import { limits } from '../../model/limits.ts'
 import { peerNames, type PeerName } from '../../bench/peers/peer-names.ts'
@@ -45,6 +52,7 @@ const interruptedText: Readonly<Record<BenchReport['run'], string>> = {
 }
 const hostsDefault = 3
 const hostsMax = 16
+const connectionFlags = ['--token', '--token-file', '--tls-ca', '--tls-cert', '--tls-key', '--cluster', '--connect-timeout']
 
 export function define(command: Command, terminal: Terminal): void {
   command.description(
@@ -54,6 +62,10 @@ export function define(command: Command, terminal: Terminal): void {
   addStoreOptions(command)
   addConnectionOptions(command).action(async (flags: Flags) => {
     const isGiven = (name: keyof Flags): boolean => command.getOptionValueSource(name) !== 'default'
+    if (hasServers(terminal, flags)) refuseUnused(command, ['--hosts'], 'on a running cluster')
+    else refuseUnused(command, connectionFlags, 'without --servers')
+    if (flags.rate !== undefined) refuseUnused(command, ['--in-flight'], 'with --rate')
+    if (!flags.op.includes('mixed')) refuseUnused(command, ['--read-share'], 'without --op mixed')
     const { runBench } = await import('../../bench/peers/bench.ts')
     const { formatBench } = await import('../../bench/peers/report-text.ts')
     await interruptible(terminal, async signal => {
@@ -165,13 +177,12 @@ async function optionsOf(
     hosts
   } = flags
   const { servers, token, tls, cluster } = clusterOptionsOf(terminal, flags)
-  // Only explicit servers are measured, never a cluster that happens to run at the default addresses.
-  const isAsked = flags.servers !== undefined || terminal.environment.servers !== ''
   const peers = flags.peers === undefined ? undefined : await startersOf(flags.peers)
   const startCluster = async () => (await import('../../bench/peers/cluster.ts')).startBenchCluster(hosts)
   return {
-    ...(isAsked ? { servers, ...(token === '' ? {} : { token }), tls, cluster } : { startCluster }),
+    ...(hasServers(terminal, flags) ? { servers, ...(token === '' ? {} : { token }), tls, cluster } : { startCluster }),
     ...{
+      connectTimeoutMs: isGiven('connectTimeout') ? flags.connectTimeout : undefined,
       peers,
       quick,
       sustainedMinutes,
@@ -195,6 +206,11 @@ async function optionsOf(
     },
     onProgress: line => void terminal.errors.write(`bench: ${line}\n`)
   }
+}
+
+/** Only explicit servers are measured, never a cluster that happens to run at the default addresses. */
+function hasServers({ environment }: Terminal, { servers }: Flags): boolean {
+  return servers !== undefined || environment.servers !== ''
 }
 
 async function startersOf(names: readonly PeerName[]): Promise<Readonly<Record<string, OpenTarget>>> {

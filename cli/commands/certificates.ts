@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { addressesOf } from '../address-list.ts'
-import { clusterOf, oneMore, wholeOption } from '../options.ts'
+import { clusterOf, oneMore, refuseUnused, wholeOption } from '../options.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { makeCertificates } from '../../deploy/certificates.ts'
 
@@ -29,6 +29,7 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(wholeOption('--days <N>', 'days until the certificates expire', 1, daysMax).default(daysDefault))
     .action(async (directory: string, { hosts = [], user: users = [], cluster, san = [], days }: Flags) => {
       if (hosts.length === 0 && users.length === 0) throw new UsageError('there is nothing to create: give --hosts or --user')
+      if (hosts.length === 0) refuseUnused(command, ['--san'], 'without --hosts')
       const warn = (text: string): void => void terminal.errors.write(`warning: ${text}\n`)
       const made = await makeCertificates({ directory, hosts, names: san, users, cluster, days, warn }).catch((error: Error) => {
         throw new CommandFailure(error.message)

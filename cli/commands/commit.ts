@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { describeCluster, type HostShown, type PlanBrief } from '../cluster-shapes.ts'
 import type { Cluster } from '../cluster.ts'
 import { interruptible } from '../interruption.ts'
-import { addConnectionOptions, timeoutOption, wholeOption, withCluster } from '../options.ts'
+import { addConnectionOptions, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
 import { bytesText } from '../../api/bytes-text.ts'
 import { pause } from '../pause.ts'
 import { briefPlan, changeText, describePlan, orderPlan, type PlanFlags, printBrief } from '../plan-text.ts'
@@ -27,8 +27,9 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--wait', 'wait until the plan is complete, and report what it waits for')
     .addOption(wholeOption('--within <SECONDS>', 'with --wait: most seconds to wait', 1, 604_800).default(withinSecondsDefault))
     .addOption(timeoutOption())
-  addConnectionOptions(command).action((flags: Flags) =>
-    withCluster(terminal, flags, async cluster => {
+  addConnectionOptions(command).action((flags: Flags) => {
+    if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
+    return withCluster(terminal, flags, async cluster => {
       const before = flags.wait === true ? await describePlan(cluster, flags.timeout) : null
       const plan = await orderPlan(cluster, 'commit', {}, flags.timeout)
       if (flags.wait !== true || plan === null) return printBrief(terminal, flags, cluster, plan)
@@ -48,7 +49,7 @@ export function define(command: Command, terminal: Terminal): void {
       if (undone.length > 0)
         throw new CommandFailure(`not done: ${undone.map(changeText).join(', ')}; the plan was aborted, or a host is gone`)
     })
-  )
+  })
 }
 
 /** @returns whether it was interrupted */

@@ -43,6 +43,8 @@ interface Flags extends ConnectionFlags, QuorumFlags {
 }
 
 const inFlightDefault = 256
+/** Most names of unknown members that get a warning. */
+const ignoredNamedMax = 10
 const ttlMax = 2 ** 31 - 1
 const databaseMax = 2 ** 31 - 1
 
@@ -167,10 +169,16 @@ async function* itemsOf(
     return into === undefined ? wanted : intoBucket(wanted, into)
   }
   let hasTypes = false
+  const ignored = new Set<string>()
   for await (const item of bucket === undefined ? read() : ifBucketIsUsed(read, bucket, file.about.isRepeatable)) {
     // Only now is it known that the file and the options fit together.
     if (!hasTypes) await setBucketTypes(cluster, flags.to, flags.timeout)
     hasTypes = true
+    for (const member of ('pair' in item && item.pair.ignored) || []) {
+      if (ignored.has(member) || ignored.size >= ignoredNamedMax) continue
+      ignored.add(member)
+      say(`warning: the member ${JSON.stringify(member.slice(0, 64))} is not imported, first in line ${item.line}`)
+    }
     yield item
   }
 }

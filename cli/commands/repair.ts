@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { Cluster } from '../cluster.ts'
 import { beginRepair, describeWork } from '../cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'
-import { addConnectionOptions, timeoutOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
 import { pause } from '../pause.ts'
 import { startProgress } from '../progress.ts'
 import { type RepairFigures, RepairProgress } from '../../api/admin/repair-progress.ts'
@@ -31,8 +31,9 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--wait', 'wait until the repair is complete, and report the result')
     .addOption(wholeOption('--within <SECONDS>', 'with --wait: most seconds to wait', 1, 604_800).default(withinSecondsDefault))
     .addOption(timeoutOption())
-  addConnectionOptions(command).action((flags: Flags) =>
-    withCluster(terminal, flags, async cluster => {
+  addConnectionOptions(command).action((flags: Flags) => {
+    if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
+    return withCluster(terminal, flags, async cluster => {
       const start = await beginRepair(cluster, flags.timeout)
       const work = new RepairProgress(start)
       let figures = work.figures(start)
@@ -78,7 +79,7 @@ export function define(command: Command, terminal: Terminal): void {
       if (figures.away.length > 0)
         throw new CommandFailure(`repair is incomplete, as some hosts did not answer: ${figures.away.join(', ')}`)
     })
-  )
+  })
 }
 
 function print(terminal: Terminal, { json }: Flags, cluster: Cluster, figures: object, text: string): Promise<void> {

@@ -7,7 +7,7 @@ import type { Manifest } from '../../api/backup/manifest.ts'
 import { type NotRestored, type RestoreOptions, RestoreRun } from '../../api/backup/restore-run.ts'
 import { VerifyRun } from '../../api/backup/verify-run.ts'
 import { interruptible } from '../interruption.ts'
-import { addConnectionOptions, bucketName, type ConnectionFlags, withCluster } from '../options.ts'
+import { addConnectionOptions, bucketName, type ConnectionFlags, refuseUnused, withCluster } from '../options.ts'
 import { keyText } from '../pair-text.ts'
 import { startProgress } from '../progress.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
@@ -51,8 +51,12 @@ export function define(command: Command, terminal: Terminal): void {
   addConnectionOptions(addPaceOptions(command)).action(async (path: string, flags: Flags) => {
     if (flags.close === true && (flags.dryRun === true || flags.keepOpen === true || flags.asNew === true))
       throw new UsageError('--close restores nothing: remove --dry-run, --as-new and --keep-open')
+    if (flags.close === true)
+      refuseUnused(command, ['--bucket', '--no-users', '--no-verify', '--in-flight', '--rate'], 'with --close')
     const directory = new BackupDirectory(path)
     const cut = await directory.manifest(flags.cut)
+    if (cut.bucket !== null && flags.bucket !== undefined && flags.bucket !== cut.bucket)
+      throw new UsageError(`cut ${cut.id} holds only the bucket ${cut.bucket}, not ${flags.bucket}: choose another with --cut`)
     await withCluster(terminal, flags, cluster =>
       interruptible(terminal, async signal => {
         const requests = new CutRequests(cluster)
@@ -137,6 +141,8 @@ async function restore(
     progress.say(`cut ${cut.id} was made without users: if the cluster had any, add them with carillon user add`)
   try {
     await run.run(cut, signal)
+    if (flags.bucket !== undefined && figures.records === 0 && !signal.aborted && flags.json !== true)
+      progress.say(`warning: cut ${cut.id} has no records of the bucket ${flags.bucket}`)
   } finally {
     await progress.end()
     await print(terminal, flags, cut, run)

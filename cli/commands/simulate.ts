@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { interruptible } from '../interruption.ts'
-import { wholeOption } from '../options.ts'
+import { refuseUnused, wholeOption } from '../options.ts'
 import { startProgress } from '../progress.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { textOfFileBytes } from '../../api/file-text.ts'
@@ -47,6 +47,11 @@ const pauseMsMax = 3_600_000
 const minutesMax = 10_000
 const runsMax = 10_000_000
 const failuresShown = 10
+/** Options from which a scenario is drawn. */
+const drawingFlags = [
+  ...['--seed', '--hosts', '--datacenters', '--minutes', '--clients'],
+  ...['--operations', '--pause', '--faults', '--workload', '--course']
+]
 
 export function define(command: Command, terminal: Terminal): void {
   command
@@ -96,16 +101,18 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(wholeOption('--until <SECONDS>', 'with --replay: stop there, and print the states of the actors', 0, 86_400))
     .addOption(new Option('--actor <NAME>', 'with --replay: only this actor, with its whole state'))
     .option('--json', 'print JSON')
-    .action((flags: Flags) => simulate(terminal, flags))
+    .action((flags: Flags) => {
+      if (flags.replay !== undefined)
+        refuseUnused(command, [...drawingFlags, '--seeds', '--runs', '--scenario', '--shrink'], 'with --replay')
+      if (flags.scenario !== undefined) refuseUnused(command, drawingFlags, 'with --scenario')
+      if (flags.seeds !== undefined) refuseUnused(command, ['--seed', '--runs'], 'with --seeds')
+      return simulate(terminal, flags)
+    })
 }
 
 async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
   const { replay } = flags
   if (replay !== undefined) {
-    const isRun = [flags.seed, flags.seeds, flags.runs, flags.scenario, flags.shrink, flags.course].some(
-      flag => flag !== undefined
-    )
-    if (isRun) throw new UsageError('--replay runs a recording, not a simulated cluster: leave out the options for one')
     const { replayRecording } = await import('../replay.ts')
     return replayRecording(terminal, { ...flags, replay })
   }

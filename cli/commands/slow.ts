@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { limits } from '../../model/limits.ts'
 import { shaped } from '../../api/admin/reply-shape.ts'
 import type { SlowShown } from '../../api/admin/admin-slow.ts'
-import { addConnectionOptions, timeoutOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
 import { jsonLine } from '../silent-host.ts'
 import { requestText, slowTable } from '../slow-text.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
@@ -25,8 +25,9 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--slowest', 'the slowest of the last hour first (default: the latest)')
     .addOption(wholeOption('--limit <N>', 'maximum number of requests', 1, limits.slowRequestsListedMax).default(limitDefault))
     .addOption(timeoutOption())
-  addConnectionOptions(command).action((id: string | undefined, flags: Flags) =>
-    withCluster(terminal, flags, async cluster => {
+  addConnectionOptions(command).action((id: string | undefined, flags: Flags) => {
+    if (id !== undefined) refuseUnused(command, ['--slowest'], 'with an ID')
+    return withCluster(terminal, flags, async cluster => {
       const { host, slowest, limit, timeout, json } = flags
       const question = { host, order: slowest === true ? 'slowest' : 'latest', limit, id }
       const shown = shaped<SlowShown>(await cluster.admin('slow', question, timeout), 'requests', 'slow')
@@ -35,7 +36,7 @@ export function define(command: Command, terminal: Terminal): void {
       else for (const request of shown.requests) await terminal.output.write(await requestText(terminal, request))
       if (id !== undefined && shown.requests.length === 0) throw new CommandFailure(unknownText(id, shown))
     })
-  )
+  })
 }
 
 function unknownText(id: string, { hosts }: SlowShown): string {

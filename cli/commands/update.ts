@@ -43,7 +43,10 @@ export function define(command: Command, terminal: Terminal): void {
     )
   addConnectionOptions(addQuorumOptions(command, 'write')).action(async (text: string, argument: string, flags: Flags) => {
     const key = keyOfArgument(text, flags.keyBase64 === true)
-    const operation = { ...operationOf(argument), ...(flags.id === undefined ? {} : { id: flags.id }) }
+    const given = operationOf(argument)
+    if (flags.id !== undefined && 'id' in given && given.id !== flags.id)
+      throw new UsageError('--id and the "id" of OPERATION differ: give only one')
+    const operation = { ...given, ...(flags.id === undefined ? {} : { id: flags.id }) }
     await withCluster(terminal, flags, async cluster => {
       const { value, etag } = await cluster.apply(flags.bucket, key, operation, flags.ttl, requestOptionsOf(flags))
       await terminal.output.write(flags.json === true ? jsonLine(cluster, { value, etag }) : `${JSON.stringify(value)}\n`)

@@ -419,3 +419,30 @@ t.test('any command on a terminal → control characters are escaped, colours st
   await sink.write(Buffer.from(JSON.stringify(['\u009b2J\u007fé'])))
   t.equal(shown, '["\\u009b2J\\u007fé"]')
 })
+
+t.test('an option that would have no effect → exit 2 with its name, before any connection', async t => {
+  const lines = {
+    'commit --within 5': '--within has no effect without --wait',
+    'repair --within 5': '--within',
+    'leave a --now --within 5': '--within',
+    'remove a --abort --wait': '--wait has no effect with --abort',
+    'audit --verify --since 1h': '--since',
+    'slow r1 --slowest': '--slowest',
+    'restore dir --close -b a': '--bucket',
+    'restore dir --close --no-verify': '--no-verify',
+    'certificates dir --user ann --san a': '--san',
+    'bench --token secret': '--token has no effect without --servers',
+    'bench --servers h:1 --hosts 5': '--hosts',
+    'bench --rate 10 --in-flight 1': '--in-flight',
+    'bench --read-share 0.9': '--read-share',
+    'simulate --scenario file --minutes 1': '--minutes has no effect with --scenario',
+    'simulate --replay file --faults none': '--faults has no effect with --replay',
+    'simulate --seeds 1..2 --runs 9': '--runs',
+    'update k {"increment":1,"id":"a"} --id b': '--id'
+  }
+  for (const [line, text] of Object.entries(lines)) {
+    const terminal = new TestTerminal(new MemoryCluster())
+    const status = await run(terminal, ...line.split(' '))
+    t.match([status, terminal.err, terminal.connections.length], [2, `carillon: ${text}`, 0], line)
+  }
+})

@@ -127,6 +127,14 @@ t.test('import: no pairs in the file, or none with the prefix → a warning, exi
   t.match(JSON.parse(err), { remark: /no pairs whose key begins with "x"/ })
 })
 
+t.test('import: lines with an unknown member → stored, with one warning for each name', async t => {
+  t.match(await imported(chunksOf(`${lines[0]}\n${'{"key":"a","value":1,"TTL":60}\n'.repeat(3)}`)), {
+    status: 0,
+    out: '4 stored, 0 refused\n',
+    err: /^warning: the member "TTL" is not imported, first in line 2\n$/
+  })
+})
+
 t.test('import: a file in Latin-1 → the reason once, then the numbers of the other lines', async t => {
   const old = Buffer.from('{"key":"a","value":1}\n{"key":"é","value":1}\n{"key":"ü","value":1}\n', 'latin1')
   const { out, err } = await imported(chunksOf(old))

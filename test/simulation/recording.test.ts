@@ -199,7 +199,7 @@ t.test(
       states: { 'system.gossip-agent': { members: { class: 'MemberList', size: 4 } } }
     })
     t.match(await replay(file, '--actor', 'nobody'), { status: 1, err: /has no actor nobody/ })
-    t.match(await replay(file, '--seed', '1'), { status: 2, err: /leave out the options/ })
+    t.match(await replay(file, '--seed', '1'), { status: 2, err: /--seed has no effect with --replay/ })
     const damaged = Buffer.from(file)
     damaged[5_000]! ^= 1
     t.match(await replay(damaged), { status: 1, err: /checksum is wrong/ })
