@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { keyClassesOf } from '../actors/ring/key-classes.ts'
+import { keyClassesOf } from '../actors/ring/bucket-table.ts'
 import { type StoreResources, storeResources, type StoreSettings } from '../actors/vnode/store-resources.ts'
 import { VnodeTree } from '../actors/vnode/vnode-tree.ts'
 import type { TreeMessage } from '../actors/vnode/merkle-protocol.ts'

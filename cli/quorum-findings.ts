@@ -52,7 +52,15 @@ export function bucketFindings({ defaults, buckets }: CheckupShown, hosts: reado
     { what: 'buckets without own properties', ...defaults },
     ...buckets.map(each => ({ what: `bucket ${each.bucket}`, ...each }))
   ]
-  return named.flatMap(each => needsFindings(each.what, each, owners.size, up))
+  return [...named.flatMap(each => needsFindings(each.what, each, owners.size, up)), ...buckets.flatMap(resizeFindings)]
+}
+
+function resizeFindings({ bucket, n, resizing }: CheckupShown['buckets'][number]): Finding[] {
+  if (resizing === undefined) return []
+  const { from, filled, hosts, waits_for: awaited } = resizing
+  const detail = `bucket ${bucket}: n is changing from ${from.join(' and ')} to ${n}, and ${filled} of ${counted(hosts, 'host')} are done`
+  const remedy = `wait for ${awaited.join(', ')}; start or remove a host that is down`
+  return [{ severity: 'warning', code: 'bucket_resizing', hosts: [], detail, remedy }]
 }
 
 function needsFindings(what: string, { n, r, w }: BucketNeeds, hosts: number, up: number): Finding[] {

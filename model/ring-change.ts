@@ -98,12 +98,12 @@ function replacedBy(by: Member, members: readonly Member[]): Member | undefined 
  * joining host stops responding, other hosts may join before it, because writes must not wait for it. But no host leaves or is
  * removed until it has joined or is gone. So all hosts of one epoch agree on which host leaves, even if some are unreachable.
  * @param promised what this host has promised; that change continues even if another now comes before it
- * @param bindsJoins whether the hosts have to agree on which host joins, too. Consistent buckets need this, or two majorities of
+ * @param bindsJoins whether the hosts have to agree on which host joins from the start. Consistent buckets need this, or two majorities of
  * owners might not overlap. Then a joining host that stops responding holds up the others until it is back or removed
  */
 export function movingNow(members: readonly Member[], promised?: Promised, bindsJoins = false): Change | undefined {
   const changes = changesOf(members)
-  const kept = promised === undefined ? undefined : promisedChange(members, promised, bindsJoins)
+  const kept = promised === undefined ? undefined : promisedChange(members, promised)
   if (kept !== undefined) return kept
   if (bindsJoins) return changes.find(({ kind, subject }) => kind !== 'join' || !hasLaterSelf(subject, members))
   let isHeldUp = false
@@ -131,10 +131,10 @@ function hasLaterSelf({ name, uid, incarnation }: Member, members: readonly Memb
  * is taking its name and place, since that host has lost its disk. If the disk comes back after all, the host starts over, as
  * after any restart.
  */
-export function promisedChange(members: readonly Member[], promised: Promised, bindsJoins = false): Change | undefined {
+export function promisedChange(members: readonly Member[], promised: Promised): Change | undefined {
   return changesOf(members).find(
     ({ kind, subject, by, ticket }) =>
-      (kind !== 'join' || (bindsJoins && !hasLaterSelf(subject, members))) &&
+      (kind !== 'join' || !hasLaterSelf(subject, members)) &&
       subject.uid === promised.subject &&
       (promised.announced?.some(([uid, then]) => uid === by.uid && then === (kind === 'join' ? by.incarnation : ticket)) ??
         ticket <= promised.ticket) &&
@@ -143,16 +143,17 @@ export function promisedChange(members: readonly Member[], promised: Promised, b
 }
 
 /**
- * The promise that a host makes when it reports that it has its data for the ring after this change. Undefined for a join, unless
- * `bindsJoins` is set: see `movingNow`.
+ * The promise that a host makes when it reports that it has its data for the ring after this change. A joining host may take its
+ * place at any moment after that report, also behind a partition, so a suspicion does not end the promise.
+ * @param promisesJoins false while some joining hosts may not release promises: there is none for a join then
  */
 export function promiseOf(
   { kind, subject, ticket }: Change,
   members: readonly Member[],
-  bindsJoins = false
+  promisesJoins = false
 ): Promised | undefined {
   if (kind === 'join')
-    return bindsJoins ? { subject: subject.uid, ticket, announced: [[subject.uid, subject.incarnation]] } : undefined
+    return promisesJoins ? { subject: subject.uid, ticket, announced: [[subject.uid, subject.incarnation]] } : undefined
   const announced = changesOf(members)
     .filter(change => change.subject === subject)
     .map(({ by, ticket }) => [by.uid, ticket] as const)

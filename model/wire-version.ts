@@ -43,6 +43,9 @@ export const wireOfOrderedKeys = 8
 /** First version in which the old owners of a bucket's keys are asked until the new ones are filled. */
 export const wireOfResizes = 9
 
+/** First version in which hosts promise to keep writing to a joining host that has its data, even if they suspect it. */
+export const wireOfJoinPromises = 9
+
 /** First version in which expired values are erased. */
 export const wireOfErasure = 9
 

@@ -1,5 +1,4 @@
-import { preferenceOf } from '../actors/ring/ring-index.ts'
-import type { RingView } from '../actors/ring/ring-view.ts'
+import { preferenceOf, type RingView } from '../actors/ring/ring-view.ts'
 import { type Key, keyText, partitionOf, positionOf, systemKeysEnd } from '../model/key.ts'
 import { decodeSiblings, encodeSiblings } from '../model/siblings-codec.ts'
 import { plainVersions } from '../model/value-coding.ts'

@@ -1,10 +1,8 @@
 import { hostOf, type Ref, type UndeliveredReason } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
-import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
+import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { quorumOf } from '../../model/quorum.ts'
-import { propertiesOf } from '../ring/bucket-table.ts'
-
 import {
   begin,
   budgetOf,
@@ -15,7 +13,8 @@ import {
   noteAnswer,
   type RequestInFlight
 } from './coordinator-state.ts'
-import { ReplicaSlots } from './replica-slots.ts'
+import { majoritiesOf, ReplicaSlots } from './replica-slots.ts'
+import { routeBy } from './request-route.ts'
 import { hostsOfAll } from '../ring/ring-view.ts'
 import type { ReplicaSet } from '../ring/ring-index.ts'
 import type { Resolver, VnodeReply } from '../vnode/vnode-protocol.ts'
@@ -39,15 +38,14 @@ export function adopt(state: CoordinatorState, message: Adopt, context: Coordina
   if (!hostsOfAll(ring.view).some(({ name }) => name === from))
     return refuse('unavailable', `${context.host} does not know ${from} yet`)
   const { key, siblings } = message
-  const { n, resolver } = propertiesOf(state.buckets, bucketOf(key), context.resources.settings.defaults)
-  const set = ring.replicasOf(partitionOf(positionOf(key), ring.view.partitions), n)
+  const { set, properties } = routeBy(ring, state, key)
   if (set.present === 0) return refuse('unavailable', `the datacenter of ${context.host} has no ring yet`)
   const operation = new AdoptOperation(
     state.nextOperation++,
     key,
     siblings,
     set,
-    resolver,
+    properties.resolver,
     context.now() + adoptMs,
     message.replyTo
   )
@@ -89,7 +87,7 @@ class AdoptOperation implements RequestInFlight {
     this.#slots = new ReplicaSlots(set, {
       id,
       needed: quorumOf(set.present),
-      futureNeeded: set.future === 0 ? 0 : quorumOf(set.future),
+      groups: majoritiesOf(set),
       primariesNeeded: 0,
       durableNeeded: 0,
       isSloppy: false,

@@ -24,7 +24,7 @@ export function isClientCounted(request: StoreRequest, set: ReplicaSet, needed: 
   const { receipt, level } = request.options
   // These levels need a quorum of particular datacenters, not just a number of owners.
   if (receipt === true || level === 'local_quorum' || level === 'each_quorum') return false
-  if (needed < 2 || set.future > 0 || set.replicas[set.selfSlot]?.isPresent !== true || leftMs < limits.countedPutMsMin)
+  if (needed < 2 || set.groups.length > 0 || set.replicas[set.selfSlot]?.isPresent !== true || leftMs < limits.countedPutMsMin)
     return false
   for (const replica of set.replicas) if (!replica.isReachable) return false
   return true

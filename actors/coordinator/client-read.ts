@@ -7,7 +7,7 @@ import type { RequestCourse } from './kept-request.ts'
 import { type GetConsumer, GetOperation, type GetResult } from './get-operation.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
-import { fallbackAtOf, needsOf } from './request-needs.ts'
+import { fallbackAtOf, groupNeedsOf, needsOf } from './request-needs.ts'
 import type { Route } from './request-route.ts'
 import type { RequestTrace } from './request-trace.ts'
 
@@ -43,6 +43,7 @@ export function startRead(
     return undefined
   }
   const nowMs = context.now()
+  const isSloppy = request.options.sloppy !== false
   const operation = new GetOperation(
     {
       id: state.nextOperation++,
@@ -50,10 +51,11 @@ export function startRead(
       set,
       needed: quorum.needed,
       primariesNeeded: quorum.primaries,
+      groups: groupNeedsOf(wanted, isSloppy, route, 'read'),
       resolver: properties.resolver,
       startedMs: nowMs,
       deadlineMs,
-      isSloppy: request.options.sloppy !== false,
+      isSloppy,
       fallbackAtMs,
       trace,
       asksAll:
@@ -71,14 +73,14 @@ export function startRead(
 
 /** The reply to the client of a read. */
 export function gotOf(
-  { siblings, answered, needed, primaries, differed }: GetResult,
+  { siblings, answered, needed, isStrict, differed }: GetResult,
   route: Route,
   wantsReceipt: boolean,
   context: CoordinatorContext
 ): Got {
   const { set, properties, view } = route
   const w = properties.w === 0 ? quorumOf(set.present) : properties.w
-  const grade = strength(needed, w, set.present, primaries < needed)
+  const grade = strength(needed, w, set.present, !isStrict)
   const acks = wantsReceipt ? answered.map(replica => ({ replica, durability: 'committed' as const })) : []
   return {
     kind: 'got',

@@ -5,7 +5,7 @@ import type { IdTable } from '../../runtime/id-table.ts'
 import type { Counter, Histogram } from '../../runtime/metrics.ts'
 import type { BucketLimits } from './bucket-limits.ts'
 import type { BucketRequests } from './bucket-requests.ts'
-import type { BucketTable } from '../ring/bucket-table.ts'
+import type { BucketTable, ServedProperties } from '../ring/bucket-table.ts'
 import type { Shipments } from './shipments.ts'
 import type {
   Acknowledgement,
@@ -41,6 +41,8 @@ export interface CoordinatorState {
   /** undefined until the ring keeper has sent one. */
   ring: RingIndex | undefined
   buckets: BucketTable
+  /** See `defaultsIn`. */
+  defaults: ServedProperties
   readonly operations: IdTable<RequestInFlight>
   /** Number of operations whose client has no answer yet. */
   unanswered: number
@@ -169,11 +171,13 @@ export function quorumFault(
   outcome: 'refused' | 'indeterminate' | undefined
 ): Fault {
   const away = set.replicas.filter(replica => !replica.isReachable).map(replica => `${replica.host.name} (${replica.host.state})`)
-  // Reads ask only the present owners.
-  const future = what === 'read' ? [] : set.replicas.filter(({ isPresent }) => !isPresent).map(({ host }) => host.name)
+  const future = set.replicas.filter(({ isPresent }) => !isPresent).map(({ host }) => host.name)
   const detail =
     `the ${what} needs ${needed} of ${set.present} replicas, ${answered} answered` +
     (future.length === 0 ? '' : `; it also needs a quorum of the future owners, among them ${future.join(', ')}`) +
+    (set.groups.some(({ smaller }) => smaller !== undefined)
+      ? "; while the bucket's n changes, it needs a quorum for each n"
+      : '') +
     (away.length === 0 ? '' : `; away: ${away.join(', ')}`) +
     '. Use a lower quorum, or try again when the hosts are back'
   return fault('quorum_unavailable', detail, outcome === undefined ? { needed, answered } : { needed, answered, outcome })

@@ -29,6 +29,7 @@ import { SilentThreads } from './silent-threads.ts'
 import { SlowRequests } from './slow-requests.ts'
 import { TracedRequests } from './traced-requests.ts'
 import { ValueCompression } from './value-compression.ts'
+import { defaultsIn, resizesOf } from '../ring/bucket-table.ts'
 import { RingIndex } from '../ring/ring-index.ts'
 import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import { isOutdated } from '../ring/ring-news.ts'
@@ -63,6 +64,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
     const state: CoordinatorState = {
       ring: undefined,
       buckets: {},
+      defaults: context.resources.settings.defaults,
       operations: new IdTable(),
       unanswered: 0,
       bytes: 0,
@@ -254,6 +256,7 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   const before = state.ring?.view
   state.ring = new RingIndex(view, context.host)
   const self = view.hosts.find(host => host.name === context.host)
+  state.defaults = defaultsIn(view.replicas, context.resources.settings.defaults)
   state.shipments.takeRing(view)
   state.threads = self?.threads ?? 1
   // Set before vnodes start: a host that is joining, or has lost its disk, serves no reads until it has its data. A host that has
@@ -263,7 +266,9 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   served.voting = `${view.epoch}/${view.moving}`
   served.hasAllData = self !== undefined && self.state !== 'joining' && self.standing !== 'drained'
   if (before?.partitions !== view.partitions) startVnodes(state, view, context)
-  if (before?.epoch !== view.epoch) state.settling = state.nextOperation
+  const resizes = resizesOf(state.buckets)
+  if (before?.epoch !== view.epoch || served.resizes !== resizes) state.settling = state.nextOperation
+  served.resizes = resizes
   settle(state, context)
   for (const host of view.hosts) {
     const known = before?.hosts.find(each => each.name === host.name)
@@ -289,7 +294,12 @@ function settle(state: CoordinatorState, context: CoordinatorContext): void {
 function reportSettled(state: CoordinatorState, context: CoordinatorContext): void {
   if (state.ring === undefined) return
   const agent: Ref<GossipMessage> = refTo(addressOf(threadAddressOf(context.host, 'system'), 'gossip-agent'))
-  context.signal(agent, { kind: 'settled', thread: context.thread, epoch: state.ring.view.epoch })
+  context.signal(agent, {
+    kind: 'settled',
+    thread: context.thread,
+    epoch: state.ring.view.epoch,
+    resizes: context.resources.shared.ring.resizes
+  })
 }
 
 /** Starts a vnode for each partition of this thread, owned or not: it costs a few hundred bytes, and the ring may change. */

@@ -63,7 +63,7 @@ export class Decision {
     const { dots, shared } = context.resources
     const nowMs = context.now()
     this.#refuse(({ deadlineMs }) => deadlineMs <= nowMs, this.#timeoutFault, state, context)
-    if (state.ring!.view !== this.#route.view) this.#route = routeBy(state.ring!, state, this.#key, context)
+    if (state.ring!.view !== this.#route.view) this.#route = routeBy(state.ring!, state, this.#key)
     const own = this.#requests.length === 0 ? undefined : this.#ownRecord(state, context)
     if (own === undefined) return this.#onDone(state, context)
     this.#ring = shared.ring.voting

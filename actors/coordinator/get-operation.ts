@@ -15,10 +15,10 @@ import {
   quorumFault,
   timeoutFault
 } from './coordinator-state.ts'
-import { ReplicaSlots } from './replica-slots.ts'
+import { type GroupNeeds, ReplicaSlots } from './replica-slots.ts'
 import type { RequestTrace } from './request-trace.ts'
 import type { Replica, ReplicaSet } from '../ring/ring-index.ts'
-import type { Resolver, VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
+import { futureDigest, type Resolver, type VnodeMessage, type VnodeReply } from '../vnode/vnode-protocol.ts'
 
 /** Receives the result of a quorum read: a client's reply, or a write that depends on it. */
 export interface GetConsumer {
@@ -32,8 +32,8 @@ export interface GetResult {
   readonly siblings: Uint8Array
   readonly answered: readonly Replica[]
   readonly needed: number
-  /** Number of owners among the replicas that answered. */
-  readonly primaries: number
+  /** Whether owners alone have met every quorum. */
+  readonly isStrict: boolean
   /** Whether the replicas that answered had different records. */
   readonly differed: boolean
   /** When the deciding answer arrived. */
@@ -50,6 +50,7 @@ export interface GetTerms {
   readonly set: ReplicaSet
   readonly needed: number
   readonly primariesNeeded: number
+  readonly groups: readonly GroupNeeds[]
   readonly resolver: Resolver
   readonly startedMs: number
   readonly deadlineMs: number
@@ -94,11 +95,11 @@ export class GetOperation implements RequestInFlight {
     this.deadlineMs = terms.deadlineMs
     this.#terms = terms
     this.#consumer = consumer
-    const { id, set, needed, primariesNeeded, isSloppy, startedMs, trace } = terms
+    const { id, set, needed, groups, primariesNeeded, isSloppy, startedMs, trace } = terms
     this.#slots = new ReplicaSlots(set, {
       id,
       needed,
-      futureNeeded: 0,
+      groups,
       primariesNeeded,
       durableNeeded: 0,
       isSloppy,
@@ -148,9 +149,12 @@ export class GetOperation implements RequestInFlight {
     if (this.#isAnswered) return
     const { fallbackAtMs, set } = this.#terms
     const nowMs = context.now()
-    if (nowMs >= fallbackAtMs) this.#addFallbacks()
-    else if (set.mayFallBack) state.wheel.add(this.id, fallbackAtMs, nowMs)
+    if (nowMs >= fallbackAtMs) {
+      this.#addFallbacks()
+      this.#slots.waive()
+    } else if (set.mayFallBack || set.groups.length > 0) state.wheel.add(this.id, fallbackAtMs, nowMs)
     state.figures.hedged.add(this.#askMore(this.#slots.count, context, true))
+    this.#proceed(state, context)
   }
 
   expired(state: CoordinatorState, context: CoordinatorContext): void {
@@ -224,10 +228,16 @@ export class GetOperation implements RequestInFlight {
   }
 
   #askOthers(context: CoordinatorContext): void {
-    const { asksAll, needed, set } = this.#terms
+    const { asksAll, needed, set, groups } = this.#terms
     const hasFallbacks = this.#slots.count > set.replicas.length
     const answered = this.#slots.is(set.selfSlot, 'answered') ? 1 : 0
-    this.#askMore(asksAll || hasFallbacks ? this.#slots.count : needed - answered, context)
+    this.#askMore(asksAll || hasFallbacks || groups.length > 0 ? this.#slots.count : needed - answered, context)
+  }
+
+  /** Whether some quorum cannot be met without a host that is not an owner yet. Such a host is busy, and lacks most keys. */
+  #needsFutureOwners(): boolean {
+    const mayAnswer = (slot: number): boolean => slot < this.#terms.set.present && !this.#slots.is(slot, 'failed')
+    return this.#terms.groups.some(({ slots, needed }) => slots.filter(mayAnswer).length < needed)
   }
 
   /** Asks up to `count` further replicas, starting at a different one for each operation. @returns how many were asked */
@@ -236,11 +246,15 @@ export class GetOperation implements RequestInFlight {
     let asked = 0
     const ask = (slot: number): void => {
       if (asked >= count || !this.#slots.is(slot, 'idle')) return
-      this.#ask(slot, { kind: 'compare', digest: this.#digest }, context, isHedge)
+      const isFuture = slot >= present && slot < replicas.length
+      this.#ask(slot, { kind: 'compare', digest: isFuture ? futureDigest : this.#digest }, context, isHedge)
       asked++
     }
     for (let step = 0; step < present; step++) ask((this.id + step) % present)
     for (let slot = replicas.length; slot < this.#slots.count; slot++) ask(slot)
+    if (replicas.length === present || !(isHedge || this.#needsFutureOwners())) return asked
+    count = Number.POSITIVE_INFINITY
+    for (let slot = present; slot < replicas.length; slot++) ask(slot)
     return asked
   }
 
@@ -259,11 +273,11 @@ export class GetOperation implements RequestInFlight {
       this.#consumer.refused(quorumFault('read', needed, answered.length, set, undefined), state, context, this.#slots)
       return this.#finish(state, context)
     }
-    const { primaries } = this.#slots.present
+    const { isStrict } = this.#slots
     const atMs = context.now()
     const replyMs = atMs - this.#terms.startedMs - (this.#slots.isHedge(last) ? this.#slots.askedMsOf(last) : 0)
     const differed = this.#theirs !== undefined
-    const result = { siblings: this.#mergedBytes(), answered, needed, primaries, differed, atMs, replyMs, slots: this.#slots }
+    const result = { siblings: this.#mergedBytes(), answered, needed, isStrict, differed, atMs, replyMs, slots: this.#slots }
     this.#consumer.got(result, state, context)
   }
 

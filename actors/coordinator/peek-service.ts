@@ -18,6 +18,7 @@ const ringChanged = Object.freeze(
 const needsRepair = Object.freeze(
   fault('unavailable', 'an owner was away recently and may need repair: ask a coordinator', { outcome: 'refused' })
 )
+const isMoving = Object.freeze(fault('unavailable', 'the key is getting other owners: ask a coordinator', { outcome: 'refused' }))
 const needsVote = Object.freeze(
   fault('unavailable', 'the bucket is consistent, so the owners have to vote: ask the first of them', {
     outcome: 'refused',
@@ -72,13 +73,14 @@ function answerOf(state: CoordinatorState, request: PeekRequest, context: Coordi
   if (refusal !== undefined) return refusal
   const view = state.ring?.view
   if (state.ring === undefined || view === undefined) return ringChanged
-  const route = routeBy(state.ring, state, key, context)
+  const route = routeBy(state.ring, state, key)
   const { partition, set, properties } = route
   // Only a vote tells whether a value is the latest.
   if (properties.type === 'consistent') return needsVote
   if (view.epoch !== request.epoch) return ringChanged
   const self = set.replicas[set.selfSlot]
   if (self?.isPresent !== true || !isDataThreadOf(self.host, partition, context.thread)) return ringChanged
+  if (set.groups.length > 0) return isMoving
   for (const replica of set.replicas) if (replica.host.isBack) return needsRepair
   // Only one of the replicas asked counts the get towards the bucket's rate.
   const excess = isDigest

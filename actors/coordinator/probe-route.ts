@@ -6,10 +6,10 @@ import type { ReplicaSet } from '../ring/ring-index.ts'
  * no quorum. Hosts of an earlier release merge siblings, so the bucket of probes uses last-write-wins.
  */
 export function probeRouteOf<R extends { readonly set: ReplicaSet; readonly properties: BucketProperties }>(route: R): R {
-  const { replicas, present, future, selfSlot } = route.set
+  const { replicas, present, groups, selfSlot } = route.set
   return {
     ...route,
-    set: { replicas, present, future, selfSlot, mayFallBack: false, fallbacks: [] },
+    set: { replicas, present, groups, selfSlot, mayFallBack: false, fallbacks: [] },
     properties: { ...route.properties, resolver: 'last-write-wins', ttl: 0, durability: 'flushed', rate: 0, compression: 'none' }
   }
 }

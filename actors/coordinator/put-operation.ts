@@ -158,7 +158,7 @@ export class PutOperation implements RequestInFlight {
   }
 
   /** Owners are late: other hosts take the write in their place while the client waits. Joining hosts are asked again. */
-  overdue(_state: CoordinatorState, context: CoordinatorContext): void {
+  overdue(state: CoordinatorState, context: CoordinatorContext): void {
     if (this.#siblings === undefined) return
     const unreached = this.#unreached
     this.#unreached = none
@@ -167,6 +167,8 @@ export class PutOperation implements RequestInFlight {
     const { startedMs, deadlineMs } = this.#terms
     if (this.#isAnswered || context.now() < fallbackAtOf(startedMs, deadlineMs)) return
     for (const slot of this.#lateOwners()) this.#standInFor(slot, context)
+    this.#slots.waive()
+    this.#proceed(state, context)
   }
 
   expired(state: CoordinatorState, context: CoordinatorContext): void {
@@ -297,7 +299,7 @@ export class PutOperation implements RequestInFlight {
     noteAnswer(state)
     const epoch = state.ring?.view.epoch ?? ''
     const written = this.#seen ?? emptyContext
-    const isSloppy = this.#slots.present.primaries < terms.needed
+    const isSloppy = !this.#slots.isStrict
     const grade = strength(terms.readsNeeded, terms.needed, terms.set.present, isSloppy)
     const reply: Written = {
       kind: 'written',

@@ -1,4 +1,5 @@
 import { type CausalContext, emptyContext, join } from '../../model/causal-context.ts'
+import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { ValueUpdate } from '../../model/mergeable/apply.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
@@ -13,9 +14,9 @@ import type { RequestCourse } from './kept-request.ts'
 import { ClientCountedPut, isClientCounted } from './client-counted-put.ts'
 import { PutOperation } from './put-operation.ts'
 import type { PutDetours } from './put-terms.ts'
-import { fallbackAtOf, neededOf, needsOf } from './request-needs.ts'
+import { fallbackAtOf, groupNeedsOf, needsOf } from './request-needs.ts'
 import { traceOf } from './request-trace.ts'
-import { isLedHere, passToFirst, type Route } from './request-route.ts'
+import { isLedHere, passToFirst, type Route, routeBy } from './request-route.ts'
 
 /** What was known when the write was planned. */
 export interface WriteBasis {
@@ -69,7 +70,7 @@ export function put(
     expiresMs: request.kind === 'put' ? expiresMsOf(ttlSeconds, context) : 0,
     set,
     needed: quorum.needed,
-    futureNeeded: set.future === 0 ? 0 : neededOf(options, properties, properties.w, set.future, 'write'),
+    groups: groupNeedsOf(options, options.sloppy !== false, route, 'write'),
     primariesNeeded: quorum.primaries,
     durableNeeded: quorum.durable,
     durability: quorum.durable > 0 ? 'flushed' : (options.durability ?? properties.durability),
@@ -91,7 +92,7 @@ export function put(
     replyTo: request.replyTo
   })
   begin(operation, state, context)
-  if (set.mayFallBack) state.wheel.add(operation.id, fallbackAtOf(startedMs, deadlineMs), startedMs)
+  if (set.mayFallBack || set.groups.length > 0) state.wheel.add(operation.id, fallbackAtOf(startedMs, deadlineMs), startedMs)
   operation.start(state, context)
 }
 
@@ -106,9 +107,16 @@ function detoursOf(request: PutRequest | DeleteRequest, basis: WriteBasis, route
         ? undefined
         : (newerMs, written, state, context, course) => {
             const next = { newerMs, triesLeft: triesLeft - 1 }
-            put(state, request, { seen: join(seen ?? emptyContext, written), deadlineMs, after: next, course }, route, context)
+            const basis = { seen: join(seen ?? emptyContext, written), deadlineMs, after: next, course }
+            put(state, request, basis, renewedRoute(state, request.key, route), context)
           }
   }
+}
+
+/** The route in the present ring. The earlier one stays if this host may no longer mint, since a version has been sent already. */
+function renewedRoute(state: CoordinatorState, key: Key, route: Route): Route {
+  const renewed = routeBy(state.ring!, state, key)
+  return renewed.set.replicas[renewed.set.selfSlot]?.isPresent === true ? renewed : route
 }
 
 function directPut(

@@ -6,6 +6,7 @@ import type { Durability } from '../../storage/record-store.ts'
 import type { OtherDatacenters } from './other-datacenters.ts'
 import type { ReplicaSet } from '../ring/ring-index.ts'
 import type { Resolver } from '../vnode/vnode-protocol.ts'
+import type { GroupNeeds } from './replica-slots.ts'
 import type { RequestTrace } from './request-trace.ts'
 import type { WriteCondition } from '../vnode/write-condition.ts'
 import type { PutReply } from './coordinator-protocol.ts'
@@ -56,8 +57,7 @@ export interface PutTerms {
   readonly detours: PutDetours
   readonly set: ReplicaSet
   readonly needed: number
-  /** Acknowledgements needed from the future owners, while hosts join. */
-  readonly futureNeeded: number
+  readonly groups: readonly GroupNeeds[]
   readonly primariesNeeded: number
   readonly durableNeeded: number
   readonly durability: Durability

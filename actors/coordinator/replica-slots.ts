@@ -1,4 +1,4 @@
-import { Quorum, type Verdict } from '../../model/quorum.ts'
+import { Quorum, quorumOf, type Verdict } from '../../model/quorum.ts'
 import type { Replica, ReplicaSet } from '../ring/ring-index.ts'
 import type { RequestTrace } from './request-trace.ts'
 
@@ -9,13 +9,30 @@ const asked = 1
 const answered = 2
 const failed = 3
 
+/** What a request needs from another list of owners: see `OwnerGroup`. */
+export interface GroupNeeds {
+  readonly slots: readonly number[]
+  readonly needed: number
+  /** Whether the request may do without this quorum if it is out of reach or late. Its reply then says `sloppy`. */
+  readonly isOptional: boolean
+}
+
+/** A majority of each other list of owners. */
+export function majoritiesOf({ groups }: ReplicaSet): readonly GroupNeeds[] {
+  return groups.map(({ slots }) => ({ slots, needed: quorumOf(slots.length), isOptional: false }))
+}
+
+interface CountedGroup {
+  readonly needs: GroupNeeds
+  readonly quorum: Quorum
+}
+
 export interface SlotTerms {
   /** Id of the operation. */
   readonly id: number
   /** Answers needed from the present owners: R or W. */
   readonly needed: number
-  /** Answers needed from the future owners, while hosts join; 0: they are not counted. */
-  readonly futureNeeded: number
+  readonly groups: readonly GroupNeeds[]
   readonly primariesNeeded: number
   readonly durableNeeded: number
   /** Whether answers of stand-ins count. */
@@ -34,7 +51,7 @@ interface StandIn {
 /** Maximum number of slots in a request. The request's id and the slot share one correlation id. */
 export const slotsMax = 64
 
-const noStandIns: readonly StandIn[] = Object.freeze([])
+const none: readonly never[] = Object.freeze([])
 /** Times are stored as whole ticks, up to a little over half an hour. */
 const ticksPerMs = 256
 const ticksMax = 2 ** 29 - 1
@@ -47,8 +64,8 @@ export class ReplicaSlots {
   readonly set: ReplicaSet
   /** Counts the answers of the present owners. */
   readonly present: Quorum
-  /** Counts the answers of the future owners: a write must reach a quorum of them too, or reads after the move could miss it. */
-  readonly #future: Quorum | undefined
+  readonly #groups: readonly CountedGroup[]
+  #awaitsOptional = true
   readonly startedMs: number
   readonly operation: number
   readonly trace: RequestTrace | undefined
@@ -58,24 +75,21 @@ export class ReplicaSlots {
    * ticks × 4 + state. The second is when its replica was asked: ticks × 2, plus 1 for a hedge.
    */
   readonly #marks: number[]
-  #standIns: readonly StandIn[] = noStandIns
+  #standIns: readonly StandIn[] = none
   #mintedTicks = -1
   /** Why replicas failed, by slot. */
   #troubles: Map<number, string> | undefined
 
   /** Owners that cannot be reached start as failed. */
   constructor(set: ReplicaSet, terms: SlotTerms) {
-    const { needed, futureNeeded, primariesNeeded, durableNeeded, isSloppy } = terms
+    const { needed, groups, primariesNeeded, durableNeeded, isSloppy } = terms
     this.set = set
     this.startedMs = terms.startedMs
     this.operation = terms.id
     this.trace = terms.trace
     this.#isSloppy = isSloppy
     this.present = new Quorum({ n: set.present, needed, primariesNeeded, durableNeeded, asked: set.present })
-    this.#future =
-      futureNeeded === 0
-        ? undefined
-        : new Quorum({ n: set.future, needed: futureNeeded, primariesNeeded: 0, durableNeeded: 0, asked: set.future })
+    this.#groups = groups.length === 0 ? none : groups.map(countedGroupOf)
     this.#marks = new Array<number>(2 * set.replicas.length).fill(idle)
     for (let slot = 0; slot < set.replicas.length; slot++) if (set.replicas[slot]?.isReachable === false) this.failed(slot)
   }
@@ -86,10 +100,24 @@ export class ReplicaSlots {
 
   /** Becomes `unmet` as soon as a failure puts the quorum out of reach. */
   get verdict(): Verdict {
-    const present = this.present.verdict
-    const future = this.#future?.verdict ?? 'met'
-    if (present === 'unmet' || future === 'unmet') return 'unmet'
-    return present === 'met' && future === 'met' ? 'met' : 'waiting'
+    let verdict = this.present.verdict
+    for (const { needs, quorum } of this.#groups) {
+      const own = quorum.verdict
+      if (own === 'unmet' && !needs.isOptional) return own
+      if (own === 'waiting' && verdict === 'met' && (this.#awaitsOptional || !needs.isOptional)) verdict = own
+    }
+    return verdict
+  }
+
+  /** Whether owners alone have met every quorum, so that strict reads and writes are sure to meet. */
+  get isStrict(): boolean {
+    for (const { quorum } of this.#groups) if (quorum.primaries < quorum.needed) return false
+    return this.present.primaries >= this.present.needed
+  }
+
+  /** Stops waiting for optional quorums. */
+  waive(): void {
+    this.#awaitsOptional = false
   }
 
   /** Whether an answer is still to come. */
@@ -138,7 +166,7 @@ export class ReplicaSlots {
     if (!this.#counts(slot)) return
     const owner = this.ownerOf(slot)
     if (owner.isPresent) this.present.acknowledged(this.isOwner(slot), isDurable)
-    if (owner.isFuture) this.#future?.acknowledged(this.isOwner(slot), isDurable)
+    for (const { quorum } of this.#groupsOf(slot)) quorum.acknowledged(this.isOwner(slot), isDurable)
   }
 
   /** @param why the reason, for operators who investigate a slow request */
@@ -148,7 +176,7 @@ export class ReplicaSlots {
     if (!this.#counts(slot)) return
     const owner = this.ownerOf(slot)
     if (owner.isPresent) this.present.failed(this.isOwner(slot))
-    if (owner.isFuture) this.#future?.failed(this.isOwner(slot))
+    for (const { quorum } of this.#groupsOf(slot)) quorum.failed(this.isOwner(slot))
   }
 
   /**
@@ -165,7 +193,7 @@ export class ReplicaSlots {
     if (this.#isSloppy) {
       const owner = this.set.replicas[target]!
       if (owner.isPresent) this.present.askedAnother(false)
-      if (owner.isFuture) this.#future?.askedAnother(false)
+      for (const { quorum } of this.#groupsOf(target)) quorum.askedAnother(false)
     }
     return this.count - 1
   }
@@ -228,6 +256,10 @@ export class ReplicaSlots {
     return this.trace?.traceparentFor(this.operation, slot)
   }
 
+  #groupsOf(slot: number): readonly CountedGroup[] {
+    return this.#groups === none ? none : this.#groups.filter(({ needs }) => needs.slots.includes(this.ownerSlotOf(slot)))
+  }
+
   #stateOf(slot: number): number {
     return this.#marks[2 * slot]! & 3
   }
@@ -243,4 +275,9 @@ export class ReplicaSlots {
   #counts(slot: number): boolean {
     return this.#isSloppy || this.isOwner(slot)
   }
+}
+
+function countedGroupOf(needs: GroupNeeds): CountedGroup {
+  const n = needs.slots.length
+  return { needs, quorum: new Quorum({ n, needed: needs.needed, primariesNeeded: 0, durableNeeded: 0, asked: n }) }
 }

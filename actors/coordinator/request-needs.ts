@@ -1,9 +1,9 @@
 import { fault, type Fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { type QuorumAsked, type QuorumNeeds, resolveQuorum } from '../../model/quorum.ts'
-import type { BucketProperties } from '../ring/bucket-table.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import { type CoordinatorContext, quorumFault } from './coordinator-state.ts'
+import type { GroupNeeds } from './replica-slots.ts'
 import type { Route } from './request-route.ts'
 
 /** Deadline of the current request, on the clock of `now`. */
@@ -28,7 +28,7 @@ export function needsOf(asked: QuorumAsked, { set, properties, view }: Route, ki
   if ('code' in needs) return needs
   const { foundingHosts = 0 } = view
   const owners = Math.max(set.present, Math.min(properties.n, foundingHosts))
-  const needed = Math.max(neededOf(asked, properties, usual, owners, kind), needs.primaries, needs.durable)
+  const needed = Math.max(neededOf(asked, owners, usual, kind), needs.primaries, needs.durable)
   if (needed <= set.present) return { ...needs, needed }
   return owners > set.present ? foundingFault(kind, needed, view) : quorumFault(kind, needed, 0, set, 'refused')
 }
@@ -41,16 +41,29 @@ function foundingFault(kind: string, needed: number, { hosts, foundingHosts = 0 
   return fault('quorum_unavailable', detail, { needed, answered: 0, outcome: 'refused' })
 }
 
-/** In a cluster smaller than N, the quorum is based on the owners that exist, unless the request gives a number. */
-export function neededOf(
+/**
+ * What the request needs from the other lists of owners. A sloppy request stays available without them, except that a write has to
+ * reach the future owners: a leaving host takes its copy with it.
+ */
+export function groupNeedsOf(
   asked: QuorumAsked,
-  properties: BucketProperties,
-  usual: number,
-  owners: number,
+  isSloppy: boolean,
+  { set, properties }: Route,
   kind: 'read' | 'write'
-): number {
+): readonly GroupNeeds[] {
+  if (set.groups.length === 0) return noGroups
+  return set.groups.map(({ slots, smaller }) => {
+    const { r, w } = smaller ?? properties
+    const needed = Math.min(slots.length, neededOf(asked, slots.length, kind === 'read' ? r : w, kind))
+    return { slots, needed, isOptional: isSloppy && (kind === 'read' || smaller !== undefined) }
+  })
+}
+
+const noGroups: readonly GroupNeeds[] = Object.freeze([])
+
+/** In a cluster smaller than N, the quorum is based on the owners that exist, unless the request gives a number. */
+function neededOf(asked: QuorumAsked, n: number, usual: number, kind: 'read' | 'write'): number {
   if (asked.replicas) return asked.replicas
-  const n = Math.min(properties.n, owners)
   const needs = resolveQuorum({ level: asked.level }, n, kind, Math.min(usual, n))
   return 'code' in needs ? n : needs.needed
 }

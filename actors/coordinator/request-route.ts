@@ -5,7 +5,7 @@ import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
 import { isDeflated } from '../../model/value-coding.ts'
-import { type BucketProperties, propertiesOf } from '../ring/bucket-table.ts'
+import { propertiesOf, type ServedProperties } from '../ring/bucket-table.ts'
 import type { PeekRequest, StoreRequest } from './coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState } from './coordinator-state.ts'
 import { refuseRequest } from './ended-request.ts'
@@ -20,7 +20,7 @@ export interface Route {
   readonly partition: number
   readonly bucket: string
   readonly set: ReplicaSet
-  readonly properties: BucketProperties
+  readonly properties: ServedProperties
   readonly view: RingView
 }
 
@@ -52,7 +52,7 @@ export function routeOf(
     )
     return undefined
   }
-  const route = routeBy(ring, state, request.key, context)
+  const route = routeBy(ring, state, request.key)
   const { partition } = route
   const place = placeOf(state, request, route, context)
   // If no host can take the request, the operation refuses it, with figures.
@@ -63,14 +63,12 @@ export function routeOf(
 }
 
 /** The key's replicas in this ring, and its bucket's properties. */
-export function routeBy(ring: RingIndex, state: CoordinatorState, key: Key, context: CoordinatorContext): Route {
+export function routeBy(ring: RingIndex, state: CoordinatorState, key: Key): Route {
   const position = positionOf(key)
   const partition = partitionOf(position, ring.view.partitions)
   const bucket = bucketOf(key)
-  const properties = propertiesOf(state.buckets, bucket, context.resources.settings.defaults)
-  // The number of votes must not change with a setting.
-  const n = properties.type === 'consistent' ? ring.view.replicas : properties.n
-  const route = { position, partition, bucket, set: ring.replicasOf(partition, n), properties, view: ring.view }
+  const properties = propertiesOf(state.buckets, bucket, state.defaults)
+  const route = { position, partition, bucket, set: ring.replicasOf(partition, properties), properties, view: ring.view }
   return isProbeKey(key) ? probeRouteOf(route) : route
 }
 

@@ -2,6 +2,7 @@ import type { Ref } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
 import { quorumOf } from '../../model/quorum.ts'
+import { highestN } from '../ring/bucket-table.ts'
 import { isDataThreadOf } from '../ring/ring-view.ts'
 import type { CoordinatorMessage, StoreRequest } from './coordinator-protocol.ts'
 import type { CoordinatorContext, CoordinatorState } from './coordinator-state.ts'
@@ -35,14 +36,15 @@ export function roomFault(
 }
 
 /** Called at each renewal. If this host's disk is above its mark, notifies the other owners of this thread's partitions. */
-export function tellOfFullDisk({ ring }: CoordinatorState, context: CoordinatorContext): void {
+export function tellOfFullDisk({ ring, buckets }: CoordinatorState, context: CoordinatorContext): void {
   const share = context.resources.shared.room.fullShare
   if (share === 0 || ring?.self === undefined) return
   const { view, self } = ring
+  const n = highestN(buckets, view.replicas)
   const recipients = new Map<string, Ref<CoordinatorMessage>>()
   for (let partition = 0; partition < view.partitions; partition++) {
     if (!isDataThreadOf(self, partition, context.thread)) continue
-    const { replicas, selfSlot } = ring.replicasOf(partition, view.replicas)
+    const { replicas, selfSlot } = ring.replicasOf(partition, { n })
     if (selfSlot < 0) continue
     for (const { host, isSelf } of replicas) {
       const to = ring.coordinatorOf(host, partition)

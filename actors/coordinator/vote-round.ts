@@ -1,6 +1,5 @@
 import type { Ref, UndeliveredReason } from '../../bus/bus.ts'
 import { roundsId } from '../../model/consistent/ballot.ts'
-import { quorumOf } from '../../model/quorum.ts'
 import type { Siblings } from '../../model/siblings.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { counterOf } from '../../model/version-vector.ts'
@@ -16,7 +15,7 @@ import {
   noteAnswer,
   type RequestInFlight
 } from './coordinator-state.ts'
-import { ReplicaSlots, type SlotTerms } from './replica-slots.ts'
+import { majoritiesOf, ReplicaSlots, type SlotTerms } from './replica-slots.ts'
 
 /** `needed` is at least a majority of the current owners. */
 export interface VoteTerms extends Pick<SlotTerms, 'id' | 'needed' | 'startedMs' | 'trace'> {
@@ -57,12 +56,11 @@ export class VoteRound implements RequestInFlight {
     this.id = id
     this.deadlineMs = options.deadlineMs
     this.#options = options
-    const futureNeeded = set.future === 0 ? 0 : quorumOf(set.future)
     const [primariesNeeded, durableNeeded, isSloppy] = [0, 0, false]
     this.slots = new ReplicaSlots(set, {
       id,
       needed,
-      futureNeeded,
+      groups: majoritiesOf(set),
       primariesNeeded,
       durableNeeded,
       isSloppy,

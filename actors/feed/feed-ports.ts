@@ -11,6 +11,8 @@ export interface FeedPorts {
   resolverOf(bucket: string): Resolver
   /** Whether the owners of a key vote on its value, so that a single record does not determine it. */
   isConsistent(bucket: string): boolean
+  /** The values of n that the bucket uses, highest first: more than one while its n changes. */
+  replicaCountsOf(bucket: string): readonly number[]
   /**
    * Sends a request to an actor. `replyTo` is added.
    * @param answered called once with the reply, or with undefined if none arrived in time

@@ -8,7 +8,7 @@ import { bucketFault, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
-import { type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
+import { type BucketTable, entryOf, propertiesOf, replicaCountsOf } from '../ring/bucket-table.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { Page } from '../vnode/vnode-protocol.ts'
@@ -156,6 +156,7 @@ function portsOf(state: () => State, context: ServerContext): FeedPorts {
     view: () => state().view!,
     resolverOf: bucket => propertiesOf(state().buckets, bucket, resources.settings.defaults).resolver,
     isConsistent: bucket => propertiesOf(state().buckets, bucket, resources.settings.defaults).type === 'consistent',
+    replicaCountsOf: bucket => replicaCountsOf(entryOf(state().buckets, bucket), state().view!.replicas),
     ask: (to, request, timeoutMs, answered) =>
       state().requests.ask(to, request, timeoutMs, answered as (reply: Message | undefined) => void),
     after(delayMs, run) {

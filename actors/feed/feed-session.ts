@@ -3,7 +3,7 @@ import type { FeedPosition, SnapshotPlace } from '../../model/feed-position.ts'
 import { stampsId } from '../../model/consistent/shown-value.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { uidOf } from '../../model/version-vector.ts'
-import { dataThreadOf, isReachable, type RingView } from '../ring/ring-view.ts'
+import { dataThreadOf, isReachable, ownersOf, type RingView } from '../ring/ring-view.ts'
 import { DeliveredChanges } from './delivered-changes.ts'
 import { changeListerOf, type Change, type ChangesListed, type ChangesPulled, type ListChanges } from './feed-protocol.ts'
 import type { FeedPorts } from './feed-ports.ts'
@@ -285,14 +285,14 @@ export class FeedSession {
     this.#continueScan()
   }
 
-  /** The threads that own each partition. */
+  /** The threads that get every write of the bucket, by partition. */
   #ownersByPartition(): FeedSource[][] {
-    const { hosts, owners } = this.#ports.view()
-    return owners.map((indices, partition) =>
-      indices.flatMap(index => {
-        const host = hosts[index]!
-        return this.#sources.get(threadAddressOf(host.name, dataThreadOf(host, partition))) ?? []
-      })
+    const view = this.#ports.view()
+    const n = Math.min(...this.#ports.replicaCountsOf(bucketOf(this.#start.prefix)))
+    return view.owners.map((_, partition) =>
+      ownersOf(view, partition, n).flatMap(
+        host => this.#sources.get(threadAddressOf(host.name, dataThreadOf(host, partition))) ?? []
+      )
     )
   }
 

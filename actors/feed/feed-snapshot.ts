@@ -1,6 +1,7 @@
 import type { SnapshotPlace } from '../../model/feed-position.ts'
-import { type Key, keyBefore } from '../../model/key.ts'
-import { isReachable, vnodeAddressOf } from '../ring/ring-view.ts'
+import { bucketOf, type Key, keyBefore } from '../../model/key.ts'
+import { quorumOf } from '../../model/quorum.ts'
+import { type HostView, isReachable, ownersOf, vnodeAddressOf } from '../ring/ring-view.ts'
 import { mergedBytes } from '../vnode/merged-bytes.ts'
 import type { Page, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { FeedPorts } from './feed-ports.ts'
@@ -35,28 +36,30 @@ export class FeedSnapshot {
 
   read(place: SnapshotPlace, done: (page: SnapshotPage) => void): void {
     const { partition } = place
-    const { hosts, owners: ownerIndices } = this.#ports.view()
-    const owners = (ownerIndices[partition] ?? []).map(index => hosts[index]!)
-    const asked = owners.filter(isReachable)
-    const needed = Math.floor(owners.length / 2) + 1
+    const counts = this.#ports.replicaCountsOf(bucketOf(this.#prefix))
+    const lists = counts.map(n => ownersOf(this.#ports.view(), partition, n))
+    const areEnough = (hosts: readonly HostView[]): boolean =>
+      lists.every(owners => owners.filter(owner => hosts.includes(owner)).length >= quorumOf(owners.length))
+    const asked = lists[0]!.filter(isReachable)
     const retry = (): void => this.#ports.after(retryMs, () => void (this.#hasEnded || this.read(place, done)))
-    if (asked.length < needed) return retry()
-    const pages: Page[] = []
+    if (!areEnough(asked)) return retry()
+    const pages = new Map<HostView, Page>()
     let left = asked.length
-    const answered = (reply: VnodeReply | undefined): void => {
+    const answered = (host: HostView, reply: VnodeReply | undefined): void => {
       left--
-      if (this.#hasEnded || pages.length === needed) return
-      if (reply?.kind === 'page') pages.push(reply)
-      if (pages.length === needed) done(this.#merged(place, pages))
+      if (this.#hasEnded || areEnough([...pages.keys()])) return
+      if (reply?.kind === 'page') pages.set(host, reply)
+      if (areEnough([...pages.keys()])) done(this.#merged(place, [...pages.values()]))
       else if (left === 0) retry()
     }
     const request = { kind: 'scan', after: place.after ?? keyBefore(this.#prefix), pairsMax, keysOnly: false } as const
-    for (const host of asked) this.#ports.ask<VnodeReply>(vnodeAddressOf(host, partition), request, scanTimeoutMs, answered)
+    for (const host of asked)
+      this.#ports.ask<VnodeReply>(vnodeAddressOf(host, partition), request, scanTimeoutMs, reply => answered(host, reply))
   }
 
   /** Merges the pages, up to the last key that all of them cover. */
   #merged({ partition }: SnapshotPlace, pages: readonly Page[]): SnapshotPage {
-    const resolver = this.#ports.resolverOf(this.#prefix.slice(0, this.#prefix.indexOf('\0')))
+    const resolver = this.#ports.resolverOf(bucketOf(this.#prefix))
     const records = new Map<Key, Uint8Array>()
     let to: Key | undefined
     for (const { next } of pages) if (next !== undefined && (to === undefined || next < to)) to = next

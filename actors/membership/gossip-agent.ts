@@ -6,7 +6,7 @@ import { freeSeat } from '../../model/seat.ts'
 import { ProbeOrder } from '../../model/probe-order.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { bucketsWithProperties } from '../ring/bucket-table.ts'
-import { ageRemovals, setBucket } from './gossip-buckets.ts'
+import { ageRemovals, markFilled, markKnown, setBucket } from './gossip-buckets.ts'
 import { takeArrival } from './gossip-changes.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
@@ -252,8 +252,11 @@ function handle(state: GossipState, message: GossipMessage, context: GossipConte
     case 'arrived':
       return takeArrival(state, message.epoch, context)
     case 'settled':
-      state.settled.set(message.thread, message.epoch)
+      state.settled.set(message.thread, message)
+      markKnown(state, context)
       return publishSoon(state, context)
+    case 'filled':
+      return markFilled(state, message, context)
     case 'leave':
       return takeLeave(state, message, context)
     case 'remove':

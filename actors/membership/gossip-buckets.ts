@@ -1,21 +1,29 @@
 import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { isGone, type Member } from '../../model/membership.ts'
+import { wireOfResizes } from '../../model/wire-version.ts'
 import {
   type BucketEntry,
+  type BucketTable,
   bucketsMax,
   bucketsWithProperties,
+  defaultsIn,
   droppedOf,
+  entryOf,
   keptProperties,
   lastRemovalOf,
-  mergeTables
+  mergeTables,
+  replicationsOf,
+  resizesOf
 } from '../ring/bucket-table.ts'
+import { markOf, type Resize } from '../ring/resize.ts'
 import type { GossipMessage } from './gossip-protocol.ts'
-import { agentOf, type GossipContext, type GossipState, gistOf, isLivingOther } from './gossip-state.ts'
+import { agentOf, type GossipContext, type GossipState, gistOf, hasSettled, isLivingOther, speaks } from './gossip-state.ts'
 import { setTable } from './gossip-sync.ts'
 import { publish } from './gossip-view.ts'
 
 type SetBucket = Extract<GossipMessage, { kind: 'set-bucket' }>
+type Filled = Extract<GossipMessage, { kind: 'filled' }>
 
 /** Number of hosts that are sent a bucket's new properties at once. The other hosts learn them through gossip. */
 const bucketFanOut = 32
@@ -24,8 +32,13 @@ const removalKnownMs = 600_000
 
 export function setBucket(state: GossipState, message: SetBucket, context: GossipContext): void {
   const { bucket, replyTo } = message
-  const known = Object.hasOwn(state.table, bucket) ? state.table[bucket] : undefined
-  const properties = { ...keptProperties(state.table, bucket, message.cleared ?? []), ...message.properties }
+  const known = entryOf(state.table, bucket)
+  // A consistent bucket has the n of the cluster, whatever it had before.
+  const cleared =
+    message.properties.type === 'consistent' && message.cleared !== 'all'
+      ? ['n' as const, ...(message.cleared ?? [])]
+      : message.cleared
+  const properties = { ...keptProperties(state.table, bucket, cleared ?? []), ...message.properties }
   const isRemoval = message.cleared !== undefined && Object.keys(properties).length === 0
   if (isRemoval && (known === undefined || known.removal !== undefined)) return context.send(replyTo, { kind: 'bucket-set' })
   const dropped = isRemoval ? removalsToDrop(state, context) : droppedOf(state.table)
@@ -36,12 +49,63 @@ export function setBucket(state: GossipState, message: SetBucket, context: Gossi
     writer: context.host,
     properties,
     ...(isRemoval ? { removal: lastRemovalOf(state.table) + 1 } : {}),
-    ...(dropped === 0 ? {} : { dropped: dropped as number })
+    ...(dropped === 0 ? {} : { dropped: dropped as number }),
+    ...resizeFor(state, known, properties, context)
   }
-  setTable(state, mergeTables(state.table, { [bucket]: entry }), context)
-  publish(state, context)
-  tellSome(state, { [bucket]: entry }, context)
+  announce(state, { [bucket]: entry }, context)
   context.send(replyTo, { kind: 'bucket-set' })
+}
+
+function announce(state: GossipState, entries: BucketTable, context: GossipContext): void {
+  setTable(state, mergeTables(state.table, entries), context)
+  publish(state, context)
+  tellSome(state, entries, context)
+}
+
+/**
+ * The change of n that these properties begin or continue. There is none for a bucket that becomes consistent, or while some hosts
+ * cannot take part: `BucketAdmin` then insists on an empty bucket.
+ */
+function resizeFor(
+  state: GossipState,
+  known: BucketEntry | undefined,
+  properties: BucketEntry['properties'],
+  context: GossipContext
+): Pick<BucketEntry, 'resize'> {
+  if (state.cluster === undefined || properties.type === 'consistent' || !speaks(state, wireOfResizes)) return {}
+  const defaults = defaultsIn(state.cluster.replicas, context.resources.defaults)
+  const after = replicationsOf({ properties }, defaults)
+  const former = replicationsOf(known, defaults).filter(({ n }) => after.every(each => each.n !== n))
+  return former.length === 0 ? {} : { resize: { former, marks: [] } }
+}
+
+/** Marks the changes of n as known here, once all data threads serve by them. */
+export function markKnown(state: GossipState, context: GossipContext): void {
+  const resizes = resizesOf(state.table)
+  if (resizes === '' || !hasSettled(state, resizes, context, 'resizes')) return
+  const { uid } = context.resources.self
+  advance(state, resize => (markOf(resize, uid) === undefined ? { ...resize, marks: [[uid, 1, '']] } : resize), context)
+}
+
+export function markFilled(state: GossipState, { resizes, ring, isComplete }: Filled, context: GossipContext): void {
+  if (resizes !== resizesOf(state.table)) return
+  const { uid } = context.resources.self
+  const filled = (resize: Resize): Resize => {
+    const [, count = 0, filledFor = ''] = markOf(resize, uid) ?? []
+    return filledFor === ring ? resize : { ...resize, marks: [[uid, count + 1, ring]] }
+  }
+  advance(state, isComplete ? () => undefined : filled, context)
+}
+
+/** @param next returns what to merge with a change of n; undefined completes it */
+function advance(state: GossipState, next: (resize: Resize) => Resize | undefined, context: GossipContext): void {
+  const entries = Object.entries(state.table).flatMap(([bucket, { resize: before, ...entry }]): [string, BucketEntry][] => {
+    const resize = before === undefined ? undefined : next(before)
+    if (resize === before) return []
+    if (resize === undefined) context.log.info({ bucket }, "the change of a bucket's n is complete")
+    return [[bucket, resize === undefined ? entry : { ...entry, resize }]]
+  })
+  if (entries.length > 0) announce(state, Object.fromEntries(entries), context)
 }
 
 function bucketLimitFault(state: GossipState, known: BucketEntry | undefined, isRemoval: boolean): Fault | undefined {
@@ -61,7 +125,7 @@ function removalsToDrop(state: GossipState, context: GossipContext): number | Fa
   const kept = Object.values(state.table).filter(({ removal }) => removal !== undefined).length
   if (kept < limits.bucketRemovalsMax) return before
   const away = state.members.members.filter(member => isAway(state, member, context)).map(({ name }) => name)
-  if (away.length === 0 && state.removals.known > before) return state.removals.known
+  if (away.length === 0 && state.removals.known > before && resizesOf(state.table) === '') return state.removals.known
   const remedy =
     away.length === 0
       ? 'try again in ten minutes'

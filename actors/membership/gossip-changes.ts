@@ -9,10 +9,20 @@ import {
   promiseOf,
   ticketOf
 } from '../../model/ring-change.ts'
-import { hasVotes } from '../ring/bucket-table.ts'
+import { wireOfJoinPromises } from '../../model/wire-version.ts'
+import { hasVotes, highestN } from '../ring/bucket-table.ts'
 import { foundingChange, isUnfounded } from './gossip-datacenter.ts'
 import { setRow, setSelf } from './gossip-rows.ts'
-import { type GossipContext, type GossipState, hasSettled, publishSoon, ringRowsOf, save, selfOf } from './gossip-state.ts'
+import {
+  type GossipContext,
+  type GossipState,
+  hasSettled,
+  publishSoon,
+  ringRowsOf,
+  save,
+  selfOf,
+  speaks
+} from './gossip-state.ts'
 
 /** The ring change in progress, as this host sees it. */
 export function movingIn(state: GossipState): Change | undefined {
@@ -33,8 +43,8 @@ export function takeArrival(state: GossipState, arrival: string, context: Gossip
   if (moving.kind === 'remove' && moving.subject.state !== 'down') return
   const { replaced } = moving
   if (replaced !== undefined && moving.by.removing === replaced.uid && replaced.state !== 'down') return
-  if (replaced?.uid === context.resources.self.uid) {
-    // The other hosts must arrive first, see `closeForSuccessor`.
+  if (replaced?.uid === context.resources.self.uid || isAheadOfJoiner(moving, arrival, context)) {
+    // Other hosts must arrive first, see `closeForSuccessor` and `followJoiner`.
     if (state.ownArrival !== arrival) publishSoon(state, context)
     state.ownArrival = arrival
     return
@@ -42,10 +52,28 @@ export function takeArrival(state: GossipState, arrival: string, context: Gossip
   promise(state, moving, arrival, context)
 }
 
+function isAheadOfJoiner({ kind, subject }: Change, arrival: string, context: GossipContext): boolean {
+  return kind === 'join' && subject.uid !== context.resources.self.uid && subject.arrived !== arrival
+}
+
+/**
+ * Announces this host's arrival once the joining host has announced its own. A promise thus binds only for the last moment of a
+ * join, and a host that dies while it copies holds nothing up.
+ */
+export function followJoiner(state: GossipState, moving: Change | undefined, context: GossipContext): void {
+  if (moving?.kind !== 'join' || state.ownArrival !== moving.subject.arrived) return
+  const arrival = arrivalOf(membershipEpoch(ringRowsOf(state)), moving.subject.uid)
+  if (state.ownArrival === arrival) promise(state, moving, arrival, context)
+}
+
+function promisesJoins(state: GossipState): boolean {
+  return hasVotes(state.table) || speaks(state, wireOfJoinPromises)
+}
+
 /** Announces the arrival, after saving the promise that goes with it. */
 export function promise(state: GossipState, moving: Change, arrival: string, context: GossipContext): void {
   const members = ringRowsOf(state)
-  const promised = promiseOf(moving, members, hasVotes(state.table))
+  const promised = promiseOf(moving, members, promisesJoins(state))
   if (promised !== undefined && JSON.stringify(promised) !== JSON.stringify(state.promised)) {
     state.promised = promised
     save(state, context)
@@ -81,13 +109,12 @@ export function takeBack(state: GossipState, context: GossipContext): void {
  * If another change now comes before the one in progress, the promises made for it must no longer bind any host. This host
  * therefore starts its change over with a later ticket. Otherwise two changes could wait for each other for ever. This host would
  * wait for one that lost its disk, while that host's successor waits for its turn. The same applies after a restart, because what
- * this host knows of the others may be outdated. A joining host also starts over if joins bind the other hosts, which they do if
- * any bucket is consistent.
+ * this host knows of the others may be outdated.
  */
 export function takeTurn(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
   const bindsJoins = hasVotes(state.table)
-  const own = changesOf(ringRowsOf(state)).find(({ by, kind }) => by === self && (kind !== 'join' || bindsJoins))
+  const own = changesOf(ringRowsOf(state)).find(({ by, kind }) => by === self && (kind !== 'join' || promisesJoins(state)))
   const hasStarted = state.ledTicket < 0
   if (hasStarted) state.ledTicket = 0
   if (own === undefined) return
@@ -216,5 +243,5 @@ export function renewed(self: Member): Member {
 
 /** The highest n of any bucket, which is the number of hosts that must remain. */
 export function hostsNeeded({ cluster, table }: GossipState): number {
-  return Math.max(cluster?.replicas ?? 0, ...Object.values(table).map(({ properties }) => properties.n ?? 0))
+  return highestN(table, cluster?.replicas ?? 0)
 }

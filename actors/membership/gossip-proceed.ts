@@ -1,8 +1,8 @@
 import { isGone, ringMembers } from '../../model/membership.ts'
 import { atTurn, changesOf, promisedChange } from '../../model/ring-change.ts'
-import { hasVotes } from '../ring/bucket-table.ts'
 import {
   endRemoval,
+  followJoiner,
   giveUp,
   giveUpPlace,
   hostsNeeded,
@@ -21,7 +21,7 @@ import { type GossipContext, type GossipState, selfOf, ringRowsOf } from './goss
 /** Continues the ring change that this host has started, as far as possible now. Forgets a promise that is no longer needed. */
 export function proceedWithChange(state: GossipState, context: GossipContext): void {
   const { promised } = state
-  if (promised !== undefined && promisedChange(ringRowsOf(state), promised, hasVotes(state.table)) === undefined) {
+  if (promised !== undefined && promisedChange(ringRowsOf(state), promised) === undefined) {
     state.promised = undefined
     state.isFileStale = true
     state.isViewStale = true
@@ -32,6 +32,7 @@ export function proceedWithChange(state: GossipState, context: GossipContext): v
   yieldPlace(state, context)
   endReplacement(state, context)
   takeTurn(state, context)
+  followJoiner(state, movingIn(state), context)
   const members = ringRowsOf(state)
   const self = selfOf(state, context)
   const moving = movingIn(state)

@@ -162,9 +162,14 @@ export type GossipMessage =
   | { readonly kind: 'arrived'; readonly epoch: string }
   /**
    * From a coordinator of this host: its thread has no requests in flight that started under any ring but the one with this
-   * `epoch`.
+   * `epoch`, or without knowing these changes of n.
    */
-  | { readonly kind: 'settled'; readonly thread: ThreadAddress; readonly epoch: string }
+  | { readonly kind: 'settled'; readonly thread: ThreadAddress; readonly epoch: string; readonly resizes?: string }
+  /**
+   * From the work keeper: this host has completed its exchanges for these changes of n, see `resizesOf`. `isComplete`: all hosts
+   * have, in this `ring`.
+   */
+  | { readonly kind: 'filled'; readonly resizes: string; readonly ring: string; readonly isComplete: boolean }
   /** Timers of the gossip agent. */
   | { readonly kind: 'round' }
   | { readonly kind: 'spread' }

@@ -48,7 +48,9 @@ export function setRow(
     before?.about !== state.members.row(member.uid)?.about
   )
     state.isRingStale = true
-  if (state.isRingStale || known?.incarnation !== member.incarnation) state.isFileStale = true
+  // Writes go on without a suspected joining host, so a restart must not make it look as if it had them all.
+  const isJoinerSuspected = member.standing === 'joining' && known?.state !== member.state
+  if (state.isRingStale || known?.incarnation !== member.incarnation || isJoinerSuspected) state.isFileStale = true
   state.news.add(member.uid)
   publishSoon(state, context)
   spreadSoon(state, context)

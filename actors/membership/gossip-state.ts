@@ -12,6 +12,7 @@ import type { Promised } from '../../model/ring-change.ts'
 import type { Suspicion } from '../../model/suspicion.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
+import { wireSpoken } from '../../model/wire-version.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
 import type { Beat, ClusterShape, Gist, GossipMessage, SwimMessage } from './gossip-protocol.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
@@ -126,7 +127,7 @@ export interface GossipState {
   readonly farewells: Set<number>
   farewellRounds: number
   /** The epoch of the ring to which each data thread of this host writes. */
-  readonly settled: Map<ThreadAddress, string>
+  readonly settled: Map<ThreadAddress, { readonly epoch: string; readonly resizes?: string }>
   /** Messages that were logged, so that each is logged only once. */
   readonly said: Set<string>
   /** Whether this host's wall clock was too far from the others at the last check. */
@@ -212,11 +213,21 @@ export function isDirect(heard: Heard | undefined): boolean {
 /**
  * Whether all data threads of this host write to the ring of this epoch, with no request in flight that started under another.
  */
-export function hasSettled(state: GossipState, epoch: string, context: GossipContext): boolean {
+export function hasSettled(
+  state: GossipState,
+  epoch: string,
+  context: GossipContext,
+  what: 'epoch' | 'resizes' = 'epoch'
+): boolean {
   const { threads } = selfOf(state, context)
   for (let thread = 0; thread < threads; thread++)
-    if (state.settled.get(threadAddressOf(context.host, `data-${thread}`)) !== epoch) return false
+    if (state.settled.get(threadAddressOf(context.host, `data-${thread}`))?.[what] !== epoch) return false
   return true
+}
+
+/** Whether all members support this version of the protocol between hosts. */
+export function speaks({ members }: GossipState, wire: number): boolean {
+  return (wireSpoken(members.members.flatMap(({ state, version }) => (isGone(state) ? [] : version))) ?? 0) >= wire
 }
 
 /** Saves the state that this host needs after a restart. */

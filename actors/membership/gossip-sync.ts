@@ -102,7 +102,7 @@ function canonical(table: BucketTable): string {
   return JSON.stringify(
     Object.entries(table)
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([bucket, { version, writer }]) => [bucket, version, writer])
+      .map(([bucket, { version, writer, resize }]) => [bucket, version, writer, ...(resize === undefined ? [] : [resize.marks])])
   )
 }
 

@@ -1,7 +1,7 @@
 import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
-import type { BucketProperties, BucketTable } from '../ring/bucket-table.ts'
+import type { BucketTable, ServedProperties } from '../ring/bucket-table.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { RingView, TransferPace } from '../ring/ring-view.ts'
 
@@ -38,7 +38,7 @@ export type RingKeeperReply = {
   readonly cluster: ClusterShape
   readonly view: RingView
   readonly table: BucketTable
-  readonly defaults: BucketProperties
+  readonly defaults: ServedProperties
 }
 
 /** The ring keeper of a host, which runs on its system thread. */

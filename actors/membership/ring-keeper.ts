@@ -5,7 +5,7 @@ import { displacedOf, isGone, ringMembers } from '../../model/membership.ts'
 import { atTurn, changesOf, membershipEpoch } from '../../model/ring-change.ts'
 import { ringOf } from '../../model/ring.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
-import type { BucketTable } from '../ring/bucket-table.ts'
+import { type BucketTable, defaultsIn } from '../ring/bucket-table.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
 import { type RingKeeperMessage, ringLeaseMs } from './ring-keeper-protocol.ts'
 import { revisionOf, type RingNews } from '../ring/ring-news.ts'
@@ -46,6 +46,7 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
   receive(state, message, context) {
     switch (message.kind) {
       case 'members':
+        if (state.cluster === undefined) warnOfReplicas(message.cluster, context)
         state.cluster = message.cluster
         return takeMembers(state, message, context)
       case 'buckets':
@@ -61,7 +62,7 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
           cluster: state.cluster,
           view: state.view,
           table: state.table,
-          defaults: context.resources.defaults
+          defaults: defaultsIn(state.view.replicas, context.resources.defaults)
         })
     }
   },
@@ -71,6 +72,12 @@ export const ringKeeper: Behaviour<KeeperState, RingKeeperMessage, undefined, Sy
     hosts: state.view?.hosts.length ?? 0,
     subscribers: state.subscriptions.size
   })
+}
+
+function warnOfReplicas({ replicas }: ClusterShape, { resources, log }: KeeperContext): void {
+  if (resources.defaults.n === replicas) return
+  const remedy = `set replicas to ${replicas}, and change the n of buckets with carillon bucket set`
+  log.warn({ replicas, configured: resources.defaults.n }, `the cluster was founded with another number of replicas: ${remedy}`)
 }
 
 function takeMembers(state: KeeperState, message: Of<'members'>, context: KeeperContext): void {

@@ -11,7 +11,7 @@ import { type HostLoad, loadBetween, type LoadSample } from '../../model/autosca
 import type { Counter } from '../../runtime/metrics.ts'
 import type { PlanReply } from '../membership/gossip-protocol.ts'
 import type { HostMessage, HostReply } from '../membership/host-protocol.ts'
-import { propertiesOf } from '../ring/bucket-table.ts'
+import { highestN } from '../ring/bucket-table.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import { workerBehaviour, type WorkerContext, type WorkerState } from '../repair/worker.ts'
 import type { ScaleSettings } from './autoscaler-protocol.ts'
@@ -173,7 +173,7 @@ function judge(state: ScaleState, context: ScaleContext): void {
       isUp: stands === 'up' && standing === 'up' && !isReplaced && !isRemoving,
       load: silent.has(name) ? undefined : state.samples.get(name)?.load
     })),
-    needed: Math.max(view.replicas, defaults.n, ...Object.keys(table).map(bucket => propertiesOf(table, bucket, defaults).n)),
+    needed: highestN(table, defaults.n),
     isMoving: view.moving !== 0,
     plan: watched.text
   }

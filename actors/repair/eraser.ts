@@ -11,7 +11,7 @@ import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { readIfSound } from '../../storage/record-store.ts'
 import type { CoordinatorMessage, PutReply } from '../coordinator/coordinator-protocol.ts'
-import { type BucketProperties, propertiesOf } from '../ring/bucket-table.ts'
+import { type BucketProperties, defaultsIn, propertiesOf } from '../ring/bucket-table.ts'
 import { epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { type HostView, hostsOfAll, vnodeAddressOf } from '../ring/ring-view.ts'
@@ -215,7 +215,11 @@ class Eraser {
     if (record === undefined) return
     const siblings = decodeSiblings(record)
     const erasure = erasureOf(siblings, byMs)
-    const properties = propertiesOf(ring.table, bucketOf(key), context.resources.settings.defaults)
+    const properties = propertiesOf(
+      ring.table,
+      bucketOf(key),
+      defaultsIn(ring.view.replicas, context.resources.settings.defaults)
+    )
     if (erasure === undefined || !isErasedHere(properties, ring, partition, context)) return
     const isVoted = properties.type === 'consistent'
     const decided = isVoted ? heldIn(siblings).value : undefined

@@ -5,12 +5,11 @@ import { limits } from '../../model/limits.ts'
 import { emptySiblings, merge, resolveLastWriteWins, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
-import { type BucketProperties, type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
+import { type BucketProperties, type BucketTable, defaultsIn, propertiesOf } from '../ring/bucket-table.ts'
 import type { RepairWanted } from './record-repairer-protocol.ts'
-import { preferenceOf } from '../ring/ring-index.ts'
 import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import { isOutdated, type RingNews } from '../ring/ring-news.ts'
-import { isReachable, type RingView, vnodeAddressOf, vnodeNameOf } from '../ring/ring-view.ts'
+import { isReachable, ownersOf, type RingView, vnodeAddressOf, vnodeNameOf } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
@@ -125,8 +124,8 @@ function proceed(state: RepairerState, context: RepairerContext): void {
 function begin(state: RepairerState, view: RingView, { partition, key }: RepairWanted, context: RepairerContext): void {
   const isHint = key > hintsStart && key < hintsEnd
   const about = isHint ? keyOfHint(key) : key
-  const properties = propertiesOf(state.table, bucketOf(about), context.resources.settings.defaults)
-  const owners = preferenceOf(view.owners, partition, properties.n).flatMap(index => view.hosts[index] ?? [])
+  const properties = propertiesOf(state.table, bucketOf(about), defaultsIn(view.replicas, context.resources.settings.defaults))
+  const owners = ownersOf(view, partition, properties.n)
   const target = isHint ? targetOfHint(key) : undefined
   const others = owners.filter(host => host.name !== context.host && host.uid !== target)
   // Try again later if an owner is away: it may be the only one that knows the key. A ring without owners is not ready yet.

@@ -15,11 +15,13 @@ import {
 import { limits } from '../../model/limits.ts'
 import type { AnyBehaviour, Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import type { BucketTable } from '../ring/bucket-table.ts'
+import { type BucketTable, highestN, keyClassesOf } from '../ring/bucket-table.ts'
+import { classesHash } from '../ring/key-classes.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
+import { ResizeFill } from './resize-fill.ts'
 import { drawn, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'
 import { type WorkArguments, type WorkKind, type WorkMessage, type WorkReply, workLeaseMs } from './work-protocol.ts'
 import { type WorkWanted, workWanted } from './work-wanted.ts'
@@ -43,6 +45,9 @@ interface KeeperState {
   readonly orphans: Set<number>
   view: RingView | undefined
   table: BucketTable
+  /** Hash of the buckets' n. */
+  classes: number | undefined
+  readonly fill: ResizeFill
   /** Number of leases granted so far. Fences start at this keeper's own incarnation. */
   leases: number
   look: { readonly timer: TimerId; readonly atMs: number } | undefined
@@ -87,6 +92,8 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
       orphans: new Set(),
       view: undefined,
       table: {},
+      classes: undefined,
+      fill: new ResizeFill(),
       leases: 0,
       look: undefined,
       runs: each('work_runs_total', 'Runs of repair work that completed'),
@@ -101,6 +108,7 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
         takeView(state, message.view, context)
         break
       case 'renew-ring':
+        state.fill.report(context)
         return followRing(context, state.view)
       case 'look':
         state.look = undefined
@@ -141,9 +149,13 @@ function takeView(state: KeeperState, view: RingView, context: KeeperContext): v
   state.view = view
   for (const uid of state.orphans) if (view.hosts.some(host => host.uid === uid)) state.orphans.delete(uid)
   reconcile(state, view, context)
-  if (!hasMoved) return
+  state.fill.follow(view, state.table, [...state.items.values()], context)
+  const classes = classesHash(keyClassesOf(state.table, view.replicas))
+  const isResized = classes !== (state.classes ?? classes)
+  state.classes = classes
   for (const item of state.items.values()) {
-    if (item.kind !== 'exchange' && item.kind !== 'clear' && item.kind !== 'bridge') continue
+    if (!(item.kind === 'clear' ? hasMoved || isResized : hasMoved && (item.kind === 'exchange' || item.kind === 'bridge')))
+      continue
     hasten(item, context.now() + drawn(rhythms[item.kind].backMs, context.random()))
   }
 }
@@ -151,7 +163,7 @@ function takeView(state: KeeperState, view: RingView, context: KeeperContext): v
 /** Matches the items to what the view requires. Items that are no longer required, or whose host is gone, are stopped. */
 function reconcile(state: KeeperState, view: RingView, context: KeeperContext): void {
   const self = view.hosts.find(host => host.name === context.host)
-  const replicas = Math.max(view.replicas, ...Object.values(state.table).map(entry => entry.properties.n ?? 0))
+  const replicas = highestN(state.table, view.replicas)
   const wanted = self === undefined ? [] : workWanted(view, self, state.kinds, replicas, state.orphans)
   const jobs = new Set(wanted.map(({ job }) => job))
   for (const item of state.items.values()) {
@@ -229,6 +241,7 @@ function done(state: KeeperState, message: Extract<WorkMessage, { kind: 'done' }
   if (isPart || !again) item.afterReturn = false
   item.mayHold ||= again
   state.runs[item.kind].add()
+  if (!again && !isPart) state.fill.completed(job, fence, context)
   const orphan = item.mayHold ? undefined : [...state.orphans].find(uid => job === `handoff/${hexWord(uid)}`)
   if (orphan === undefined) return
   state.orphans.delete(orphan)

@@ -1,8 +1,7 @@
 import { hexWord } from '../../model/hex-word.ts'
 import { isSettled } from '../ring/stray-partitions.ts'
 import { datacenterPeersOf } from '../ring/datacenter-peers.ts'
-import { preferenceOf } from '../ring/ring-index.ts'
-import { type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
+import { type HostView, isReachable, preferenceOf, type RingView } from '../ring/ring-view.ts'
 import type { WorkKind } from './work-protocol.ts'
 
 /** A piece of work that the current ring requires. */

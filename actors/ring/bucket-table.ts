@@ -1,4 +1,6 @@
 import { fault, type Fault, isFault } from '../../model/fault.ts'
+import { hash32 } from '../../model/hash.ts'
+import { hexWord } from '../../model/hex-word.ts'
 import { limits } from '../../model/limits.ts'
 import { type BucketType, bucketTypes, isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { resolverNameFault } from '../../model/resolver-name.ts'
@@ -6,6 +8,8 @@ import { isWhole } from '../../model/value-checks.ts'
 import { type Compression, compressions } from '../../model/value-coding.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { Resolver } from '../vnode/vnode-protocol.ts'
+import { classesFrom, type KeyClasses } from './key-classes.ts'
+import { joinResizes, type Replication, type Resize, united } from './resize.ts'
 
 /** Properties of a bucket. They apply unless the request sets its own. */
 export interface BucketProperties {
@@ -36,6 +40,15 @@ export interface BucketProperties {
 }
 
 /**
+ * The properties by which a bucket is served. While its n changes, `n`, `r` and `w` are those of the highest n in use, so that all
+ * hosts that may hold a key count as its owners.
+ */
+export interface ServedProperties extends BucketProperties {
+  /** The other values of n in use, highest first. Requests need a quorum of that many first owners, too. */
+  readonly smaller?: readonly Replication[] | undefined
+}
+
+/**
  * One entry for each bucket that has properties of its own, or whose properties were removed. The higher version wins; if the
  * versions are equal, the writer's name decides.
  */
@@ -53,34 +66,99 @@ export interface BucketEntry {
   readonly removal?: number
   /** Removals up to this number are known to every host, and are dropped. */
   readonly dropped?: number
+  /** Set until the owners for the bucket's new n are filled. It changes without a new version: see `joinResizes`. */
+  readonly resize?: Resize
 }
 
 /** Limit on buckets with their own properties, not counting removals. */
 export const bucketsMax = 1024
 
-interface WholeProperties {
-  readonly defaults: BucketProperties
-  readonly properties: BucketProperties
+/** Cache for `propertiesOf`, which is called for every request. */
+const served = new WeakMap<BucketEntry, { readonly defaults: ServedProperties; readonly properties: ServedProperties }>()
+
+/**
+ * The defaults of a host in a cluster that was founded with N = `replicas`. All hosts repair and purge by that N, so they have to
+ * agree on its quorums. A host that is configured with a higher N keeps its extra copies.
+ */
+export function defaultsIn(replicas: number, configured: BucketProperties): ServedProperties {
+  if (configured.n === replicas) return configured
+  if (configured.n > replicas) return { ...configured, smaller: [{ n: replicas, r: 0, w: 0 }] }
+  return { ...configured, n: replicas }
 }
 
-/** Cache for `propertiesOf`, which is called for every request. */
-const wholeProperties = new WeakMap<BucketEntry, WholeProperties>()
-
-export function propertiesOf(table: BucketTable, bucket: string, defaults: BucketProperties): BucketProperties {
-  const entry = Object.hasOwn(table, bucket) ? table[bucket] : undefined
+/** The one place that decides how many owners a bucket's keys have; `ownersOf` names them. */
+export function propertiesOf(table: BucketTable, bucket: string, defaults: ServedProperties): ServedProperties {
+  const entry = entryOf(table, bucket)
   if (entry === undefined) return defaults
-  const known = wholeProperties.get(entry)
+  const known = served.get(entry)
   if (known?.defaults === defaults) return known.properties
-  const properties = wholePropertiesOf(entry, defaults)
-  wholeProperties.set(entry, { defaults, properties })
+  const [highest, ...smaller] = replicationsOf(entry, defaults)
+  const properties = { ...chosenProperties(entry, defaults), ...highest, ...(smaller.length > 0 && { smaller }) }
+  served.set(entry, { defaults, properties })
   return properties
 }
 
-function wholePropertiesOf(entry: BucketEntry, defaults: BucketProperties): BucketProperties {
-  const properties = { ...defaults, ...entry.properties }
-  if (properties.type === 'consistent') return { ...properties, n: defaults.n, resolver: 'siblings', durability: 'flushed' }
+/** How many first owners get every write of the bucket, also while its n changes. A reader of one replica asks one of these. */
+export function filledOwnersOf({ n, smaller }: ServedProperties): number {
+  return smaller?.at(-1)?.n ?? n
+}
+
+export function entryOf(table: BucketTable, bucket: string): BucketEntry | undefined {
+  return Object.hasOwn(table, bucket) ? table[bucket] : undefined
+}
+
+/** A bucket's properties as its users have chosen them, whether or not a change of n is complete. */
+export function chosenProperties(
+  entry: Pick<BucketEntry, 'properties'> | undefined,
+  { smaller, ...defaults }: ServedProperties
+): BucketProperties {
+  const properties = { ...defaults, ...entry?.properties }
+  // The number of votes must not change with a setting.
+  if (properties.type === 'consistent')
+    return { ...properties, n: smaller?.[0]?.n ?? defaults.n, resolver: 'siblings', durability: 'flushed' }
   // Replicas merge the parts of such values. If only the latest were kept, the others would be lost.
   return isMergeable(properties.type) ? { ...properties, resolver: 'siblings' } : properties
+}
+
+/** All values of n by which some host may serve the bucket, highest first. */
+export function replicationsOf(
+  entry: Pick<BucketEntry, 'properties' | 'resize'> | undefined,
+  defaults: ServedProperties
+): readonly Replication[] {
+  const { n, r, w, type } = chosenProperties(entry, defaults)
+  const inherited = entry?.properties.n === undefined && type !== 'consistent' ? (defaults.smaller ?? []) : []
+  return united([{ n, r, w }, ...inherited, ...(entry?.resize?.former ?? [])])
+}
+
+/** As `replicationsOf`, for callers that need only the values of n. */
+export function replicaCountsOf(entry: BucketEntry | undefined, replicas: number): readonly number[] {
+  const defaults = { n: replicas, r: 0, w: 0, resolver: 'siblings', ttl: 0, durability: 'flushed', rate: 0 } as const
+  return replicationsOf(entry, defaults).map(({ n }) => n)
+}
+
+export function keyClassesOf(table: BucketTable, replicas: number): KeyClasses {
+  return classesFrom(
+    Object.entries(table).map(([bucket, entry]) => [bucket, replicaCountsOf(entry, replicas)[0]!]),
+    replicas
+  )
+}
+
+/** All values of n that any bucket uses. */
+export function replicaCountsIn(table: BucketTable, replicas: number): readonly number[] {
+  return [...new Set([replicas, ...Object.values(table).flatMap(entry => replicaCountsOf(entry, replicas))])]
+}
+
+/** The highest n of any bucket. A longer list of owners starts with the shorter one, so it includes the owners of all buckets. */
+export function highestN(table: BucketTable, replicas: number): number {
+  return Math.max(...replicaCountsIn(table, replicas))
+}
+
+/** Identifies the changes of n that are in progress; '' if there are none. */
+export function resizesOf(table: BucketTable): string {
+  const names = Object.entries(table).flatMap(([bucket, { version, writer, resize }]) =>
+    resize === undefined ? [] : `${bucket} ${version} ${writer}`
+  )
+  return names.length === 0 ? '' : hexWord(hash32(Buffer.from(names.sort().join()), 0))
 }
 
 /** Whether any bucket is consistent, so that the owners vote on its keys. */
@@ -95,7 +173,7 @@ export function keptProperties(
   bucket: string,
   cleared: readonly (keyof BucketProperties)[] | 'all'
 ): Partial<BucketProperties> {
-  const properties = Object.hasOwn(table, bucket) ? table[bucket]?.properties : undefined
+  const properties = entryOf(table, bucket)?.properties
   if (properties === undefined || cleared === 'all') return {}
   return Object.fromEntries(Object.entries(properties).filter(([name]) => !cleared.some(each => each === name)))
 }
@@ -126,10 +204,11 @@ export function mergeTables(a: BucketTable, b: BucketTable): BucketTable {
   const dropped = Math.max(droppedOf(a), droppedOf(b))
   let merged: Map<string, BucketEntry> | undefined
   for (const [bucket, entry] of Object.entries(b)) {
-    const known = Object.hasOwn(a, bucket) ? a[bucket] : undefined
-    if (known === undefined ? isDropped(entry, dropped) : !isLater(entry, known)) continue
+    const known = entryOf(a, bucket)
+    const later = known === undefined ? entry : laterOf(known, entry)
+    if (later === known || (known === undefined && isDropped(entry, dropped))) continue
     merged ??= new Map(Object.entries(a))
-    merged.set(bucket, entry)
+    merged.set(bucket, later)
   }
   // A bucket may be named __proto__, which cannot be set by an assignment.
   return merged === undefined ? a : Object.fromEntries([...merged].filter(([, entry]) => !isDropped(entry, dropped)))
@@ -139,8 +218,12 @@ function isDropped({ removal }: BucketEntry, dropped: number): boolean {
   return removal !== undefined && removal <= dropped
 }
 
-function isLater(a: BucketEntry, b: BucketEntry): boolean {
-  return a.version > b.version || (a.version === b.version && a.writer > b.writer)
+/** @returns `a` itself if `b` adds nothing */
+function laterOf(a: BucketEntry, b: BucketEntry): BucketEntry {
+  if (a.version !== b.version) return a.version > b.version ? a : b
+  if (a.writer !== b.writer) return a.writer > b.writer ? a : b
+  const resize = joinResizes(a.resize, b.resize)
+  return resize === a.resize ? a : resize === undefined ? b : { ...a, resize }
 }
 
 const propertyNames: readonly (keyof BucketProperties)[] = [

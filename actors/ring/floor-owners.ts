@@ -1,11 +1,8 @@
-import { preferenceOf } from './ring-index.ts'
-import { type HostView, hostsOfAll, type RingView } from './ring-view.ts'
+import { type HostView, hostsOfAll, ownersOf, type RingView } from './ring-view.ts'
 
 /** The owners of a partition in all datacenters. Each must know a tombstone before it can be purged. */
 export function ownersOfAll(view: RingView, partition: number, n: number): readonly HostView[] {
-  return [view, ...(view.others ?? [])].flatMap(({ hosts, owners }) =>
-    preferenceOf(owners, partition, n).flatMap(index => hosts[index] ?? [])
-  )
+  return [view, ...(view.others ?? [])].flatMap(ring => ownersOf(ring, partition, n))
 }
 
 /** Identifies the membership of all datacenters. If there is only one, this is its epoch. */
@@ -20,8 +17,7 @@ export function leaderOf(view: RingView, partition: number): HostView | undefine
   const first = [{ dc: view.hosts[0]?.dc ?? '', hosts: view.hosts, owners: view.owners }, ...(view.others ?? [])].reduce(
     (a, b) => (b.dc < a.dc ? b : a)
   )
-  const index = preferenceOf(first.owners, partition, 1)[0]
-  return index === undefined ? undefined : first.hosts[index]
+  return ownersOf(first, partition, 1)[0]
 }
 
 /** Whether no partition is moving and all members are up. */

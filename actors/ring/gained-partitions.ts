@@ -1,6 +1,5 @@
-import { type BucketTable } from './bucket-table.ts'
-import { preferenceOf } from './ring-index.ts'
-import { type HostView, hostsOfAll, isReachable, type RingView } from './ring-view.ts'
+import { type BucketTable, replicaCountsIn } from './bucket-table.ts'
+import { hostsOfAll, type HostView, isReachable, preferenceOf, type RingView } from './ring-view.ts'
 
 /**
  * The hosts from which `gainer` takes the partition over in the current ring change. These are the owners that it displaces,
@@ -48,7 +47,7 @@ export interface Gain {
 
 /** Everything that `self` gains for any bucket. Each n has its own preference lists, and so its own gains. */
 export function gainsOf(view: RingView, table: BucketTable, self: number): Gain[] {
-  const replicas = new Set([view.replicas, ...Object.values(table).flatMap(entry => entry.properties.n ?? [])])
+  const replicas = replicaCountsIn(table, view.replicas)
   const gains: Gain[] = []
   for (let partition = 0; partition < view.partitions; partition++) {
     const sources = new Set<number>()

@@ -12,17 +12,9 @@ export interface KeyClasses {
   readonly others: readonly (readonly [string, number])[]
 }
 
-/** @param table the buckets' properties; only n matters */
-export function keyClassesOf(
-  table: Readonly<Record<string, { readonly properties: { readonly n?: number } }>>,
-  replicas: number
-): KeyClasses {
-  const others: [string, number][] = []
-  for (const bucket of Object.keys(table).sort()) {
-    const n = table[bucket]?.properties.n
-    if (n !== undefined && n !== replicas) others.push([bucket, n])
-  }
-  return { replicas, others }
+/** @param counts the n of some buckets, in any order */
+export function classesFrom(counts: readonly (readonly [string, number])[], replicas: number): KeyClasses {
+  return { replicas, others: counts.filter(([, n]) => n !== replicas).sort(([a], [b]) => (a < b ? -1 : 1)) }
 }
 
 /** All values of n, in ascending order. */
@@ -47,4 +39,31 @@ export class ClassLookup {
   of(key: Key): number {
     return this.#others.size === 0 ? this.#replicas : (this.#others.get(bucketOf(key)) ?? this.#replicas)
   }
+}
+
+/** Some buckets: those that are listed, or all others. The names are sorted. */
+export interface BucketChoice {
+  readonly names: readonly string[]
+  readonly isListed: boolean
+}
+
+/** The buckets whose n is wanted; undefined if there are none. */
+export function bucketsOfClasses({ replicas, others }: KeyClasses, isWanted: (n: number) => boolean): BucketChoice | undefined {
+  const isListed = !isWanted(replicas)
+  const names = others.flatMap(([bucket, n]) => (isWanted(n) === isListed ? bucket : []))
+  return isListed && names.length === 0 ? undefined : { names, isListed }
+}
+
+export function isChosen({ names, isListed }: BucketChoice, bucket: string): boolean {
+  return names.includes(bucket) === isListed
+}
+
+/** The classes with the chosen buckets in class 0, which no floor covers. */
+export function classesWithout({ replicas, others }: KeyClasses, choice: BucketChoice): KeyClasses {
+  const counts = new Map(others)
+  const names = new Set([...counts.keys(), ...choice.names])
+  return classesFrom(
+    [...names].map(bucket => [bucket, isChosen(choice, bucket) ? 0 : (counts.get(bucket) ?? replicas)]),
+    choice.isListed ? replicas : 0
+  )
 }

@@ -1,7 +1,9 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { wireSpoken } from '../../model/wire-version.ts'
-import { type HostView, isReachable, type RingView, vnodeAddressOf } from './ring-view.ts'
+import type { ServedProperties } from './bucket-table.ts'
+import type { Replication } from './resize.ts'
+import { type HostView, isReachable, preferenceOf, type RingView, vnodeAddressOf } from './ring-view.ts'
 import type { CoordinatorMessage } from '../coordinator/coordinator-protocol.ts'
 import type { VnodeMessage } from '../vnode/vnode-protocol.ts'
 
@@ -13,10 +15,19 @@ export interface Replica {
   readonly isReachable: boolean
   /** Whether it owns the partition now. Reads and W count such replicas. */
   readonly isPresent: boolean
-  /** Whether it will own the partition once the ring has changed. Writes must reach a quorum of these too. */
-  readonly isFuture: boolean
   /** Whether it is not an owner, but stands in for one that is away. */
   readonly isFallback: boolean
+}
+
+/**
+ * The owners of a key in the future ring, or for a smaller n, or both. Another host may already, or still, use these alone. So
+ * reads and writes need a quorum of them as well.
+ */
+export interface OwnerGroup {
+  /** Indices into `ReplicaSet.replicas`. */
+  readonly slots: readonly number[]
+  /** Undefined if the group has the n of the set. */
+  readonly smaller: Replication | undefined
 }
 
 export interface ReplicaSet {
@@ -24,8 +35,8 @@ export interface ReplicaSet {
   readonly replicas: readonly Replica[]
   /** Number of present owners: N, or the number of hosts if the cluster is smaller. */
   readonly present: number
-  /** Number of future owners; 0 if the ring is not changing. */
-  readonly future: number
+  /** The other lists of owners that are in use while the ring or the bucket's n changes. Usually empty. */
+  readonly groups: readonly OwnerGroup[]
   /** Index of this host in `replicas`; −1 if it is not among them. */
   readonly selfSlot: number
   /** Whether the cluster has hosts other than these. */
@@ -52,12 +63,12 @@ export class RingIndex {
     this.wire = wireSpoken(view.hosts.map(({ version }) => version)) ?? 0
   }
 
-  /** @param n number of replicas that the key's bucket has */
-  replicasOf(partition: number, n: number): ReplicaSet {
-    if (n === this.view.replicas) return (this.#sets[partition] ??= this.#setOf(partition, n))
-    const id = `${partition}/${n}`
+  /** @param properties those of the key's bucket */
+  replicasOf(partition: number, { n, smaller }: Pick<ServedProperties, 'n' | 'smaller'>): ReplicaSet {
+    if (n === this.view.replicas && smaller === undefined) return (this.#sets[partition] ??= this.#setOf(partition, n, []))
+    const id = `${partition}/${n}${smaller === undefined ? '' : JSON.stringify(smaller)}`
     let set = this.#setsOfOtherN.get(id)
-    if (set === undefined) this.#setsOfOtherN.set(id, (set = this.#setOf(partition, n)))
+    if (set === undefined) this.#setsOfOtherN.set(id, (set = this.#setOf(partition, n, smaller ?? [])))
     return set
   }
 
@@ -70,13 +81,13 @@ export class RingIndex {
     for (const index of preferenceOf(this.view.owners, partition, this.view.hosts.length)) {
       const host = this.view.hosts[index]
       if (host === undefined || replicas.some(replica => replica.host === host)) continue
-      const fallback = this.#replicaOf(host, partition, false, false)
+      const fallback = this.#replicaOf(host, partition, false, true)
       if (fallback.isReachable) fallbacks.push(fallback)
     }
     return fallbacks
   }
 
-  #replicaOf(host: HostView, partition: number, isPresent: boolean, isFuture: boolean): Replica {
+  #replicaOf(host: HostView, partition: number, isPresent: boolean, isFallback: boolean): Replica {
     const isSelf = host === this.self
     return {
       host,
@@ -85,26 +96,28 @@ export class RingIndex {
       // A host that only others can reach is treated as away.
       isReachable: isSelf || (isReachable(host) && host.isDirect),
       isPresent,
-      isFuture,
-      isFallback: !isPresent && !isFuture
+      isFallback
     }
   }
 
-  #setOf(partition: number, n: number): ReplicaSet {
-    const { owners, future } = this.view
+  #setOf(partition: number, n: number, smaller: readonly Replication[]): ReplicaSet {
+    const { owners, future, hosts } = this.view
     const present = preferenceOf(owners, partition, n)
-    const coming = future.length === 0 ? [] : preferenceOf(future, partition, n)
-    const isMoving = coming.some(index => !present.includes(index))
-    const replicas: Replica[] = []
-    for (const index of isMoving ? [...present, ...coming.filter(index => !present.includes(index))] : present) {
-      const host = this.view.hosts[index]
-      if (host === undefined)
-        throw new RangeError(`the ring refers to host ${index}, but there are only ${this.view.hosts.length}`)
-      replicas.push(this.#replicaOf(host, partition, present.includes(index), isMoving && coming.includes(index)))
+    const coming = future.length === 0 ? present : preferenceOf(future, partition, n)
+    const indices = [...new Set([...present, ...coming])]
+    const replicas = indices.map(index => {
+      const host = hosts[index]
+      if (host === undefined) throw new RangeError(`the ring refers to host ${index}, but there are only ${hosts.length}`)
+      return this.#replicaOf(host, partition, present.includes(index), false)
+    })
+    const groups: OwnerGroup[] = []
+    for (const each of [undefined, ...smaller]) {
+      const [now = [], then = []] = [present, coming].map(list => list.slice(0, each?.n).map(index => indices.indexOf(index)))
+      if (each !== undefined) groups.push({ slots: now, smaller: each })
+      if (then.some(slot => !now.includes(slot))) groups.push({ slots: then, smaller: each })
     }
-    const hasOthers = this.view.hosts.length > replicas.length
-    const asked = hasOthers ? replicas : withSuspects(replicas, present.length)
-    return new PartitionReplicas(this, partition, asked, present.length, isMoving ? coming.length : 0)
+    const asked = hosts.length > replicas.length ? replicas : withSuspects(replicas, present.length)
+    return new PartitionReplicas(this, partition, asked, present.length, groups)
   }
 }
 
@@ -121,17 +134,17 @@ function withSuspects(replicas: readonly Replica[], present: number): readonly R
 class PartitionReplicas implements ReplicaSet {
   readonly replicas: readonly Replica[]
   readonly present: number
-  readonly future: number
+  readonly groups: readonly OwnerGroup[]
   readonly selfSlot: number
   readonly mayFallBack: boolean
   readonly #ring: RingIndex
   readonly #partition: number
   #fallbacks: readonly Replica[] | undefined
 
-  constructor(ring: RingIndex, partition: number, replicas: readonly Replica[], present: number, future: number) {
+  constructor(ring: RingIndex, partition: number, replicas: readonly Replica[], present: number, groups: readonly OwnerGroup[]) {
     this.replicas = replicas
     this.present = present
-    this.future = future
+    this.groups = groups
     this.selfSlot = replicas.findIndex(replica => replica.isSelf)
     this.mayFallBack = ring.view.hosts.length > replicas.length
     this.#ring = ring
@@ -141,29 +154,4 @@ class PartitionReplicas implements ReplicaSet {
   get fallbacks(): readonly Replica[] {
     return (this.#fallbacks ??= this.#ring.fallbacksOf(this.#partition, this.replicas))
   }
-}
-
-/** The first `n` distinct hosts, clockwise from `partition`: its own preference list, then those of the following partitions. */
-export function preferenceOf(owners: readonly (readonly number[])[], partition: number, n: number): readonly number[] {
-  const own = owners[partition] ?? []
-  if (own.length >= n) return own.slice(0, n)
-  const list = [...own]
-  for (let step = 1; step < owners.length && list.length < n; step++) {
-    for (const index of owners[(partition + step) % owners.length] ?? []) {
-      if (list.length < n && !list.includes(index)) list.push(index)
-    }
-  }
-  return list
-}
-
-/** Partitions of which `host` has a replica, now or in the future ring. */
-export function partitionsOf(view: RingView, host: string, replicas: number): number[] {
-  const index = view.hosts.findIndex(candidate => candidate.name === host)
-  const partitions: number[] = []
-  for (let partition = 0; partition < view.partitions; partition++) {
-    const owns = preferenceOf(view.owners, partition, replicas).includes(index)
-    const comes = view.future.length > 0 && preferenceOf(view.future, partition, replicas).includes(index)
-    if (owns || comes) partitions.push(partition)
-  }
-  return partitions
 }

@@ -94,6 +94,24 @@ export function hostsOfAll({ hosts, others = [] }: Pick<RingView, 'hosts' | 'oth
   return others.length === 0 ? hosts : [...hosts, ...others.flatMap(other => other.hosts)]
 }
 
+/** The first `n` distinct hosts, clockwise from `partition`: its own preference list, then those of the following partitions. */
+export function preferenceOf(owners: readonly (readonly number[])[], partition: number, n: number): readonly number[] {
+  const own = owners[partition] ?? []
+  if (own.length >= n) return own.slice(0, n)
+  const list = [...own]
+  for (let step = 1; step < owners.length && list.length < n; step++) {
+    for (const index of owners[(partition + step) % owners.length] ?? []) {
+      if (list.length < n && !list.includes(index)) list.push(index)
+    }
+  }
+  return list
+}
+
+/** The present owners of a partition in one datacenter, in order of preference. @param n see `propertiesOf` */
+export function ownersOf({ hosts, owners }: Pick<RingView, 'hosts' | 'owners'>, partition: number, n: number): HostView[] {
+  return preferenceOf(owners, partition, n).flatMap(index => hosts[index] ?? [])
+}
+
 /** Whether it makes sense to ask the host now. This is only a hint: requests have deadlines anyway. */
 export function isReachable(host: Pick<HostView, 'state'>): boolean {
   return host.state === 'up' || host.state === 'leaving' || host.state === 'joining'

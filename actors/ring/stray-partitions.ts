@@ -1,7 +1,6 @@
 import { bucketOf, type Key } from '../../model/key.ts'
 import { type BucketProperties, type BucketTable, propertiesOf } from './bucket-table.ts'
-import { preferenceOf } from './ring-index.ts'
-import { type HostView, isReachable, type RingView } from './ring-view.ts'
+import { type HostView, isReachable, preferenceOf, type RingView } from './ring-view.ts'
 
 /** The current ring and the bucket properties, which together determine the owners of a key. */
 export interface Placement {

@@ -8,6 +8,8 @@ export interface ServedRing {
    * Hosts with the same value have the same owners.
    */
   voting: string
+  /** The changes of n that are in progress: see `resizesOf`. */
+  resizes: string
   /** Whether this host has everything that it owns. If not, a missing record does not mean that the key does not exist. */
   hasAllData: boolean
   /** The whole ring and the bucket table; undefined until they are known. */

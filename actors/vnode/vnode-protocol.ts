@@ -87,7 +87,7 @@ export type VnodeMessage =
   | { readonly kind: 'read'; readonly key: Key; readonly replyTo: Ref<VnodeReply> }
   /**
    * Compares the caller's digest with the record here. The reply is `same`, or `record` if they differ. Digest 0: the caller has
-   * no record; −1: always send it.
+   * no record; −1: always send it. See also `futureDigest`.
    */
   | { readonly kind: 'compare'; readonly key: Key; readonly digest: number; readonly replyTo: Ref<VnodeReply> }
   /** Asks for a page of the partition in key order, for transfers and listings. */
@@ -301,3 +301,6 @@ export type IntakeReply =
   | { readonly kind: 'intake-lost' }
   /** A record that was here when the page was requested has changed: request the page again, with whole records. */
   | { readonly kind: 'intake-changed' }
+
+/** In `compare`: asks a future owner for whatever it has, even if it is still fetching its partitions. */
+export const futureDigest = -2

@@ -23,7 +23,7 @@ import { noteExpiry, type StoreResources } from './store-resources.ts'
 import { Acknowledgement, stored } from './acknowledgement.ts'
 import type { PeekMessage } from './peek-protocol.ts'
 import { isCrowded, roomFault, sizeOf } from './key-room.ts'
-import type { IntakeMessage, VnodeMessage, VnodeReply } from './vnode-protocol.ts'
+import { futureDigest, type IntakeMessage, type VnodeMessage, type VnodeReply } from './vnode-protocol.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import { VnodeFloors } from './vnode-floor.ts'
 import { VnodeOwed } from './vnode-owed.ts'
@@ -335,7 +335,7 @@ function answer(state: VnodeState, message: Extract<VnodeMessage, { kind: 'read'
 }
 
 function compare(state: VnodeState, message: Extract<VnodeMessage, { kind: 'compare' }>, context: VnodeContext): void {
-  if (!context.resources.shared.ring.hasAllData) return refusePartial(message, context)
+  if (!context.resources.shared.ring.hasAllData && message.digest !== futureDigest) return refusePartial(message, context)
   state.reader.count(state.partition)
   const span = ReplicaSpan.begin('read', message.key, context)
   const record = readMerged(state, message.key, context)

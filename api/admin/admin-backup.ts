@@ -1,9 +1,14 @@
 import type { CoordinatorMessage, HintsListed } from '../../actors/coordinator/coordinator-protocol.ts'
-import { type BucketProperties, bucketsWithProperties, propertiesOf } from '../../actors/ring/bucket-table.ts'
-import { preferenceOf } from '../../actors/ring/ring-index.ts'
+import {
+  type BucketEntry,
+  type BucketProperties,
+  bucketsWithProperties,
+  propertiesOf,
+  keyClassesOf
+} from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
-import { type HostView, isReachable, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
-import { classesHash, classesIn, keyClassesOf } from '../../actors/ring/key-classes.ts'
+import { type HostView, isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
+import { classesHash, classesIn } from '../../actors/ring/key-classes.ts'
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
@@ -78,18 +83,25 @@ export async function beginCut(core: StoreCore, described: RingKeeperReply): Pro
     partitions: view.partitions,
     replicas: view.replicas,
     hosts: view.hosts.map(({ name, uid }) => ({ name, uid })),
-    buckets: Object.fromEntries(bucketsWithProperties(table).map(bucket => [bucket, table[bucket]?.properties ?? {}])),
+    buckets: Object.fromEntries(bucketsWithProperties(table).map(bucket => [bucket, ownPropertiesOf(table[bucket]!)])),
     unread_max: leastW(described) - 1,
     silent: view.hosts.filter((_, index) => kept[index] === undefined).map(({ name }) => name),
     hints
   }
 }
 
+/** Earlier releases kept the n that a bucket had before it became consistent. */
+function ownPropertiesOf({ properties }: BucketEntry): Partial<BucketProperties> {
+  const { n: _, ...others } = properties
+  return properties.type === 'consistent' ? others : properties
+}
+
 /** The lowest w of any bucket. Requests can still ask for less. */
 function leastW({ view, table, defaults }: RingKeeperReply): number {
   const all = [defaults, ...Object.keys(table).map(bucket => propertiesOf(table, bucket, defaults))]
   const hosts = Math.max(1, view.hosts.length)
-  return Math.min(...all.map(({ n, w }) => (w === 0 ? quorumOf(Math.min(n, hosts)) : Math.min(w, hosts))))
+  const inUse = all.flatMap(properties => [properties, ...(properties.smaller ?? [])])
+  return Math.min(...inUse.map(({ n, w }) => (w === 0 ? quorumOf(Math.min(n, hosts)) : Math.min(w, hosts))))
 }
 
 async function hintsOf(core: StoreCore, host: HostView): Promise<HintsListed['hints'] | undefined> {
@@ -159,10 +171,6 @@ function checkQuiet({ hosts, future, moving }: RingView): void {
   if (changing.length === 0 && future.length === 0 && moving === 0) return
   const names = changing.map(({ name, standing }) => `${name} is ${standing}`).join(', ')
   throw errorOf(fault('unavailable', `the ring is changing (${names || 'a host joins or leaves'}): retry when that is complete`))
-}
-
-export function ownersOf({ owners, hosts }: RingView, partition: number, n: number): HostView[] {
-  return preferenceOf(owners, partition, n).flatMap(index => hosts[index] ?? [])
 }
 
 /** A host that lost its disk or is declared dead has no data to read. */

@@ -1,7 +1,6 @@
 import type { HintsListed, CoordinatorMessage } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { HostMessage, HostReply } from '../../actors/membership/host-protocol.ts'
 import type { RingKeeperMessage, RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
-import { bucketsWithProperties, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { addressOf, type Message, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { hexWord } from '../../model/hex-word.ts'
@@ -13,6 +12,7 @@ import { decodeSiblings } from '../../model/siblings-codec.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import type { StoreCore, WithoutReplyTo } from '../client/store-core.ts'
 import { askVnode } from './admin-backup.ts'
+import { type BucketShown, bucketShown, type ResizeShown } from './admin-buckets.ts'
 import { answered } from './host-questions.ts'
 
 /** What one host reports about itself, for `carillon doctor`. */
@@ -58,7 +58,7 @@ export interface CheckupShown {
   readonly hosts: readonly HostCheckup[]
   /** The values for buckets without properties of their own. */
   readonly defaults: BucketNeeds
-  readonly buckets: readonly (BucketNeeds & { readonly bucket: string })[]
+  readonly buckets: readonly (BucketNeeds & { readonly bucket: string; readonly resizing?: ResizeShown })[]
 }
 
 const restartedMax = 16
@@ -73,18 +73,20 @@ const sampledHintsMax = 16
  */
 export async function checkupOf(
   core: StoreCore,
-  { view, table, defaults }: RingKeeperReply,
+  known: RingKeeperReply,
   timeoutMs: number,
   wallMs: number
 ): Promise<CheckupShown> {
-  const needsOf = ({ n, r, w }: BucketNeeds): BucketNeeds => ({ n, r, w })
+  const { view, table, defaults } = known
+  const needsOf = ({ n, r, w, resizing }: BucketShown) => ({ n, r, w, ...(resizing && { resizing }) })
   return {
     // Hosts that seem down are asked as well, since this host may be wrong.
     hosts: await Promise.all(view.hosts.map(host => checkupOfHost(core, view, host, timeoutMs, wallMs))),
     defaults: needsOf(defaults),
-    buckets: bucketsWithProperties(table)
+    buckets: Object.keys(table)
+      .filter(bucket => table[bucket]?.removal === undefined || table[bucket].resize !== undefined)
       .sort()
-      .map(bucket => ({ bucket, ...needsOf(propertiesOf(table, bucket, defaults)) }))
+      .map(bucket => ({ bucket, ...needsOf(bucketShown(known, bucket)) }))
   }
 }
 

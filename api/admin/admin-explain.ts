@@ -1,7 +1,6 @@
 import { type FloorAgentReply, floorAgentName } from '../../actors/repair/floor-agent-protocol.ts'
 import { leaderOf } from '../../actors/ring/floor-owners.ts'
-import { preferenceOf } from '../../actors/ring/ring-index.ts'
-import { isReachable, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
+import { isReachable, preferenceOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { hexWord } from '../../model/hex-word.ts'

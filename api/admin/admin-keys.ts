@@ -1,5 +1,5 @@
 import { refTo } from '../../bus/bus.ts'
-import { isReachable, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
+import { isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, type Key, keyBefore, keyBytesOf, keyOf } from '../../model/key.ts'
@@ -38,6 +38,8 @@ export interface KeysQuery {
   readonly values: boolean
   /** The page ends when its keys and records, and the decompressed values in them, reach this many bytes. */
   readonly bytesMax: number
+  /** How many of a partition's first owners may be asked: see `filledOwnersOf`. Default: the cluster's N. */
+  readonly replicas?: number | undefined
 }
 
 export interface KeysPage {
@@ -51,7 +53,7 @@ export interface KeysPage {
 }
 
 /** Whether the bucket has any value, according to one replica per partition. @throws {StoreError} a partition is unreachable */
-export async function hasKeys(core: StoreCore, bucket: string): Promise<boolean> {
+export async function hasKeys(core: StoreCore, bucket: string, replicas: number): Promise<boolean> {
   let cursor: string | undefined = ''
   while (cursor !== undefined) {
     const page: KeysPage = await listKeys(core, {
@@ -59,6 +61,7 @@ export async function hasKeys(core: StoreCore, bucket: string): Promise<boolean>
       prefix: Buffer.alloc(0),
       cursor,
       limit: 1,
+      replicas,
       strict: true,
       values: false,
       bytesMax: limits.busMessageBytesMax
@@ -96,7 +99,7 @@ export async function listKeys(core: StoreCore, query: KeysQuery): Promise<KeysP
     for (let ahead = partition; ahead < Math.min(partition + partitions, view.partitions); ahead++) {
       if (!window.has(ahead)) {
         const from = ahead === partition ? (after ?? keyBefore(first)) : keyBefore(first)
-        const asked = pageOf(core, view, ahead, { from, pairsMax, keysOnly: !query.values }, silent)
+        const asked = pageOf(core, view, ahead, { from, pairsMax, keysOnly: !query.values, replicas: query.replicas }, silent)
         // The page may be full before this reply is used.
         asked.catch(() => {})
         window.set(ahead, asked)
@@ -175,6 +178,7 @@ interface Wanted {
   readonly from: Key
   readonly pairsMax: number
   readonly keysOnly: boolean
+  readonly replicas: number | undefined
 }
 
 /**
@@ -186,10 +190,10 @@ export async function pageOf(
   core: StoreCore,
   view: RingView,
   partition: number,
-  { from, pairsMax, keysOnly }: Wanted,
+  { from, pairsMax, keysOnly, replicas = view.replicas }: Wanted,
   silent: Set<string>
 ): Promise<Page | undefined> {
-  const owners = (view.owners[partition] ?? []).map(index => view.hosts[index]!)
+  const owners = ownersOf(view, partition, replicas)
   const message: WithoutReplyTo<Extract<VnodeMessage, { kind: 'scan' }>> = {
     kind: 'scan',
     after: from,

@@ -1,8 +1,7 @@
-import { type BucketProperties, propertiesOf } from '../../actors/ring/bucket-table.ts'
-import { preferenceOf } from '../../actors/ring/ring-index.ts'
+import { type BucketProperties, chosenProperties, entryOf, highestN, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { type Replica, type ReplicaSet, RingIndex } from '../../actors/ring/ring-index.ts'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-import { classesIn, keyClassesOf } from '../../actors/ring/key-classes.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { fault } from '../../model/fault.ts'
 import { admitted } from '../../model/floor.ts'
@@ -54,7 +53,7 @@ export async function restoreRecords(
 ): Promise<readonly RestoredRecord[]> {
   const { view, table, defaults } = described
   for (const [bucket, n] of terms.buckets) {
-    const here = propertiesOf(table, bucket, defaults).n
+    const here = chosenProperties(entryOf(table, bucket), defaults).n
     if (here === n) continue
     throw errorOf(fault('unavailable', `bucket ${bucket} has n = ${here} here, not ${n}: try again in a moment`))
   }
@@ -75,12 +74,6 @@ function checkForeign({ hosts }: RingView, { key, siblings: { context, versions 
   }
 }
 
-interface Owner {
-  readonly host: HostView
-  readonly isPresent: boolean
-  readonly isFuture: boolean
-}
-
 async function restoreRecord(
   core: StoreCore,
   described: RingKeeperReply,
@@ -92,12 +85,13 @@ async function restoreRecord(
   const partition = partitionOf(positionOf(key), view.partitions)
   const properties = propertiesOf(table, bucketOf(key), defaults)
   if (terms.isForeign && properties.type === 'consistent') return restoreByVotes(core, key, siblings, terms.isDry)
-  const owners = ownersWith(view, partition, properties.n)
+  const set = new RingIndex(view, '').replicasOf(partition, properties)
+  const owners = set.replicas
   const digest = digestOf(bytes)
   const looks = await Promise.all(
     owners.map(({ host }) => tryVnode(core, host, partition, { kind: 'compare', key, digest }, askMs))
   )
-  if (!isQuorum(owners, index => isCompareReply(looks[index])))
+  if (!isQuorum(set, index => isCompareReply(looks[index])))
     return quorumFailure(owners, looks.filter(isCompareReply).length, looks)
   const before = stateOf(siblings, looks)
   const outcome = outcomeOf(siblings, looks, before)
@@ -109,7 +103,7 @@ async function restoreRecord(
   // Include what the owners know: one that missed the delete of an old value must not receive that value alone.
   const siblingsNow = merge(before, siblings)
   const now = siblingsNow === siblings ? record : { key, bytes: encodeSiblings(siblingsNow), siblings: siblingsNow }
-  return store(core, { partition, properties, owners, looks, compared: siblings, record: now, outcome })
+  return store(core, { partition, properties, set, looks, compared: siblings, record: now, outcome })
 }
 
 function wouldMint(siblings: Siblings, outcome: RestoreOutcome): RestoredRecord {
@@ -119,7 +113,7 @@ function wouldMint(siblings: Siblings, outcome: RestoreOutcome): RestoredRecord 
 interface Storing {
   readonly partition: number
   readonly properties: BucketProperties
-  readonly owners: readonly Owner[]
+  readonly set: ReplicaSet
   /** Each owner's reply to `compare`. */
   readonly looks: readonly (VnodeReply | undefined)[]
   /** The record to which `same` refers in the owners' replies. */
@@ -130,9 +124,10 @@ interface Storing {
 }
 
 async function store(core: StoreCore, storing: Storing): Promise<RestoredRecord> {
-  const { partition, properties, owners, looks, compared, record, outcome } = storing
+  const { partition, properties, set, looks, compared, record, outcome } = storing
   const { key, bytes, siblings } = record
   const { resolver } = properties
+  const owners = set.replicas
   const replies = await Promise.all(
     owners.map(async ({ host }, index) => {
       const look = looks[index]
@@ -146,7 +141,7 @@ async function store(core: StoreCore, storing: Storing): Promise<RestoredRecord>
     return done('obsolete')
   const isStored = (reply: VnodeReply | undefined): boolean =>
     reply?.kind === 'stored' || reply?.kind === 'same' || reply?.kind === 'record'
-  if (isQuorum(owners, index => isStored(replies[index]))) return done(outcome)
+  if (isQuorum(set, index => isStored(replies[index]))) return done(outcome)
   return quorumFailure(owners, replies.filter(isStored).length, replies)
 }
 
@@ -189,7 +184,7 @@ function done(outcome: RestoreOutcome): RestoredRecord {
   return { outcome, why: '', mayRetry: false }
 }
 
-function quorumFailure(owners: readonly Owner[], count: number, replies: readonly (VnodeReply | undefined)[]): RestoredRecord {
+function quorumFailure(owners: readonly Replica[], count: number, replies: readonly (VnodeReply | undefined)[]): RestoredRecord {
   const silent = owners.filter((_, index) => {
     const reply = replies[index]
     return reply === undefined || reply.kind === 'failed'
@@ -200,22 +195,10 @@ function quorumFailure(owners: readonly Owner[], count: number, replies: readonl
   return { outcome: 'failed', why: `${count} of ${owners.length} owners accepted it, but not ${names}${reason}`, mayRetry: true }
 }
 
-/** Whether there is a quorum of the present owners, and of the future ones while a host joins or leaves. */
-function isQuorum(owners: readonly Owner[], has: (index: number) => boolean): boolean {
-  for (const side of ['isPresent', 'isFuture'] as const) {
-    const indices = owners.flatMap((owner, index) => (owner[side] ? [index] : []))
-    if (indices.length > 0 && indices.filter(has).length < quorumOf(indices.length)) return false
-  }
-  return true
-}
-
-function ownersWith({ owners, future, hosts }: RingView, partition: number, n: number): Owner[] {
-  const present = preferenceOf(owners, partition, n)
-  const coming = future.length === 0 ? [] : preferenceOf(future, partition, n)
-  return [...new Set([...present, ...coming])].flatMap(index => {
-    const host = hosts[index]
-    return host === undefined ? [] : [{ host, isPresent: present.includes(index), isFuture: coming.includes(index) }]
-  })
+/** Whether there is a majority of each list of owners that is in use. */
+function isQuorum({ replicas, present, groups }: ReplicaSet, has: (slot: number) => boolean): boolean {
+  const lists = [[...replicas.keys()].slice(0, present), ...groups.map(({ slots }) => slots)]
+  return lists.every(slots => slots.filter(has).length >= quorumOf(slots.length))
 }
 
 /**
@@ -228,14 +211,16 @@ export async function openRestore(
   id: string,
   partitions: readonly number[]
 ): Promise<void> {
-  const n = Math.max(...classesIn(keyClassesOf(table, view.replicas)))
+  const ring = new RingIndex(view, '')
+  const n = highestN(table, view.replicas)
   await Promise.all(
     partitions.map(async partition => {
-      const owners = ownersWith(view, partition, n)
+      const set = ring.replicasOf(partition, { n })
+      const owners = set.replicas
       const replies = await Promise.all(
         owners.map(({ host }) => tryVnode(core, host, partition, { kind: 'open-restore', id }, askMs))
       )
-      if (isQuorum(owners, index => replies[index]?.kind === 'stored')) return
+      if (isQuorum(set, index => replies[index]?.kind === 'stored')) return
       const { why } = quorumFailure(owners, replies.filter(reply => reply?.kind === 'stored').length, replies)
       throw errorOf(fault('unavailable', `the restore is not open in partition ${partition}: ${why}`))
     })

@@ -1,7 +1,6 @@
 import { refTo } from '../../bus/bus.ts'
-import type { BucketTable } from '../../actors/ring/bucket-table.ts'
+import { type BucketTable, keyClassesOf } from '../../actors/ring/bucket-table.ts'
 import { isReachable, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
-import { keyClassesOf } from '../../actors/ring/key-classes.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { StoreError } from '../client/errors.ts'
 import type { StoreCore } from '../client/store-core.ts'

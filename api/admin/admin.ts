@@ -17,7 +17,7 @@ import { LogAdmin } from './admin-log.ts'
 import { type ReachOfHosts, reachOfHosts } from './admin-reach.ts'
 import { type HistoryQuery, type HostHistoryShown, historyOf } from './admin-history.ts'
 import type { KeysPage } from './admin-keys.ts'
-import { type BucketSizes, sizesOfBuckets } from './bucket-sizes.ts'
+import type { BucketSizes } from './bucket-sizes.ts'
 import { listOverNats, OrderedKeys, type OrderedQuery } from './ordered-keys.ts'
 import { ownedBy } from './owned-partitions.ts'
 import { readinessOfHosts, unreadyOf } from './admin-serving.ts'
@@ -335,23 +335,23 @@ export class Admin {
   }
 
   /** One page of keys for a request over NATS: see `listOverNats`. */
-  keys(query: OrderedQuery): Promise<KeysPage> {
-    return listOverNats(this.#core, this.#ordered, query)
+  async keys(query: OrderedQuery): Promise<KeysPage> {
+    return listOverNats(this.#core, this.#ordered, { ...query, replicas: await this.buckets.filledOwners(query.bucket) })
   }
 
   /** The sizes are cached for ten seconds, because counting reads every record. */
   bucketSizes(): Promise<BucketSizes> {
     const nowMs = performance.now()
     if (this.#sizes === undefined || nowMs - this.#sizes.atMs > sizesKeptMs) {
-      const sizes = sizesOfBuckets(this.#core, sizesMsMax)
+      const sizes = this.buckets.sizes(sizesMsMax)
       this.#sizes = { atMs: nowMs, sizes }
       sizes.catch(() => (this.#sizes = undefined))
     }
     return this.#sizes.sizes
   }
 
-  keysInOrder(query: OrderedQuery): Promise<KeysPage> {
-    return this.#ordered.page(query)
+  async keysInOrder(query: OrderedQuery): Promise<KeysPage> {
+    return this.#ordered.page({ ...query, replicas: await this.buckets.filledOwners(query.bucket) })
   }
 
   /** @param host default: all hosts */

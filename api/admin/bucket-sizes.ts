@@ -1,10 +1,11 @@
-import { isReachable, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
+import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { filledOwnersOf, propertiesOf, replicaCountsIn } from '../../actors/ring/bucket-table.ts'
+import { isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo } from '../../bus/bus.ts'
-import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
-import { errorOf, StoreError } from '../client/errors.ts'
+import { StoreError } from '../client/errors.ts'
 import type { StoreCore } from '../client/store-core.ts'
 
 /** The size of a bucket. Each key counts once, however many replicas it has. */
@@ -30,21 +31,26 @@ const partitionsAtOnce = 16
  * records.
  * @param timeMs time limit; partitions that are not counted within it are left out
  */
-export async function sizesOfBuckets(core: StoreCore, timeMs: number): Promise<BucketSizes> {
-  const { view } = core
-  if (view === undefined) throw errorOf(fault('unavailable', 'the ring is not known yet: try again in a moment'))
+export async function sizesOfBuckets(
+  core: StoreCore,
+  { view, table, defaults }: RingKeeperReply,
+  timeMs: number
+): Promise<BucketSizes> {
   // Hosts of earlier releases cannot count.
   if ((wireSpoken(view.hosts.map(({ version }) => version)) ?? 0) < wireOfTypes) return { sizes: [], coverage: 0 }
   const untilMs = performance.now() + timeMs
   const sums = new Map<string, BucketSize>()
+  // An owner further down the list lacks the keys of buckets with a lower n.
+  const lowestN = Math.min(...replicaCountsIn(table, view.replicas))
   let counted = 0
   let partition = 0
   const work = async (): Promise<void> => {
     while (partition < view.partitions) {
-      const sizes = await sizesIn(core, view, partition++, untilMs)
-      if (sizes === undefined) continue
-      counted++
+      const { sizes, place } = (await sizesIn(core, view, partition++, untilMs)) ?? {}
+      if (sizes === undefined || place === undefined) continue
+      if (place < lowestN) counted++
       for (const { bucket, keys, bytes } of sizes) {
+        if (place >= filledOwnersOf(propertiesOf(table, bucket, defaults))) continue
         const sum = sums.get(bucket)
         sums.set(bucket, { bucket, keys: keys + (sum?.keys ?? 0), bytes: bytes + (sum?.bytes ?? 0) })
       }
@@ -55,10 +61,14 @@ export async function sizesOfBuckets(core: StoreCore, timeMs: number): Promise<B
   return { sizes, coverage: counted / view.partitions }
 }
 
-/** @returns undefined if no owner has counted the whole partition in time */
-async function sizesIn(core: StoreCore, view: RingView, partition: number, untilMs: number): Promise<BucketSize[] | undefined> {
-  for (const index of view.owners[partition] ?? []) {
-    const host = view.hosts[index]!
+/** @returns the sizes, and the counting owner's place in the list; undefined if none has counted the whole partition in time */
+async function sizesIn(
+  core: StoreCore,
+  view: RingView,
+  partition: number,
+  untilMs: number
+): Promise<{ sizes: BucketSize[]; place: number } | undefined> {
+  for (const [place, host] of ownersOf(view, partition, view.replicas).entries()) {
     if (!isReachable(host)) continue
     const sizes: BucketSize[] = []
     try {
@@ -67,7 +77,7 @@ async function sizesIn(core: StoreCore, view: RingView, partition: number, until
         const reply: VnodeReply = await core.ask<VnodeReply>(refTo(vnodeAddressOf(host, partition)), message, replicaTimeoutMs)
         if (reply.kind !== 'counted') break
         sizes.push(...reply.buckets)
-        if (reply.next === undefined) return sizes
+        if (reply.next === undefined) return { sizes, place }
         after = reply.next
       }
     } catch (error) {

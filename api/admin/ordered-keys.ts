@@ -87,14 +87,14 @@ export class OrderedKeys {
   }
 
   #begin(query: OrderedQuery, partitions: number, after: Key): Listing {
-    const { cursor, limit, strict, values } = query
+    const { cursor, limit, strict, values, replicas } = query
     const end = endOf(query)
     const pairsMax = pairsFor(cursor === '' || values ? limit + 1 : limit * pagesAhead, partitions)
     const silent = new Set<string>()
     const missing = new Set<number>()
     const streams = new KeyStreams(partitions, after, async (partition, from) => {
       const { view } = this.#core
-      const page = await pageOf(this.#core, view!, partition, { from, pairsMax, keysOnly: !values }, silent)
+      const page = await pageOf(this.#core, view!, partition, { from, pairsMax, keysOnly: !values, replicas }, silent)
       if (page === undefined && strict) throw errorOf(unansweredFault(partition))
       if (page === undefined) missing.add(partition)
       const { pairs, next } = page ?? { pairs: [], next: undefined }

@@ -1,5 +1,5 @@
 import type { KeyClasses } from '../../actors/ring/key-classes.ts'
-import { classesHash } from '../../actors/ring/key-classes.ts'
+import { classesHash, classesIn } from '../../actors/ring/key-classes.ts'
 import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { NodeSet } from '../../model/node-set.ts'
@@ -185,6 +185,8 @@ async function changedBelow(
   host: string
 ): Promise<readonly number[] | undefined> {
   const { directory, begun, classes, requests } = terms
+  // A bucket's n is changing, or has changed since the backup began.
+  if (classesIn(classes).length !== trees!.length) return undefined
   const ours = new RecordTrees(classes, Math.max(...trees!.map(({ depth }) => depth)))
   for await (const { key, record } of recordsOfPart(directory, before, begun.partitions)) ours.add(key, record)
   const nodes: number[] = []

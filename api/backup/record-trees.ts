@@ -1,4 +1,4 @@
-import { ClassLookup, classesIn, type KeyClasses, keyClassesOf } from '../../actors/ring/key-classes.ts'
+import { ClassLookup, classesFrom, classesIn, type KeyClasses } from '../../actors/ring/key-classes.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import type { Key } from '../../model/key.ts'
 import { MerkleTree } from '../../model/merkle-tree.ts'
@@ -40,7 +40,10 @@ export function areRootsEqual(a: readonly CutTree[], b: readonly CutTree[]): boo
 }
 
 export function classesOfCut({ buckets, replicas }: Pick<Manifest, 'buckets' | 'replicas'>): KeyClasses {
-  return keyClassesOf(Object.fromEntries(Object.entries(buckets).map(([name, properties]) => [name, { properties }])), replicas)
+  return classesFrom(
+    Object.entries(buckets).map(([name, { n = replicas }]) => [name, n]),
+    replicas
+  )
 }
 
 function textOf(trees: readonly CutTree[]): string {

@@ -106,7 +106,9 @@ export class SessionRead {
 
   #covers(got: Got, { context, versions }: Siblings): boolean {
     const { receipt, strength } = got
-    const hasAnswered = ({ name }: Owner): boolean => receipt?.acks.some(({ host }) => host === name) === true
+    // The bucket's n may be below the cluster's. Hosts beyond it own nothing, and are never asked.
+    const haveAllAnswered = this.options.level === 'all' && receipt?.acks.every(isOwner) === true
+    const hasAnswered = ({ name }: Owner): boolean => haveAllAnswered || receipt?.acks.some(({ host }) => host === name) === true
     if (this.#isOutOfReach || !this.#requiredOwners.every(hasAnswered)) return false
     const needsQuorum = !this.#isWhole && this.#session.forgotten.isOnQuorum
     if (needsQuorum && !this.#isQuorum(got) && !this.#isWeakBucket(got)) return false

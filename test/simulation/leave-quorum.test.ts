@@ -1,6 +1,6 @@
 import t from 'tap'
 import { handoffAgent } from '../../actors/repair/handoff-agent.ts'
-import { preferenceOf } from '../../actors/ring/ring-index.ts'
+import { preferenceOf } from '../../actors/ring/ring-view.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { ringOf } from '../../model/ring.ts'
 import { SeededRandom } from '../../runtime/random.ts'

@@ -1,6 +1,6 @@
 import { handoffAgent } from '../../actors/repair/handoff-agent.ts'
 import type { ChangeOrder, PlanOrder, WantedChange } from '../../actors/membership/gossip-protocol.ts'
-import { preferenceOf } from '../../actors/ring/ring-index.ts'
+import { preferenceOf } from '../../actors/ring/ring-view.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { isGone, type Member } from '../../model/membership.ts'
 import { type KeptPlan, planIn } from '../../model/plan.ts'

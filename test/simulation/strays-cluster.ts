@@ -1,7 +1,6 @@
 import { strayAgent } from '../../actors/moves/stray-agent.ts'
-import { preferenceOf } from '../../actors/ring/ring-index.ts'
 import type { WorkBehaviours } from '../../actors/repair/work-keeper.ts'
-import type { RingView } from '../../actors/ring/ring-view.ts'
+import { preferenceOf, type RingView } from '../../actors/ring/ring-view.ts'
 import { type Key, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
 import type { RingViews } from '../../simulation/ring-observer.ts'
 import type { Machine, SimulatedCluster } from '../../simulation/simulated-cluster.ts'

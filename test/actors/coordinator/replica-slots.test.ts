@@ -12,7 +12,6 @@ function replicaOf(name: string, is: Partial<Replica> = {}): Replica {
     isSelf: false,
     isReachable: true,
     isPresent: false,
-    isFuture: false,
     isFallback: false,
     ...is
   }
@@ -22,14 +21,14 @@ function setOf(replicas: readonly Replica[], fallbacks: readonly string[] = []):
   return {
     replicas,
     present: replicas.filter(replica => replica.isPresent).length,
-    future: replicas.filter(replica => replica.isFuture).length,
+    groups: [],
     selfSlot: replicas.findIndex(replica => replica.isSelf),
     mayFallBack: fallbacks.length > 0,
     fallbacks: fallbacks.map(name => replicaOf(name, { isFallback: true }))
   }
 }
 
-const usual: SlotTerms = { id: 1, needed: 2, futureNeeded: 0, primariesNeeded: 0, durableNeeded: 0, isSloppy: true, startedMs: 0 }
+const usual: SlotTerms = { id: 1, needed: 2, groups: [], primariesNeeded: 0, durableNeeded: 0, isSloppy: true, startedMs: 0 }
 const owners = ['a', 'b', 'c'].map(name => replicaOf(name, { isPresent: true }))
 
 t.test('replica slots: N=3 W=2, two owners fail → unmet, until a fallback stands in for one of them', async t => {
@@ -72,7 +71,7 @@ t.test('replica slots: no fallback left → no slot for a stand-in', async t => 
 })
 
 t.test('replica slots: waitingOn a host or one of its threads → its slots that were asked and have not answered', async t => {
-  const slots = new ReplicaSlots(setOf([...owners, replicaOf('ab', { isFuture: true })]), usual)
+  const slots = new ReplicaSlots(setOf([...owners, replicaOf('ab')]), usual)
   for (const slot of [0, 1, 3]) slots.asked(slot)
   t.same(slots.waitingOn('a'), [0])
   t.same(slots.waitingOn('a.data-0'), [0])
@@ -82,16 +81,21 @@ t.test('replica slots: waitingOn a host or one of its threads → its slots that
   t.same(slots.waitingOn('a'), [])
 })
 
+t.test('replica slots: the one former owner is late → a sloppy request stops waiting for it, and is not strict', async t => {
+  const slots = new ReplicaSlots(setOf(owners), { ...usual, groups: [{ slots: [0], needed: 1, isOptional: true }] })
+  for (const slot of [1, 2]) slots.answered(slot, true)
+  t.equal(slots.verdict, 'waiting')
+  slots.waive()
+  t.same([slots.verdict, slots.isStrict], ['met', false])
+  slots.answered(0, true)
+  t.equal(slots.isStrict, true)
+})
+
 /** The verdict, computed from the state of each replica. */
 function verdictOf(slots: ReplicaSlots, { isSloppy, ...terms }: SlotTerms, durable: ReadonlySet<number>): Verdict {
-  const verdictAmong = (
-    kind: 'isPresent' | 'isFuture',
-    needed: number,
-    primariesNeeded: number,
-    durableNeeded: number
-  ): Verdict => {
+  const verdictAmong = (members: readonly number[], needed: number, primariesNeeded: number, durableNeeded: number): Verdict => {
     const counted = Array.from({ length: slots.count }, (_, slot) => slot).filter(
-      slot => (slots.isOwner(slot) || isSloppy) && slots.ownerOf(slot)[kind]
+      slot => (slots.isOwner(slot) || isSloppy) && members.includes(slots.ownerSlotOf(slot))
     )
     const answered = counted.filter(slot => slots.is(slot, 'answered'))
     const open = counted.filter(slot => slots.is(slot, 'idle') || slots.is(slot, 'asked'))
@@ -104,30 +108,40 @@ function verdictOf(slots: ReplicaSlots, { isSloppy, ...terms }: SlotTerms, durab
     if (missing.every(([count]) => count <= 0)) return 'met'
     return missing.some(([count, possible]) => count > possible) ? 'unmet' : 'waiting'
   }
-  const present = verdictAmong('isPresent', terms.needed, terms.primariesNeeded, terms.durableNeeded)
-  const future = terms.futureNeeded === 0 ? 'met' : verdictAmong('isFuture', terms.futureNeeded, 0, 0)
-  if (present === 'unmet' || future === 'unmet') return 'unmet'
-  return present === 'met' && future === 'met' ? 'met' : 'waiting'
+  const present = [...Array(slots.set.present).keys()]
+  const verdicts = [
+    verdictAmong(present, terms.needed, terms.primariesNeeded, terms.durableNeeded),
+    ...terms.groups.map(group => {
+      const verdict = verdictAmong(group.slots, group.needed, 0, 0)
+      return group.isOptional && verdict === 'unmet' ? 'met' : verdict
+    })
+  ]
+  return verdicts.includes('unmet') ? 'unmet' : verdicts.includes('waiting') ? 'waiting' : 'met'
 }
 
 t.test(
-  'replica slots: any answers, failures and stand-ins, with and without joining hosts → the same verdict as counting again',
+  'replica slots: any answers, failures and stand-ins, with any other lists of owners → the same verdict as counting again',
   async t => {
-    const replica = fc.record({ isFuture: fc.boolean(), isReachable: fc.boolean() })
+    const replica = fc.record({ isReachable: fc.boolean() })
+    const group = fc.record({
+      members: fc.array(fc.nat(6), { minLength: 1, maxLength: 5 }),
+      needed: fc.nat(4),
+      isOptional: fc.boolean()
+    })
     const step = fc.record({ slot: fc.nat(11), event: fc.constantFrom('answered', 'flushed', 'failed', 'stand-in') })
     fc.assert(
       fc.property(
         fc.array(replica, { minLength: 1, maxLength: 5 }),
         fc.array(fc.boolean(), { maxLength: 2 }),
         fc.nat(4),
-        fc.record({ needed: fc.nat(4), primaries: fc.nat(5), durable: fc.nat(5), future: fc.nat(4) }),
+        fc.record({ needed: fc.nat(4), primaries: fc.nat(5), durable: fc.nat(5), groups: fc.array(group, { maxLength: 3 }) }),
         fc.boolean(),
         fc.array(step, { maxLength: 24 }),
         (owners, joining, fallbacks, drawn, isSloppy, steps) => {
           const set = setOf(
             [
               ...owners.map((is, index) => replicaOf(`owner-${index}`, { ...is, isPresent: true })),
-              ...joining.map((isReachable, index) => replicaOf(`joining-${index}`, { isReachable, isFuture: true }))
+              ...joining.map((isReachable, index) => replicaOf(`joining-${index}`, { isReachable }))
             ],
             Array.from({ length: fallbacks }, (_, index) => `fallback-${index}`)
           )
@@ -136,7 +150,10 @@ t.test(
             needed: 1 + (drawn.needed % set.present),
             primariesNeeded: drawn.primaries % (set.present + 1),
             durableNeeded: drawn.durable % (set.present + 1),
-            futureNeeded: set.future === 0 ? 0 : 1 + (drawn.future % set.future),
+            groups: drawn.groups.map(({ members, needed, isOptional }) => {
+              const slots = [...new Set(members.map(member => member % set.replicas.length))]
+              return { slots, needed: 1 + (needed % slots.length), isOptional }
+            }),
             isSloppy,
             startedMs: 0
           }

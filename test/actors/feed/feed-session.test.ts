@@ -41,6 +41,7 @@ t.test('feed: a snapshot waits 15 s for one key, another changes meanwhile → i
     view: () => view,
     resolverOf: () => 'last-write-wins',
     isConsistent: () => true,
+    replicaCountsOf: () => [3],
     ask: (_, request, __, answered) => void clock.after(250, () => answered(answerTo(request) as never)),
     after: (delayMs, run) => void clock.after(delayMs, run),
     memoryBytes: () => 1_000_000,

@@ -13,7 +13,7 @@ function indexOf(states: readonly HostState[]): RingIndex {
 
 const reachableOwners = (ring: RingIndex) =>
   ring
-    .replicasOf(0, 3)
+    .replicasOf(0, { n: 3 })
     .replicas.filter(replica => replica.isReachable)
     .map(replica => replica.host.name)
 
@@ -28,10 +28,23 @@ t.test('ring index: three hosts, one down and one suspect → the suspect is ask
 t.test('ring index: five hosts, two owners suspect → the healthy hosts stand in, in ring order', async t => {
   const ring = indexOf(['up', 'suspect', 'suspect', 'up', 'up'])
   t.same(reachableOwners(ring), ['a'])
-  const set = ring.replicasOf(0, 3)
+  const set = ring.replicasOf(0, { n: 3 })
   t.equal(set.mayFallBack, true)
   t.same(
     set.fallbacks.map(replica => replica.host.name),
     ['d', 'e']
   )
+})
+
+t.test('ring index: n goes from 1 to 3 while d takes the first place → quorums of both rings, for each n', async t => {
+  const { view } = indexOf(['up', 'up', 'up', 'joining'])
+  const ring = new RingIndex({ ...view, future: view.owners.map(() => [3, 0, 1]) }, 'a')
+  const { replicas, present, groups } = ring.replicasOf(0, { n: 3, smaller: [{ n: 1, r: 0, w: 0 }] })
+  const names = (slots: readonly number[]) => slots.map(slot => replicas[slot]!.host.name).join('')
+  t.equal(present, 3)
+  t.same(
+    groups.map(({ slots, smaller }) => `${names(slots)} ${smaller?.n ?? 3}`),
+    ['dab 3', 'a 1', 'd 1']
+  )
+  t.same(indexOf(['up', 'up', 'up']).replicasOf(0, { n: 3 }).groups, [], 'nothing changes')
 })

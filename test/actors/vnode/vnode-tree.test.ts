@@ -1,5 +1,6 @@
 import t from 'tap'
-import { classesHash, keyClassesOf } from '../../../actors/ring/key-classes.ts'
+import { keyClassesOf } from '../../../actors/ring/bucket-table.ts'
+import { classesHash } from '../../../actors/ring/key-classes.ts'
 import { type StoreResources, storeResources, type StoreSettings } from '../../../actors/vnode/store-resources.ts'
 import { VnodeTree } from '../../../actors/vnode/vnode-tree.ts'
 import type { TreeMessage, TreeReply } from '../../../actors/vnode/merkle-protocol.ts'
@@ -62,7 +63,7 @@ const treeActor: Behaviour<VnodeTree, RigMessage, undefined, StoreResources> = {
 }
 
 const keys = Array.from({ length: 700 }, (_, index) => keyOfText(index % 10 === 0 ? 'few' : 'most', `k${index}`))
-const classes = [keyClassesOf({}, 3), keyClassesOf({ few: { properties: { n: 2 } } }, 3)] as const
+const classes = [keyClassesOf({}, 3), keyClassesOf({ few: { version: 1, writer: 'a', properties: { n: 2 } } }, 3)] as const
 
 interface Rig {
   readonly clock: VirtualClock
