@@ -55,6 +55,8 @@ export interface PutRequest {
    * bucket, it is a condition.
    */
   readonly context: CausalContext | undefined
+  /** The context may come from a session of an earlier client, not from its caller. It is then no condition. */
+  readonly isContextImplied?: boolean | undefined
   /** `create` succeeds only if the key has no live value. */
   readonly mode: 'put' | 'create'
   /** ETag that the current value must have (`If-Match`); '' if there is no condition. */

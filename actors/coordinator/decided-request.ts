@@ -91,6 +91,7 @@ function refusalOf(request: Write, before: Sibling | undefined, isLive: boolean)
 function hasOutdatedContext(request: Write, before: Sibling | undefined, isLive: boolean): boolean {
   const { context, ifMatch } = request
   if (context === undefined || before === undefined || (ifMatch !== '' && ifMatch !== '*')) return false
+  if (request.kind === 'put' && request.isContextImplied === true) return false
   const stamp = stampIn(context)
   if (stamp === stampOf(before)) return false
   return isLive || (request.kind === 'put' && request.mode === 'put' && stamp !== 0)

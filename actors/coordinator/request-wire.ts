@@ -30,6 +30,8 @@ const flagContext = 1
 const flagCreate = 2
 const flagConditions = 4
 const flagCounts = 8
+/** Earlier releases do not set it. Their sessions add contexts by themselves, and always ask for a receipt. */
+const flagGivenContext = 16
 const noValue = new Uint8Array(0)
 
 function writeContext(context: CausalContext, writer: Writer): void {
@@ -99,7 +101,7 @@ const put: MessageCodec<PutRequest> = {
     writeOptions(message.options, writer)
     writer.u8(message.hops)
     writer.u8(
-      (message.context === undefined ? 0 : flagContext) |
+      (message.context === undefined ? 0 : message.isContextImplied === true ? flagContext : flagContext | flagGivenContext) |
         (message.mode === 'create' ? flagCreate : 0) |
         (hasConditions ? flagConditions : 0) |
         (message.countsAcks === true ? flagCounts : 0)
@@ -126,6 +128,7 @@ const put: MessageCodec<PutRequest> = {
       options,
       hops,
       context,
+      isContextImplied: context !== undefined && (flags & flagGivenContext) === 0 && options.receipt === true,
       mode: (flags & flagCreate) === 0 ? 'put' : 'create',
       ifMatch: hasConditions ? reader.latin1() : '',
       ttlSeconds: hasConditions ? reader.varint() : 0,

@@ -73,7 +73,8 @@ export function clientRequestOf(
   if (!isFlag(countsAcks)) return fault('bad_request', '"countsAcks" is not valid: expected true or false')
   const isCounted = countsAcks === true
   const terms = { contentType, context, ifMatch, ttlSeconds, options, countsAcks: isCounted }
-  return { kind, key, value, mode, ...terms, hops: 0, timeoutMs, replyTo }
+  const put = { kind, key, value, mode, ...terms, hops: 0, timeoutMs, replyTo } as const
+  return given['isContextImplied'] === true ? { isContextImplied: true, ...put } : put
 }
 
 const malformedPeek = fault(

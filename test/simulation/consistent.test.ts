@@ -60,6 +60,9 @@ t.test('consistent bucket: writes with a context → accepted only if the key wa
   t.equal(codeOf(put('a', renewed)), 'precondition_failed', 'a delete is a write, too')
   t.equal(codeOf(put('c', deleted)), 'written')
   t.same(client.values('h3', key), ['c'])
+  const inSession = (more: object) => codeOf(client.put('h3', key, 'd', first, { receipt: true }, more))
+  t.equal(inSession({}), 'precondition_failed')
+  t.equal(inSession({ isContextImplied: true }), 'written', 'a session of an earlier client adds contexts by itself')
 })
 
 t.test('consistent bucket: 3 hosts, one is cut off → it refuses, the others go on, and then it sees what they wrote', async t => {
