@@ -270,6 +270,9 @@ export function ringSubject(cluster: string): string {
   return `${cluster}.ring`
 }
 
+/** Header of a reply with the ring: the host's wall clock, in milliseconds since 1970. */
+export const timeHeader = 'Carillon-Time'
+
 /** @param command a token: `status`, `plan`… @param user the requesting user; undefined with the cluster's token */
 export function adminSubject(cluster: string, command: string, user?: string): string {
   return `${cluster}.admin.${user === undefined ? '' : `${userToken(user)}.`}${command}`

@@ -71,6 +71,8 @@ export interface Version {
 /** What is stored under a key: at least one version, the newest first. There are several if they are concurrent. */
 export interface Found {
   readonly versions: readonly [Version, ...Version[]]
+  /** The hosts' time of the read, in milliseconds since 1970; default: the clock of this machine. */
+  readonly atMs?: number
   readonly context: string
   /** With its quotes, as over HTTP. */
   readonly etag?: string | undefined

@@ -110,6 +110,6 @@ export class PairExport {
     if (found === undefined) return undefined
     this.counts.exported += 1
     if (found.versions.length > 1) this.counts.withSiblings += 1
-    return lineOfPair(bucket, key, found, withSiblings, this.#clock.wallMs())
+    return lineOfPair(bucket, key, found, withSiblings, found.atMs ?? this.#clock.wallMs())
   }
 }

@@ -89,11 +89,13 @@ class NatsCluster implements Cluster {
   }
 
   async get(bucket: string, key: Uint8Array, options: RequestOptions): Promise<Found | undefined> {
-    const found = await (await this.#store).bucket(bucket).getBytes(key, this.#reading.of(options))
+    const store = await this.#store
+    const found = await store.bucket(bucket).getBytes(key, this.#reading.of(options))
     if (found === undefined) return undefined
     const [newest, ...others] = found.siblings
     return {
       versions: [newest!, ...others],
+      atMs: store.wallMs(),
       context: found.context,
       etag: quoted(found.etag),
       strength: found.consistency,

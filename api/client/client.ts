@@ -12,7 +12,7 @@ import { systemClock } from '../../runtime/system-clock.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
 import { errorOf } from './errors.ts'
 import { connectError, ClusterConnection, isSilence } from './cluster-connection.ts'
-import { RingSource } from './ring-source.ts'
+import { HostsTime, RingSource } from './ring-source.ts'
 import { nearServerOf, reachable } from './near-server.ts'
 import { StoreCore } from './store-core.ts'
 import { Store } from './store.ts'
@@ -124,6 +124,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   }
   const bus = await retryOnSilence(opening, () => openBus(settings, others, direct, () => core.disconnected()))
   opened.push(bus)
+  const refresh = (): void => void source.refresh().catch(() => {})
   const core: StoreCore = new StoreCore({
     bus,
     clock: systemClock,
@@ -133,14 +134,15 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     asksOwners: settings.readsFrom === 'owners',
     countsAcks: settings.acksFrom === 'owners',
     beginSpan: spans?.beginClientSpan,
-    onStale: () => void source.refresh().catch(() => {})
+    onStale: refresh
   })
   opened.push(core)
   openCore = core
-  const source = new RingSource(
+  const time = new HostsTime(systemClock, refresh)
+  const source: RingSource = new RingSource(
     systemClock,
     () =>
-      connection.ring(ringTimeoutMs).catch(error => {
+      connection.ring(ringTimeoutMs, time).catch(error => {
         opening.lastError = error as Error
         throw error
       }),
@@ -159,6 +161,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     {
       core,
       clock: systemClock,
+      wallMs: () => time.wallMs(),
       random: Math.random,
       admin: (name, request, timeoutMs) => connection.admin(name, request, timeoutMs),
       watch: (bucket, eventsMax, options) => connection.watch(bucket, eventsMax, options),

@@ -1,12 +1,12 @@
 import { errors, type Msg } from 'nats'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { isRefusal } from '../../bus/nats-connect.ts'
-import { adminSubject, ringSubject } from '../../bus/subject.ts'
+import { adminSubject, ringSubject, timeHeader } from '../../bus/subject.ts'
 import { fault, faultStatus, type Fault, type FaultCode } from '../../model/fault.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { errorOf, StoreError } from './errors.ts'
 import type { EventQueue } from './event-queue.ts'
-import { ringOfJson } from './ring-source.ts'
+import { type HostsTime, ringOfJson } from './ring-source.ts'
 import { ServerConnection, type ServerCredentials } from './server-connection.ts'
 import { StandingConnection } from './standing-connection.ts'
 import type { StoreEvent, WatchOptions } from './watch.ts'
@@ -63,18 +63,21 @@ export class ClusterConnection {
     }
   }
 
-  /** @throws {StoreError} */
-  async ring(timeoutMs: number): Promise<RingView> {
-    return ringOfJson(await this.#request(ringSubject(this.#cluster), new Uint8Array(0), timeoutMs))
+  /** @param time learns the time of the host that answers @throws {StoreError} */
+  async ring(timeoutMs: number, time?: HostsTime): Promise<RingView> {
+    const { message, tookMs } = await this.#request(ringSubject(this.#cluster), new Uint8Array(0), timeoutMs)
+    time?.heard(Number(message.headers?.get(timeHeader)), tookMs)
+    return ringOfJson(message.data)
   }
 
   /** Sends an admin request. @returns the JSON of its reply @throws {StoreError} */
   async admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown> {
-    const reply = await this.#request(
+    const { message } = await this.#request(
       adminSubject(this.#cluster, name, this.#user),
       Buffer.from(JSON.stringify(request)),
       timeoutMs
     )
+    const reply = message.data
     if (reply.length === 0) return undefined
     const text = Buffer.from(reply.buffer, reply.byteOffset, reply.byteLength).toString('utf8')
     try {
@@ -98,18 +101,19 @@ export class ClusterConnection {
     await this.#connection.close()
   }
 
-  async #request(subject: string, data: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  async #request(subject: string, data: Uint8Array, timeoutMs: number): Promise<{ message: Msg; tookMs: number }> {
     const startedMs = performance.now()
     const connection = await this.#connection.connection(timeoutMs)
+    const sentMs = performance.now()
     let message: Msg
     try {
-      message = await connection.request(subject, data, Math.max(1, timeoutMs - (performance.now() - startedMs)))
+      message = await connection.request(subject, data, Math.max(1, timeoutMs - (sentMs - startedMs)))
     } catch (error) {
       throw requestError(error, subject)
     }
     const status = message.headers?.get('Nats-Service-Error-Code') ?? ''
     if (status !== '') throw errorOf(serviceFault(status, message.headers?.get('Nats-Service-Error') ?? '', message.data))
-    return message.data
+    return { message, tookMs: performance.now() - sentMs }
   }
 }
 

@@ -33,6 +33,8 @@ export interface BucketOptions<T> {
 export interface StorePorts {
   readonly core: StoreCore
   readonly clock: Clock
+  /** The hosts' wall clock; default: that of `clock`. */
+  wallMs?(): number
   random(): number
   /** Sends an admin request. @returns the JSON of its reply */
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
@@ -91,7 +93,7 @@ export class Store implements Session {
     this.#forBuckets = {
       core,
       feeds: core,
-      wallMs: () => clock.wallMs(),
+      wallMs: () => this.wallMs(),
       nowMs: () => clock.now(),
       random: () => ports.random(),
       pause: ms => new Promise(resolve => void clock.after(ms, resolve)),
@@ -147,6 +149,11 @@ export class Store implements Session {
   /** The ring as the client currently knows it. */
   get ring(): RingView | undefined {
     return this.#ports.core.view
+  }
+
+  /** The hosts' time, in milliseconds since 1970. A value's remaining time to live is its `expiresMs` minus this. */
+  wallMs(): number {
+    return this.#ports.wallMs?.() ?? this.#ports.clock.wallMs()
   }
 
   /** Counts since the client connected. */

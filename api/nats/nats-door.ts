@@ -1,8 +1,8 @@
-import type { Msg } from 'nats'
+import { headers, type Msg } from 'nats'
 import { subscribeToRing } from '../../actors/membership/ring-keeper-protocol.ts'
 import { isOutdated } from '../../actors/ring/ring-news.ts'
 import { isReachable } from '../../actors/ring/ring-view.ts'
-import { processInbox, serviceSubjects } from '../../bus/subject.ts'
+import { processInbox, serviceSubjects, timeHeader } from '../../bus/subject.ts'
 import { isGuestInbox, replySubject } from '../../bus/user-subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
@@ -191,7 +191,9 @@ function answerRing(state: State, reply: string, context: DoorContext): void {
     return publish(state, reply, { payload: textEncoder.encode(JSON.stringify({ http })) }, context)
   }
   state.ringBytes ??= textEncoder.encode(JSON.stringify(view))
-  publish(state, reply, { payload: state.ringBytes }, context)
+  const head = headers()
+  head.set(timeHeader, String(context.wallMs()))
+  publish(state, reply, { payload: state.ringBytes, headers: head }, context)
 }
 
 /** Other members of the queue group take over. Requests already on their way to this door are still served. */

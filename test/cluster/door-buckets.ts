@@ -107,6 +107,22 @@ export async function bucketProperties(t: Test, { http, kv, stores, raw }: DoorR
         'an expired key can be created again'
       )
       t.equal((await http(0, 'GET', '/api/v1/store/stays?bucket=own-ttl')).json.value, 1)
+
+      const store = stores[0]!
+      await store.bucket('own-ttl').put('live', 1, { ttl: 600 })
+      const { now } = Date
+      for (const offsetMs of [3_600_000, -3_600_000]) {
+        Date.now = () => now() + offsetMs
+        try {
+          for (const bucket of [store.bucket('own-ttl'), store.session().bucket('own-ttl')]) {
+            const leftMs = ((await bucket.get('live'))?.siblings[0]?.expiresMs ?? 0) - store.wallMs()
+            t.ok(leftMs > 0 && leftMs < 660_000, `the client's clock is off by ${offsetMs} ms: ${leftMs} ms are left`)
+            t.equal(await bucket.get('typescript'), undefined)
+          }
+        } finally {
+          Date.now = now
+        }
+      }
     }
   )
 
