@@ -7,6 +7,7 @@ import { recordsOfPart } from '../../api/backup/part-records.ts'
 import type { BackupDirectory } from '../../api/backup/backup-directory.ts'
 import type { Manifest } from '../../api/backup/manifest.ts'
 import { VerifyRun } from '../../api/backup/verify-run.ts'
+import { SmallStore } from '../api/small-store.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { backupDirectory, BackupOperator, keepsTombstones } from './backup-rig.ts'
 import { crashesOf, place, setBucket } from './exchange-cluster.ts'
@@ -234,4 +235,23 @@ t.test('backup: into a folder that all could read → every file and folder in i
     names.filter(name => (statSync(join(directory.path, name)).mode & 0o077) !== 0),
     []
   )
+})
+
+t.test('backup and restore: of all buckets → with the users; of one bucket, or by choice → without', async t => {
+  const [from, to] = [new SmallStore(), new SmallStore()]
+  t.teardown(() => Promise.all([from.close(), to.close()]))
+  await from.admin.users.add({ user: 'shop', role: 'writer', grants: ['b'] })
+  const operator = new BackupOperator(servingCluster({ seed: 432, hosts: 1, partitions }).cluster)
+  const directory = backupDirectory(t)
+  // Simulated hosts keep no users.
+  operator.requests.users = () => from.admin.users.rowsAfter('')
+  operator.requests.restoreUsers = (id, users, isDry) => to.admin.users.restore(users, id, isDry)
+  t.equal((await operator.backUp(directory, { withUsers: true, bucket: 'b' })).users, undefined)
+  t.equal((await operator.backUp(directory, { withUsers: false })).users, undefined)
+  const cut = await directory.manifest((await operator.backUp(directory, { withUsers: true })).id)
+  for (const options of [{ withUsers: false }, { withUsers: true, bucket: 'b' }, { withUsers: true, isDry: true }])
+    await operator.restore(directory, cut, options)
+  t.strictSame(to.users, {})
+  await operator.restore(directory, cut, { withUsers: true })
+  t.strictSame(to.users['shop']?.secret, from.users['shop']!.secret)
 })
