@@ -67,6 +67,8 @@ export class PairExport {
       prefix,
       pageMax,
       isStrict,
+      // One owner may lack keys that a read of several would find.
+      isQuorum: request.replicas === undefined ? request.level !== 'one' : request.replicas > 1,
       timeoutMs: Math.max(request.timeoutMs, pageTimeoutMsDefault)
     })
     const inFlight = new InFlight(inFlightMax, this.#clock)

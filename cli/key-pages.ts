@@ -23,6 +23,8 @@ export interface ListingOptions {
   /** Maximum number of keys to list; undefined: no limit. */
   readonly keysMax?: number | undefined
   readonly isStrict: boolean
+  /** List the keys of a majority of each partition's owners, not those of one. */
+  readonly isQuorum?: boolean | undefined
   readonly timeoutMs: number
 }
 
@@ -50,7 +52,7 @@ export async function* keyPages(cluster: Cluster, options: ListingOptions): Asyn
 /** @param keysMax limits the page, so that its cursor points just after the last key that is listed */
 async function keyPage(
   cluster: Cluster,
-  { bucket, prefix, from, to, cursor, pageMax, isStrict, timeoutMs }: ListingOptions,
+  { bucket, prefix, from, to, cursor, pageMax, isStrict, isQuorum, timeoutMs }: ListingOptions,
   keysMax: number
 ): Promise<KeyPage> {
   const request = {
@@ -60,7 +62,9 @@ async function keyPage(
     ...(from === undefined ? {} : { from_base64: base64Of(from) }),
     ...(to === undefined ? {} : { to_base64: base64Of(to) }),
     ...(cursor === undefined ? {} : { cursor }),
-    ...(isStrict ? { strict: true } : {})
+    ...(isStrict ? { strict: true } : {}),
+    ...(isQuorum === true ? { quorum: true } : {}),
+    timeout_ms: Math.min(timeoutMs, limits.requestTimeoutMsMax)
   }
   return pageOf(await cluster.admin('keys', request, timeoutMs))
 }
@@ -92,5 +96,5 @@ function keyOfEntry(entry: unknown): Uint8Array {
 /** A sentence about the partitions that the listing missed; undefined if it is complete. */
 export function gapSentence(coverage: number): string | undefined {
   if (coverage >= 1) return undefined
-  return `incomplete: ${(100 * coverage).toFixed(1)} % of the partitions answered; with --strict the command fails instead of omitting keys`
+  return `incomplete: ${(100 * coverage).toFixed(1)} % of the partitions answered, so keys may be missing`
 }

@@ -1,16 +1,13 @@
-import { refTo } from '../../bus/bus.ts'
-import { isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
-import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
+import type { RingView } from '../../actors/ring/ring-view.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, type Key, keyBefore, keyBytesOf, keyOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { isWhole } from '../../model/value-checks.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
-import { badRequest, errorOf, StoreError } from '../client/errors.ts'
-import type { StoreCore, WithoutReplyTo } from '../client/store-core.ts'
-
-type Page = Extract<VnodeReply, { kind: 'page' }>
+import { badRequest, errorOf } from '../client/errors.ts'
+import type { StoreCore } from '../client/store-core.ts'
+import { type ListingTerms, pageTimeMsOf, type PartitionPage, PartitionPages } from './partition-pages.ts'
 
 /** Limit on partitions that are queried in parallel. */
 const partitionsAhead = 16
@@ -19,12 +16,8 @@ const partitionsAhead = 16
  * pairs is asked again.
  */
 const pairsAsked = 100
-/** How long to wait for one replica's page before asking the next replica. */
-const replicaTimeoutMs = 500
-/** A page that takes longer ends early. The next page continues there. */
-const pageTimeMsMax = 3_000
 
-export interface KeysQuery {
+export interface KeysQuery extends ListingTerms {
   readonly bucket: string
   /** Prefix of the listed keys, as bytes. */
   readonly prefix: Uint8Array
@@ -34,12 +27,8 @@ export interface KeysQuery {
   readonly limit: number
   /** Fail instead of omitting a partition that does not answer. */
   readonly strict: boolean
-  /** Include each key's record, for export. */
-  readonly values: boolean
   /** The page ends when its keys and records, and the decompressed values in them, reach this many bytes. */
   readonly bytesMax: number
-  /** How many of a partition's first owners may be asked: see `filledOwnersOf`. Default: the cluster's N. */
-  readonly replicas?: number | undefined
 }
 
 export interface KeysPage {
@@ -73,8 +62,8 @@ export async function hasKeys(core: StoreCore, bucket: string, replicas: number)
 }
 
 /**
- * One page of a bucket's keys. Only one replica of each partition is asked, so keys that only another replica holds may be
- * missing. A listing suits people and exports, but cannot prove that a key does not exist.
+ * One page of a bucket's keys. Without `quorum`, one replica of each partition is asked, so keys that only another holds may
+ * be missing. A listing suits people and exports, but cannot prove that a key does not exist.
  * @throws {StoreError} bad_request, or quorum_unavailable if `strict` is set and no replica of a partition answers
  */
 export async function listKeys(core: StoreCore, query: KeysQuery): Promise<KeysPage> {
@@ -88,9 +77,10 @@ export async function listKeys(core: StoreCore, query: KeysQuery): Promise<KeysP
   const pairs: { key: Buffer; siblings: Uint8Array }[] = []
   let { partition, after, unanswered } = start
   let bytes = 0
-  const untilMs = performance.now() + pageTimeMsMax
-  const silent = new Set<string>()
-  const window = new Map<number, Promise<Page | undefined>>()
+  const untilMs = performance.now() + pageTimeMsOf(query)
+  const pages = new PartitionPages(core, query)
+  const window = new Map<number, Promise<PartitionPage>>()
+  let lastUnanswered = -1
   // If this page starts in the middle of a partition, assume that the partition can fill it.
   let usualPairs = after === undefined ? undefined : query.limit
   let pairsOfPartition = 0
@@ -99,37 +89,38 @@ export async function listKeys(core: StoreCore, query: KeysQuery): Promise<KeysP
     for (let ahead = partition; ahead < Math.min(partition + partitions, view.partitions); ahead++) {
       if (!window.has(ahead)) {
         const from = ahead === partition ? (after ?? keyBefore(first)) : keyBefore(first)
-        const asked = pageOf(core, view, ahead, { from, pairsMax, keysOnly: !query.values, replicas: query.replicas }, silent)
+        const asked = pages.page(ahead, from, pairsMax)
         // The page may be full before this reply is used.
         asked.catch(() => {})
         window.set(ahead, asked)
       }
     }
-    if (performance.now() > untilMs) return pageUpTo({ partition, after, unanswered })
+    const hasAdvanced = partition !== start.partition || after !== start.after
+    if (hasAdvanced && performance.now() > untilMs) return pageUpTo({ partition, after, unanswered })
     const page = await window.get(partition)!
     window.delete(partition)
-    let isPartitionDone = page === undefined || page.next === undefined
-    if (page === undefined) {
-      if (query.strict) throw errorOf(unansweredFault(partition))
-      unanswered++
-    } else {
-      for (const pair of page.pairs) {
-        if (!pair.key.startsWith(first)) {
-          isPartitionDone = true
-          break
-        }
-        const size = pair.key.length + shownBytes(pair.siblings)
-        if (pairs.length === query.limit || (bytes > 0 && bytes + size > query.bytesMax)) {
-          return pageUpTo({ partition, after, unanswered })
-        }
-        bytes += size
-        pairsOfPartition++
-        pairs.push({ key: keyBytesOf(pair.key), siblings: pair.siblings })
-        after = pair.key
-      }
-      if (!isPartitionDone) after = page.next
-      if (after !== undefined && !after.startsWith(first) && after > first) isPartitionDone = true
+    let isPartitionDone = page.next === undefined
+    if (!page.isAnswered) {
+      if (query.strict) throw errorOf(unansweredFault(partition, query))
+      if (partition !== lastUnanswered) unanswered = Math.min(unanswered + 1, view.partitions)
+      lastUnanswered = partition
     }
+    for (const pair of page.pairs) {
+      if (!pair.key.startsWith(first)) {
+        isPartitionDone = true
+        break
+      }
+      const size = pair.key.length + shownBytes(pair.siblings)
+      if (pairs.length === query.limit || (bytes > 0 && bytes + size > query.bytesMax)) {
+        return pageUpTo({ partition, after, unanswered })
+      }
+      bytes += size
+      pairsOfPartition++
+      pairs.push({ key: keyBytesOf(pair.key), siblings: pair.siblings })
+      after = pair.key
+    }
+    if (!isPartitionDone) after = page.next
+    if (after !== undefined && !after.startsWith(first) && after > first) isPartitionDone = true
     if (isPartitionDone) {
       partition++
       after = undefined
@@ -171,47 +162,6 @@ function demandOf(
 export function shownBytes(record: Uint8Array): number {
   if (record.length === 0) return 0
   return plainRecordLength(decodeSiblings(record).versions, record.length)
-}
-
-/** A request to one partition, for up to `pairsMax` pairs after a key. */
-interface Wanted {
-  readonly from: Key
-  readonly pairsMax: number
-  readonly keysOnly: boolean
-  readonly replicas: number | undefined
-}
-
-/**
- * A page from the first owner that answers.
- * @param silent hosts that did not answer, which are asked last
- * @returns undefined if no owner answers
- */
-export async function pageOf(
-  core: StoreCore,
-  view: RingView,
-  partition: number,
-  { from, pairsMax, keysOnly, replicas = view.replicas }: Wanted,
-  silent: Set<string>
-): Promise<Page | undefined> {
-  const owners = ownersOf(view, partition, replicas)
-  const message: WithoutReplyTo<Extract<VnodeMessage, { kind: 'scan' }>> = {
-    kind: 'scan',
-    after: from,
-    pairsMax,
-    keysOnly
-  }
-  const preferred = [...owners.filter(host => !silent.has(host.name)), ...owners.filter(host => silent.has(host.name))]
-  for (const host of preferred) {
-    if (!isReachable(host)) continue
-    try {
-      const reply = await core.ask<VnodeReply>(refTo(vnodeAddressOf(host, partition)), message, replicaTimeoutMs)
-      if (reply.kind === 'page') return reply
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error
-      silent.add(host.name)
-    }
-  }
-  return undefined
 }
 
 interface Position {
@@ -264,15 +214,11 @@ function coverageOf(view: RingView, unanswered: number): number {
   return (view.partitions - unanswered) / view.partitions
 }
 
-export function unansweredFault(partition: number): Fault {
-  return fault(
-    'quorum_unavailable',
-    `no replica of partition ${partition} answered: try again, or list without strict=true and look at the coverage`,
-    {
-      needed: 1,
-      answered: 0
-    }
-  )
+export function unansweredFault(partition: number, { quorum }: ListingTerms): Fault {
+  const remedy = 'try again, or list without strict=true and look at the coverage'
+  return quorum === true
+    ? fault('quorum_unavailable', `no majority of the owners of partition ${partition} listed all its keys: ${remedy}`)
+    : fault('quorum_unavailable', `no replica of partition ${partition} answered: ${remedy}`, { needed: 1, answered: 0 })
 }
 
 /** @throws {StoreError} bad_request */

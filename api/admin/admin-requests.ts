@@ -20,6 +20,7 @@ import { badRequest, errorOf, StoreError } from '../client/errors.ts'
 import { jsonTextOf } from '../json-text.ts'
 import { keyBytesOf } from '../key-text.ts'
 import { listedMembers } from '../reading.ts'
+import { wholeNumber } from '../request-options.ts'
 
 /** Limit on the bytes of keys and values in one page. Escaping for JSON can turn one byte into six. */
 const pageBytesMax = 128 * 1024
@@ -121,7 +122,12 @@ export const requests: Readonly<Record<string, AdminRequest>> = Object.freeze({
   keys: async (admin, request) => {
     const bucket = textOf(request, 'bucket') ?? 'default'
     const values = flagOf(request, 'values')
+    const quorum = flagOf(request, 'quorum')
+    if (quorum && values) throw badRequest('"quorum" cannot be combined with "values": list the keys, and then read them')
     const { limit = 100 } = request
+    const timeout = numberTextOf(request, 'timeout_ms')
+    const timeoutMs = timeout === undefined ? undefined : wholeNumber('"timeout_ms"', timeout, 1, limits.requestTimeoutMsMax)
+    if (isFault(timeoutMs)) throw errorOf(timeoutMs)
     const page = await admin.keys({
       bucket,
       prefix: keyPartOf(request, 'prefix') ?? Buffer.alloc(0),
@@ -131,6 +137,8 @@ export const requests: Readonly<Record<string, AdminRequest>> = Object.freeze({
       limit: checkedLimit(Number(limit)),
       strict: flagOf(request, 'strict'),
       values,
+      quorum,
+      timeoutMs,
       bytesMax: pageBytesMax
     })
     return pageJson(bucket, page, values)
@@ -171,7 +179,7 @@ const membersByRequest: ReadonlyMap<string, readonly string[]> = new Map([
   ['explain', ['bucket', 'key', 'key_base64']],
   ['bucket-set', ['bucket', 'properties']],
   ['buckets', ['sizes']],
-  ['keys', 'bucket prefix prefix_base64 from from_base64 to to_base64 cursor limit strict values'.split(' ')]
+  ['keys', 'bucket prefix prefix_base64 from from_base64 to to_base64 cursor limit strict values quorum timeout_ms'.split(' ')]
 ])
 
 function taking(members: readonly string[], ...names: readonly string[]): (readonly [string, readonly string[]])[] {

@@ -5,17 +5,9 @@ import { limits } from '../../model/limits.ts'
 import { wireOfOrderedKeys, wireSpoken } from '../../model/wire-version.ts'
 import { badRequest, errorOf } from '../client/errors.ts'
 import type { StoreCore } from '../client/store-core.ts'
-import {
-  badCursor,
-  fieldsOf,
-  type KeysPage,
-  type KeysQuery,
-  listKeys,
-  pageOf,
-  shownBytes,
-  unansweredFault
-} from './admin-keys.ts'
+import { badCursor, fieldsOf, type KeysPage, type KeysQuery, listKeys, shownBytes, unansweredFault } from './admin-keys.ts'
 import { KeyStreams, type Pair } from './key-streams.ts'
+import { pageTimeMsOf, PartitionPages } from './partition-pages.ts'
 
 /** A listing in the order of the keys' bytes. */
 export interface OrderedQuery extends KeysQuery {
@@ -26,9 +18,6 @@ export interface OrderedQuery extends KeysQuery {
 
 /** The first field of a cursor, which marks it as belonging to an ordered listing. */
 const orderedForm = 2
-
-/** A page that takes longer than this ends early. The next page continues from there. */
-const pageTimeMsMax = 3_000
 
 /** From the second page on, a listing reads this many pages ahead: fewer requests, and nothing to wait for. */
 const pagesAhead = 4
@@ -87,17 +76,15 @@ export class OrderedKeys {
   }
 
   #begin(query: OrderedQuery, partitions: number, after: Key): Listing {
-    const { cursor, limit, strict, values, replicas } = query
+    const { cursor, limit, strict, values } = query
     const end = endOf(query)
     const pairsMax = pairsFor(cursor === '' || values ? limit + 1 : limit * pagesAhead, partitions)
-    const silent = new Set<string>()
+    const pages = new PartitionPages(this.#core, query)
     const missing = new Set<number>()
     const streams = new KeyStreams(partitions, after, async (partition, from) => {
-      const { view } = this.#core
-      const page = await pageOf(this.#core, view!, partition, { from, pairsMax, keysOnly: !values, replicas }, silent)
-      if (page === undefined && strict) throw errorOf(unansweredFault(partition))
-      if (page === undefined) missing.add(partition)
-      const { pairs, next } = page ?? { pairs: [], next: undefined }
+      const { pairs, next, isAnswered } = await pages.page(partition, from, pairsMax)
+      if (!isAnswered && strict) throw errorOf(unansweredFault(partition, query))
+      if (!isAnswered) missing.add(partition)
       const isInside = (pairs.at(-1)?.key ?? after) < end
       const hasEnded = next === undefined || next >= end
       return { pairs: isInside ? pairs : pairs.filter(({ key }) => key < end), next: hasEnded ? undefined : next }
@@ -136,16 +123,19 @@ export class OrderedKeys {
 /** @returns the pairs of one page, and the key after which the next page begins (undefined on the last page) */
 async function pageFrom(
   streams: KeyStreams,
-  { limit, bytesMax }: OrderedQuery
+  query: OrderedQuery
 ): Promise<{ readonly pairs: readonly Pair[]; readonly after: Key | undefined }> {
-  const untilMs = performance.now() + pageTimeMsMax
+  const { limit, bytesMax } = query
+  const untilMs = performance.now() + pageTimeMsOf(query)
+  let hasRead = false
   const pairs: Pair[] = []
   let bytes = 0
   for (;;) {
     const { next } = streams
     if (next === undefined) return { pairs, after: undefined }
     if (typeof next === 'string') {
-      if (performance.now() > untilMs) return { pairs, after: next }
+      if (hasRead && performance.now() > untilMs) return { pairs, after: next }
+      hasRead = true
       await streams.read()
       continue
     }
@@ -157,8 +147,8 @@ async function pageFrom(
   }
 }
 
-function pageName({ cursor, limit, strict, values }: OrderedQuery): string {
-  return `${cursor} ${limit} ${strict} ${values}`
+function pageName({ cursor, limit, strict, values, quorum = false }: OrderedQuery): string {
+  return `${cursor} ${limit} ${strict} ${values} ${quorum}`
 }
 
 /**

@@ -17,6 +17,7 @@ export interface KeysOptions {
   readonly strict?: boolean | undefined
   /** Keys per request, at most `limits.listPageMax`. */
   readonly pageSize?: number | undefined
+  /** Time for each page, retries included. Default: the client's `timeoutMs`, but at least 10 s. */
   readonly timeoutMs?: number | undefined
 }
 

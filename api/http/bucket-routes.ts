@@ -72,11 +72,17 @@ interface KeysParameters {
   readonly limit: number
   readonly strict: boolean
   readonly values: boolean
+  readonly timeoutMs: number | undefined
   readonly encoding: 'utf8' | 'base64url'
 }
 
 function keysQueryOf(query: Query): KeysParameters | Fault {
-  const { prefix = '', from, to, cursor = '' } = query
+  const { prefix = '', from, to, cursor = '', timeout } = query
+  const timeoutMs =
+    timeout === undefined
+      ? undefined
+      : wholeNumber('the parameter timeout', timeout, 1, limits.requestTimeoutMsMax, 'milliseconds ')
+  if (isFault(timeoutMs)) return timeoutMs
   const limit = wholeNumber('the parameter limit', query['limit'] ?? String(keysPerPageDefault), 1, limits.listPageMax)
   const strict = oneOf('the parameter strict', query['strict'] ?? 'false', ['true', 'false'])
   const values = oneOf('the parameter values', query['values'] ?? 'false', ['true', 'false'])
@@ -100,6 +106,7 @@ function keysQueryOf(query: Query): KeysParameters | Fault {
     limit: limit as number,
     strict: strict === 'true',
     values: values === 'true',
+    timeoutMs,
     encoding: encoding as 'utf8' | 'base64url'
   }
 }

@@ -124,6 +124,7 @@ export const describeKeys = {
       limit: { type: 'integer', minimum: 1, maximum: limits.listPageMax, default: 100 },
       strict: { type: 'boolean', default: false, description: 'Reply 503 instead of omitting a partition that does not answer' },
       values: { type: 'boolean', default: false },
+      timeout: { type: 'integer', minimum: 1, maximum: limits.requestTimeoutMsMax, description: 'Milliseconds for the page' },
       encoding: { type: 'string', enum: ['utf8', 'base64url'], default: 'utf8' }
     }
   },

@@ -37,7 +37,7 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(bucketOption())
     .option('-p, --prefix <TEXT>', 'only keys with this prefix')
     .option('--siblings', 'export all versions of a key that has several, under "siblings", newest first')
-    .option('--strict', 'fail if a partition does not answer, rather than omit its keys')
+    .option('--strict', 'stop at the first partition that does not answer, rather than export the others first')
     .addOption(wholeOption('--in-flight <N>', 'most reads in flight', 1, 1024).default(inFlightDefault))
   addConnectionOptions(addQuorumOptions(command, 'read')).action((flags: Flags) =>
     withCluster(
@@ -74,6 +74,7 @@ export function define(command: Command, terminal: Terminal): void {
           }
           if (counts.failed > 0) throw new CommandFailure(`${counted(counts.failed, 'key')} could not be read`)
           if (signal.aborted) throw new CommandFailure('interrupted: the export is incomplete')
+          if (work.coverage < 1) throw new CommandFailure('the export is incomplete: run it again when the hosts are back')
         }),
       flags.json !== true
     )

@@ -64,7 +64,10 @@ export function define(command: Command, terminal: Terminal): void {
         if (flags.json === true)
           await terminal.output.write(jsonLine(cluster, { keys: shown, ...(cursor === undefined ? {} : { cursor }), coverage }))
         const gap = gapSentence(coverage)
-        if (gap !== undefined) await terminal.errors.write(`${painted(terminal.errors, 'yellow', gap)}\n`)
+        if (gap !== undefined)
+          await terminal.errors.write(
+            `${painted(terminal.errors, 'yellow', `${gap}; with --strict the command fails instead`)}\n`
+          )
       })
     )
   )

@@ -13,6 +13,7 @@ import type {
   StoreRequest
 } from '../../actors/coordinator/coordinator-protocol.ts'
 import { wireCodecs } from '../../actors/wire.ts'
+import type { Page } from '../../actors/vnode/vnode-protocol.ts'
 import { Admin } from '../../api/admin/admin.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { actorOf, type Bus, type Envelope, type Message, threadAddressOf } from '../../bus/bus.ts'
@@ -107,6 +108,8 @@ export class SmallStore {
   cut: readonly [from: string, to: string] | undefined = undefined
   /** If set, every get, put and delete is refused with this fault. */
   refusal: Fault | undefined = undefined
+  /** Changes the page that a host returns for a scan; undefined: the host does not answer. */
+  scanned: (host: string, page: Page) => Page | undefined = (_host, page) => page
   /** Called after each accepted write. */
   onAccepted: ((request: PutRequest | DeleteRequest, context: Siblings['context'], at: string) => void) | undefined = undefined
   readonly #buses = new Map<string, Bus[]>()
@@ -345,6 +348,7 @@ export class SmallStore {
     const pairs = page
       .filter(([, bytes]) => !keysOnly || !isDeleted(decodeSiblings(bytes), Date.now()))
       .map(([key, bytes]) => ({ key, siblings: keysOnly ? nothing : bytes }))
-    return { kind: 'page', pairs, next: page.length < all.length ? page.at(-1)![0] : undefined } as Message
+    const next = page.length < all.length ? page.at(-1)![0] : undefined
+    return this.scanned(host, { kind: 'page', pairs, next, corrupt: 0 })
   }
 }

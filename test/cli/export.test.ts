@@ -65,12 +65,13 @@ t.test('export: a bucket and a prefix → only matching pairs, each line with it
   t.equal(terminal.out, '{"bucket":"users","key":"a1","value":1}\n')
 })
 
-t.test('export: a quarter of the partitions did not answer → the rest is exported, with a warning', async t => {
+t.test('export: a quarter of the partitions did not answer → the rest is exported, exit 1', async t => {
   const cluster = new MemoryCluster()
   cluster.coverage = 0.75
   await putBlind(cluster, 'a', '1')
   const terminal = new TestTerminal(cluster)
-  t.equal(await run(terminal, 'export'), 0)
+  t.equal(await run(terminal, 'export'), 1)
+  t.equal(terminal.out, '{"key":"a","value":1}\n')
   t.match(terminal.err, /incomplete: 75.0 % of the partitions answered/)
 })
 
