@@ -1,7 +1,8 @@
 import { type CausalContext, emptyContext } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
+import { logOfDeleted } from '../../model/mergeable/apply.ts'
+import { hasValue } from '../../model/mergeable/folded.ts'
 import { strength } from '../../model/quorum.ts'
-import { isDeleted } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import type { WriteCondition } from '../vnode/write-condition.ts'
 import { startRead, termsOf } from './client-read.ts'
@@ -18,7 +19,7 @@ import { type Route, routeOf } from './request-route.ts'
 const conditionTriesMax = 8
 
 /**
- * Handles creates, writes with a condition and deletes without a context. It reads from a quorum first; the result decides
+ * Handles creates, writes with a condition, and deletes without a context or of a mergeable value. It reads from a quorum first; the result decides
  * whether the condition holds, and is what the write has seen. The condition is checked once more when the dot is minted
  * (`conditionFault`), so only one of several concurrent writes succeeds.
  */
@@ -37,18 +38,20 @@ export function writeAfterRead(
     got({ siblings: bytes, slots }, state, context) {
       const course = courseWith(slots)
       const siblings = bytes.length === 0 ? undefined : decodeSiblings(bytes)
-      const exists = siblings !== undefined && !isDeleted(siblings, context.wallMs())
+      const exists = siblings !== undefined && hasValue(siblings, context.wallMs())
       const unmet = unmetCondition(request, exists, bytes)
       if (unmet !== undefined) return refuseRequest(request, unmet, state, context, course)
-      if (request.kind === 'delete' && siblings === undefined) return answerNothingDeleted(state, request, route, context)
+      if (request.kind === 'delete' && siblings === undefined) return answerUnchanged(state, request, route, context)
       const next = state.ring?.view === route.view ? route : routeOf(state, request, context, deadlineMs)
       if (next === undefined) return
       const known = siblings?.context ?? emptyContext
+      const seen = request.context ?? known
       put(
         state,
         request,
         {
-          seen: request.context ?? known,
+          seen,
+          log: request.kind === 'delete' && siblings !== undefined ? logOfDeleted(siblings, seen) : undefined,
           deadlineMs,
           condition: conditionOf(request, known),
           course,
@@ -81,7 +84,7 @@ function conditionOf(request: PutRequest | DeleteRequest, seen: CausalContext): 
 }
 
 /** @param record what a quorum of replicas returned */
-function unmetCondition(request: PutRequest | DeleteRequest, exists: boolean, record: Uint8Array): Fault | undefined {
+export function unmetCondition(request: PutRequest | DeleteRequest, exists: boolean, record: Uint8Array): Fault | undefined {
   const present = exists ? digestOf(record).toString(16) : undefined
   const figures = { outcome: 'refused', ...(present === undefined ? {} : { etag: `"${present}"` }) } as const
   if (request.kind === 'put' && request.mode === 'create' && exists)
@@ -91,10 +94,17 @@ function unmetCondition(request: PutRequest | DeleteRequest, exists: boolean, re
   return fault('precondition_failed', detail, figures)
 }
 
-function answerNothingDeleted(state: CoordinatorState, request: DeleteRequest, route: Route, context: CoordinatorContext): void {
+/** Answers a write that has nothing to do. @param value what an operation on a mergeable value returns */
+export function answerUnchanged(
+  state: CoordinatorState,
+  request: PutRequest | DeleteRequest,
+  route: Route,
+  context: CoordinatorContext,
+  value?: Uint8Array
+): void {
   const epoch = state.ring?.view.epoch ?? ''
   const grade = strength(1, route.set.present, route.set.present, false)
   const receipt = request.options.receipt === true ? receiptOf(grade, 0, [], context, epoch) : undefined
-  const reply = { kind: 'written', context: emptyContext, strength: grade, answered: 0, epoch, receipt } as const
+  const reply = { kind: 'written', context: emptyContext, strength: grade, answered: 0, epoch, receipt, value } as const
   answer(request.replyTo, reply, state, context)
 }

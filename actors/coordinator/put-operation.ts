@@ -1,9 +1,9 @@
 import type { UndeliveredReason } from '../../bus/bus.ts'
 import { type CausalContext, emptyContext } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
+import { hasValue } from '../../model/mergeable/folded.ts'
 import { strength, type Verdict } from '../../model/quorum.ts'
-import { isDeleted, merge } from '../../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import { wireOfWrittenEtags } from '../../model/wire-version.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import { shipTo, withOtherDatacenters } from './other-datacenters.ts'
@@ -323,8 +323,8 @@ export class PutOperation implements RequestInFlight {
     const { tombstone, update } = this.#terms
     const record = this.#siblings
     if (record === undefined || state.ring!.wire < wireOfWrittenEtags) return undefined
-    if (update !== undefined) return digestOf(encodeSiblings(merge(decodeSiblings(record), update.known)))
-    return tombstone && isDeleted(decodeSiblings(record), context.wallMs()) ? undefined : digestOf(record)
+    const mayBeGone = tombstone || update !== undefined
+    return mayBeGone && !hasValue(decodeSiblings(record), context.wallMs()) ? undefined : digestOf(record)
   }
 
   #notMinted(why: Fault, state: CoordinatorState, context: CoordinatorContext): void {

@@ -26,6 +26,8 @@ export interface WriteBasis {
   readonly condition?: WriteCondition | undefined
   /** Set if the request changes a mergeable value. */
   readonly update?: ValueUpdate | undefined
+  /** What a delete keeps of a mergeable value: see `logOfDeleted`. */
+  readonly log?: Uint8Array | undefined
   readonly changed?: PutDetours['changed']
   /** Set if the write was stamped before, and lost to a version with this stamp. */
   readonly after?: { readonly newerMs: number; readonly triesLeft: number }
@@ -54,7 +56,7 @@ export function put(
   const ttlSeconds = request.kind === 'put' && request.ttlSeconds > 0 ? request.ttlSeconds : properties.ttl
   const r = properties.r === 0 ? quorumOf(set.present) : properties.r
   const startedMs = context.now()
-  const stored = valueToStore(request, update, properties.compression, state, context)
+  const stored = valueToStore(request, basis, properties.compression, state, context)
   const operation = new PutOperation({
     id: state.nextOperation++,
     key: request.key,
@@ -138,12 +140,12 @@ const updatedValue: TypedValue = Object.freeze({ ...noValue, contentType: 'appli
 
 function valueToStore(
   request: PutRequest | DeleteRequest,
-  update: ValueUpdate | undefined,
+  { update, log }: WriteBasis,
   compression: Compression | undefined,
   state: CoordinatorState,
   context: CoordinatorContext
 ): TypedValue {
-  if (request.kind === 'delete') return noValue
+  if (request.kind === 'delete') return log === undefined ? noValue : { ...noValue, value: log }
   return update === undefined ? state.compression.toStore(request, compression, context) : updatedValue
 }
 

@@ -35,9 +35,10 @@ export function serve(state: CoordinatorState, request: StoreRequest, context: C
   if (route.properties.type === 'consistent') return decide(state, request, route, context)
   if (request.kind === 'get') return get(state, request, route, context)
   const deadlineMs = deadlineOf(context)
-  if (request.kind === 'put' && (isMergeable(route.properties.type) || request.contentType === mutationType))
+  const merges = isMergeable(route.properties.type)
+  if (request.kind === 'put' && (merges || request.contentType === mutationType))
     return changeValue(state, request, route, deadlineMs, context)
-  if (isConditional(request) || (request.kind === 'delete' && request.context === undefined))
+  if (isConditional(request) || (request.kind === 'delete' && (merges || request.context === undefined)))
     return writeAfterRead(state, request, route, deadlineMs, context)
   put(state, request, { seen: request.context, deadlineMs }, route, context)
 }

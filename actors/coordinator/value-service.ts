@@ -1,10 +1,13 @@
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
-import { fieldsOf, useOf } from '../../model/mergeable/folded.ts'
-import { assignmentOf, misuseOf, type Mutation, mutationOf, mutationType } from '../../model/mergeable/mutation.ts'
-import { emptySiblings, type Siblings } from '../../model/siblings.ts'
+import { hasValue } from '../../model/mergeable/folded.ts'
+import { assignmentOf, isRemoval, type Mutation, mutationOf, mutationType } from '../../model/mergeable/mutation.ts'
+import { emptySiblings } from '../../model/siblings.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { wireOfAnyIds } from '../../model/wire-version.ts'
+import { emptyValueOf } from '../vnode/value-update.ts'
 import { startRead, termsOf } from './client-read.ts'
+import { answerUnchanged, unmetCondition } from './conditional-write.ts'
 import type { PutRequest } from './coordinator-protocol.ts'
 import type { CoordinatorContext, CoordinatorState } from './coordinator-state.ts'
 import { beginCourse, refuseRequest } from './ended-request.ts'
@@ -17,7 +20,7 @@ import { isConditional, type Route, routeOf } from './request-route.ts'
 /**
  * Changes a mergeable value. Reads from a quorum first, so that the reply has the whole value, and a removal finds what other
  * replicas hold. The vnode then applies the mutation to its own record (`applied`), so changes to one key don't wait for each
- * other. A put of plain JSON replaces the value.
+ * other. A put of plain JSON replaces the value, and a create sets it if there is none.
  */
 export function changeValue(
   state: CoordinatorState,
@@ -35,11 +38,16 @@ export function changeValue(
     got({ siblings, slots }, state, context) {
       const known = siblings.length === 0 ? emptySiblings : decodeSiblings(siblings)
       const course = courseWith(slots)
-      const misuse = mutation.type === 'map' ? misuseOf(usesIn(known), mutation) : undefined
-      if (misuse !== undefined) return refuseRequest(request, misuse, state, context, course)
+      const exists = hasValue(known, context.wallMs())
+      const unmet = unmetCondition(request, exists, siblings)
+      if (unmet !== undefined) return refuseRequest(request, unmet, state, context, course)
+      if (!exists && mutation.id === undefined && isRemoval(mutation))
+        return answerUnchanged(state, request, route, context, emptyValueOf(mutation))
       const next = state.ring?.view === route.view ? route : routeOf(state, request, context, deadlineMs)
-      if (next !== undefined)
-        put(state, request, { seen: undefined, deadlineMs, update: { mutation, known }, course }, next, context)
+      if (next === undefined) return
+      const update = { mutation, known, hasEarlierHosts: (state.ring?.wire ?? 0) < wireOfAnyIds }
+      const condition = request.mode === 'create' ? ({ kind: 'absent' } as const) : undefined
+      put(state, request, { seen: undefined, deadlineMs, update, condition, course }, next, context)
     },
     refused: (why, state, context, slots) =>
       refuseRequest(request, { ...why, outcome: 'refused' }, state, context, courseWith(slots))
@@ -54,13 +62,9 @@ function mutationIn(request: PutRequest, { bucket, properties }: Route): Mutatio
     const detail = `the bucket ${bucket} holds plain values, which have no operations: put the whole value, or use a bucket of another type`
     return fault('bad_request', detail)
   }
-  if (isConditional(request)) {
+  if (request.ifMatch !== '' || (isMutation && isConditional(request))) {
     const detail = `the bucket ${bucket} holds values of type ${type}, which merge: leave out the condition`
     return fault('bad_request', detail)
   }
   return isMutation ? mutationOf(request.value, type) : assignmentOf(request.value, type)
-}
-
-function usesIn(known: Siblings): Parameters<typeof misuseOf>[0] {
-  return new Map([...fieldsOf(known.versions)].map(([field, entries]) => [field, useOf(entries)]))
 }

@@ -2,10 +2,11 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { keyLengthOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { ValueUpdate } from '../../model/mergeable/apply.ts'
-import { entryOf, totalOf } from '../../model/mergeable/entry.ts'
+import { entryOf, kindOf, totalOf } from '../../model/mergeable/entry.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
-import { merge, type Sibling, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
+import type { Mutation } from '../../model/mergeable/mutation.ts'
+import { emptySiblings, merge, type Sibling, type Siblings } from '../../model/siblings.ts'
+import { decodeSiblingsOrEmpty, encodeSiblings } from '../../model/siblings-codec.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
@@ -15,6 +16,9 @@ type VnodeContext = Context<VnodeMessage, StoreResources>
 
 /** Limit on what one vnode adds to a counter, so that the sum over all vnodes is a safe integer. */
 const totalMax = Math.floor(Number.MAX_SAFE_INTEGER / limits.replicasMax)
+
+const nothing = new Uint8Array(0)
+const emptyValues = Object.freeze({ counter: '0', set: '[]', map: '{}', register: 'null', flag: 'false' })
 
 /** Why the changed value cannot be stored: it is too large and has grown, or a counter has left the range of safe integers. */
 export function updateFault(
@@ -32,8 +36,8 @@ export function updateFault(
   const size = keyLengthOf(message.key) + valueBytes(after, nowMs)
   const recordBytes = encodeSiblings(after).length
   if (size <= limit && recordBytes <= limits.keyRecordBytesMax) return undefined
-  const sizeBefore = before === undefined ? 0 : keyLengthOf(message.key) + valueBytes(decodeSiblings(before), nowMs)
-  if (size <= sizeBefore) return undefined
+  const known = merge(decodeSiblingsOrEmpty(before ?? nothing), message.update?.known ?? emptySiblings)
+  if (size <= keyLengthOf(message.key) + valueBytes(known, nowMs)) return undefined
   return size > limit
     ? tooLarge('key and value', size, limit)
     : tooLarge('the value with its versions', recordBytes, limits.keyRecordBytesMax)
@@ -45,14 +49,17 @@ function tooLarge(what: string, size: number, limit: number): Fault {
 }
 
 /** The value that a client sees after its change, as JSON. */
-export function valueAfter({ known }: ValueUpdate, record: Uint8Array | undefined, nowMs: number): Uint8Array {
-  const after = record === undefined ? known : merge(decodeSiblings(record), known)
-  return shownVersions(after, nowMs)[0]?.value ?? Buffer.from('null', 'utf8')
+export function valueAfter({ mutation }: ValueUpdate, record: Uint8Array | undefined, nowMs: number): Uint8Array {
+  return shownVersions(decodeSiblingsOrEmpty(record ?? nothing), nowMs)[0]?.value ?? emptyValueOf(mutation)
+}
+
+/** The reply to a mutation after which the key has no value. */
+export function emptyValueOf({ type }: Mutation): Uint8Array {
+  return Buffer.from(emptyValues[type], 'utf8')
 }
 
 function isInexact(version: Sibling): boolean {
-  const entry = entryOf(version)
-  return entry?.kind === 'total' && Math.abs(totalOf(entry).sum) > totalMax
+  return kindOf(version) === 'total' && Math.abs(totalOf(entryOf(version)!).sum) > totalMax
 }
 
 function valueBytes(siblings: Siblings, nowMs: number): number {

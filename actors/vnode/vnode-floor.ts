@@ -5,6 +5,7 @@ import { hintsStart, standInIdOf } from '../../model/hint.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { owedEnd } from '../../model/owed.ts'
+import { holdsRecentIds } from '../../model/mergeable/entry.ts'
 import { emptySiblings, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import { counterOf, covers, join } from '../../model/version-vector.ts'
@@ -385,7 +386,7 @@ export class VnodeFloors {
     // A tombstone or an intent beside a value stays until the next write replaces it.
     if (!siblings.versions.every(({ tombstone }) => tombstone)) return
     const floor = this.vectorFor(key)
-    if (sweep.purges && floor !== undefined && isPurgeable(floor, siblings)) {
+    if (sweep.purges && floor !== undefined && isPurgeable(floor, siblings) && !holdsRecentIds(siblings, context.wallMs())) {
       const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.tombstoneCame(key))
       this.#erase(key, record, new SettledWrite(this.#partition, context.resources.shared.writeFaults, settled), context)
       this.#purged.add()

@@ -99,6 +99,7 @@ export class VnodeHints {
       message.update === undefined
         ? writeStandIn(local, seen, sibling, isWhole)
         : applied(local, message.update, { ...sibling, isWhole, next: () => dots.next(), nowMs: context.wallMs() })
+    if ('code' in written) return refuse(message.replyTo, written, context)
     const resolved = message.resolver === 'last-write-wins' ? resolveLastWriteWins(written) : written
     const siblings = encodeSiblings(resolved)
     const sizeBefore = local === emptySiblings ? noSize : sizeOf(local, encodeSiblings(local).length)
@@ -111,7 +112,7 @@ export class VnodeHints {
     context.send<VnodeReply>(message.replyTo, {
       kind: 'minted',
       siblings,
-      context: contextAfterWrite(resolved, seen, { vnode, counter })
+      context: message.update === undefined ? contextAfterWrite(resolved, seen, { vnode, counter }) : resolved.context
     })
   }
 

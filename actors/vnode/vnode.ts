@@ -262,6 +262,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
     message.update === undefined
       ? write(local, seen, sibling, dots.isWhole)
       : applied(local, message.update, { isWhole: dots.isWhole, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })
+  if ('code' in written) return refuse(message.replyTo, written, context)
   const resolved = message.resolver === 'last-write-wins' ? resolveLastWriteWins(written) : written
   const siblings = encodeSiblings(resolved)
   const sizeBefore = sizeOf(local, before?.length ?? 0)
@@ -284,7 +285,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   )
   if (!isErased(message)) done.listed = shared.changes.minted(message.key, siblings, context)
   if (done.listed !== undefined) done.listed.expires = expiresMs !== 0
-  if (tombstone) state.floors.tombstoneCame(message.key)
+  if (tombstone || resolved.versions[0]?.tombstone === true) state.floors.tombstoneCame(message.key)
   context.send(message.replyTo, {
     kind: 'minted',
     siblings,

@@ -1,6 +1,7 @@
 import { type CausalContext, covers } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { live, type Siblings } from '../../model/siblings.ts'
+import { hasValue } from '../../model/mergeable/folded.ts'
+import type { Siblings } from '../../model/siblings.ts'
 
 /**
  * Condition on a key, checked when a write gets its dot. The coordinator has already checked it against a quorum. This second
@@ -18,7 +19,7 @@ const hasChanged = fault('precondition_failed', 'the key has changed: read it ag
 /** @returns why the write is refused; undefined if it may proceed */
 export function conditionFault(condition: WriteCondition | undefined, known: Siblings, nowMs: number): Fault | undefined {
   if (condition === undefined) return undefined
-  if (condition.kind === 'absent') return live(known, nowMs).length > 0 ? keyExists : undefined
+  if (condition.kind === 'absent') return hasValue(known, nowMs) ? keyExists : undefined
   const { seen } = condition
   return known.versions.every(({ vnode, counter }) => covers(seen, vnode, counter)) ? undefined : hasChanged
 }

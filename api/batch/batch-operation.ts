@@ -119,9 +119,9 @@ function seenIn(members: JsonMembers): Pick<KvAction & { kind: 'delete' }, 'cont
   return { context, ifMatch: etag?.replaceAll('"', '') ?? '' }
 }
 
-/** The members of the change are passed on as they were written, so that large numbers stay exact. */
+/** The members of the change are passed on as they were written: in their order, and with all digits. */
 function updateOf(members: JsonMembers, key: Key, shownKey: string, settings: BatchTerms): BatchOperation | Fault {
-  const change = changeMembers.flatMap(name => (members.has(name) ? [`"${name}":${members.get(name)!}`] : []))
+  const change = [...members].flatMap(([name, text]) => (changeMembers.some(each => each === name) ? [`"${name}":${text}`] : []))
   const value = Buffer.from(`{${change.join(',')}}`, 'utf8')
   const { ttlSeconds, pairBytesMax } = settings
   const action = { kind: 'put', key, value, contentType: mutationType, context: undefined, mode: 'put', ifMatch: '', ttlSeconds }

@@ -1,5 +1,6 @@
 import type { Key } from '../../model/key.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
+import { stringifyWithBigints } from '../json-numbers.ts'
 import type { BucketPorts } from './bucket-ports.ts'
 import { badRequest, StoreError } from './errors.ts'
 import { type Stored, storedOf } from './found.ts'
@@ -15,7 +16,7 @@ export interface ValueOperation {
   readonly remove?: readonly unknown[] | Readonly<Record<string, readonly unknown[]>> | undefined
   /** The new value of a register or flag; in a map `{ name: 'x' }`. */
   readonly set?: unknown
-  /** Makes the operation count only once, even if it is retried with this id. Use `client:number`, with increasing numbers. */
+  /** Makes the operation count only once, even if it is retried with this id. Any text that no other operation on the key has. */
   readonly id?: string | undefined
 }
 
@@ -42,7 +43,7 @@ export async function applyOperation(
 ): Promise<AppliedValue> {
   const quorum = writeQuorum(options, optionNames.apply)
   const timeoutMs = timeoutOf(options?.timeoutMs, ports.timeoutMs)
-  const text = JSON.stringify(operation) as string | undefined
+  const text = stringifyWithBigints(operation)
   if (text === undefined) throw badRequest('the operation is undefined: use an object such as { increment: 1 }')
   const put = {
     key,

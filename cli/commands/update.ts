@@ -1,5 +1,6 @@
 import { Option, type Command } from 'commander'
 import type { ValueOperation } from '../../api/client/apply-operation.ts'
+import { parseWithBigints } from '../../api/json-numbers.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
@@ -56,7 +57,7 @@ export function define(command: Command, terminal: Terminal): void {
 
 function operationOf(text: string): ValueOperation {
   try {
-    const operation = JSON.parse(text) as unknown
+    const operation = parseWithBigints(text)
     if (typeof operation === 'object' && operation !== null) return operation
   } catch {
     // Reported below, like any other text that is not a JSON object.

@@ -1,17 +1,20 @@
 import { hash53 } from '../hash.ts'
 
 /**
- * The mutations that a vnode has applied, so that readers count a retried mutation only once. Ids of the form `client:number` are
- * grouped by client and by the amount that they added to a counter. Each group holds its last number, and a bitmap of the 32
- * numbers before it.
+ * Ids that one vnode has applied, in a form that is short for ids like `client:number`. They are grouped by client and by the
+ * amount that they added to a counter. Each group holds its last number, and a bitmap of the 32 numbers before it. Unlike the
+ * `MutationLog`, it keeps a slow client's ids while others are busy, and earlier releases read it.
  */
 export type AppliedIds = Readonly<Record<string, Applied>>
 type Applied = readonly [last: number, before: number]
 
-/** An id, in the form in which it is remembered. */
+/** An id, split into the number at its end and the text before it. */
 export interface MutationId {
-  readonly client: string
+  /** Hash of the text. */
+  readonly client: number
   readonly number: number
+  /** How many digits the number was written with. Earlier releases take `a:7` and `a:007` for the same id. */
+  readonly digits: number
 }
 
 /** Maximum number of groups of ids that a vnode keeps for each counter, and for the rest of a key. */
@@ -20,20 +23,42 @@ export const entriesMax = 16
 export const numbersBefore = 32
 
 export function mutationIdOf(id: string): MutationId {
-  const [, client, number] = /^(.*?)([0-9]{0,15})$/s.exec(id)!
-  return { client: hash53(Buffer.from(client!, 'utf8')).toString(36), number: Number(number) }
+  const [, client = '', number = ''] = /^(.*?)([0-9]{0,15})$/s.exec(id)!
+  return { client: hash53(Buffer.from(client, 'utf8')), number: Number(number), digits: number.length }
 }
 
-export function isListed(ids: AppliedIds, { client, number }: MutationId): boolean {
-  return Object.entries(ids).some(([name, applied]) => name.startsWith(`${client}*`) && has(applied, number))
+export function isSameId(a: MutationId, b: MutationId): boolean {
+  return a.number === b.number && a.client === b.client && a.digits === b.digits
+}
+
+/** The id as earlier releases see it. */
+export function unpadded(id: MutationId): MutationId {
+  return { ...id, digits: String(id.number).length }
+}
+
+/** The amount with which an id is listed; undefined if it is not. */
+export function listedAmount(ids: AppliedIds, id: MutationId): number | undefined {
+  const prefix = prefixOf(id)
+  const name = Object.keys(ids).find(name => name.startsWith(prefix) && has(ids[name]!, id.number))
+  return name === undefined ? undefined : Number(name.slice(prefix.length))
+}
+
+export function withoutId(ids: AppliedIds, id: MutationId): AppliedIds {
+  const prefix = prefixOf(listedAmount(ids, id) === undefined ? unpadded(id) : id)
+  const listed = Object.keys(ids).filter(name => name.startsWith(prefix))
+  return repeatedIn(ids, [Object.fromEntries(listed.map(name => [name, [id.number, 0]]))]).rest
+}
+
+function prefixOf({ client, number, digits }: MutationId): string {
+  return `${client.toString(36)}${digits === String(number).length ? '' : `.${digits}`}*`
 }
 
 /** Adds an id. If there are too many entries, the least recently used one is dropped. */
-export function withId(ids: AppliedIds, { client, number }: MutationId, amount: number): AppliedIds {
-  const name = `${client}*${amount}`
+export function withId(ids: AppliedIds, id: MutationId, amount: number): AppliedIds {
+  const name = `${prefixOf(id)}${amount}`
   const numbers = Object.hasOwn(ids, name) ? numbersOf(ids[name]!) : []
   const others = Object.entries(ids).filter(([each]) => each !== name)
-  return Object.fromEntries([...others.slice(1 - entriesMax), [name, appliedOf([...numbers, number])]])
+  return Object.fromEntries([...others.slice(1 - entriesMax), [name, appliedOf([...numbers, id.number])]])
 }
 
 /** The amount by which a counter is too high because several vnodes applied the same mutation. */

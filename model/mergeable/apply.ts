@@ -1,17 +1,31 @@
 import * as contexts from '../causal-context.ts'
 import type { CausalContext } from '../causal-context.ts'
 import { nextModifiedMs } from '../consistent/shown-value.ts'
+import { type Fault, fault } from '../fault.ts'
 import { merge, newest, type Sibling, type Siblings } from '../siblings.ts'
 import { epochOf, standInEpochs, uidOf, type VnodeId } from '../version-vector.ts'
-import { type AppliedIds, isListed, type MutationId, mutationIdOf, repeatedIn, withId } from './applied-ids.ts'
-import { type Entry, entryOf, isValue, storedEntry, totalEntry, totalOf } from './entry.ts'
-import { expiryOf } from './folded.ts'
-import type { Mutation, Step } from './mutation.ts'
+import {
+  type AppliedIds,
+  isSameId,
+  listedAmount,
+  type MutationId,
+  mutationIdOf,
+  repeatedIn,
+  unpadded,
+  withId
+} from './applied-ids.ts'
+import { type Entry, holdsLog, isValue, logOf, noTotal, type Part, partsOf, storedEntry, totalEntry, totalOf } from './entry.ts'
+import { contentOf, expiryOf, hasValue } from './folded.ts'
+import { isRemoval, misuseOf, type Mutation, type Step } from './mutation.ts'
+import { encodeLog, fieldHashOf, fingerprintOf, type MutationLog, trimmedLog } from './mutation-log.ts'
+import { type RepeatedShare, repeatsIn, withoutShare } from './repeats.ts'
 
 /** A change to a mergeable value, with what a quorum of replicas knew before. */
 export interface ValueUpdate {
   readonly mutation: Mutation
   readonly known: Siblings
+  /** Whether some hosts take `a:7` and `a:007` for the same id. */
+  readonly hasEarlierHosts?: boolean
 }
 
 /** The vnode that applies a mutation. */
@@ -26,134 +40,155 @@ export interface Minter {
   readonly expiresMs: number
 }
 
+const idIsTaken = fault(
+  'bad_request',
+  'this "id" was already used for another operation on the key: give each operation its own',
+  {
+    outcome: 'refused'
+  }
+)
+const outOfRange = fault(
+  'bad_request',
+  `the counter would exceed its limit of ${Number.MAX_SAFE_INTEGER}: use several counters`,
+  {
+    limit: Number.MAX_SAFE_INTEGER,
+    outcome: 'refused'
+  }
+)
+
 /**
- * Returns `local` with a mutation applied. Only the vnode that minted a total replaces it, because other vnodes may be adding to
- * their own totals concurrently. Elements, registers and flags can be replaced by any vnode that has seen them.
+ * Returns all that `local` and the quorum know, with a mutation applied. Only the vnode that minted a total replaces it, because
+ * other vnodes may be adding to their own totals concurrently. Elements, registers and flags can be replaced by any vnode that
+ * has seen them.
  *
- * A retried mutation may be applied by a second vnode. Both vnodes then list its id, and readers count it once (`countedTwice`).
- * One of the two undoes its share with its next mutation (`otherKeepsShare`).
+ * A mutation whose id is known changes nothing. A record that lists an id also has its effects, so storing the result makes a
+ * retry as durable as a first attempt. If two vnodes apply a mutation without knowing of each other, readers count it once
+ * (`repeatsIn`), and one of the two undoes its share with its next increment (`otherKeepsShare`).
  * @see Shapiro et al., Conflict-free Replicated Data Types (2011); Bieniusa et al., An Optimized Conflict-free Replicated Set (2012)
  */
-export function applied(local: Siblings, { mutation, known }: ValueUpdate, minter: Minter): Siblings {
-  const { id, steps, type } = mutation
-  const change = new Change(local, merge(local, known), minter, id === undefined ? undefined : mutationIdOf(id))
-  for (const step of steps) if (step.kind === 'increment') change.increment(step.field, step.by)
-  const others = steps.filter(step => step.kind !== 'increment')
-  if (others.length > 0) change.takeOnce(others)
-  return change.end(type === 'map' ? 'map' : 'set')
+export function applied(local: Siblings, update: ValueUpdate, minter: Minter): Siblings | Fault {
+  return new Change(merge(local, update.known), update, minter).result()
 }
 
-interface Part {
-  readonly version: Sibling
-  readonly entry: Entry
+/** The value for a tombstone that replaces what `seen` covers. It keeps the log, so that a retry does not undo the delete. */
+export function logOfDeleted({ versions }: Siblings, seen: CausalContext): Uint8Array {
+  const replaced = versions.filter(({ vnode, counter }) => contexts.covers(seen, vnode, counter))
+  return encodeLog(trimmedLog(logOf(replaced), new Set()))
 }
 
 class Change {
-  readonly #local: Siblings
-  readonly #context: CausalContext
+  readonly #before: Siblings
+  readonly #mutation: Mutation
   readonly #minter: Minter
-  /** All known parts that are still current. */
-  #parts: readonly Part[] = []
-  /**
-   * Local parts that another replica has replaced. They stay until this mutation replaces them too, because the other replica may
-   * be lost.
-   */
-  #outdated: readonly Part[] = []
-  readonly #replaced: Sibling[] = []
-  readonly #added: Sibling[] = []
-  /** The mutation's id, as it is remembered. */
+  readonly #log: MutationLog
   readonly #id: MutationId | undefined
+  /** The id as it is kept in `AppliedIds`. */
+  readonly #listedId: MutationId | undefined
+  /** All parts that are still current. */
+  #parts: Part[]
+  #shares: readonly RepeatedShare[] = []
+  readonly #replaced = new Set<Sibling>()
+  readonly #added: Sibling[] = []
+  /** Counter of the first dot. */
+  readonly #first: number
 
-  constructor(local: Siblings, known: Siblings, minter: Minter, id: MutationId | undefined) {
-    this.#local = local
-    this.#context = known.context
+  constructor(before: Siblings, { mutation, hasEarlierHosts = false }: ValueUpdate, minter: Minter) {
+    this.#before = before
+    this.#mutation = mutation
     // The mutation is later than all that it knows, even if the hosts' clocks differ.
-    this.#minter = { ...minter, modifiedMs: nextModifiedMs(newest(known), minter.modifiedMs) }
-    this.#id = id
-    this.#parts = partsOf(known.versions)
-    this.#replaced.push(...known.versions.filter(({ tombstone }) => tombstone))
-    const current = new Set(known.versions.map(nameOf))
-    this.#outdated = partsOf(local.versions.filter(version => !current.has(nameOf(version))))
-    const versions = this.#parts.map(({ version }) => version)
-    if (versions.length > 0 && expiryOf(versions) <= minter.nowMs) this.#replace(() => true)
+    this.#minter = { ...minter, modifiedMs: nextModifiedMs(newest(before), minter.modifiedMs) }
+    this.#log = logOf(before.versions)
+    this.#id = mutation.id === undefined ? undefined : mutationIdOf(mutation.id)
+    this.#listedId = hasEarlierHosts && this.#id !== undefined ? unpadded(this.#id) : this.#id
+    this.#parts = partsOf(before.versions)
+    this.#first = minter.next()
   }
 
-  /** Adds to this vnode's total for a counter, once per id. The total is always minted again, so that all owners receive it. */
-  increment(field: string | undefined, by: number): void {
-    const own = this.#own('total', field)
-    const totals = own.map(({ entry }) => totalOf(entry))
-    let sum = totals.reduce((before, total) => before + total.sum, 0)
-    let ids = Object.assign({}, ...totals.map(total => total.ids)) as AppliedIds
-    const id = this.#id
-    if (id === undefined || !isListed(ids, id)) {
-      const repeated = repeatedIn(ids, this.#idsKeptByOthers(field))
-      sum += by - repeated.amount
-      ids = id === undefined ? repeated.rest : withId(repeated.rest, id, by)
+  result(): Siblings | Fault {
+    const use = this.#earlierUse()
+    if (use !== 'none') return use === 'same' ? this.#before : idIsTaken
+    const { nowMs } = this.#minter
+    const { outdated, shares } = repeatsIn(this.#parts, this.#log)
+    const hasExpired = expiryOf(this.#parts.map(({ version }) => version)) <= nowMs
+    this.#shares = shares
+    this.#replace(part => outdated.has(part) || (hasExpired && part.entry.kind !== 'log'))
+    for (const version of this.#before.versions) if (version.tombstone) this.#replaced.add(version)
+    if (isRemoval(this.#mutation) && !hasValue(this.#before, nowMs)) return this.#stillDeleted()
+    for (const step of this.#mutation.steps) {
+      const refusal = this.#misuse(step) ?? this.#applyStep(step)
+      if (refusal !== undefined) return refusal
     }
-    this.#replace(part => own.includes(part))
-    this.#mint(totalEntry(field, { sum, ids }))
-  }
-
-  /** Applies the steps, unless this vnode has already applied them. Records the id, if there is one. */
-  takeOnce(steps: readonly Step[]): void {
-    const id = this.#id
-    if (id === undefined) return steps.forEach(step => this.#applyStep(step))
-    const own = this.#own('ids')
-    const ids = Object.assign({}, ...own.map(({ entry }) => entry.content)) as AppliedIds
-    if (!isListed(ids, id)) for (const step of steps) this.#applyStep(step)
-    this.#replace(part => own.includes(part))
-    this.#mint({ kind: 'ids', field: undefined, content: withId(ids, id, 0) })
-  }
-
-  #applyStep(step: Step): void {
-    switch (step.kind) {
-      case 'increment':
-        return this.increment(step.field, step.by)
-      case 'add':
-        return this.#addElements(step.field, step.elements)
-      case 'remove':
-        return this.#removeElements(step.field, textsOf(step.elements))
-      case 'set':
-        return this.#set(step.field, step.value)
-      case 'drop':
-        return this.#replace(({ entry }) => entry.field === step.field)
-      case 'clear':
-        return this.#replace(({ entry }) => entry.kind !== 'ids')
-    }
-  }
-
-  end(emptyType: 'map' | 'set'): Siblings {
-    const isEmpty = !this.#parts.some(({ entry }) => isValue(entry))
-    const isMarked = this.#parts.some(({ entry }) => entry.kind === 'empty')
-    if (isEmpty && !isMarked) this.#mint({ kind: 'empty', field: undefined, content: emptyType })
-    if (!isEmpty && isMarked) this.#replace(({ entry }) => entry.kind === 'empty')
+    this.#markEmpty()
+    this.#keepId()
     this.#setExpiry()
-    return this.#result()
+    return this.#written()
   }
 
-  /** Adds an `expiry` part if older parts would outlive this mutation's time to live, or if no other part carries it. */
-  #setExpiry(): void {
-    const { expiresMs } = this.#minter
-    const versions = this.#parts.map(({ version }) => version)
-    const isNeeded =
-      versions.at(-1) === this.#added.at(-1)
-        ? expiryOf(versions) > (expiresMs || Number.POSITIVE_INFINITY)
-        : expiresMs > 0 || versions.some(version => version.expiresMs > 0)
-    if (!isNeeded) return
-    this.#replace(({ entry }) => entry.kind === 'expiry')
-    this.#mint({ kind: 'expiry', field: undefined, content: null })
+  /** Whether the id was used before, and for which mutation. */
+  #earlierUse(): 'none' | 'same' | 'other' {
+    const id = this.#id
+    if (id === undefined) return 'none'
+    const { steps } = this.#mutation
+    const logged = this.#log.filter(each => isSameId(each, id))
+    if (logged.length > 0) return logged.some(({ fingerprint }) => fingerprint === fingerprintOf(steps)) ? 'same' : 'other'
+    // A record without a log was written by an earlier release.
+    const listedId = this.#log.length === 0 ? unpadded(id) : this.#listedId!
+    for (const { entry } of this.#parts) {
+      if (entry.kind !== 'total' && entry.kind !== 'ids') continue
+      const amount = listedAmount(entry.kind === 'ids' ? (entry.content as AppliedIds) : totalOf(entry).ids, listedId)
+      if (amount === undefined) continue
+      const fits = (step: Step): boolean =>
+        step.kind === 'increment'
+          ? entry.kind === 'total' && step.field === entry.field && step.by === amount
+          : entry.kind === 'ids'
+      return steps.some(fits) ? 'same' : 'other'
+    }
+    return 'none'
   }
 
-  #result(): Siblings {
-    const { vnode, isWhole } = this.#minter
-    let { context } = this.#local
-    for (const dot of this.#replaced)
-      if (!contexts.covers(context, dot.vnode, dot.counter)) context = contexts.withDot(context, dot.vnode, dot.counter)
-    for (const { counter } of this.#added)
-      context = isWhole ? contexts.withCounter(context, vnode, counter) : contexts.withDot(context, vnode, counter)
-    const replaced = new Set(this.#replaced.map(nameOf))
-    const versions = [...this.#local.versions, ...this.#added].filter(version => !replaced.has(nameOf(version)))
-    return { context, versions: versions.sort((a, b) => a.vnode - b.vnode || a.counter - b.counter) }
+  #misuse(step: Step): Fault | undefined {
+    if (step.kind === 'clear' || step.kind === 'drop' || step.kind === 'set' || step.field === undefined) return undefined
+    return misuseOf(step, this.#valueOf(step.field))
+  }
+
+  #valueOf(field: string | undefined): unknown {
+    return contentOf(this.#parts.filter(({ entry }) => entry.field === field))
+  }
+
+  #applyStep(step: Step): Fault | undefined {
+    if (step.kind === 'increment') return this.#increment(step.field, step.by)
+    if (step.kind === 'add') this.#addElements(step.field, step.elements)
+    else if (step.kind === 'remove') this.#removeElements(step.field, textsOf(step.elements))
+    else this.#replace(({ entry }) => isValue(entry) && (step.kind === 'clear' || entry.field === step.field))
+    if (step.kind === 'set') this.#set(step.field, step.value)
+    return undefined
+  }
+
+  /** Adds to this vnode's total for a counter, and takes out of it what other totals have, too. */
+  #increment(field: string | undefined, by: number): Fault | undefined {
+    const own = this.#own('total', field)
+    const isKeptBy = (other: VnodeId): boolean => otherKeepsShare(other, this.#minter.vnode, this.#before.context)
+    const { sum, ids, since, undone } = this.#shares
+      .filter(({ total, counted }) => total === own && (counted.length === 0 || counted.some(({ vnode }) => isKeptBy(vnode))))
+      .reduce(withoutShare, own === undefined ? noTotal : totalOf(own.entry))
+    const keepers = this.#parts.filter(
+      ({ version, entry }) => entry.kind === 'total' && entry.field === field && isKeptBy(version.vnode)
+    )
+    const { amount, rest } = repeatedIn(
+      ids,
+      keepers.map(({ entry }) => totalOf(entry).ids)
+    )
+    const id = this.#listedId
+    this.#replace(part => part === own)
+    this.#mint(
+      totalEntry(field, {
+        sum: sum - amount + by,
+        ids: id === undefined ? rest : withId(rest, id, by),
+        since: since === 0 && id !== undefined ? this.#first : since,
+        undone
+      })
+    )
+    return Math.abs(this.#valueOf(field) as number) > Number.MAX_SAFE_INTEGER ? outOfRange : undefined
   }
 
   #addElements(field: string | undefined, elements: readonly unknown[]): void {
@@ -167,46 +202,101 @@ class Change {
   }
 
   #set(field: string | undefined, value: unknown): void {
-    this.#replace(({ entry }) => entry.field === field && isValue(entry))
-    const isSet = field !== undefined && Array.isArray(value)
-    this.#mint({ kind: typeof value === 'boolean' ? 'flag' : 'value', field, content: isSet ? [] : value })
-    if (isSet) this.#addElements(field, value)
+    if (field === undefined || !Array.isArray(value))
+      return this.#mint({ kind: typeof value === 'boolean' ? 'flag' : 'value', field, content: value })
+    this.#mint({ kind: 'value', field, content: [], order: value })
+    this.#addElements(field, value)
   }
 
-  /** The ids applied to this counter by vnodes that keep their share. This vnode must undo its own share of those mutations. */
-  #idsKeptByOthers(field: string | undefined): AppliedIds[] {
-    return this.#parts
-      .filter(({ entry }) => entry.kind === 'total' && entry.field === field)
-      .filter(({ version }) => otherKeepsShare(version.vnode, this.#minter.vnode, this.#context))
-      .map(({ entry }) => totalOf(entry).ids)
+  get #emptyType(): string {
+    return this.#mutation.type === 'map' ? 'map' : 'set'
   }
 
-  /** Parts that this vnode may replace because it alone mints them. */
-  #own(kind: 'total' | 'ids', field?: string): Part[] {
+  #markEmpty(): void {
+    if (this.#parts.some(({ entry }) => isValue(entry))) this.#replace(({ entry }) => entry.kind === 'empty')
+    else if (!this.#parts.some(({ entry }) => entry.kind === 'empty'))
+      this.#mint({ kind: 'empty', field: undefined, content: this.#emptyType })
+  }
+
+  /** Remembers the id, and those that a replaced tombstone held. */
+  #keepId(): void {
+    const id = this.#listedId
+    if (id === undefined && ![...this.#replaced].some(holdsLog)) return
+    if (id !== undefined && this.#mutation.steps.some(({ kind }) => kind !== 'increment')) {
+      const own = this.#own('ids')
+      this.#replace(part => part === own)
+      this.#mint({ kind: 'ids', field: undefined, content: withId((own?.entry.content ?? {}) as AppliedIds, id, 0) })
+    }
+    this.#replace(({ entry }) => entry.kind === 'log')
+    this.#mint({ kind: 'log', field: undefined, content: this.#logAfter() })
+  }
+
+  #logAfter(): MutationLog {
+    const pinned = new Set(this.#shares.flatMap(({ all }) => all))
+    if (this.#id === undefined) return trimmedLog(this.#log, pinned)
+    const { steps } = this.#mutation
+    const logged = {
+      position: (this.#log.at(-1)?.position ?? 0) + 1,
+      fingerprint: fingerprintOf(steps),
+      vnode: this.#minter.vnode,
+      first: this.#first,
+      last: this.#added.at(-1)?.counter ?? this.#first,
+      increments: steps.flatMap(step => (step.kind === 'increment' ? [fieldHashOf(step.field), step.by] : [])),
+      ...this.#id
+    }
+    return trimmedLog([...this.#log, logged], pinned)
+  }
+
+  /** Adds an `expiry` part if older parts would outlive this mutation's time to live, or if no other part carries it. */
+  #setExpiry(): void {
+    const { expiresMs } = this.#minter
+    const versions = this.#parts.map(({ version }) => version)
+    const isNeeded =
+      versions.at(-1) === this.#added.at(-1)
+        ? expiryOf(versions) > (expiresMs || Number.POSITIVE_INFINITY)
+        : expiresMs > 0 || versions.some(version => version.expiresMs > 0)
+    if (!isNeeded) return
+    this.#replace(({ entry }) => entry.kind === 'expiry')
+    this.#mint({ kind: 'expiry', field: undefined, content: this.#emptyType })
+  }
+
+  /** A removal from a key without a value leaves a tombstone, which remembers its id. */
+  #stillDeleted(): Siblings {
+    const { vnode, modifiedMs } = this.#minter
+    const value = encodeLog(this.#logAfter())
+    this.#replace(() => true)
+    this.#added.push({ vnode, counter: this.#first, value, contentType: '', modifiedMs, expiresMs: 0, tombstone: true })
+    return this.#written()
+  }
+
+  #written(): Siblings {
     const { vnode, isWhole } = this.#minter
-    if (!isWhole) return []
-    return this.#parts.filter(({ version, entry }) => version.vnode === vnode && entry.kind === kind && entry.field === field)
+    let { context } = this.#before
+    for (const { counter } of this.#added)
+      context = isWhole ? contexts.withCounter(context, vnode, counter) : contexts.withDot(context, vnode, counter)
+    const versions = [...this.#before.versions, ...this.#added].filter(version => !this.#replaced.has(version))
+    return { context, versions: versions.sort((a, b) => a.vnode - b.vnode || a.counter - b.counter) }
+  }
+
+  /** The part that this vnode may replace because it alone mints it. */
+  #own(kind: 'total' | 'ids', field?: string): Part | undefined {
+    const { vnode, isWhole } = this.#minter
+    if (!isWhole) return undefined
+    return this.#parts.findLast(({ version, entry }) => version.vnode === vnode && entry.kind === kind && entry.field === field)
   }
 
   #replace(isReplaced: (part: Part) => boolean): void {
-    this.#replaced.push(...[...this.#parts, ...this.#outdated].filter(isReplaced).map(({ version }) => version))
-    this.#parts = this.#parts.filter(part => !isReplaced(part))
-    this.#outdated = this.#outdated.filter(part => !isReplaced(part))
+    for (const part of this.#parts) if (isReplaced(part)) this.#replaced.add(part.version)
+    this.#parts = this.#parts.filter(({ version }) => !this.#replaced.has(version))
   }
 
   #mint(entry: Entry): void {
     const { vnode, modifiedMs, expiresMs } = this.#minter
-    const version = { vnode, counter: this.#minter.next(), ...storedEntry(entry), modifiedMs, expiresMs, tombstone: false }
+    const counter = this.#added.length === 0 ? this.#first : this.#minter.next()
+    const version = { vnode, counter, ...storedEntry(entry), modifiedMs, expiresMs, tombstone: false }
     this.#added.push(version)
-    this.#parts = [...this.#parts, { version, entry }]
+    this.#parts.push({ version, entry })
   }
-}
-
-function partsOf(versions: readonly Sibling[]): Part[] {
-  return versions.flatMap(version => {
-    const entry = entryOf(version)
-    return entry === undefined ? [] : [{ version, entry }]
-  })
 }
 
 /**
@@ -220,10 +310,6 @@ function otherKeepsShare(other: VnodeId, own: VnodeId, { vector }: CausalContext
     (id, at) => at % 2 === 0 && uidOf(id) === uidOf(other) && id > other && epochOf(id) >= standInEpochs === isStandIn
   )
   return hasEnded || other < own
-}
-
-function nameOf({ vnode, counter }: Sibling): string {
-  return `${vnode}:${counter}`
 }
 
 function textsOf(elements: readonly unknown[]): ReadonlySet<string> {

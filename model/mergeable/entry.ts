@@ -1,5 +1,7 @@
-import type { Sibling } from '../siblings.ts'
+import type { Sibling, Siblings } from '../siblings.ts'
+import { MalformedBytes } from '../dot-codec.ts'
 import type { AppliedIds } from './applied-ids.ts'
+import { decodeLog, deletedLogKeptMs, encodeLog, joinedLog, type MutationLog } from './mutation-log.ts'
 import { MalformedValue, plainType, plainVersion } from '../value-coding.ts'
 
 /**
@@ -15,33 +17,46 @@ import { MalformedValue, plainType, plainVersion } from '../value-coding.ts'
  * | `ids` | ids of the last mutations of a vnode that changed anything else | one for each vnode |
  * | `empty` | nothing: the set or map has no elements | while there is no other part |
  * | `expiry` | nothing: the expiry times of older parts no longer count | one, after a mutation that needed it |
+ * | `log` | the last mutations with ids; a tombstone holds those of a deleted value | one, or several after concurrent mutations |
  *
- * In a map, each part belongs to a field.
+ * In a map, each part belongs to a field. An array that is set there is stored as an empty `value` with an `order`, and an
+ * `element` for each item, so that items can be added and removed later.
  */
 export interface Entry {
   readonly kind: EntryKind
   /** Field of a map; undefined in any other type. */
   readonly field: string | undefined
   readonly content: unknown
+  readonly order?: readonly unknown[] | undefined
 }
 
-export type EntryKind = 'total' | 'element' | 'value' | 'flag' | 'ids' | 'empty' | 'expiry'
+export interface Part {
+  readonly version: Sibling
+  readonly entry: Entry
+}
+
+export type EntryKind = 'total' | 'element' | 'value' | 'flag' | 'ids' | 'empty' | 'expiry' | 'log'
 
 /** Content of a `total`. */
 export interface Total {
   readonly sum: number
   readonly ids: AppliedIds
+  /** The sum has all logged increments of its vnode from this counter on; 0 if it has none. */
+  readonly since: number
+  /** Logged increments that were taken out again because another total has them, by the counter of their first dot. */
+  readonly undone: readonly number[]
 }
 
-const noIds: AppliedIds = Object.freeze({})
+export const noTotal: Total = Object.freeze({ sum: 0, ids: Object.freeze({}), since: 0, undone: Object.freeze([]) })
 
 export function totalOf({ content }: Entry): Total {
-  const [sum, ids] = Array.isArray(content) ? (content as [number, AppliedIds]) : [content as number, noIds]
-  return { sum, ids }
+  if (!Array.isArray(content)) return { ...noTotal, sum: content as number }
+  const [sum, ids, since = 0, ...undone] = content as [number, AppliedIds, ...number[]]
+  return { sum, ids, since, undone }
 }
 
-export function totalEntry(field: string | undefined, { sum, ids }: Total): Entry {
-  return { kind: 'total', field, content: Object.keys(ids).length === 0 ? sum : [sum, ids] }
+export function totalEntry(field: string | undefined, { sum, ids, since, undone }: Total): Entry {
+  return { kind: 'total', field, content: since === 0 && Object.keys(ids).length === 0 ? sum : [sum, ids, since, ...undone] }
 }
 
 /**
@@ -56,7 +71,8 @@ const letters: Readonly<Record<EntryKind, string>> = Object.freeze({
   flag: 'f',
   ids: 'i',
   empty: 'z',
-  expiry: 'x'
+  expiry: 'x',
+  log: 'l'
 })
 const kinds = new Map(Object.entries(letters).map(([kind, letter]) => [mark + letter, kind as EntryKind]))
 
@@ -67,36 +83,69 @@ export function kindOf({ contentType }: Pick<Sibling, 'contentType'>): EntryKind
 
 /** Whether an entry holds some of the value, and not just a note about it. */
 export function isValue({ kind }: Entry): boolean {
-  return kind !== 'ids' && kind !== 'empty' && kind !== 'expiry'
+  return kind === 'total' || kind === 'element' || kind === 'value' || kind === 'flag'
 }
 
 /** Encodes an entry as the value and content type of a version. */
-export function storedEntry({ kind, field, content }: Entry): { readonly value: Uint8Array; readonly contentType: string } {
-  const parts = field === undefined ? [content] : [content, field]
-  return { value: Buffer.from(JSON.stringify(parts), 'utf8'), contentType: mark + letters[kind] }
+export function storedEntry({ kind, field, content, order }: Entry): {
+  readonly value: Uint8Array
+  readonly contentType: string
+} {
+  const contentType = mark + letters[kind]
+  if (kind === 'log') return { value: encodeLog(content as MutationLog), contentType }
+  const parts = field === undefined ? [content] : order === undefined ? [content, field] : [content, field, order]
+  return { value: Buffer.from(JSON.stringify(parts), 'utf8'), contentType }
 }
 
 /**
- * @returns undefined if the version is a plain value or a delete
+ * @returns undefined if the version is a plain value or a delete. A log has no content here: see `logOf`
  * @throws {MalformedValue} if the version is marked as an entry but holds something else
  */
 export function entryOf(version: Sibling): Entry | undefined {
-  if (version.tombstone || !isEntry(version)) return undefined
-  const { value, contentType } = plainVersion(version)
-  const kind = kinds.get(contentType)
+  const kind = version.tombstone ? undefined : kindOf(version)
   if (kind === undefined) return undefined
-  const parts = partsIn(value)
+  if (kind === 'log') return { kind, field: undefined, content: undefined }
+  const parts = partsIn(plainVersion(version).value)
   if (parts === undefined || !isContent(kind, parts[0]))
     throw new MalformedValue(version, 'it is not a valid entry of a mergeable value')
-  const [content, field] = parts
-  return { kind, field, content }
+  const [content, field, order] = parts
+  return { kind, field, content, order: Array.isArray(order) ? order : undefined }
 }
 
-function partsIn(value: Uint8Array): readonly [content: unknown, field?: string] | undefined {
+/** @throws {MalformedValue} */
+export function partsOf(versions: readonly Sibling[]): Part[] {
+  return versions.flatMap(version => {
+    const entry = entryOf(version)
+    return entry === undefined ? [] : [{ version, entry }]
+  })
+}
+
+export function holdsLog(version: Sibling): boolean {
+  return version.tombstone ? version.value.length > 0 && plainType(version.contentType) === '' : kindOf(version) === 'log'
+}
+
+/** Whether a deleted value's ids are still needed. The host that deleted it may have had a wrong clock, in either direction. */
+export function holdsRecentIds({ versions }: Siblings, nowMs: number): boolean {
+  return versions.some(version => holdsLog(version) && Math.abs(nowMs - version.modifiedMs) < deletedLogKeptMs)
+}
+
+/** What all logs among these versions hold. @throws {MalformedValue} */
+export function logOf(versions: readonly Sibling[]): MutationLog {
+  const logs = versions.filter(holdsLog).map(version => {
+    try {
+      return decodeLog(plainVersion(version).value)
+    } catch (error) {
+      throw error instanceof MalformedBytes ? new MalformedValue(version, 'it is not a valid log of mutations') : error
+    }
+  })
+  return joinedLog(logs)
+}
+
+function partsIn(value: Uint8Array): readonly [content: unknown, field?: string, order?: unknown] | undefined {
   try {
     const parts: unknown = JSON.parse(Buffer.from(value.buffer, value.byteOffset, value.length).toString('utf8'))
     if (!Array.isArray(parts) || (parts[1] !== undefined && typeof parts[1] !== 'string')) return undefined
-    return parts as [unknown, string?]
+    return parts as [unknown, string?, unknown?]
   } catch {
     return undefined
   }
@@ -105,7 +154,8 @@ function partsIn(value: Uint8Array): readonly [content: unknown, field?: string]
 function isContent(kind: EntryKind, content: unknown): boolean {
   if (kind === 'ids') return areIds(content)
   if (kind !== 'total') return true
-  return typeof content === 'number' || (Array.isArray(content) && typeof content[0] === 'number' && areIds(content[1]))
+  if (!Array.isArray(content)) return typeof content === 'number'
+  return areIds(content[1]) && content.every((each, at) => at === 1 || typeof each === 'number')
 }
 
 function areIds(value: unknown): value is AppliedIds {

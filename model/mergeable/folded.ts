@@ -3,8 +3,8 @@ import { heldIn } from '../consistent/held.ts'
 import { shownRecord } from '../consistent/shown-value.ts'
 import { live, type Sibling, type Siblings } from '../siblings.ts'
 import { countedTwice } from './applied-ids.ts'
-import type { FieldUse } from './mutation.ts'
-import { type Entry, entryOf, isEntry, isValue, kindOf, totalOf } from './entry.ts'
+import { isEntry, isValue, kindOf, logOf, type Part, partsOf, totalOf } from './entry.ts'
+import { withoutRepeats } from './repeats.ts'
 
 /** The expiry time of a version that never expires. It sorts after all others. */
 const never = Number.POSITIVE_INFINITY
@@ -23,14 +23,17 @@ export function shownVersions(siblings: Siblings, nowMs: number): readonly Sibli
   const expiresMs = expiryOf(parts)
   // The bucket may have got another type since the value expired.
   if (expiresMs <= nowMs) return shownVersions({ ...siblings, versions: versions.filter(version => !isEntry(version)) }, nowMs)
-  const newest = byTime(parts).at(-1)!
-  const value = Buffer.from(JSON.stringify(folded(parts)), 'utf8')
+  const whole = folded(versions)
+  if (whole === undefined) return []
+  const newest = parts.reduce((a, b) => (b.modifiedMs >= a.modifiedMs ? b : a))
+  const value = Buffer.from(JSON.stringify(whole), 'utf8')
   const modifiedMs = Math.floor(newest.modifiedMs)
   return [{ ...newest, value, contentType: 'application/json', modifiedMs, expiresMs: expiresMs === never ? 0 : expiresMs }]
 }
 
-/** Whether a reader sees a value at this time. Cheaper than `shownVersions`, because it reads no content. */
+/** Whether a reader sees a value at this time. Cheaper than `shownVersions`, because it rarely reads any content. */
 export function hasValue({ versions }: Siblings, nowMs: number): boolean {
+  if (versions.some(isEntry) && versions.some(({ tombstone }) => tombstone) && folded(versions) === undefined) return false
   return expiryTimes(versions).some((expiresMs, at) => expiresMs > nowMs && !versions[at]!.tombstone)
 }
 
@@ -61,53 +64,57 @@ export function expiryOf(parts: readonly Sibling[]): number {
   return lastMs
 }
 
-/** The value that the parts make up. It depends only on the parts, so identical replicas show the same value. */
-export function folded(parts: readonly Sibling[]): unknown {
-  const fields = fieldsOf(parts)
+/**
+ * The value that the parts make up. It depends only on the versions, so identical replicas show the same value.
+ * @returns undefined if the value was deleted, and only notes and repeated mutations are left
+ */
+function folded(versions: readonly Sibling[]): unknown {
+  const stored = partsOf(versions)
+  const parts = withoutRepeats(stored, logOf(versions))
+  const fields = new Map<string | undefined, Part[]>()
+  for (const part of parts.filter(({ entry }) => isValue(entry))) {
+    const others = fields.get(part.entry.field)
+    if (others === undefined) fields.set(part.entry.field, [part])
+    else others.push(part)
+  }
   const whole = fields.get(undefined)
   if (whole !== undefined) return contentOf(whole)
-  if (fields.size === 0) return parts.some(part => entryOf(part)?.content === 'map') ? {} : []
-  const sorted = ([...fields] as [string, Entry[]][]).sort(([a], [b]) => (a < b ? -1 : 1))
-  return Object.fromEntries(sorted.map(([field, entries]) => [field, contentOf(entries)]))
-}
-
-/** The entries that make up each field, oldest first. If the value is not a map, its only field is `undefined`. */
-export function fieldsOf(parts: readonly Sibling[]): ReadonlyMap<string | undefined, readonly Entry[]> {
-  const fields = new Map<string | undefined, Entry[]>()
-  for (const part of byTime(parts)) {
-    const entry = entryOf(part)
-    if (entry === undefined || !isValue(entry)) continue
-    const entries = fields.get(entry.field)
-    if (entries === undefined) fields.set(entry.field, [entry])
-    else entries.push(entry)
+  if (fields.size === 0) {
+    const isDeleted = versions.some(({ tombstone }) => tombstone) && !parts.some(({ entry }) => entry.kind === 'empty')
+    return isDeleted ? undefined : stored.some(({ entry }) => !isValue(entry) && entry.content === 'map') ? {} : []
   }
-  return fields
+  const sorted = ([...fields] as [string, Part[]][]).sort(([a], [b]) => (a < b ? -1 : 1))
+  return Object.fromEntries(sorted.map(([field, own]) => [field, contentOf(own)]))
 }
 
-/** What a field is used as. */
-export function useOf(entries: readonly Entry[]): FieldUse {
-  const value = contentOf(entries)
-  return typeof value === 'number' ? 'counter' : Array.isArray(value) ? 'set' : 'value'
-}
-
-/** If a field was used in several ways at once, a counter wins over a set, and a set over a register. */
-function contentOf(entries: readonly Entry[]): unknown {
-  const latest = entries.findLast(({ kind }) => kind === 'value')?.content
-  const totals = entries.filter(({ kind }) => kind === 'total').map(totalOf)
+/**
+ * The value of one field. If it was used in several ways at once, a counter wins over a set, and a set over a register.
+ * @param parts in the order of their dots, which breaks ties of time
+ */
+export function contentOf(parts: readonly Part[]): unknown {
+  const ofKind = (kind: string): Part[] => parts.filter(({ entry }) => entry.kind === kind)
+  const values = ofKind('value').sort((a, b) => a.version.modifiedMs - b.version.modifiedMs)
+  const latest = values.pop()?.entry
+  const totals = ofKind('total').map(({ entry }) => totalOf(entry))
   if (totals.length > 0) {
-    const start = typeof latest === 'number' ? latest : 0
-    return totals.reduce((sum, total) => sum + total.sum, start) - countedTwice(totals.map(({ ids }) => ids))
+    const start = typeof latest?.content === 'number' ? latest.content : 0
+    return totals.reduce((sum, total) => sum + total.sum, 0) - countedTwice(totals.map(({ ids }) => ids)) + start
   }
-  const elements = entries.filter(({ kind }) => kind === 'element')
-  if (elements.length > 0) {
-    const texts = [...new Set(elements.map(({ content }) => JSON.stringify(content)))].sort()
-    return texts.map(text => JSON.parse(text) as unknown)
-  }
-  const flags = entries.filter(({ kind }) => kind === 'flag')
-  return flags.length > 0 ? flags.some(({ content }) => content === true) : latest
+  // An array that has lost to a concurrent value takes its items with it.
+  const lost = values.filter(({ entry }) => entry.order !== undefined).map(({ version }) => version)
+  const elements = ofKind('element').filter(
+    ({ version }) => !lost.some(({ vnode, modifiedMs }) => vnode === version.vnode && modifiedMs === version.modifiedMs)
+  )
+  if (elements.length > 0) return arrayOf(elements, latest?.order ?? [])
+  const flags = ofKind('flag')
+  return flags.length > 0 ? flags.some(({ entry }) => entry.content === true) : latest?.content
 }
 
-/** Sorts oldest first. The parts are already sorted by dot, which breaks ties. */
-function byTime(parts: readonly Sibling[]): readonly Sibling[] {
-  return parts.toSorted((a, b) => a.modifiedMs - b.modifiedMs)
+/** The elements as `order` lists them, then the others, sorted. An order that a set would have, too, makes no difference. */
+function arrayOf(elements: readonly Part[], order: readonly unknown[]): unknown[] {
+  const texts = new Set(elements.map(({ entry }) => JSON.stringify(entry.content)))
+  const given = order.map(item => JSON.stringify(item))
+  const listed = given.every((text, at) => at === 0 || given[at - 1]! < text) ? [] : given.filter(text => texts.has(text))
+  for (const text of listed) texts.delete(text)
+  return [...listed, ...[...texts].sort()].map(text => JSON.parse(text) as unknown)
 }

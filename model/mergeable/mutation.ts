@@ -1,9 +1,7 @@
+import { isUtf8 } from 'node:buffer'
 import { type Fault, fault, isFault } from '../fault.ts'
 import { isObject } from '../value-checks.ts'
 import type { MergeableType } from './bucket-type.ts'
-
-/** What a field of a map is used as. */
-export type FieldUse = 'counter' | 'set' | 'value'
 
 /** A change to a mergeable value. `field` is undefined unless the value is a map. */
 export interface Mutation {
@@ -59,6 +57,8 @@ export function mutationOf(body: Uint8Array, type: MergeableType): Mutation | Fa
   const given = jsonOf(body)
   if (!isShallow(given, depthMax)) return tooDeep
   if (!isObject(given)) return badMutation(type, 'the body is not a JSON object')
+  const loss = lossIn(body, type === 'map' ? 2 : 1)
+  if (loss !== undefined) return loss
   const { id } = given
   if (id !== undefined && (typeof id !== 'string' || id === '' || id.length > idCharactersMax))
     return fault('bad_request', `"id" is not a string of 1 to ${idCharactersMax} characters`)
@@ -75,17 +75,17 @@ export function mutationOf(body: Uint8Array, type: MergeableType): Mutation | Fa
   return steps.length === 0 ? badMutation(type, 'the body has no operation') : { type, id, steps }
 }
 
-/** Why a mutation does not fit what a map holds; undefined if it does. */
-export function misuseOf(fields: ReadonlyMap<string | undefined, FieldUse>, { steps }: Mutation): Fault | undefined {
-  for (const { kind, field } of steps.filter(step => 'field' in step)) {
-    const use = fields.get(field)
-    const wanted = kind === 'increment' ? 'counter' : kind === 'add' || kind === 'remove' ? 'set' : use
-    if (use !== undefined && use !== wanted) {
-      const detail = `the field ${shown(field)} holds a ${use}, which has no operation "${kind}": use another field, or set this one`
-      return fault('bad_request', detail, { outcome: 'refused' })
-    }
-  }
-  return undefined
+/** Whether a mutation only takes things away, so that it has nothing to do if the key has no value. */
+export function isRemoval({ steps }: Mutation): boolean {
+  return steps.every(({ kind }) => kind === 'remove' || kind === 'drop')
+}
+
+/** Why a step does not fit what its field of a map holds; undefined if it does. */
+export function misuseOf({ kind, field }: Extract<Step, { field: unknown }>, held: unknown): Fault | undefined {
+  const use = typeof held === 'number' ? 'counter' : Array.isArray(held) ? 'set' : 'value'
+  if (held === undefined || use === (kind === 'increment' ? 'counter' : 'set')) return undefined
+  const detail = `the field ${shown(field)} holds a ${use}, which has no operation "${kind}": use another field, or set this one`
+  return fault('bad_request', detail, { outcome: 'refused' })
 }
 
 /** Converts a put of plain JSON into a mutation that sets the key to this value, whatever it held before. */
@@ -102,7 +102,7 @@ export function assignmentOf(body: Uint8Array, type: MergeableType): Mutation | 
       `the bucket holds values of type ${type}: send ${expected}, or POST an operation such as ${examples[type]}`
     )
   }
-  return { type, id: undefined, steps: [{ kind: 'clear' }, ...steps] }
+  return lossIn(body, 0) ?? { type, id: undefined, steps: [{ kind: 'clear' }, ...steps] }
 }
 
 function stepsTo(value: unknown, type: MergeableType): readonly Step[] | undefined {
@@ -162,10 +162,44 @@ function badMutation(type: MergeableType, why: string): Fault {
 
 function jsonOf(body: Uint8Array): unknown {
   try {
-    return JSON.parse(Buffer.from(body.buffer, body.byteOffset, body.length).toString('utf8')) as unknown
+    return isUtf8(body) ? (JSON.parse(textOf(body)) as unknown) : undefined
   } catch {
     return undefined
   }
+}
+
+function textOf(body: Uint8Array): string {
+  return Buffer.from(body.buffer, body.byteOffset, body.length).toString('utf8')
+}
+
+/** A text, with a colon if it is a name; a number; or a brace or bracket. */
+const tokens = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|(-?\d[\d.eE+-]*)|[{}[\]]/g
+
+/**
+ * Finds what `JSON.parse` would lose: the digits of a large integer, or the first of two members with the same name.
+ * @param body valid JSON
+ * @param levels how many levels of objects have names of operations or fields
+ */
+function lossIn(body: Uint8Array, levels: number): Fault | undefined {
+  const names: Set<unknown>[] = []
+  for (const [token, text, colon, number] of textOf(body).matchAll(tokens)) {
+    if (token === '{' || token === '[') names.push(new Set())
+    else if (token === '}' || token === ']') names.pop()
+    else if (number !== undefined && !isKept(number))
+      return fault('bad_request', `the number ${number.slice(0, 80)} is beyond 2^53, and would lose digits: send it as a string`)
+    else if (colon !== undefined && names.length <= levels) {
+      const name: unknown = JSON.parse(text!)
+      if (names.at(-1)!.has(name))
+        return fault('bad_request', `${shown(name)} is given twice: join the two, or send two operations`)
+      names.at(-1)!.add(name)
+    }
+  }
+  return undefined
+}
+
+function isKept(text: string): boolean {
+  const number = Number(text)
+  return /[.eE]/.test(text) ? Number.isFinite(number) : Number.isSafeInteger(number) || String(number) === text
 }
 
 function isShallow(value: unknown, levels: number): boolean {

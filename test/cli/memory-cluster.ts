@@ -94,6 +94,7 @@ export class MemoryCluster implements Cluster {
       const nowMs = systemClock.wallMs()
       const minter = { vnode, next: () => ++this.#counter, isWhole: true, nowMs, modifiedMs: nowMs, expiresMs: 0 }
       const after = applied(known, { known, mutation }, minter)
+      if ('code' in after) throw errorOf(after)
       this.pairs.set(name, after)
       return { value: JSON.parse(Buffer.from(shownVersions(after, nowMs)[0]!.value).toString('utf8')) as unknown }
     })

@@ -49,6 +49,39 @@ export async function mergeableTypes(t: Test, { http, kv, stores }: DoorRig): Pr
     t.equal((await apply(1, 'visits', { increment: 1 })).text, '1')
   })
 
+  await t.test('ids: a retry through another door and host, after a removal or a delete → changes nothing', async t => {
+    const path = '/api/v1/buckets/tags/keys/retried'
+    const first = { add: ['x', 'y'], id: '0b7e6f52-91c4-4d0a-8a3e-5f1d2c9b7e04' }
+    await http(0, 'POST', path, first)
+    await http(0, 'POST', path, { remove: ['x'] })
+    t.same(await stores[1]!.bucket('tags').apply('retried', first), ['y'])
+    const { context } = (await stores[1]!.bucket('tags').get('retried'))!
+    await stores[1]!.bucket('tags').delete('retried', { context })
+    t.equal((await kv(2, 'update.tags.retried', { payload: JSON.stringify(first) })).payload.toString(), '[]')
+    t.equal((await http(0, 'GET', path)).status, 404)
+    t.match(await http(1, 'POST', path, { ...first, add: ['z'] }), { status: 400, json: { detail: /already used/ } })
+  })
+
+  await t.test('a removal from a key without a value → no key, and its retry spares what was added since', async t => {
+    const path = '/api/v1/buckets/profiles/keys/nobody'
+    for (const removal of [{ remove: ['a'] }, { remove: ['a'], id: 'r' }]) {
+      t.match(await http(0, 'POST', path, removal), { status: 200, text: '{}' })
+      t.equal((await http(1, 'GET', path)).status, 404)
+    }
+    await http(1, 'POST', path, { set: { a: [2, 1, 2] } })
+    t.same((await http(2, 'POST', path, { remove: ['a'], id: 'r' })).json, { a: [2, 1, 2] })
+  })
+
+  await t.test('a batch keeps the order of the parts; large integers are refused; a create needs an empty key', async t => {
+    const operations = [{ op: 'update', key: 'parts', set: { n: 7 }, increment: { n: 1 } }]
+    await http(0, 'POST', '/api/v1/buckets/profiles/batch', { operations })
+    t.equal((await http(1, 'GET', '/api/v1/buckets/profiles/keys/parts')).text, '{"n":8}')
+    await t.rejects(stores[0]!.bucket('tags').apply('k', { add: [2n ** 60n + 1n] }), { message: /would lose digits/ })
+    await stores[0]!.bucket('visits').create('new', 4)
+    await t.rejects(stores[1]!.bucket('visits').create('new', 5), { code: 'key_exists' })
+    t.equal(await stores[2]!.bucket('visits').apply('new', { increment: 1 }), 5)
+  })
+
   await t.test('an operation that does not fit → 400 with the reason, and nothing changes', async t => {
     const wrong: [bucket: string, operation: unknown, expected: RegExp][] = [
       ['visits', { add: ['a'] }, /a counter has no operation "add"/],

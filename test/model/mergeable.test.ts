@@ -1,16 +1,26 @@
+import { deepStrictEqual } from 'node:assert'
 import t from 'tap'
-import { applied } from '../../model/mergeable/apply.ts'
-import type { MergeableType } from '../../model/mergeable/bucket-type.ts'
+import { applied, logOfDeleted } from '../../model/mergeable/apply.ts'
+import { type MergeableType, mergeableTypes } from '../../model/mergeable/bucket-type.ts'
 import { storedEntry } from '../../model/mergeable/entry.ts'
 import { expiredVersions, hasValue, shownVersions } from '../../model/mergeable/folded.ts'
-import { assignmentOf, type Mutation, mutationOf } from '../../model/mergeable/mutation.ts'
+import { assignmentOf, mutationOf } from '../../model/mergeable/mutation.ts'
+import { loggedMax } from '../../model/mergeable/mutation-log.ts'
 import { emptySiblings, merge, type Siblings, write } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
+import { hash32, hash53 } from '../../model/hash.ts'
 import { isFault } from '../../model/fault.ts'
 import { vnodeIdOf } from '../../model/version-vector.ts'
 import fc from '../properties.ts'
 
 const nowMs = 1_000_000
+
+interface ChangeOptions {
+  readonly isPut?: boolean
+  readonly expiresMs?: number
+  readonly now?: number
+  readonly hasEarlierHosts?: boolean
+}
 
 /** Three replicas of one key. A change is made at one of them, after a read of two, and reaches two. */
 class Replicas {
@@ -24,12 +34,17 @@ class Replicas {
   }
 
   /** @param missed the replica that neither answers the read nor gets the change; the change is made at another one */
-  change(body: unknown, at: number, missed: number, { isPut = false, expiresMs = 0, now = nowMs } = {}): void {
+  change(body: unknown, at: number, missed: number, options: ChangeOptions = {}): void {
+    const after = this.attempt(body, at, missed, options)
+    for (const each of [0, 1, 2]) if (each !== missed) this.take(each, after)
+  }
+
+  /** The record after a change, which no replica has yet. */
+  attempt(body: unknown, at: number, missed: number, options: ChangeOptions = {}): Siblings {
+    const { isPut = false, expiresMs = 0, now = nowMs, hasEarlierHosts = false } = options
     const bytes = Buffer.from(JSON.stringify(body))
-    const mutation = (isPut ? assignmentOf(bytes, this.type) : mutationOf(bytes, this.type)) as Mutation
+    const mutation = isPut ? assignmentOf(bytes, this.type) : mutationOf(bytes, this.type)
     if (isFault(mutation)) throw new Error(mutation.detail)
-    const asked = [0, 1, 2].filter(each => each !== missed)
-    const known = asked.map(each => this.records[each]!).reduce(merge)
     const minter = {
       vnode: vnodeIdOf(at + 1, this.#lives[at]!),
       next: () => ++this.#counter,
@@ -38,8 +53,26 @@ class Replicas {
       modifiedMs: now + this.#counter,
       expiresMs
     }
-    const after = decodeSiblings(encodeSiblings(applied(this.records[at]!, { known, mutation }, minter)))
-    for (const each of asked) this.records[each] = merge(this.records[each]!, after)
+    const after = applied(this.records[at]!, { known: this.#known(missed), mutation, hasEarlierHosts }, minter)
+    if ('code' in after) throw new Error(after.detail)
+    return decodeSiblings(encodeSiblings(after))
+  }
+
+  take(at: number, record: Siblings): void {
+    this.records[at] = merge(this.records[at]!, record)
+  }
+
+  delete(at: number, missed: number): void {
+    const known = this.#known(missed)
+    const dot = { vnode: vnodeIdOf(at + 1, this.#lives[at]!), counter: ++this.#counter }
+    const value = logOfDeleted(known, known.context)
+    const tombstone = { ...dot, value, contentType: '', modifiedMs: nowMs + this.#counter, expiresMs: 0, tombstone: true }
+    const after = write(this.records[at]!, known.context, tombstone)
+    for (const each of [0, 1, 2]) if (each !== missed) this.take(each, after)
+  }
+
+  #known(missed: number): Siblings {
+    return this.records.filter((_, at) => at !== missed).reduce(merge)
   }
 
   /** The replica continues under a new id, as after a crash. */
@@ -56,7 +89,161 @@ class Replicas {
 }
 
 const place = fc.integer({ min: 0, max: 2 })
+const pairs = [0, 1, 2].map(missed => [0, 1, 2].filter(at => at !== missed))
 const places = fc.tuple(place, place).filter(([at, missed]) => at !== missed)
+
+const small = fc.integer({ min: -3, max: 40 })
+const few = fc.array(fc.constantFrom('a', 'b', 'c'), { maxLength: 3 })
+const operations: Readonly<Record<MergeableType, fc.Arbitrary<object>>> = {
+  counter: fc.record({ increment: small }),
+  set: fc.oneof(fc.record({ add: few }), fc.record({ remove: few }), fc.record({ remove: few, add: few })),
+  register: fc.record({ set: fc.oneof(small, few) }),
+  flag: fc.record({ set: fc.boolean() }),
+  map: fc.oneof(
+    fc.record({ increment: fc.record({ n: small, m: small }) }),
+    fc.record({ set: fc.record({ n: small }), increment: fc.record({ n: small }) }),
+    fc.record({ add: fc.record({ tags: few }), increment: fc.record({ m: small }) }),
+    fc.record({ remove: fc.record({ tags: few }) }),
+    fc.record({ set: fc.record({ tags: few, on: fc.boolean() }) }),
+    fc.record({ remove: fc.subarray(['n', 'm', 'tags', 'on'], { minLength: 1 }) })
+  )
+}
+const idForms = [
+  (number: number) => `app:${number}`,
+  (number: number) => `order-${(number * 7_919_993) % 1_000_003}`,
+  (number: number) => `${hash32(Buffer.from(`${number}`), 0).toString(16)}-4b1d-${number}e`,
+  (number: number) => `padded-${'0'.repeat(number % 4)}${Math.floor(number / 4)}`
+]
+
+t.test(
+  'ids: any operation is sent again, at any host and time, also while its first attempt is hidden → it takes effect once',
+  async () => {
+    const history = fc.constantFrom(...mergeableTypes).chain(type => {
+      const step = fc.record({
+        operation: fc.option(operations[type], { nil: undefined, freq: 8 }),
+        idForm: fc.constantFrom(...idForms),
+        places,
+        /** A first attempt that no replica hears of until so many steps later. */
+        hidden: fc.option(fc.record({ places, steps: fc.nat(6) })),
+        /** A first attempt that runs at the same time. */
+        concurrent: fc.option(places),
+        retry: fc.option(fc.record({ places, back: fc.nat(20) }))
+      })
+      return fc.record({ type: fc.constant(type), steps: fc.array(step, { maxLength: 40, size: 'max' }) })
+    })
+    fc.assert(
+      fc.property(history, ({ type, steps }) => {
+        const stored = new Replicas(type)
+        const once = new Replicas(type)
+        const sent: object[] = []
+        const late: { step: number; at: number; record: Siblings }[] = []
+        for (const [step, { operation, idForm, places, hidden, concurrent, retry }] of steps.entries()) {
+          if (operation === undefined) {
+            stored.delete(...places)
+            once.delete(0, 2)
+          } else {
+            const body = { ...operation, id: idForm(step) }
+            if (hidden !== null) {
+              // A total that was hidden from a delete or a reset brings its earlier increments back, with or without retries.
+              const [at] = hidden.places
+              stored.crash(at)
+              late.push({ step: step + hidden.steps, at, record: stored.attempt(body, ...hidden.places) })
+              stored.crash(at)
+            }
+            const twin = concurrent === null || concurrent[0] === places[0] ? undefined : stored.attempt(body, ...concurrent)
+            stored.change(body, ...places)
+            if (twin !== undefined) for (const at of [0, 1, 2]) if (at !== concurrent![1]) stored.take(at, twin)
+            once.change(operation, 0, 2)
+            sent.push(body)
+          }
+          if (retry !== null && sent.length > 0) stored.change(sent.at(-1 - (retry.back % sent.length)), ...retry.places)
+          for (const { at, record } of late.filter(each => each.step === step)) stored.take(at, record)
+          for (const pair of pairs) deepStrictEqual(stored.read(pair), once.read(), `step ${step}, replicas ${pair.join()}`)
+        }
+      }),
+      { numRuns: 100 }
+    )
+  }
+)
+
+t.test(
+  `ids: each of the last ${loggedMax} is remembered, whatever its form and amount, and the record stops growing`,
+  async t => {
+    for (const idForm of idForms) {
+      const counter = new Replicas('counter')
+      const send = (number: number, at: number) => counter.change({ increment: number, id: idForm(number) }, at % 3, (at + 1) % 3)
+      const count = loggedMax + 40
+      for (let number = 0; number < count; number++) send(number, number)
+      for (let number = count - loggedMax; number < count; number += 15) send(number, number + 1)
+      t.equal(counter.read(), (count * (count - 1)) / 2, idForm(1))
+      t.ok(encodeSiblings(counter.records.reduce(merge)).length < 10_240)
+    }
+  }
+)
+
+t.test('ids: two hosts apply an increment at once, and one of them goes on for long → it still counts once', async t => {
+  for (const busy of [0, 1]) {
+    const counter = new Replicas('counter')
+    const attempts = [0, 1].map(at => counter.attempt({ increment: 1_000, id: 'first' }, at, 2))
+    for (const at of [0, 1]) for (const record of attempts) counter.take(at, record)
+    for (let number = 0; number < 2 * loggedMax; number++) counter.change({ increment: 1, id: `${number}-x` }, busy, 2)
+    t.equal(counter.read(), 1_000 + 2 * loggedMax)
+  }
+})
+
+t.test('ids: a slow client numbers its ids while others are busy → its retry counts once', async t => {
+  const set = new Replicas('set')
+  set.change({ add: ['a'], id: 'slow:1' }, 0, 1)
+  for (let number = 0; number < loggedMax + 1; number++) set.change({ remove: ['a'], id: `busy:${number}` }, 0, 1)
+  set.change({ add: ['a'], id: 'slow:1' }, 1, 0)
+  t.same(set.read(), [])
+})
+
+t.test('ids: the same id with another operation → refused; with its fields in another order → a retry', async t => {
+  const map = new Replicas('map')
+  map.change({ increment: { a: 1, b: 2 }, id: 'x' }, 0, 1)
+  map.change({ id: 'x', increment: { b: 2, a: 1 } }, 1, 0)
+  t.throws(() => map.change({ increment: { a: 1 }, id: 'x' }, 1, 0), /already used for another operation/)
+  t.same(map.read(), { a: 1, b: 2 })
+  map.delete(0, 2)
+  t.throws(() => map.change({ set: { a: 1 }, id: 'x' }, 1, 0), /already used for another operation/)
+})
+
+t.test('ids: a record of an earlier release lists an id → a retry at any host counts once', async t => {
+  const counter = new Replicas('counter')
+  const client = hash53(Buffer.from('till-')).toString(36)
+  const value = Buffer.from(`[[5,{"${client}*5":[7,0]}]]`)
+  const total = { vnode: vnodeIdOf(9, 1), counter: 1, value, contentType: '\x02t', modifiedMs: 1, expiresMs: 0, tombstone: false }
+  counter.records.fill(write(emptySiblings, emptySiblings.context, total))
+  counter.change({ increment: 5, id: 'till-007' }, 0, 1)
+  t.throws(() => counter.change({ increment: 6, id: 'till-007' }, 0, 1), /already used/)
+  t.equal(counter.read(), 5)
+  counter.change({ increment: 1, id: 'till-008' }, 0, 1, { hasEarlierHosts: true })
+  const texts = counter.records[0]!.versions.map(version => Buffer.from(version.value).toString())
+  t.match(texts[0], `{"${client}*1":[8,0]}`, 'earlier releases find the id of a new host')
+})
+
+t.test('map: an array is set → it keeps order and duplicates, takes additions and removals, and wins or loses whole', async t => {
+  const map = new Replicas('map')
+  map.change({ route: [9, 3, 3, [2, 1]], tags: ['a', 'c'] }, 0, 1, { isPut: true })
+  t.same(map.read(), { route: [9, 3, 3, [2, 1]], tags: ['a', 'c'] })
+  map.change({ remove: { route: [9] }, add: { route: [1], tags: ['b'] } }, 1, 2)
+  t.same(map.read(), { route: [3, 3, [2, 1], 1], tags: ['a', 'b', 'c'] })
+  const attempts = [map.attempt({ set: { route: [1, 2] } }, 0, 2), map.attempt({ set: { route: [8, 2, 7] } }, 1, 2)]
+  for (const record of attempts) map.take(0, record)
+  t.same(map.read(), { route: [8, 2, 7], tags: ['a', 'b', 'c'] })
+})
+
+t.test('map: an operation has several parts for one field → they take effect in their order, or all are refused', async t => {
+  const map = new Replicas('map')
+  map.change({ set: { n: 20, name: 'x' }, increment: { n: 2 } }, 0, 1)
+  t.same(map.read(), { n: 22, name: 'x' })
+  map.change({ remove: ['n', 'name'], increment: { n: 3 }, add: { name: ['y'] } }, 1, 0)
+  t.throws(() => map.change({ increment: { n: 1, other: 1 }, add: { other: [1] } }, 0, 1), /"other" holds a counter/)
+  t.throws(() => map.change({ set: { n: 'text' }, increment: { n: 1 } }, 0, 1), /"n" holds a value/)
+  t.throws(() => map.change({ set: { n: Number.MAX_SAFE_INTEGER }, increment: { n: 2 } }, 0, 1), /would exceed its limit/)
+  t.same(map.read(), { n: 3, name: ['y'] })
+})
 
 t.test(
   'counter: increments anywhere, some sent again after a crash → each counts once, also for a reader of any two replicas',
@@ -83,12 +270,7 @@ t.test(
           if (crash !== null) counter.crash(crash)
           if (again !== null) counter.change(body, ...again)
           sum += by
-          for (const pair of [
-            [0, 1],
-            [1, 2],
-            [0, 2]
-          ])
-            if (counter.read(pair) !== sum) return false
+          for (const pair of pairs) if (counter.read(pair) !== sum) return false
         }
         return true
       })
@@ -111,12 +293,8 @@ t.test(
             if (adds) expected.add(each)
             else expected.delete(each)
           const sorted = [...expected].map(each => JSON.stringify(each)).sort()
-          const pairs = [
-            [0, 1],
-            [1, 2],
-            [0, 2]
-          ].map(pair => (stored.read(pair) as unknown[]).map(each => JSON.stringify(each)))
-          if (pairs.some(shown => shown.join() !== sorted.join())) return false
+          const seen = pairs.map(pair => ((stored.read(pair) ?? []) as unknown[]).map(each => JSON.stringify(each)))
+          if (seen.some(shown => shown.join() !== sorted.join())) return false
         }
         return true
       })
@@ -263,31 +441,22 @@ t.test('expiry: a counter has expired, and its bucket now holds plain values →
 t.test('a deleted counter → starts over', async t => {
   const counter = new Replicas('counter')
   counter.change({ increment: 7 }, 0, 1)
-  const tombstone = {
-    vnode: 2 ** 20,
-    counter: 1000,
-    value: Buffer.alloc(0),
-    contentType: '',
-    modifiedMs: 1,
-    expiresMs: 0,
-    tombstone: true
-  }
-  const all = counter.records.reduce(merge)
-  counter.records.fill(write(all, all.context, tombstone))
+  counter.delete(1, 0)
   t.equal(counter.read(), undefined)
   counter.change({ increment: 1 }, 1, 2)
   t.equal(counter.read(), 1)
 })
 
-t.test('10,000 increments with ids by 8 clients at all replicas → at most 1 KB', async t => {
+t.test('1,000 increments with ids by 8 clients at all replicas → at most 5 KB; without ids → 100 bytes more', async t => {
   const counter = new Replicas('counter')
-  for (let number = 0; number < 10_000; number++)
+  const size = (): number => encodeSiblings(counter.records.reduce(merge)).length
+  for (let number = 0; number < 1_000; number++)
     counter.change({ increment: 1, id: `client-${number % 8}:${number}` }, number % 3, (number + 1) % 3)
-  t.equal(counter.read(), 10_000)
-  t.ok(
-    encodeSiblings(counter.records.reduce(merge)).length <= 1024,
-    `${encodeSiblings(counter.records.reduce(merge)).length} bytes`
-  )
+  const withIds = size()
+  t.ok(withIds <= 5_120, `${withIds} bytes`)
+  for (let number = 0; number < 300; number++) counter.change({ increment: 1 }, number % 3, (number + 1) % 3)
+  t.ok(size() <= withIds + 100)
+  t.equal(counter.read(), 1_300)
 })
 
 t.test('an invalid operation → a fault that says what is expected', async t => {
@@ -299,6 +468,11 @@ t.test('an invalid operation → a fault that says what is expected', async t =>
     ['counter', '5', /the body is not a JSON object/],
     ['counter', '{"increment"', /the body is not a JSON object/],
     ['set', '{"add": "a"}', /"add" is "a": expected an array of elements/],
+    ['set', '{"add": [9007199254740993]}', /9007199254740993 is beyond 2\^53/],
+    ['map', '{"set": {"a": {"b": [-12345678901234567890]}}}', /would lose digits/],
+    ['register', '{"set": 1e999}', /would lose digits/],
+    ['counter', '{"increment": 1, "increment": 2}', /"increment" is given twice/],
+    ['map', '{"increment": {"a": 1, "\\u0061" : 2}}', /"a" is given twice/],
     ['flag', '{"set": 1}', /expected true or false/],
     ['map', '{"increment": 1}', /"increment" is 1, not an object with fields/],
     ['map', '{"remove": [1]}', /"remove" has 1: expected names of fields/],
@@ -308,4 +482,10 @@ t.test('an invalid operation → a fault that says what is expected', async t =>
     const given = mutationOf(Buffer.from(body), type)
     t.ok(isFault(given) && expected.test(given.detail), `${type} ${body.slice(0, 40)}: ${JSON.stringify(given)}`)
   }
+})
+
+t.test('numbers: a put → refused if an integer would lose digits; texts and fractions pass', async t => {
+  const put = (text: string) => assignmentOf(Buffer.from(text), 'map')
+  t.match(put('{"id": 1234567890123456789}'), { code: 'bad_request' })
+  t.notOk(isFault(put('{"a\\"1234567890123456789": "1234567890123456789", "pi": 3.14159265358979323846, "n": 9007199254740992}')))
 })

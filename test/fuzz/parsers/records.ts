@@ -36,7 +36,13 @@ const outlineNow = outlineOf(siblingsNow)
 export const recordParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'siblings',
-    covers: ['model/siblings-codec.ts', 'model/value-coding.ts', 'model/mergeable/entry.ts', 'model/mergeable/folded.ts'],
+    covers: [
+      'model/siblings-codec.ts',
+      'model/value-coding.ts',
+      'model/mergeable/entry.ts',
+      'model/mergeable/folded.ts',
+      'model/mergeable/mutation-log.ts'
+    ],
     make: draw => Buffer.from(encodeSiblings(drawnSiblings(draw))),
     call(bytes) {
       const siblings = decodeSiblings(bytes)

@@ -1,4 +1,5 @@
 import { type CausalContext, emptyContext, withCounter, withDot } from '../../../model/causal-context.ts'
+import { encodeLog } from '../../../model/mergeable/mutation-log.ts'
 import type { Sibling, Siblings } from '../../../model/siblings.ts'
 import { deflated } from '../../../model/value-coding.ts'
 import { vnodeIdOf } from '../../../model/version-vector.ts'
@@ -14,6 +15,8 @@ const types = [
   '\x02e',
   '\x02v',
   '\x02i',
+  '\x02l',
+  '\x02x',
   '\x031z;j',
   '\x032!'
 ]
@@ -40,7 +43,7 @@ export function drawnSiblings(draw: Draw): Siblings {
 
 function drawnValue(draw: Draw): Omit<Sibling, 'vnode' | 'counter'> {
   const contentType = draw.pick(types)
-  const value = contentType.startsWith('\x02') ? partOf(draw) : draw.bytes(2_048)
+  const value = contentType === '\x02l' ? logOf(draw) : contentType.startsWith('\x02') ? partOf(draw) : draw.bytes(2_048)
   const stored = (draw.chance(0.1) ? deflated({ value: Buffer.concat([value, Buffer.alloc(300)]), contentType }) : undefined) ?? {
     value,
     contentType
@@ -51,6 +54,15 @@ function drawnValue(draw: Draw): Omit<Sibling, 'vnode' | 'counter'> {
 
 /** A part of a mergeable value. */
 function partOf(draw: Draw): Buffer {
-  const content = draw.pick<unknown>([1, [1, {}], [5, { 'abc*1': [7, 3] }], 'x', { a: [1] }, null, [[]]])
+  const content = draw.pick<unknown>([1, [1, {}], [5, { 'abc*1': [7, 3] }], [5, {}, 1, 2], 'x', { a: [1] }, null, [[]]])
   return Buffer.from(JSON.stringify(draw.chance(0.5) ? [content] : [content, draw.text(1)]))
+}
+
+/** A log in which some mutations are repeated. */
+function logOf(draw: Draw): Uint8Array {
+  const log = Array.from({ length: draw.below(5) }, (_, position) => {
+    const id = { client: draw.below(2), number: draw.below(2), digits: 1 }
+    return { ...id, position, fingerprint: 7, vnode: draw.whole(), first: 0, last: draw.whole(), increments: [0, -draw.whole()] }
+  })
+  return encodeLog(log)
 }
