@@ -150,18 +150,20 @@ export class PairImport {
         this.#countKey(false)
         return false
       }
+      // Hosts of earlier releases create no counters, sets or maps.
+      if (fault?.code === 'bad_request') return false
       // An unconditional write is accepted even if fewer owners answer.
       if (fault !== undefined && this.#mayRetry(fault)) this.#mayCreate = false
       throw error
     }
   }
 
-  async #put(
-    { bucket, key, value, contentType, ttl = this.#options.ttl }: PairLine,
-    context: string | undefined,
-    create: boolean
-  ): Promise<void> {
-    await this.#cluster.put(bucket, key, { value, contentType, context, create, ttl }, this.#options.request)
+  /** The oldest value goes first, so that the newest stays in a bucket without siblings. */
+  async #put(pair: PairLine, context: string | undefined, create: boolean): Promise<void> {
+    for (const [at, { value, contentType, ttl = this.#options.ttl }] of [...(pair.older ?? []), pair].entries()) {
+      const terms = at === 0 ? { context, create } : { context: undefined, create: false }
+      await this.#cluster.put(pair.bucket, pair.key, { value, contentType, ttl, ...terms }, this.#options.request)
+    }
   }
 
   #countKey(isNew: boolean): void {

@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { isFault } from '../model/fault.ts'
 import { bucketFault, keyFault } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
-import { endOfString, isSpace, jsonTextOf, membersOf, textMember, type JsonMembers } from '../api/json-text.ts'
+import { elementsOf, endOfString, isSpace, jsonTextOf, membersOf, textMember, type JsonMembers } from '../api/json-text.ts'
 import type { Found, Version } from './cluster.ts'
 import { base64Of, bytesOfBase64, bytesType, jsonType, parsedJson, shownKey, textOfBytes } from './pair-text.ts'
 
@@ -14,9 +14,13 @@ export interface PairLine {
   readonly contentType: string
   /** Seconds to live, 0 for ever; undefined if the line has none. */
   readonly ttl: number | undefined
+  /** Concurrent values that are older than this one, the oldest first. */
+  readonly older?: readonly LineValue[]
   /** Names of the line's other members, if it has any. */
   readonly ignored?: readonly string[]
 }
+
+type LineValue = Pick<PairLine, 'value' | 'contentType' | 'ttl'>
 
 const pairMembers: readonly string[] = ['key', 'key_base64', 'value', 'value_base64', 'bucket', 'content_type', 'ttl']
 
@@ -35,7 +39,7 @@ const byteOrderMark = Buffer.from([0xef, 0xbb, 0xbf])
 /**
  * Parses `{"key": text, "value": any JSON}`. `key_base64` and `value_base64` hold bytes, `bucket` and `content_type` override the
  * defaults. A JSON value is stored as the bytes of the line, so numbers keep all their digits and an exported value keeps its
- * spelling. `ttl` is the seconds to live. Other members are ignored.
+ * spelling. `ttl` is the seconds to live, and `siblings` are concurrent values. Other members are ignored.
  * @throws {BadLine}
  */
 export function pairOfLine(line: Uint8Array, bucketDefault: string): PairLine {
@@ -48,8 +52,27 @@ export function pairOfLine(line: Uint8Array, bucketDefault: string): PairLine {
   const wrong = bucketFault(bucket) ?? keyFault(key.length)
   if (wrong !== undefined) throw new BadLine(wrong.detail, name)
   const pair = { bucket, key, ...valueOfMembers(members, name), ttl: ttlOfMembers(members, name) }
-  const ignored = [...members.keys()].filter(member => !pairMembers.includes(member))
-  return ignored.length === 0 ? pair : { ignored, ...pair }
+  const [newest, ...older] = siblingsOfMembers(members, name)
+  // If the value is not the newest sibling, it was merged after the export.
+  const hasOlder = newest !== undefined && Buffer.compare(newest.value, pair.value) === 0
+  const whole = hasOlder ? { older: older.reverse(), ...pair } : pair
+  const ignored = [...members.keys()].filter(member => !pairMembers.includes(member) && !(hasOlder && member === 'siblings'))
+  return ignored.length === 0 ? whole : { ignored, ...whole }
+}
+
+/** @throws {BadLine} */
+function siblingsOfMembers(members: JsonMembers, key: string | undefined): LineValue[] {
+  const text = members.get('siblings')
+  // A file from another source may use the name for something else.
+  if (text === undefined || !/^\[\s*\{\s*"value(?:_base64)?"/.test(text)) return []
+  // Replicas that merge may hold more values than one write can add to.
+  const items = elementsOf(text, '"siblings"', 16 * limits.siblingsMax)
+  if (isFault(items)) throw new BadLine(items.detail, key)
+  return items.map(item => {
+    const own = membersOf(item, 'a sibling')
+    if (isFault(own)) throw new BadLine(own.detail, key)
+    return { ...valueOfMembers(own, key), ttl: ttlOfMembers(own, key) }
+  })
 }
 
 /**
@@ -62,7 +85,7 @@ export function lineOfPair(bucket: string, key: Uint8Array, found: Found, withAl
   const where = bucket === 'default' ? '' : `"bucket":${JSON.stringify(bucket)},`
   const all =
     withAll && found.versions.length > 1
-      ? `,"siblings":[${found.versions.map(version => `{${valueMembers(version)}}`).join(',')}]`
+      ? `,"siblings":[${found.versions.map(version => `{${valueMembers(version)}${ttlMember(version, nowMs)}}`).join(',')}]`
       : ''
   return `{${where}${JSON.stringify(shownKey(key)).slice(1, -1)},${valueMembers(newest)}${ttlMember(newest, nowMs)}${all}}\n`
 }

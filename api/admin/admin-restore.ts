@@ -12,8 +12,7 @@ import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../model/sib
 import { uidOf } from '../../model/version-vector.ts'
 import { askVnode, tryVnode } from './admin-backup.ts'
 import { answered } from './host-questions.ts'
-import { restoreAsNew } from './admin-restore-as-new.ts'
-import { restoreByVotes } from './admin-restore-voted.ts'
+import { fitsType, restoreAsNew, restoreByValue } from './admin-restore-as-new.ts'
 import type { RestoredRecord, RestoreOutcome } from './restore-outcome.ts'
 import { badRequest, errorOf } from '../client/errors.ts'
 import type { StoreCore } from '../client/store-core.ts'
@@ -84,7 +83,8 @@ async function restoreRecord(
   const { key, bytes, siblings } = record
   const partition = partitionOf(positionOf(key), view.partitions)
   const properties = propertiesOf(table, bucketOf(key), defaults)
-  if (terms.isForeign && properties.type === 'consistent') return restoreByVotes(core, key, siblings, terms.isDry)
+  // The rounds of two clusters are unrelated: a higher one would replace what the owners here have voted for.
+  if (terms.isForeign && properties.type === 'consistent') return restoreByValue(core, key, siblings, terms.isDry)
   const set = new RingIndex(view, '').replicasOf(partition, properties)
   const owners = set.replicas
   const digest = digestOf(bytes)
@@ -99,6 +99,8 @@ async function restoreRecord(
     if (terms.isDry) return wouldMint(siblings, outcome)
     return restoreAsNew(core, key, siblings)
   }
+  if (!fitsType(siblings, properties.type))
+    return outcome === 'new' || outcome === 'merged' ? restoreByValue(core, key, siblings, terms.isDry) : done(outcome)
   if (terms.isDry || outcome === 'obsolete' || (outcome === 'known' && isDeleted(siblings))) return done(outcome)
   // Include what the owners know: one that missed the delete of an old value must not receive that value alone.
   const siblingsNow = merge(before, siblings)

@@ -5,7 +5,7 @@
  * - `known`: it adds nothing.
  * - `deleted`: it adds nothing, because the key was deleted later.
  * - `obsolete`: the key was deleted and its tombstone has been purged, according to at least one owner.
- * - `minted`: the key was `deleted` or `obsolete`, and the record was written as a new value.
+ * - `minted`: the record was written as a new value, because the key was `deleted` or `obsolete`, or its bucket has another type.
  * - `failed`: too few owners accepted it.
  */
 export type RestoreOutcome = 'new' | 'merged' | 'known' | 'deleted' | 'obsolete' | 'minted' | 'failed'

@@ -1,11 +1,13 @@
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import type { BucketType } from '../../model/mergeable/bucket-type.ts'
 import { Pace } from '../../model/pace.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { CutBegun } from '../admin/admin-backup.ts'
 import type { UsersRestored } from '../admin/admin-users.ts'
 import { withoutHome } from '../admin/consistent-bucket.ts'
 import type { RestoredRecord, RestoreOutcome } from '../admin/restore-outcome.ts'
+import { BadRequest } from '../client/errors.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { type CutRequests, isPassing, pause, pauseBetween } from './cut-requests.ts'
 import type { Manifest, PartCut } from './manifest.ts'
@@ -134,6 +136,7 @@ export class RestoreRun {
       if (this.#options.bucket !== undefined && bucket !== this.#options.bucket) continue
       if (Object.hasOwn(begun.buckets, bucket)) {
         this.figures.bucketsKept++
+        if (begun.buckets[bucket]!.type === undefined && !this.#options.isDry) await this.#setType(bucket, properties.type)
         continue
       }
       this.figures.bucketsSet++
@@ -143,6 +146,16 @@ export class RestoreRun {
       if (properties.n !== undefined) known.push([bucket, properties.n])
     }
     return known
+  }
+
+  /** A bucket that has keys, or properties that rule the type out, stays plain. Its records are then restored by their values. */
+  async #setType(bucket: string, type: BucketType | undefined): Promise<void> {
+    if (type === undefined) return
+    try {
+      await this.#retried(() => this.#requests.bucketSet(bucket, { type }))
+    } catch (error) {
+      if (!(error instanceof BadRequest)) throw error
+    }
   }
 
   async #restoreParts(

@@ -143,6 +143,11 @@ export class StoreCore implements Receiver {
     return this.#attempts.routes?.view
   }
 
+  /** Milliseconds since 1970, by this machine's clock. */
+  wallMs(): number {
+    return this.#clock.wallMs()
+  }
+
   /** Uses this ring for routing from now on. */
   setView(view: RingView): void {
     this.#attempts.routes = new Routes(view, this.#attempts.routes, this.#preferredHost)

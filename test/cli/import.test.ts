@@ -42,6 +42,19 @@ t.test('import: a key with siblings → replaced by one value', async t => {
   t.strictSame(valuesOf(cluster, 'a'), ['3'])
 })
 
+t.test('import: a line with "siblings" → all are stored, also twice; if its value was merged since → only that', async t => {
+  const cluster = new MemoryCluster()
+  const siblings = [{ value: 'c' }, { value_base64: 'Yg==' }, { value: 'a', ttl: 600 }]
+  const text = ['c', 'abc'].map(value => `${JSON.stringify({ key: value, value, siblings })}\n`).join('')
+  for (let round = 0; round < 2; round++) t.equal((await imported(cluster, text)).out, '2 stored, 0 refused\n')
+  t.strictSame(valuesOf(cluster, 'c'), ['"c"', 'b', '"a"'])
+  t.same(
+    cluster.pairs.get('default\0c')!.versions.map(({ expiresMs }) => expiresMs > 0),
+    [true, false, false]
+  )
+  t.strictSame(valuesOf(cluster, 'abc'), ['"abc"'])
+})
+
 t.test('import: one key on many lines → written one after the other, and the last line wins', async t => {
   const cluster = new MemoryCluster()
   cluster.before = () => new Promise(resolve => setImmediate(resolve))

@@ -79,6 +79,10 @@ export class BackupOperator {
     return run.figures
   }
 
+  async setBucket(bucket: string, properties: object): Promise<void> {
+    await this.during(this.#learnRing().then(() => this.requests.bucketSet(bucket, properties)))
+  }
+
   async close(directory: BackupDirectory, cut: Manifest): Promise<void> {
     const options = { isDry: false, asNew: false, staysOpen: false, ...fast }
     await this.during(new RestoreRun(this.requests, directory, this.#clock, options, () => {}).close(cut))

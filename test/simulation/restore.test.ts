@@ -1,7 +1,9 @@
 import t from 'tap'
-import { contextOfBytes, decodeSiblings } from '../../model/siblings-codec.ts'
+import { contextOfBytes, decodeSiblings, decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
 import { type Key, keyOfText, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
-import { isDeleted } from '../../model/siblings.ts'
+import { shownVersions } from '../../model/mergeable/folded.ts'
+import { mutationType } from '../../model/mergeable/mutation.ts'
+import { isDeleted, newestFirst } from '../../model/siblings.ts'
 import type { SimulatedCluster, StoreWrite } from '../../simulation/simulated-cluster.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { backupDirectory, BackupOperator, keepsTombstones } from './backup-rig.ts'
@@ -209,4 +211,122 @@ t.test('B8: a standby cluster gets each incremental cut → it always equals the
   const areGone = () => standby.cluster.machines.every(({ name }) => recordsOf(standby.cluster, name).size === 37)
   t.ok(standby.cluster.simulation.runUntil(areGone, 300_000, 1_000), 'its tombstones are purged once the restore is closed')
   t.same(crashesOf(standby.cluster), [])
+})
+
+/** For each bucket: its properties, what is written to its key, and the values that a read then shows, newest first. */
+const typed: Readonly<Record<string, readonly [properties: object, writes: readonly string[], shown: readonly string[]]>> = {
+  plain: [{ n: 3 }, ['1', '2'], ['2', '1']],
+  latest: [{ resolver: 'last-write-wins' }, ['1', '2'], ['2']],
+  voted: [{ type: 'consistent' }, ['1', '2'], ['2']],
+  counter: [{ type: 'counter' }, ['{"increment":4,"id":"a"}', '{"increment":3}'], ['7']],
+  set: [{ type: 'set' }, ['{"add":["b"]}', '{"add":["a"],"id":"a"}'], ['["a","b"]']],
+  map: [{ type: 'map' }, ['{"set":{"list":[2,1,2]}}', '{"increment":{"n":1}}'], ['{"list":[2,1,2],"n":1}']],
+  register: [{ type: 'register' }, ['{"set":1}', '{"set":[2,1]}'], ['[2,1]']],
+  flag: [{ type: 'flag' }, ['{"set":true}', '{"set":false}'], ['false']]
+}
+const ttlSeconds = 86_400
+
+class TypedCluster {
+  readonly serving: ReturnType<typeof servingCluster>
+  readonly operator: BackupOperator
+
+  constructor(seed: number) {
+    this.serving = servingCluster({ seed, hosts: 3, ...quick, uidFirst: 10 * seed })
+    this.operator = new BackupOperator(this.serving.cluster)
+  }
+
+  async setBucket(bucket: string, properties: object): Promise<void> {
+    await this.operator.setBucket(bucket, properties)
+    this.serving.cluster.clock.advance(2_000)
+  }
+
+  write(bucket: string, text: string, host = 'h1'): string | undefined {
+    const contentType = text.startsWith('{') ? mutationType : 'application/json'
+    this.serving.cluster.clock.advance(10)
+    return this.serving.client.put(host, keyOfText(bucket, 'k'), text, undefined, {}, { contentType, ttlSeconds })?.kind
+  }
+
+  /** The values that expire within a day, but not within an hour. */
+  read(bucket: string): string[] {
+    const reply = this.serving.client.get('h2', keyOfText(bucket, 'k'), { level: 'all' })
+    const record = decodeSiblingsOrEmpty(reply?.kind === 'got' ? reply.siblings : new Uint8Array(0))
+    const nowMs = this.serving.cluster.clock.host('h2').wallMs()
+    return shownVersions(record, nowMs + 3_600_000)
+      .filter(({ expiresMs }) => expiresMs > 0 && expiresMs < nowMs + 1_000 * (ttlSeconds + 3_600))
+      .toSorted(newestFirst)
+      .map(({ value }) => Buffer.from(value).toString())
+  }
+}
+
+t.test('B8: values of every type, with a time to live → they come back as new, and in buckets with other properties', async t => {
+  const source = new TypedCluster(441)
+  for (const [bucket, [properties, writes]] of Object.entries(typed)) {
+    await source.setBucket(bucket, properties)
+    for (const [at, text] of writes.entries()) t.equal(source.write(bucket, text, `h${at + 1}`), 'written')
+  }
+  const directory = backupDirectory(t)
+  const cut = await source.operator.backUp(directory)
+  const buckets = Object.keys(typed)
+  const expected = Object.values(typed).map(([, , shown]) => shown)
+
+  await t.test('deleted by mistake, with and without their tombstones', async t => {
+    const { cluster, client } = source.serving
+    for (const isPurged of [false, true]) {
+      for (const bucket of buckets) t.equal(client.delete('h3', keyOfText(bucket, 'k'))?.kind, 'written')
+      if (isPurged) {
+        cluster.clock.advance(280_000)
+        t.equal(source.write('set', '{"add":["a"],"id":"a"}', 'h2'), 'written')
+        t.same(source.read('set'), [], 'a tombstone with ids stays for five minutes, so a retry changes nothing')
+        const areGone = () => cluster.machines.every(({ name }) => recordsOf(cluster, name).size === 0)
+        t.ok(cluster.simulation.runUntil(areGone, 60_000, 1_000), 'purged')
+      }
+      t.match(await source.operator.restore(directory, cut, { asNew: true }), { minted: buckets.length, failed: 0 })
+      t.same(
+        buckets.map(bucket => source.read(bucket)),
+        expected
+      )
+      t.match(await source.operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 })
+    }
+  })
+
+  await t.test('another cluster, whose buckets have a resolver and a time to live → they get their types', async t => {
+    const target = new TypedCluster(442)
+    const withTypes = buckets.slice(2)
+    for (const bucket of withTypes)
+      await target.setBucket(bucket, { ttl: 5, ...(bucket !== 'voted' && { resolver: 'last-write-wins' }) })
+    t.match(await target.operator.restore(directory, cut), { failed: 0 })
+    t.same(
+      buckets.map(bucket => target.read(bucket)),
+      expected
+    )
+    for (const text of ['{"increment":4,"id":"a"}', '{"increment":1}']) target.write('counter', text)
+    t.same(target.read('counter'), ['8'], 'the ids came along')
+  })
+
+  await t.test(
+    'another cluster, whose buckets have other types → the values are written, or reported if they do not fit',
+    async t => {
+      const target = new TypedCluster(443)
+      const latest = { type: 'plain', resolver: 'last-write-wins' }
+      const [counter, register, consistent] = ['counter', 'register', 'consistent'].map(type => ({ type }))
+      const others = {
+        plain: counter,
+        latest: consistent,
+        voted: counter,
+        counter: latest,
+        set: register,
+        map: consistent,
+        flag: counter
+      }
+      for (const [bucket, properties] of Object.entries(others)) await target.setBucket(bucket, properties!)
+      t.match(await target.operator.restore(directory, cut), { minted: 6, new: 1, failed: 1 })
+      t.same(target.operator.refusals, ['failed k'])
+      t.same(
+        buckets.map(bucket => target.read(bucket)),
+        [['2'], ...expected.slice(1, -1), []]
+      )
+      for (const bucket of ['plain', 'voted']) target.write(bucket, '{"increment":1}')
+      t.same([target.read('plain'), target.read('voted')], [['3'], ['3']])
+    }
+  )
 })
