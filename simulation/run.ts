@@ -243,7 +243,9 @@ class Run {
     }
     const own = names.slice(0, hosts)
     const common = { hosts: () => this.#course?.members ?? own, threads, untilMs, pauseMs }
-    if (this.#scenario.hasTallies === true) this.#tallies.start(this.#cluster.simulation, common)
+    const areQuorumsSound = (): boolean => !this.#injector.hasLostData
+    if (this.#scenario.hasTallies === true)
+      this.#tallies.start(this.#cluster.simulation, { ...common, areQuorumsSound }, this.#check)
     if (this.#scenario.isConsistent === true && datacenters === 1) this.#consistent.start(own, common)
     if (this.#scenario.hasFeeds === true)
       this.#feeds.start(this.#cluster.simulation, [...clients, 'decided'], common, this.#check)

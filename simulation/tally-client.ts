@@ -1,10 +1,20 @@
+import type { AdoptReply } from '../actors/coordinator/adopt-protocol.ts'
 import type { CoordinatorMessage, StoreReply } from '../actors/coordinator/coordinator-protocol.ts'
 import { addressOf, type Ref, refTo, threadAddressOf } from '../bus/bus.ts'
 import { type Key, keyOfText } from '../model/key.ts'
+import type { MergeableType } from '../model/mergeable/bucket-type.ts'
 import { mutationType } from '../model/mergeable/mutation.ts'
 import type { Behaviour, Context, TimerId } from '../runtime/actor.ts'
 import { plainPut } from './plain-put.ts'
-import type { TallyLedger } from './tally-ledger.ts'
+import type { Effect, TallyLedger } from './tally-ledger.ts'
+
+export const tallyBuckets: Readonly<Record<MergeableType, string>> = Object.freeze({
+  counter: 'tally',
+  set: 'basket',
+  map: 'card',
+  register: 'note',
+  flag: 'switch'
+})
 
 export interface TallyArguments {
   readonly name: string
@@ -15,20 +25,26 @@ export interface TallyArguments {
   readonly untilMs: number
   /** Mean pause between two operations. */
   readonly pauseMs: number
+  readonly areQuorumsSound: () => boolean
+  readonly report: (key: Key, text: string) => void
 }
 
 type TallyMessage = StoreReply | { readonly kind: 'next' | 'again' } | { readonly kind: 'give-up'; readonly request: number }
 
-interface Operation {
+interface Change {
   readonly key: Key
-  readonly body: string
-  /** The element to add or remove; undefined for an increment. */
-  readonly element: string | undefined
-  readonly isRemoval: boolean
-  /** For an increment, its sequence number among this client's increments of the key. */
-  readonly number: number
+  /** Undefined for a delete. */
+  readonly body: object | undefined
+  readonly effect: Effect
+}
+
+interface Operation extends Change {
+  readonly ttlSeconds: number
+  /** Position of its first attempt among those on the key. */
+  position: number | undefined
   /** Whether an attempt may have had an effect. */
   isDoubtful: boolean
+  isAcknowledged: boolean
 }
 
 interface TallyState {
@@ -37,10 +53,10 @@ interface TallyState {
   request: number
   current: Operation | undefined
   giveUp: TimerId
-  /** Increments so far, for each key. */
-  readonly increments: number[]
-  /** Elements that this client has added, with their keys. */
-  readonly own: (readonly [Key, string])[]
+  /** The last acknowledged operations that have ids. */
+  readonly done: Operation[]
+  /** A key's record from an earlier time; empty until the read is answered. */
+  backup: { readonly key: Key; readonly request: number; readonly siblings: Uint8Array } | undefined
 }
 
 type TallyContext = Context<TallyMessage, undefined>
@@ -49,43 +65,47 @@ const requestMs = 1_000
 const giveUpMs = 1_200
 const retryMs = 50
 const keysPerBucket = 2
-const removalShare = 0.3
+const doneMax = 24
+/** Share of turns in which an acknowledged operation is sent again, as after a lost reply. */
+const replayShare = 0.25
+/** Share of turns in which a record is backed up or restored. */
+const backupShare = 0.05
+/** Times to live. All are longer than any run, and than any error of a clock. */
+const ttlsSeconds = Object.freeze([0, 0, 100_000_000, 200_000_000])
 
 /**
- * Increments counters, and adds and removes set elements, using primaries only. It retries an operation with the same id at
- * random hosts until it is acknowledged, so each operation must count exactly once.
+ * Changes values of every mergeable type, using primaries only. It retries an operation with the same id at random hosts until it
+ * is acknowledged, sends it again after later ones, and restores earlier records. Each operation must take effect exactly once.
  */
 export const tallyClient: Behaviour<TallyState, TallyMessage, TallyArguments, undefined> = {
   kind: 'tally-client',
 
   start(args, context) {
     context.after(args.pauseMs * context.random(), { kind: 'next' })
-    return {
-      args,
-      operations: 0,
-      request: 0,
-      current: undefined,
-      giveUp: 0,
-      increments: Array.from({ length: keysPerBucket }, () => 0),
-      own: []
-    }
+    return { args, operations: 0, request: 0, current: undefined, giveUp: 0, done: [], backup: undefined }
   },
 
   receive(state, message, context) {
     switch (message.kind) {
       case 'next':
         if (context.now() >= state.args.untilMs) return
-        state.current = randomOperation(state, context)
+        if (context.random() < backupShare) backUpOrRestore(state, context)
+        state.current = nextOperation(state, context)
         return ask(state, context)
       case 'again':
         return ask(state, context)
       case 'give-up':
         if (message.request === state.request) retry(state, true, context)
         return
+      case 'got':
+        if (state.backup?.request === context.correlation) state.backup = { ...state.backup, siblings: message.siblings }
+        return
       default:
         if (context.correlation !== state.request || state.current === undefined) return
         context.cancel(state.giveUp)
-        if (message.kind === 'written') return acknowledged(state, state.current, context)
+        if (message.kind === 'written') return acknowledged(state, state.current, message.value, context)
+        if (message.kind === 'refused' && message.fault.detail.includes('"id"'))
+          state.args.report(state.current.key, `${JSON.stringify(state.current.body)} was refused: ${message.fault.detail}`)
         retry(state, message.kind === 'refused' && message.fault.outcome !== 'refused', context)
     }
   },
@@ -97,50 +117,110 @@ export const tallyClient: Behaviour<TallyState, TallyMessage, TallyArguments, un
   }
 }
 
-function randomOperation(state: TallyState, context: TallyContext): Operation {
-  const id = `${state.args.name}:${++state.operations}`
-  const index = Math.floor(context.random() * keysPerBucket)
-  const common = { isRemoval: false, isDoubtful: false, number: 0 }
-  if (context.random() < 0.5) {
-    const number = (state.increments[index]! += 1)
-    const body = JSON.stringify({ increment: 1, id: `${state.args.name}:${number}` })
-    return { ...common, key: keyOfText('tally', `k${index}`), body, element: undefined, number }
+function pick<T>(items: readonly T[], context: TallyContext): T {
+  return items[Math.floor(context.random() * items.length)]!
+}
+
+function nextOperation(state: TallyState, context: TallyContext): Operation {
+  const { name, ledger } = state.args
+  const replayed = context.random() < replayShare && state.done.length > 0 ? pick(state.done, context) : undefined
+  if (replayed !== undefined && ledger.isRemembered(replayed.key, replayed.position!)) return replayed
+  const number = ++state.operations
+  const random = Math.floor(context.random() * 2 ** 48)
+  const id = pick([`${name}:${number}`, `${random.toString(16)}-${name}`, `order-${random}`], context)
+  const { key, body, effect } = randomChange(name, number, context)
+  const ttlSeconds = pick(ttlsSeconds, context)
+  return { key, body: body && { id, ...body }, effect, ttlSeconds, position: undefined, isDoubtful: false, isAcknowledged: false }
+}
+
+/** Counters are shared. Elements, other fields, registers and flags belong to one client, so their last value is known. */
+function randomChange(name: string, number: number, context: TallyContext): Change {
+  const shared = `k${Math.floor(context.random() * keysPerBucket)}`
+  const member = `${name}-${Math.floor(context.random() * 4)}`
+  const by = 1 + Math.floor(context.random() * 50)
+  const list = [number, 0, number]
+  const isOn = context.random() < 0.5
+  const change = (type: MergeableType, key: string, body: object | undefined, effect: Effect): Change => ({
+    key: keyOfText(tallyBuckets[type], key),
+    body,
+    effect
+  })
+  return pick(
+    [
+      change('counter', shared, { increment: 1 }, { member: '', by: 1 }),
+      change('counter', shared, { increment: by }, { member: '', by }),
+      change('set', shared, { add: [member] }, { member, becomes: true }),
+      change('set', shared, { remove: [member] }, { member, becomes: undefined }),
+      change('map', shared, { increment: { visits: by } }, { member: 'visits', by }),
+      change('map', shared, { set: { [member]: isOn ? list : number } }, { member, becomes: isOn ? list : number }),
+      change('map', shared, { remove: [member] }, { member, becomes: undefined }),
+      change('register', name, { set: list }, { member: '', becomes: list }),
+      change('flag', name, { set: isOn }, { member: '', becomes: isOn }),
+      change(isOn ? 'register' : 'flag', name, undefined, { member: '', becomes: undefined })
+    ],
+    context
+  )
+}
+
+function anyCoordinator({ args }: TallyState, context: TallyContext): { host: string; to: Ref<CoordinatorMessage> } {
+  const host = pick(args.hosts(), context)
+  const thread = threadAddressOf(host, `data-${Math.floor(context.random() * args.threads)}`)
+  return { host, to: refTo(addressOf(thread, 'coordinator')) }
+}
+
+/** A restore merges an earlier record into those of its owners. Among the actors, `adopt` does that. */
+function backUpOrRestore(state: TallyState, context: TallyContext): void {
+  const { host, to } = anyCoordinator(state, context)
+  const { backup } = state
+  if (backup !== undefined && backup.siblings.length > 0) {
+    state.backup = undefined
+    const replyTo = refTo<AdoptReply>(addressOf(threadAddressOf(host, 'system'), 'nobody'))
+    return context.send(to, { kind: 'adopt', key: backup.key, siblings: backup.siblings, replyTo }, requestMs)
   }
-  const at = Math.floor(context.random() * state.own.length)
-  const [own] = context.random() < removalShare ? state.own.splice(at, 1) : []
-  if (own === undefined)
-    return { ...common, key: keyOfText('basket', `k${index}`), body: JSON.stringify({ add: [id], id }), element: id }
-  const [key, element] = own
-  return { ...common, key, body: JSON.stringify({ remove: [element], id }), element, isRemoval: true }
+  const key = state.done.at(-1)?.key
+  if (key === undefined) return
+  state.backup = { key, request: ++state.request, siblings: new Uint8Array(0) }
+  const replyTo = context.replyRef<StoreReply>(state.request)
+  context.send(to, { kind: 'get', key, options: {}, hops: 0, replyTo }, requestMs)
 }
 
 function ask(state: TallyState, context: TallyContext): void {
   const { args, current } = state
   if (current === undefined) return
-  const hosts = args.hosts()
-  const host = hosts[Math.floor(context.random() * hosts.length)]!
-  const thread = threadAddressOf(host, `data-${Math.floor(context.random() * args.threads)}`)
-  const to: Ref<CoordinatorMessage> = refTo(addressOf(thread, 'coordinator'))
+  const { key, body, ttlSeconds } = current
+  const position = args.ledger.attempted(key)
+  current.position ??= position
   const replyTo = context.replyRef<StoreReply>(++state.request)
-  const put = plainPut({ key: current.key, value: Buffer.from(current.body), replyTo })
-  context.send(to, { ...put, contentType: mutationType, options: { sloppy: false } }, requestMs)
+  const options = { sloppy: false }
+  const put = plainPut({ key, value: Buffer.from(JSON.stringify(body ?? null)), replyTo })
+  const request: CoordinatorMessage =
+    body === undefined
+      ? { kind: 'delete', key, context: undefined, ifMatch: '', options, hops: 0, replyTo }
+      : { ...put, contentType: mutationType, ttlSeconds, options }
+  context.send(anyCoordinator(state, context).to, request, requestMs)
   state.giveUp = context.after(giveUpMs, { kind: 'give-up', request: state.request })
 }
 
-function acknowledged(
-  state: TallyState,
-  { key, element, isRemoval, isDoubtful, number }: Operation,
-  context: TallyContext
-): void {
-  const tally = state.args.ledger.of(key)
-  if (element === undefined) {
-    const { name: client } = state.args
-    tally.acknowledged++
-    tally.last.set(client, number)
-    if (isDoubtful) tally.repeated.push({ client, number })
-  } else tally.elements.set(element, isRemoval ? 'removed' : 'added')
-  // A second copy of a retried addition may be on a host that is down, where a removal would miss it.
-  if (element !== undefined && !isRemoval && !isDoubtful) state.own.push([key, element])
+function acknowledged(state: TallyState, operation: Operation, value: Uint8Array | undefined, context: TallyContext): void {
+  const { ledger, areQuorumsSound, report } = state.args
+  const { key, body, effect, isDoubtful, position } = operation
+  if (!operation.isAcknowledged) {
+    ledger.acknowledged(key, effect, isDoubtful ? position : undefined)
+    operation.isAcknowledged = true
+    if (body !== undefined && state.done.push(operation) > doneMax) state.done.shift()
+  }
+  if (value !== undefined && 'becomes' in effect && areQuorumsSound()) {
+    const shown: unknown = JSON.parse(Buffer.from(value).toString())
+    const faults = ledger.faultsOf(key, shown, true, effect.member)
+    // A key without a value answers with null or false.
+    const mayBeAbsent = shown === null || shown === false
+    if (!mayBeAbsent || ledger.faultsOf(key, undefined, true, effect.member).length > 0)
+      for (const text of faults) report(key, `after ${JSON.stringify(body)}, ${text}`)
+  }
+  goOn(state, context)
+}
+
+function goOn(state: TallyState, context: TallyContext): void {
   state.current = undefined
   context.after(2 * state.args.pauseMs * context.random(), { kind: 'next' })
 }
@@ -148,11 +228,9 @@ function acknowledged(
 function retry(state: TallyState, isDoubtful: boolean, context: TallyContext): void {
   const { current, args } = state
   if (current === undefined) return
+  if (current.isAcknowledged) return goOn(state, context)
   current.isDoubtful ||= isDoubtful
   if (context.now() < args.untilMs) return void context.after(retryMs * (1 + context.random()), { kind: 'again' })
   state.current = undefined
-  if (!current.isDoubtful) return
-  const tally = args.ledger.of(current.key)
-  if (current.element === undefined) tally.open++
-  else tally.elements.delete(current.element)
+  if (current.isDoubtful) args.ledger.abandoned(current.key, current.effect, current.position!)
 }

@@ -46,7 +46,8 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'deploy/version.ts': own,
   'model/mergeable/apply.ts': own,
   'runtime/random.ts': own,
-  'simulation/tally-ledger.ts': own,
+  'simulation/tally-client.ts': own,
+  'simulation/tally-crew.ts': own,
   'storage/directory-lock.ts': own,
   'storage/host-identity.ts': 'it reads a small file of its own, and checks every member',
   'storage/table-check.ts': 'test/storage/ damages the pages that it reads'
