@@ -66,10 +66,10 @@ export class BucketAdmin {
   readonly #core: StoreCore
   readonly #host: string
   readonly #timeoutMs: number
-  readonly #describe: () => Promise<RingKeeperReply>
+  readonly #describe: (timeoutMs?: number) => Promise<RingKeeperReply>
 
   /** @param host the host whose gossip agent receives the changes */
-  constructor(core: StoreCore, host: string, timeoutMs: number, describe: () => Promise<RingKeeperReply>) {
+  constructor(core: StoreCore, host: string, timeoutMs: number, describe: (timeoutMs?: number) => Promise<RingKeeperReply>) {
     this.#core = core
     this.#host = host
     this.#timeoutMs = timeoutMs
@@ -82,8 +82,8 @@ export class BucketAdmin {
   }
 
   /** See `filledOwnersOf`. */
-  async filledOwners(bucket: string): Promise<number> {
-    const { table, defaults } = await this.#describe()
+  async filledOwners(bucket: string, timeoutMs?: number): Promise<number> {
+    const { table, defaults } = await this.#describe(timeoutMs)
     return filledOwnersOf(propertiesOf(table, bucket, defaults))
   }
 

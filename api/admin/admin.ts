@@ -140,7 +140,7 @@ export class Admin {
     this.actor = new ActorAdmin(options.core, this.#timeoutMs)
     this.recordings = new RecordingAdmin(options.core, this.#timeoutMs)
     this.plans = new PlanAdmin(options.core, options.host, this.#timeoutMs, () => this.#describe())
-    this.buckets = new BucketAdmin(options.core, options.host, this.#timeoutMs, () => this.#describe())
+    this.buckets = new BucketAdmin(options.core, options.host, this.#timeoutMs, timeoutMs => this.#describe(timeoutMs))
     this.audit = new AuditAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     this.log = new LogAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     this.backup = new BackupAdmin(options.core, () => this.#describe())
@@ -336,7 +336,10 @@ export class Admin {
 
   /** One page of keys for a request over NATS: see `listOverNats`. */
   async keys(query: OrderedQuery): Promise<KeysPage> {
-    return listOverNats(this.#core, this.#ordered, { ...query, replicas: await this.buckets.filledOwners(query.bucket) })
+    return listOverNats(this.#core, this.#ordered, {
+      ...query,
+      replicas: await this.buckets.filledOwners(query.bucket, query.timeoutMs)
+    })
   }
 
   /** The sizes are cached for ten seconds, because counting reads every record. */
@@ -351,7 +354,7 @@ export class Admin {
   }
 
   async keysInOrder(query: OrderedQuery): Promise<KeysPage> {
-    return this.#ordered.page({ ...query, replicas: await this.buckets.filledOwners(query.bucket) })
+    return this.#ordered.page({ ...query, replicas: await this.buckets.filledOwners(query.bucket, query.timeoutMs) })
   }
 
   /** @param host default: all hosts */
@@ -366,13 +369,13 @@ export class Admin {
     return view
   }
 
-  #describe(): Promise<RingKeeperReply> {
+  #describe(timeoutMs = this.#timeoutMs): Promise<RingKeeperReply> {
     return this.#ask<RingKeeperMessage, RingKeeperReply>(
       this.#host,
       'system',
       'ring-keeper',
       { kind: 'describe-cluster' },
-      this.#timeoutMs
+      timeoutMs
     )
   }
 

@@ -197,7 +197,7 @@ t.test('keys: a key that is not text → as an object, or in base64url', async t
   ])
 })
 
-t.test('keys: all hosts dead → coverage 0, and 503 with strict=true; wrong parameters → 400', async t => {
+t.test('keys: no replica answers → coverage 0, and 503 with strict=true; wrong parameters → 400', async t => {
   const { ask, store } = await httpRig(t)
   await ask('PUT', '/api/v1/store?bucket=b', { key: 'k', value: 1 })
   store.kill('b')
@@ -206,13 +206,13 @@ t.test('keys: all hosts dead → coverage 0, and 503 with strict=true; wrong par
     { keys: ['k'], coverage: 1 },
     'with one host dead, another replica answers'
   )
-  for (const host of ['a', 'c']) store.kill(host)
-  const partial = (await ask('GET', '/api/v1/buckets/b/keys')).json()
+  store.scanned = () => undefined
+  const partial = (await ask('GET', '/api/v1/buckets/b/keys?timeout=500')).json()
   t.match(partial, { keys: [], cursor: null, coverage: 0 })
-  const strict = await ask('GET', '/api/v1/buckets/b/keys?strict=true')
+  const strict = await ask('GET', '/api/v1/buckets/b/keys?strict=true&timeout=500')
   t.equal(strict.statusCode, 503)
   t.match(problemOf(strict), { code: 'quorum_unavailable', needed: 1, answered: 0 })
-  for (const query of ['cursor=nonsense', 'cursor=W10', 'limit=0', 'limit=1001', 'strict=yes', 'nonsense=1']) {
+  for (const query of ['cursor=nonsense', 'cursor=W10', 'limit=0', 'limit=1001', 'strict=yes', 'timeout=0', 'nonsense=1']) {
     t.equal((await ask('GET', `/api/v1/buckets/b/keys?${query}`)).statusCode, 400, query)
   }
 })

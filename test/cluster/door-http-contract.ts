@@ -14,7 +14,7 @@ export async function httpContract(t: Test, rig: DoorRig): Promise<void> {
 
     const posted = await http(0, 'POST', '/api/v1/store', { key: 'alice', value: { name: 'Alice' } })
     t.equal(posted.status, 201)
-    t.same(Object.keys(posted.json), ['message', 'key', 'value', 'context'])
+    t.same(Object.keys(posted.json), ['message', 'key', 'value', 'context', 'etag'])
     t.match(posted.json, { message: 'key stored', key: 'alice', value: { name: 'Alice' }, context: /^[A-Za-z0-9_-]+$/ })
 
     const again = await http(1, 'POST', '/api/v1/store', { key: 'alice', value: 2 })

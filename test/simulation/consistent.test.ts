@@ -181,6 +181,7 @@ t.test('consistent bucket: two datacenters → the first decides, even if it is 
   makeConsistent(cluster, 'locks', { home: 'dc1' })
   t.equal(codeOf(client.put('h1', key, 'a', undefined, {}, { mode: 'create' })), 'written')
   for (const host of ['h2', 'h3']) t.same(client.values(host, key), ['a'])
+  t.match(client.put('h1', key, 'b', undefined, { level: 'each_quorum' }), { fault: { detail: /no other datacenter/ } })
   const refusal = { kind: 'refused', fault: { code: 'bad_request', detail: /datacenter dc1/ } }
   t.match(client.get('h4', key), refusal)
   t.match(client.put('h5', key, 'b'), { ...refusal, fault: { ...refusal.fault, outcome: 'refused' } })

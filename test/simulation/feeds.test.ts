@@ -108,6 +108,28 @@ t.test(
   }
 )
 
+t.test('feeds: the only member of a group is busy for a minute → it goes on, unless a new one names a position', async t => {
+  const { cluster, client } = servingCluster({ seed: 6, hosts: 1, partitions: 8, defaults: { watchers: 1 } })
+  const ask = (member: string, since: string, seen = 0): ChangesPulled => {
+    const replies = startPull(cluster, 'h1', { since, waitMs: 1_000, share: { group: 'g', member, seen } })
+    cluster.simulation.runUntil(() => replies.length > 0, 20_000, 10)
+    return replies[0]!
+  }
+  const busyWith = (name: string, { position, number }: ChangesPulled): ChangesPulled => {
+    client.put('h1', keyOfText('b', name), '1')
+    const pulled = ask('slow', position, number)
+    t.same(shown(pulled.changes), [`put ${name} 1`])
+    cluster.clock.advance(60_000)
+    return pulled
+  }
+  const begun = ask('slow', '')
+  busyWith('second', busyWith('first', begun))
+  const { position, number } = ask('new', begun.position)
+  t.same(shown(ask('new', position, number).changes).sort(), ['put first 1', 'put second 1'], 'the group starts over')
+  cluster.clock.advance(60_000)
+  t.match(pull(cluster, 'h1', '', 100), { kind: 'changes-pulled' }, 'a group that waits for its members is no watcher')
+})
+
 /** Sends one request for changes. @returns the list to which its reply will be added */
 function startPull(
   cluster: SimulatedCluster,
