@@ -6,6 +6,7 @@ import { playCalmPhase } from './calm-phase.ts'
 import { startCrew, treeOf } from './client-crew.ts'
 import { ConsistentCrew } from './consistent-crew.ts'
 import { checkElements } from './elements.ts'
+import { ExpiryCrew } from './expiry-crew.ts'
 import { FaultInjector } from './fault-injector.ts'
 import { FeedCrew } from './feed-crew.ts'
 import { finalReader } from './final-reader.ts'
@@ -90,6 +91,7 @@ class Run {
   readonly #tallies = new TallyCrew()
   readonly #consistent: ConsistentCrew
   readonly #feeds = new FeedCrew()
+  readonly #expiry: ExpiryCrew
 
   constructor(scenario: Scenario, observer: RunObserver) {
     this.#scenario = scenario
@@ -107,9 +109,13 @@ class Run {
       encode: encodes,
       mixesForms,
       ...(pairBytesMax === undefined ? {} : { pairBytesMax }),
-      onWrite: write => this.#storeCheck.wrote(write)
+      onWrite: write => {
+        this.#storeCheck.wrote(write)
+        this.#expiry.wrote(write)
+      }
     })
     this.#consistent = new ConsistentCrew(this.#cluster)
+    this.#expiry = new ExpiryCrew(this.#cluster, this.#check)
     this.#injector = new FaultInjector(this.#cluster, text => observer.onFault?.(this.#cluster.clock.now(), text))
     this.#course = this.#courseOf(scenario)
     observer.onCluster?.(this.#cluster)
@@ -249,6 +255,7 @@ class Run {
     if (this.#scenario.isConsistent === true && datacenters === 1) this.#consistent.start(own, common)
     if (this.#scenario.hasFeeds === true)
       this.#feeds.start(this.#cluster.simulation, [...clients, 'decided'], common, this.#check)
+    if (this.#scenario.hasExpiry === true) this.#expiry.start(common, this.#scenario.isConsistent === true && datacenters === 1)
   }
 
   #heal(): void {
@@ -320,6 +327,7 @@ class Run {
     simulation.run(clock.now() + lateMs)
     const keepsNone = (): boolean => !this.#names().some(name => keepsStrays(this.#cluster, this.#ringViews(), name))
     simulation.runUntil(keepsNone, straysMsMax, pollMs)
+    this.#expiry.awaitErasure(silenceMs)
     const before = this.#storeCheck.writes
     simulation.run(clock.now() + silenceMs)
     const writes = this.#storeCheck.writes - before
@@ -343,7 +351,7 @@ class Run {
   #readAll(): void {
     const cluster = this.#cluster
     const finals = new Map<Key, string[]>()
-    const keys = [...this.#history.keys.keys(), ...this.#tallies.keys, ...this.#consistent.keys]
+    const keys = [...this.#history.keys.keys(), ...this.#tallies.keys, ...this.#consistent.keys, ...this.#expiry.keys]
     const tree = treeOf(finalReader, { hosts: this.#names(), keys, level: 'all', finals })
     cluster.simulation.host('reader').thread('client', { tree })
     cluster.simulation.runUntil(() => finals.size === keys.length, readersMsMax)
@@ -364,6 +372,10 @@ class Run {
   #final(key: Key, values: readonly string[]): void {
     if (this.#tallies.keys.includes(key)) return this.#tallies.check(key, values, !this.#injector.hasLostData, this.#check)
     if (this.#consistent.keys.includes(key)) return this.#checkConsistent(key, values)
+    if (this.#expiry.has(key)) {
+      const clocks = this.#scenario.faults.every(({ kind }) => kind !== 'skew')
+      return this.#expiry.check(key, values, { disks: !this.#injector.hasLostData, clocks })
+    }
     const { acknowledged } = this.#history.of(key)
     this.#check.read(key, values, { acknowledged, isFinal: true }, 'the last read')
     if (!this.#injector.hasLostData) this.#feeds.check(key, values, this.#check)

@@ -36,6 +36,8 @@ export interface Scenario {
   readonly isConsistent?: boolean
   /** Whether consumers follow the changes of each workload's bucket; omitted: no. */
   readonly hasFeeds?: boolean
+  /** Whether a further client writes values with a time to live; omitted: no. */
+  readonly hasExpiry?: boolean
   /** Whether hosts store the same versions in different forms; omitted: no. */
   readonly mixesForms?: boolean
   readonly faults: readonly PlannedFault[]
@@ -85,6 +87,8 @@ const tallyingShare = 5
 const consistentShare = 4
 /** One run in this many has consumers of changes. */
 const feedingShare = 10
+/** One run in this many has values that expire. */
+const expiringShare = 3
 /**
  * Size limits for runs with large values. A key becomes full either by the number of values or by their bytes. Clients that merge
  * a full key at the same moment each add a value, and all of these have to fit.
@@ -128,6 +132,7 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     ...(seed % tallyingShare === 0 ? { hasTallies: true } : {}),
     ...((options.isConsistent ?? seed % consistentShare === 1) ? { isConsistent: true } : {}),
     ...(seed % feedingShare === 0 ? { hasFeeds: true } : {}),
+    ...(seed % expiringShare === 2 ? { hasExpiry: true } : {}),
     ...(drawnClients.includes('large') ? drawSizes(dice.fork('large')) : {}),
     faults: drawnCourse?.faults ?? drawFaults(options.faults, bounds, dice.fork('faults')),
     ...(drawnCourse === undefined ? {} : { course: drawnCourse.course }),
