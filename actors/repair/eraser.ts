@@ -3,7 +3,6 @@ import { agreedTimeOf } from '../../model/clock-offset.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { erasureOf, nextExpiryOf } from '../../model/erasure.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
 import { isEntry } from '../../model/mergeable/entry.ts'
 import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import { wireOfErasure, wireSpoken } from '../../model/wire-version.ts'
@@ -15,7 +14,7 @@ import { type BucketProperties, defaultsIn, propertiesOf } from '../ring/bucket-
 import { epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { type HostView, hostsOfAll, vnodeAddressOf } from '../ring/ring-view.ts'
-import { Expiries } from '../vnode/expiries.ts'
+import type { Expiries } from '../vnode/expiries.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
@@ -97,7 +96,6 @@ class Eraser {
     const { metrics, resources } = context
     this.#erased = metrics.counter('expired_erased_total', 'Keys whose expired values were erased')
     this.#postponed = metrics.counter('erasures_postponed_total', 'Times that expired values stayed because a host did not agree')
-    resources.shared.erasable.clear()
     resources.shared.clock.read(context.wallMs(), context.now())
     context.after(lookMs, { kind: 'look' })
   }
@@ -117,12 +115,10 @@ class Eraser {
       partition => hosts[owners[partition]?.[0] ?? -1]?.name === context.host
     )
     if (partitions.join() !== this.#led.map(({ partition }) => partition).join()) {
-      const keysMax = limits.expiriesHeld / partitions.length
-      this.#led = partitions.map(partition => ({ partition, expiries: new Expiries(keysMax), scannedMs: undefined }))
-      shared.erasable.clear()
-      for (const { partition, expiries } of this.#led) shared.erasable.set(partition, expiries)
+      shared.erasable.reset(partitions)
+      this.#led = partitions.map(partition => ({ partition, expiries: shared.erasable.of(partition)!, scannedMs: undefined }))
     }
-    this.#turns = [...this.#led]
+    this.#turns = this.#led.filter(led => needsScan(led, context) || led.expiries.hasDue(dueByMs(context)))
     this.step(context)
   }
 
@@ -153,11 +149,11 @@ class Eraser {
   }
 
   #nextPass(context: EraserContext): Pass | undefined {
-    const ring = usableRing(context)
     const led = this.#turns.shift()
+    const ring = led === undefined ? undefined : usableRing(context)
     if (ring === undefined || led === undefined) return undefined
-    const { expiries, scannedMs } = led
-    const isScanned = scannedMs !== undefined && (expiries.horizonMs > dueByMs(context) || context.now() < scannedMs + rescanMs)
+    const { expiries } = led
+    const isScanned = !needsScan(led, context)
     if (!isScanned) {
       led.scannedMs = undefined
       expiries.clear()
@@ -298,6 +294,11 @@ function dueByMs(context: EraserContext): number {
 function isErasedHere({ type, home }: BucketProperties, { view }: RingNews, partition: number, { host }: EraserContext): boolean {
   if (type !== 'consistent') return leaderOf(view, partition)?.name === host
   return home === undefined || home === view.hosts.find(({ name }) => name === host)?.dc
+}
+
+/** Whether the partition may have expired values that its list lacks. */
+function needsScan({ expiries, scannedMs }: Led, context: EraserContext): boolean {
+  return scannedMs === undefined || (expiries.horizonMs <= dueByMs(context) && context.now() >= scannedMs + rescanMs)
 }
 
 /** Reads the next page of the partition. Keys that are due join the pass, and those that expire later are listed. */

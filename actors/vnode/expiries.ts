@@ -82,3 +82,18 @@ export class Expiries {
     }
   }
 }
+
+/** The keys that expire next, for each partition in which one data thread erases expired values. */
+export class ErasureLists {
+  readonly #lists = new Map<number, Expiries>()
+
+  /** Forgets all keys. From now on, those of these partitions are listed. */
+  reset(partitions: readonly number[]): void {
+    this.#lists.clear()
+    for (const partition of partitions) this.#lists.set(partition, new Expiries(limits.expiriesHeld / partitions.length))
+  }
+
+  of(partition: number): Expiries | undefined {
+    return this.#lists.get(partition)
+  }
+}

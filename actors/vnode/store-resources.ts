@@ -6,7 +6,7 @@ import type { SpanSink } from '../../runtime/finished-span.ts'
 import type { BucketProperties } from '../ring/bucket-table.ts'
 import { AckLedger } from './ack-ledger.ts'
 import { ChangeList } from './change-list.ts'
-import type { Expiries } from './expiries.ts'
+import { ErasureLists } from './expiries.ts'
 import { HintLedger } from './hint-ledger.ts'
 import type { HostRoom } from './host-room.ts'
 import { OwedLedger } from './owed-ledger.ts'
@@ -35,8 +35,7 @@ export interface SharedState {
   readonly writeFaults: WriteFaults
   readonly loads: RequestLoads
   readonly changes: ChangeList
-  /** The keys that expire next, for each partition in which this thread erases expired values. */
-  readonly erasable: Map<number, Expiries>
+  readonly erasable: ErasureLists
   readonly clock: SteadyClock
 }
 
@@ -47,7 +46,7 @@ export interface SharedState {
 export function noteExpiry({ changes, erasable }: SharedState, partition: number, key: Key, expiresMs: number): void {
   if (expiresMs === 0) return
   changes.expires(partition, key, expiresMs)
-  erasable.get(partition)?.add(partition, key, expiresMs)
+  erasable.of(partition)?.add(partition, key, expiresMs)
 }
 
 export function storeResources(store: RecordStore, dots: DotClock, settings: StoreSettings, spans?: SpanSink): StoreResources {
@@ -67,7 +66,7 @@ export function storeResources(store: RecordStore, dots: DotClock, settings: Sto
       hints,
       ...ledgers,
       changes: new ChangeList(dots),
-      erasable: new Map(),
+      erasable: new ErasureLists(),
       clock: new SteadyClock()
     },
     spans

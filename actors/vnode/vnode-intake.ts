@@ -126,7 +126,7 @@ export class VnodeIntake {
       // An identical record is written again, because the one here may not be flushed yet.
       if (!store.write(this.#partition, key, record, 'flushed', page.writes.expect())) page.isTaken = false
       else this.#tree.changed(key, before, record)
-      if (record !== before) noteExpiry(context.resources.shared, this.#partition, key, outlineOf(record).expiresMs)
+      noteExpiry(context.resources.shared, this.#partition, key, outlineOf(record).expiresMs)
     } else if (before !== undefined) {
       if (!store.erase(this.#partition, key, page.writes.expect())) page.isTaken = false
       else this.#tree.changed(key, before, undefined)

@@ -6,7 +6,7 @@ import { limits } from '../../model/limits.ts'
 import { applied } from '../../model/mergeable/apply.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
 import { contextAfterWrite, emptySiblings, resolveLastWriteWins, write } from '../../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
+import { decodeSiblings, digestOf, encodeSiblings, haveEqualHeaders, outlineOf } from '../../model/siblings-codec.ts'
 import { epochOf, uidOf, type VersionVector } from '../../model/version-vector.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
@@ -320,7 +320,8 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   const done = new Acknowledgement(message, state, context, { purged, newerMs })
   if (!store.write(state.partition, message.key, merged, message.durability, done)) return
   state.tree.changed(message.key, before, merged)
-  if (merged !== before) noteExpiry(shared, state.partition, message.key, outline.expiresMs)
+  if (outline.expiresMs !== 0 && (before === undefined || !haveEqualHeaders(before, merged)))
+    noteExpiry(shared, state.partition, message.key, outline.expiresMs)
   if (shared.changes.isNews(before, merged, context))
     done.listed = shared.changes.merged(message.key, merged === incoming ? outline.dots : [], context)
   if (done.listed !== undefined) done.listed.expires = outline.expiresMs !== 0

@@ -22,7 +22,8 @@ const scenario = (seed: number, faults: readonly FaultKind[]) => drawScenario({ 
 
 t.test('I11: the same run, but wall clocks jump by an hour → the same messages at the same times', async t => {
   for (const seed of [1, 2]) {
-    const plain = scenario(seed, ['delay', 'loss', 'kill', 'cut'])
+    // Expiry is the exception that I11 names.
+    const plain = { ...scenario(seed, ['delay', 'loss', 'kill', 'cut']), hasExpiry: false }
     const skewed = { ...plain, faults: [...plain.faults, ...jumps(plain)] }
     const [a, b] = [messagesOf(plain), messagesOf(skewed)]
     t.equal(a.length, b.length)
