@@ -131,11 +131,12 @@ class Change {
     const { steps } = this.#mutation
     const logged = this.#log.filter(each => isSameId(each, id))
     if (logged.length > 0) return logged.some(({ fingerprint }) => fingerprint === fingerprintOf(steps)) ? 'same' : 'other'
-    // A record without a log was written by an earlier release.
-    const listedId = this.#log.length === 0 ? unpadded(id) : this.#listedId!
+    // Earlier releases list an id without its leading zeros. The log tells if such an entry belongs to another id.
+    const isOthers = this.#log.some(({ client, number }) => client === id.client && number === id.number)
     for (const { entry } of this.#parts) {
       if (entry.kind !== 'total' && entry.kind !== 'ids') continue
-      const amount = listedAmount(entry.kind === 'ids' ? (entry.content as AppliedIds) : totalOf(entry).ids, listedId)
+      const ids = entry.kind === 'ids' ? (entry.content as AppliedIds) : totalOf(entry).ids
+      const amount = listedAmount(ids, this.#listedId!) ?? (isOthers ? undefined : listedAmount(ids, unpadded(id)))
       if (amount === undefined) continue
       const fits = (step: Step): boolean =>
         step.kind === 'increment'

@@ -221,6 +221,8 @@ t.test('ids: a record of an earlier release lists an id → a retry at any host 
   counter.change({ increment: 1, id: 'till-008' }, 0, 1, { hasEarlierHosts: true })
   const texts = counter.records[0]!.versions.map(version => Buffer.from(version.value).toString())
   t.match(texts[0], `{"${client}*1":[8,0]}`, 'earlier releases find the id of a new host')
+  counter.change({ increment: 5, id: 'till-007' }, 1, 0)
+  t.equal(counter.read(), 6, 'also once the key has a log')
 })
 
 t.test('map: an array is set → it keeps order and duplicates, takes additions and removals, and wins or loses whole', async t => {
