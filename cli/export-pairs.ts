@@ -39,6 +39,7 @@ export class PairExport {
   readonly #write: (line: string) => Promise<void>
   readonly #onFailure: (key: string, why: string) => void
   #coverage = 1
+  #hasBucketTtl = false
 
   /** @param write resolves once the output accepts more */
   constructor(
@@ -62,6 +63,8 @@ export class PairExport {
 
   async run(stop: AbortSignal): Promise<void> {
     const { bucket, prefix, pageMax, isStrict, inFlightMax, request } = this.#options
+    const properties = await this.#cluster.admin('bucket-get', { bucket }, Math.max(request.timeoutMs, pageTimeoutMsDefault))
+    this.#hasBucketTtl = ((properties as { readonly ttl?: number }).ttl ?? 0) > 0
     const pages = keyPages(this.#cluster, {
       bucket,
       prefix,
@@ -112,6 +115,6 @@ export class PairExport {
     if (found === undefined) return undefined
     this.counts.exported += 1
     if (found.versions.length > 1) this.counts.withSiblings += 1
-    return lineOfPair(bucket, key, found, withSiblings, found.atMs ?? this.#clock.wallMs())
+    return lineOfPair(bucket, key, found, withSiblings, found.atMs ?? this.#clock.wallMs(), this.#hasBucketTtl)
   }
 }

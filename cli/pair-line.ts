@@ -79,19 +79,25 @@ function siblingsOfMembers(members: JsonMembers, key: string | undefined): LineV
  * A line that restores the same bytes when it is imported.
  * @param withAll include every version, newest first, under `siblings`
  * @param nowMs milliseconds since 1970, to compute the remaining time to live
+ * @param hasBucketTtl whether a value that never expires has to say so, because it would get its bucket's time to live
  */
-export function lineOfPair(bucket: string, key: Uint8Array, found: Found, withAll: boolean, nowMs: number): string {
+export function lineOfPair(
+  bucket: string,
+  key: Uint8Array,
+  found: Found,
+  withAll: boolean,
+  nowMs: number,
+  hasBucketTtl = false
+): string {
+  const ttlMember = ({ expiresMs = 0 }: Version): string =>
+    expiresMs > 0 ? `,"ttl":${Math.max(1, Math.ceil((expiresMs - nowMs) / 1_000))}` : hasBucketTtl ? ',"ttl":0' : ''
   const [newest] = found.versions
   const where = bucket === 'default' ? '' : `"bucket":${JSON.stringify(bucket)},`
   const all =
     withAll && found.versions.length > 1
-      ? `,"siblings":[${found.versions.map(version => `{${valueMembers(version)}${ttlMember(version, nowMs)}}`).join(',')}]`
+      ? `,"siblings":[${found.versions.map(version => `{${valueMembers(version)}${ttlMember(version)}}`).join(',')}]`
       : ''
-  return `{${where}${JSON.stringify(shownKey(key)).slice(1, -1)},${valueMembers(newest)}${ttlMember(newest, nowMs)}${all}}\n`
-}
-
-function ttlMember({ expiresMs = 0 }: Version, nowMs: number): string {
-  return expiresMs === 0 ? '' : `,"ttl":${Math.max(1, Math.ceil((expiresMs - nowMs) / 1_000))}`
+  return `{${where}${JSON.stringify(shownKey(key)).slice(1, -1)},${valueMembers(newest)}${ttlMember(newest)}${all}}\n`
 }
 
 function valueMembers({ value, contentType }: Version): string {

@@ -41,6 +41,15 @@ t.test('export, then import into an empty cluster → the same bytes under the s
   t.strictSame(shown(to), shown(from))
 })
 
+t.test('export: a value never expires, but its bucket has a time to live → "ttl":0, so that an import keeps it', async t => {
+  const cluster = new MemoryCluster()
+  await putBlind(cluster, 'a', '1')
+  cluster.bucketTtl = 60
+  const terminal = new TestTerminal(cluster)
+  t.equal(await run(terminal, 'export'), 0)
+  t.equal(terminal.out, '{"key":"a","value":1,"ttl":0}\n')
+})
+
 t.test('export: a key with two siblings → the newest, and a notice; with --siblings → both', async t => {
   const cluster = new MemoryCluster()
   await putBlind(cluster, 'a', '1')

@@ -30,6 +30,8 @@ export class MemoryCluster implements Cluster {
   before: () => Promise<void> = () => Promise.resolve()
   pageMax: number = limits.listPageMax
   coverage = 1
+  /** The time to live that all buckets report. */
+  bucketTtl = 0
   silent: readonly SilentHost[] = []
   /** Additional members of its `cluster` reply. */
   about: Readonly<Record<string, unknown>> = {}
@@ -209,7 +211,7 @@ export class MemoryCluster implements Cluster {
         return { buckets: ['orders'] }
       case 'bucket-remove':
       case 'bucket-get':
-        return { n: 3, r: 0, w: 0, resolver: 'siblings', ttl: 0, durability: 'flushed', rate: 0 }
+        return { n: 3, r: 0, w: 0, resolver: 'siblings', ttl: this.bucketTtl, durability: 'flushed', rate: 0 }
       case 'bucket-set':
         return { ...(request['properties'] as object) }
       default:
