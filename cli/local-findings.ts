@@ -14,6 +14,10 @@ export interface LocalFacts {
   readonly natsServer: string | undefined
   /** What is wrong with the configuration; undefined if it is valid. */
   readonly configuration: string | undefined
+  /** Why a host would refuse its data directory, and what to do. */
+  readonly data?: string | undefined
+  /** The hosts to join, if the data directory holds a cluster of one host. */
+  readonly joinsAlone?: string | undefined
 }
 
 /**
@@ -35,12 +39,21 @@ export function localFindings(local: LocalFacts, nowMs: number, hasCluster: bool
   }))
 }
 
-function startFindings({ ports, natsServer, configuration, machine, addressBytesNeeded }: LocalFacts): MachineFinding[] {
+function startFindings(local: LocalFacts): MachineFinding[] {
+  const { ports, natsServer, configuration, data, joinsAlone, machine, addressBytesNeeded } = local
   const found: MachineFinding[] = []
   const problem = (code: string, detail: string, remedy: string): void =>
     void found.push({ severity: 'problem', code, detail, remedy })
   if (configuration !== undefined)
     problem('configuration', `a host would refuse its configuration: ${configuration}`, 'run carillon config check')
+  if (data !== undefined) problem('data_refused', `a host would not start: ${data}`, 'choose the name and data directory')
+  if (joinsAlone !== undefined)
+    found.push({
+      severity: 'warning',
+      code: 'own_cluster',
+      detail: `the data directory holds a cluster of one host, which stops if ${joinsAlone} belongs to another cluster`,
+      remedy: 'to join another cluster, use an empty data directory; to keep this data, leave out join'
+    })
   if (natsServer !== undefined) problem('nats_server', natsServer, 'run carillon setup')
   for (const port of ports) problem('port_taken', port, 'end the other program, or give hosts another port')
   const { address_space_left_bytes: addresses } = machine

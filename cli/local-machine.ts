@@ -2,10 +2,13 @@ import { hostname, networkInterfaces } from 'node:os'
 import { dirname, resolve } from 'node:path'
 import { existsSync } from 'node:fs'
 import { findNatsServer } from '../bus/nats-binary.ts'
+import { isAloneIn, renamingOf } from '../deploy/cluster-file.ts'
+import type { Configuration } from '../deploy/configuration/configuration.ts'
 import { ConfigurationError } from '../deploy/configuration/configuration-error.ts'
-import { type HostSettings, settings } from '../deploy/configuration/configuration-schema.ts'
+import { settings } from '../deploy/configuration/configuration-schema.ts'
 import { addressBytesOf, dataThreadsOf, takenPorts } from '../deploy/host-room.ts'
 import { machineFacts } from '../deploy/machine-facts.ts'
+import { identityIn, otherHostOf } from '../storage/host-identity.ts'
 import { configurationOf } from './commands/configuration.ts'
 import type { LocalFacts } from './local-findings.ts'
 
@@ -22,8 +25,9 @@ export function isHere(urls: readonly string[]): boolean {
 /** What a host would find here with the configuration of this directory and environment. Starts and changes nothing. */
 export async function localFacts(config: string | undefined): Promise<LocalFacts> {
   const read = configurationFrom(config)
-  const host = read instanceof ConfigurationError ? undefined : read
+  const host = read instanceof ConfigurationError ? undefined : read.settings
   return {
+    ...(read instanceof ConfigurationError ? {} : dataFacts(read)),
     machine: machineFacts(nearestExistingDirectory(host?.data ?? '.')),
     addressBytesNeeded: addressBytesOf(dataThreadsOf(host ?? { threads: 0 })),
     ports: host === undefined ? [] : await takenPorts(host, name => settings.find(each => each.name === name)!.flag),
@@ -32,9 +36,25 @@ export async function localFacts(config: string | undefined): Promise<LocalFacts
   }
 }
 
-function configurationFrom(config: string | undefined): HostSettings | ConfigurationError {
+function dataFacts(configuration: Configuration): Pick<LocalFacts, 'data' | 'joinsAlone'> {
+  const host = configuration.settings
   try {
-    return configurationOf(config === undefined ? {} : { config }).settings
+    const identity = identityIn(host.data)
+    const seeds = [...host.join, ...host.gatewayJoin]
+    return {
+      data: identity === undefined ? renamingOf(configuration) : otherHostOf(host.data, identity, host),
+      joinsAlone: seeds.length > 0 && isAloneIn(host.data) ? seeds.join(', ') : undefined
+    }
+  } catch (error) {
+    // The directory may be closed to this user, which says nothing about a host that runs as another.
+    const { code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException
+    return code === 'EACCES' ? {} : { data: (error as Error).message }
+  }
+}
+
+function configurationFrom(config: string | undefined): Configuration | ConfigurationError {
+  try {
+    return configurationOf(config === undefined ? {} : { config })
   } catch (error) {
     if (error instanceof ConfigurationError) return error
     throw error

@@ -101,8 +101,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
       if (operations.knows(name)) return operations.command(name, argument)
       if (name !== 'close') return answerOf(name, { bus, door, endpoint, loads: resources.shared.loads })
       await close()
-      // An epoch that has lost a write of its own is not continued.
-      return dots.isWhole ? dots.counter : undefined
+      return dots.last
     }
   }
 

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { MessageChannel } from 'node:worker_threads'
 import type { HostReadiness } from '../actors/membership/host-protocol.ts'
@@ -11,18 +12,21 @@ import type { Log } from '../runtime/log.ts'
 import { MetricRegistry, type MetricSnapshot } from '../runtime/metrics.ts'
 import { systemClock } from '../runtime/system-clock.ts'
 import { ThreadGroup, type ThreadGroupOptions } from '../runtime/thread-group.ts'
-import type { ThreadConfig, ThreadEnd, ThreadSpec } from '../runtime/worker-host.ts'
+import type { ThreadConfig, ThreadSpec } from '../runtime/worker-host.ts'
+import type { Epoch } from '../storage/dot-clock.ts'
 import type { HostIdentity } from '../storage/host-identity.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
 import { hostPort, type TlsMaterial } from '../bus/nats-tls.ts'
 import { addressOfHost } from './configuration/configuration-security.ts'
 import type { User, UserTable } from '../model/access/user-table.ts'
+import { runOutdated, runRefused } from './cluster-file.ts'
 import { serveEpochs } from './epoch-port.ts'
 import type { Fault as Injection } from './fault-injection.ts'
 import { auditNote } from './audit/thread-audit.ts'
 import type { HostLog } from './log/host-log.ts'
 import { usersAccepted, usersChanged } from './host-users.ts'
 import { HostRelays } from './host-relays.ts'
+import { HostStartError } from './host-start-error.ts'
 import type { HostTable } from './host-table.ts'
 import { diskOf } from './scale/load-sample.ts'
 import type { ProfileOrder } from './thread-profile.ts'
@@ -86,6 +90,10 @@ export class HostThreads {
   readonly #group: ThreadGroup
   readonly #metrics = new MetricRegistry()
   readonly #log: Log
+  readonly #runId = randomBytes(8).toString('hex')
+  /** The start of the threads, or their start under a new identity. A stop waits for it. */
+  #starting: Promise<void> | undefined
+  #isEnding = false
   #place: HostPlace | undefined
   #relays: HostRelays | undefined
   #renewedTls: TlsMaterial | undefined
@@ -112,6 +120,8 @@ export class HostThreads {
     const onTold = (name: string, argument: unknown): void => {
       if (name === auditNote) noted(argument as AuditNote)
       else if (name === usersChanged) takeUsers(argument as UserTable)
+      else if (name === runOutdated) this.#starting = this.#starting?.then(() => this.#startOver()).catch(fail)
+      else if (name === runRefused) fail(new HostStartError('data_refused', argument as string))
     }
     const options: ThreadGroupOptions = { host: host.name, clock: systemClock, log, incarnationBase, onGiveUp: fail, onTold }
     const thread = (
@@ -145,7 +155,7 @@ export class HostThreads {
       {
         ...options,
         onEnding: name => this.#relays?.ending(name),
-        beforeReplace: end => this.#recover(end),
+        beforeReplace: end => this.#recover(end.name),
         onReplaced: name => this.#replaced(name)
       }
     )
@@ -159,30 +169,52 @@ export class HostThreads {
   async start(place: HostPlace): Promise<void> {
     this.#place = place
     this.#relays = new HostRelays(place.common, this.#log)
+    this.#starting = this.#startGroup()
+    await this.#starting
+  }
+
+  async #startGroup(): Promise<void> {
     await this.#group.start()
     this.httpPort = (await this.#group.thread('api')?.command('port', undefined)) as number
   }
 
-  /** @returns the last counter of each data thread that ended cleanly */
-  async stop(): Promise<ReadonlyMap<number, number>> {
+  /** The directory is an old copy. The threads start again under a new uid, with the same data. */
+  async #startOver(): Promise<void> {
+    this.#identity.renew()
+    if (this.#isEnding) return
+    await this.#group.stop()
+    for (const name of this.names) await this.#recover(name)
+    await this.#startGroup()
+    for (const name of this.names) this.#replaced(name)
+  }
+
+  async #settle(): Promise<void> {
+    this.#isEnding = true
+    await this.#starting?.catch(() => {})
+  }
+
+  /** @returns the last epoch and counter of each data thread that ended cleanly */
+  async stop(): Promise<ReadonlyMap<number, Epoch>> {
+    await this.#settle()
     await this.#relays?.hold()
     await this.#group.thread('api')?.stop()
-    const counters = new Map<number, number>()
+    const lasts = new Map<number, Epoch>()
     await Promise.all(
       Array.from({ length: this.#threads }, async (_, index) => {
-        const counter = await this.#group
+        const last = await this.#group
           .thread(`data-${index}`)
           ?.command('close', undefined, closeMsMax)
           .catch(() => undefined)
-        if (typeof counter === 'number') counters.set(index, counter)
+        if (last !== undefined) lasts.set(index, last as Epoch)
       })
     )
     await this.abandon()
-    return counters
+    return lasts
   }
 
   /** Stops all running threads. */
   async abandon(): Promise<void> {
+    await this.#settle()
     await this.#group.stop()
     await this.#relays?.close()
   }
@@ -309,8 +341,8 @@ export class HostThreads {
       .catch(() => {})
   }
 
-  /** Moves the log of a crashed data thread into the table, before its replacement reads it. */
-  async #recover({ name }: ThreadEnd): Promise<void> {
+  /** Moves the log of a data thread that has ended into the table, before its replacement reads it. */
+  async #recover(name: string): Promise<void> {
     if (name.startsWith('data-')) await this.#known.table.recover(Number(name.slice('data-'.length)))
   }
 
@@ -325,6 +357,7 @@ export class HostThreads {
     const config: SystemThreadSettings = {
       ...common,
       uid: this.#identity.uid,
+      runId: this.#runId,
       natsUrl: nats,
       httpUrl: `${common.tls === undefined ? 'http' : 'https'}://${hostPort(addressOfHost(host), this.httpPort)}`,
       route

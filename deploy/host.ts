@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto'
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Log } from '../runtime/log.ts'
 import { systemClock } from '../runtime/system-clock.ts'
@@ -12,6 +12,7 @@ import type { HostSettings, SettingName } from './configuration/configuration-sc
 import { lockData } from './data-lock.ts'
 import { dataFailure } from './data-room.ts'
 import { checkRoom, type Spelling } from './host-room.ts'
+import { namesakeOf } from './host-routes.ts'
 import { secretsOf, withSecrets } from './host-secrets.ts'
 import { HostStartError, isPlain, startErrorOf, under } from './host-start-error.ts'
 import { hostTlsOf } from './host-tls.ts'
@@ -78,14 +79,18 @@ async function run(given: HostSettings, log: HostLog): Promise<RunningHost> {
   if (settings.busServers.length > 0) await checkBusServers(settings, tls?.material)
   const lock = await under('data_in_use', () => lockData(settings.data))
   try {
+    const namesake = settings.busServers.length > 0 ? undefined : await under('data_refused', () => namesakeOf(settings))
+    if (namesake !== undefined) throw new HostStartError('data_refused', namesake)
+    const table = join(tableDirectory(settings.data), 'data.mdb')
     const identity = await under('data_refused', () =>
-      openIdentity({
-        directory: settings.data,
+      openIdentity(settings.data, {
         cluster: settings.cluster,
         name: settings.name,
         randomUint32: () => randomInt(2 ** 32),
+        wallMs: () => systemClock.wallMs(),
+        origin: () => String(statSync(table, { bigint: true, throwIfNoEntry: false })?.birthtimeNs),
         // A vnode that has lost its records must not continue its old epoch.
-        storeIsEmpty: !existsSync(join(tableDirectory(settings.data), 'data.mdb'))
+        storeIsEmpty: !existsSync(table)
       })
     )
     const departure = departureOf(settings.data, identity.uid)

@@ -11,7 +11,7 @@ import { systemRandom } from '../runtime/random.ts'
 import { systemClock } from '../runtime/system-clock.ts'
 import { incarnationsFrom } from '../runtime/thread-group.ts'
 import type { DirectoryLock } from '../storage/directory-lock.ts'
-import { closeIdentity, type HostIdentity } from '../storage/host-identity.ts'
+import type { HostIdentity } from '../storage/host-identity.ts'
 import { busCredentialsOf } from './bus-servers.ts'
 import { HostAudit } from './audit/host-audit.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
@@ -103,6 +103,9 @@ export class RunningHost implements Host {
   #reports: HostReports | undefined
   /** Resolves when the disk space for the next start is reserved. */
   #reserve: Promise<void> | undefined
+  #hasStarted = false
+  /** A failure of one part while others were still starting. The host ends when all have started, so that none is left open. */
+  #earlyFailure: Error | undefined
   #stopping: Promise<void> | undefined
   #end: (error: Error | undefined) => void = () => {}
   readonly #clientsAt: BusiestWatchOptions['clientsAt'] = async inboxes => (await this.#routes?.clientsAt(inboxes)) ?? new Map()
@@ -148,6 +151,12 @@ export class RunningHost implements Host {
   }
 
   async start(): Promise<void> {
+    await this.#start()
+    this.#hasStarted = true
+    if (this.#earlyFailure !== undefined) this.#fail(this.#earlyFailure)
+  }
+
+  async #start(): Promise<void> {
     try {
       this.#process = new ProcessFigures(this.#metrics)
       await under('data_refused', () => this.#users.load())
@@ -244,9 +253,9 @@ export class RunningHost implements Host {
     await this.#certificate?.stop()
     await this.#encryption?.stop()
     await this.#system?.stop()
-    const counters = await this.#threads?.stop()
+    const lasts = await this.#threads?.stop()
     await this.#closeParts()
-    if (counters !== undefined) closeIdentity(this.#identity, counters)
+    if (lasts !== undefined) this.#identity.close(lasts)
     this.#lock.release()
     this.#log.info({}, 'the host has stopped')
   }
@@ -259,7 +268,8 @@ export class RunningHost implements Host {
 
   /** Ends the host after an error that it cannot recover from. Its supervisor restarts it, with its data from disk. */
   #fail(error: Error): void {
-    if (this.#stopping !== undefined) return
+    if (!this.#hasStarted) this.#earlyFailure ??= error
+    if (!this.#hasStarted || this.#stopping !== undefined) return
     this.#log.error({ error: error.message }, 'the host cannot continue')
     this.#stopping = this.#closeParts()
       .catch(() => {})

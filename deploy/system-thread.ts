@@ -1,5 +1,11 @@
 import type { HostMessage } from '../actors/membership/host-protocol.ts'
-import { exchangeDefaults, gossipDefaults, type SystemResources, type UsersFile } from '../actors/ring/system-resources.ts'
+import {
+  exchangeDefaults,
+  gossipDefaults,
+  type RunPort,
+  type SystemResources,
+  type UsersFile
+} from '../actors/ring/system-resources.ts'
 import { autoscaler } from '../actors/moves/autoscaler.ts'
 import { systemTree, userKeeperSpec, workBehaviours } from '../actors/tree.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../bus/bus.ts'
@@ -13,7 +19,7 @@ import { systemClock } from '../runtime/system-clock.ts'
 import { runThread } from '../runtime/worker-thread.ts'
 import { spareAddressSpace } from '../storage/address-space.ts'
 import { storageFault } from '../storage/storage-fault.ts'
-import { clusterFileIn } from './cluster-file.ts'
+import { clusterFileIn, runPortIn } from './cluster-file.ts'
 import { breakThread, type Fault } from './fault-injection.ts'
 import { logOfActors } from './log/log-parts.ts'
 import { scaleSettingsOf } from './scale/scale-settings.ts'
@@ -33,7 +39,8 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   const left = (): void => system.signal<HostMessage>(main, { kind: 'left' })
   const usersFile = usersFileIn(host.data)
   let usersInUse: UserTable = {}
-  const resources = resourcesOf(settings, left, {
+  const run = runPortIn(host.data, settings.runId, (name, why) => seat.tell(name, why))
+  const resources = resourcesOf(settings, left, run, {
     load: () => usersFile.load(),
     save(table) {
       try {
@@ -90,7 +97,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
 })
 
 /** @param left see `SystemResources.left` */
-function resourcesOf(settings: SystemThreadSettings, left: () => void, users: UsersFile): SystemResources {
+function resourcesOf(settings: SystemThreadSettings, left: () => void, run: RunPort, users: UsersFile): SystemResources {
   const { host } = settings
   return {
     clusterName: host.cluster,
@@ -123,6 +130,7 @@ function resourcesOf(settings: SystemThreadSettings, left: () => void, users: Us
     asksFirst: host.newcomers === 'wait',
     defaults: bucketDefaultsOf(host),
     clusterFile: clusterFileIn(host.data),
+    run,
     users,
     left,
     exchange: { ...exchangeDefaults, bytesPerSecondMax: host.repairBytesPerSecond },

@@ -52,6 +52,8 @@ export interface DataThreadSettings extends CommonSettings {
 
 export interface SystemThreadSettings extends CommonSettings {
   readonly uid: number
+  /** Id of this run of the host: see `HostRun`. */
+  readonly runId: string
   /** URL at which application clients reach this host. */
   readonly natsUrl: string
   readonly httpUrl: string

@@ -93,7 +93,10 @@ export class FaultInjector {
       case 'kill':
       case 'power':
         return {
-          begin: () => this.#stop(fault.host, fault.kind === 'power'),
+          begin: () => {
+            if (fault.isClean === true) cluster.stop(fault.host)
+            this.#stop(fault.host, fault.kind === 'power')
+          },
           end: () => this.#start(fault.host)
         }
       case 'pause':
@@ -294,19 +297,35 @@ export class FaultInjector {
     return host.threads.get('main')?.system ?? host.thread('main')
   }
 
-  #restore(fault: Extract<PlannedFault, { kind: 'restore' }>): { begin(): void; end(): void } {
-    const { simulation } = this.#cluster
+  #restore({ host, atMs, ageMs, isClean, isTwice }: Extract<PlannedFault, { kind: 'restore' }>): { begin(): void; end(): void } {
+    const cluster = this.#cluster
     let backup: MachineSnapshot | undefined
-    simulation.at(fault.atMs - fault.ageMs, () => (backup = this.#cluster.backUp(fault.host)))
+    cluster.simulation.at(atMs - ageMs, () => {
+      const restarts = isClean === true && cluster.machine(host).isRunning
+      if (restarts) cluster.stop(host)
+      backup = cluster.backUp(host)
+      if (restarts) cluster.start(host)
+    })
+    const putBack = (): void => {
+      if (backup === undefined || cluster.isGone(host) || this.#isOnlyOwner(host)) return
+      this.hasLostData = true
+      this.hasLostVotes = true
+      cluster.kill(host, true)
+      cluster.restore(host, backup)
+    }
     return {
       begin: () => {
-        if (this.#cluster.isGone(fault.host) || this.#isOnlyOwner(fault.host)) return
-        this.hasLostData = true
-        this.hasLostVotes = true
-        this.#stop(fault.host, true)
-        if (backup !== undefined) this.#cluster.restore(fault.host, backup)
+        putBack()
+        this.#stop(host, true)
+        if (isTwice === true) this.#start(host)
       },
-      end: () => this.#start(fault.host)
+      end: () => {
+        if (isTwice === true) {
+          putBack()
+          this.#stop(host, true)
+        }
+        this.#start(host)
+      }
     }
   }
 

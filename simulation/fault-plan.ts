@@ -44,12 +44,23 @@ export type PlannedFault = { readonly atMs: number; readonly lastsMs: number } &
   | { readonly kind: 'partition'; readonly groups: readonly (readonly string[])[]; readonly isOneWay: boolean }
   /** No message passes between datacenters. Links within each one work. */
   | { readonly kind: 'dc-cut'; readonly groups: readonly (readonly string[])[]; readonly isOneWay: boolean }
-  /** `kill`: the process dies. `power`: unflushed data is lost as well. The host restarts when the fault ends. */
-  | { readonly kind: 'kill' | 'power'; readonly host: string }
+  /**
+   * `kill`: the process dies, or stops cleanly if `isClean`. `power`: unflushed data is lost as well. The host restarts when the
+   * fault ends.
+   */
+  | { readonly kind: 'kill' | 'power'; readonly host: string; readonly isClean?: boolean }
   /** The machine fails and returns with the same name and address but an empty disk, as a new host. */
   | { readonly kind: 'wipe'; readonly host: string }
-  /** The disk returns to its state of `ageMs` earlier. */
-  | { readonly kind: 'restore'; readonly host: string; readonly ageMs: number }
+  /** The disk returns to its state of `ageMs` earlier, with the host's identity. The host is not told. */
+  | {
+      readonly kind: 'restore'
+      readonly host: string
+      readonly ageMs: number
+      /** The host was stopped cleanly for the copy, and started again. Otherwise the copy was made while it ran. */
+      readonly isClean?: boolean
+      /** The same copy is put back when the fault begins, and again when it ends. The host runs in between. */
+      readonly isTwice?: boolean
+    }
   | { readonly kind: 'pause' | 'disk-full' | 'disk-failing'; readonly host: string }
   /** The wall clock of a host is off by this much. */
   | { readonly kind: 'skew'; readonly host: string; readonly offsetMs: number }
@@ -183,7 +194,16 @@ function drawFault(kind: FaultKind, bounds: PlanBounds, dice: Random): PlannedFa
     case 'corrupt':
       return { kind, ...times, host, records: 1 + dice.below(5) }
     case 'restore':
-      return { kind, ...times, host, ageMs: Math.floor(dice.next() * (atMs - fromMs)) }
+      return {
+        kind,
+        ...times,
+        host,
+        ageMs: Math.floor(dice.next() * (atMs - fromMs)),
+        isClean: dice.next() < 0.5,
+        isTwice: dice.next() < 0.3
+      }
+    case 'kill':
+      return { kind, ...times, host, ...(atMs % 3 === 0 ? { isClean: true } : {}) }
     case 'join':
       return { kind, ...times }
     case 'leave':

@@ -4,22 +4,23 @@ import type { HostRoom } from '../actors/vnode/host-room.ts'
 import { type StoreResources, storeResources } from '../actors/vnode/store-resources.ts'
 import { autoscaler } from '../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
-import { type FloorSettings, gossipDefaults, type SystemResources } from '../actors/ring/system-resources.ts'
+import { type FloorSettings, gossipDefaults, type RunPort, type SystemResources } from '../actors/ring/system-resources.ts'
 import { dataTree, systemTree, workBehaviours } from '../actors/tree.ts'
 import { wireCodecs } from '../actors/wire.ts'
 import type { WorkBehaviours } from '../actors/repair/work-keeper.ts'
 import { codecRegistry } from '../bus/codec.ts'
 import type { LinkWeather, MemoryNetwork } from '../bus/memory-bus.ts'
 import { versionWithRange } from '../model/wire-version.ts'
+import { type RunHistory, withRun, withTick } from '../model/host-run.ts'
 import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import { isGone } from '../model/membership.ts'
-import { vnodeIdOf } from '../model/version-vector.ts'
 import type { ActorSystem } from '../runtime/actor-system.ts'
 import type { CrashReport } from '../runtime/crash.ts'
 import type { SeededRandom } from '../runtime/random.ts'
 import type { HostClock, VirtualClock } from '../runtime/virtual-clock.ts'
 import { CountingDotClock, type Epoch } from '../storage/dot-clock.ts'
+import { HostIdentity, type IdentityFile } from '../storage/host-identity.ts'
 import { MemoryStore } from '../storage/memory-store.ts'
 import { type DiskSnapshot, VirtualDisk } from '../storage/virtual-disk.ts'
 import type { SimulatedHost } from './simulated-host.ts'
@@ -73,12 +74,15 @@ export interface Machine {
   readonly dc: string
   /** Whether it is the first of its datacenter, which creates the ring there. */
   readonly founds: boolean
-  /** Changes with each empty disk that the machine gets. */
+  /** Changes with each empty disk that the machine gets, and whenever its disk turns out to be an old copy. */
   uid: number
   readonly disk: VirtualDisk
   /** What the host's data threads know of its disk's high-water mark. */
   readonly room: HostRoom
   saved: ClusterState | undefined
+  identity: IdentityFile | undefined
+  runs: RunHistory
+  /** Number of epochs that its threads have taken. */
   epochs: number
   isRunning: boolean
   /** Whether its host has left the cluster for good. */
@@ -99,6 +103,16 @@ export interface MachineOptions {
 export interface MachineSnapshot {
   readonly disk: DiskSnapshot
   readonly saved: ClusterState | undefined
+  readonly uid: number
+  readonly identity: IdentityFile | undefined
+  readonly runs: RunHistory
+}
+
+/** The process of a running host. */
+interface Process {
+  readonly identity: HostIdentity
+  /** The current life of each data thread. */
+  readonly threads: Map<number, { readonly store: MemoryStore; readonly dots: CountingDotClock }>
 }
 
 const uidFirstDefault = 1000
@@ -110,6 +124,10 @@ export class SimulatedCluster {
   readonly simulation: Simulation
   readonly machines: Machine[] = []
   readonly #options: SimulationOptions
+  readonly #processes = new Map<Machine, Process>()
+  /** The highest uid that each machine has had, since a disk that is put back brings an earlier one. */
+  readonly #lastUids = new Map<Machine, number>()
+  #starts = 0
 
   constructor(options: SimulationOptions) {
     this.#options = options
@@ -158,6 +176,8 @@ export class SimulatedCluster {
       uid: (this.#options.uidFirst ?? uidFirstDefault) + index,
       disk: this.#options.mixesForms === true ? new VirtualDisk(storedForm(index)) : new VirtualDisk(),
       saved: undefined,
+      identity: undefined,
+      runs: [],
       epochs: 0,
       isRunning: false,
       hasLeft: false,
@@ -184,8 +204,35 @@ export class SimulatedCluster {
     const machine = this.machine(name)
     if (machine.isRunning || !machine.hasCome || this.isGone(name)) return
     machine.isRunning = true
+    const dice = this.random.fork(`identity/${++this.#starts}`)
+    const identity = new HostIdentity(machine.identity, file => (machine.identity = file), {
+      cluster: 'simulated',
+      name,
+      randomUint32: () => dice.below(2 ** 32),
+      newUid: () => machine.uid,
+      wallMs: () => this.host(name).wallMs
+    })
+    this.#processes.set(machine, { identity, threads: new Map() })
+    machine.runs = withRun(machine.runs, `run-${this.#starts}`)
+    this.#startThreads(machine)
+  }
+
+  #startThreads(machine: Machine): void {
     this.#startSystem(machine)
     for (let thread = 0; thread < this.threads; thread++) this.#startData(machine, thread)
+  }
+
+  /** Stops the host cleanly, like SIGTERM. A thread with writes in flight ends as if it were killed. */
+  stop(name: string): void {
+    const machine = this.machine(name)
+    const process = this.#processes.get(machine)
+    if (process === undefined) return
+    const lasts = new Map<number, Epoch>()
+    for (const [thread, { store, dots }] of process.threads)
+      if (dots.last !== undefined && store.figures().memoryTablePairs === 0) lasts.set(thread, dots.last)
+    machine.disk.flush()
+    this.kill(name, false)
+    process.identity.close(lasts)
   }
 
   /** Starts the host of a machine that was to arrive later. */
@@ -196,7 +243,9 @@ export class SimulatedCluster {
 
   /** Whether its host has left or was removed. Such a host is not restarted. */
   isGone(name: string): boolean {
-    const { hasLeft, uid } = this.machine(name)
+    const machine = this.machine(name)
+    const { hasLeft } = machine
+    const uid = this.#lastUidOf(machine)
     return hasLeft || this.machines.some(({ saved }) => saved?.members.some(member => member.uid === uid && isGone(member.state)))
   }
 
@@ -210,6 +259,7 @@ export class SimulatedCluster {
     const machine = this.machine(name)
     if (!machine.isRunning) return
     machine.isRunning = false
+    this.#processes.delete(machine)
     this.host(name).kill()
     if (losesPower) machine.disk.losePower()
     else machine.disk.killProcess()
@@ -225,16 +275,17 @@ export class SimulatedCluster {
   }
 
   backUp(name: string): MachineSnapshot {
-    const { disk, saved } = this.machine(name)
-    return { disk: disk.snapshot(), saved }
+    const { disk, saved, uid, identity, runs } = this.machine(name)
+    return { disk: disk.snapshot(), saved, uid, identity, runs }
   }
 
-  /** Restores the whole disk. The host must not be running; its next start uses new epochs, as after any unclean end. */
+  /** Puts the whole disk back, with the host's identity. The host must not be running, and is not told. */
   restore(name: string, snapshot: MachineSnapshot): void {
     const machine = this.machine(name)
     if (machine.isRunning) throw new Error(`${name} runs: kill it before its disk is restored`)
     machine.disk.restore(snapshot.disk)
-    machine.saved = snapshot.saved
+    const { saved, uid, identity, runs } = snapshot
+    Object.assign(machine, { saved, uid, identity, runs })
   }
 
   /** Replaces the disk by an empty one, which makes the host of this name a new host. It must not be running. */
@@ -243,7 +294,41 @@ export class SimulatedCluster {
     if (machine.isRunning) throw new Error(`${name} runs: kill it before its disk is taken away`)
     machine.disk.wipe()
     machine.saved = undefined
-    machine.uid += uidAfterWipe
+    machine.identity = undefined
+    machine.runs = []
+    this.#takeUid(machine)
+  }
+
+  #lastUidOf(machine: Machine): number {
+    return this.#lastUids.get(machine) ?? machine.uid
+  }
+
+  #takeUid(machine: Machine): void {
+    machine.uid = this.#lastUidOf(machine) + uidAfterWipe
+    this.#lastUids.set(machine, machine.uid)
+  }
+
+  #runPortOf(machine: Machine): RunPort {
+    const process = this.#processes.get(machine)
+    return {
+      history: () => machine.runs,
+      tick() {
+        if (!machine.disk.full && !machine.disk.failing) machine.runs = withTick(machine.runs)
+      },
+      outdated: () =>
+        this.simulation.at(this.clock.now(), () => {
+          if (process === undefined || this.#processes.get(machine) !== process) return
+          this.#takeUid(machine)
+          process.identity.renew()
+          this.host(machine.name).kill()
+          machine.disk.killProcess()
+          this.#startThreads(machine)
+        }),
+      // No simulated machine has a copy running beside it, or belongs to another cluster. So this counts as a crash.
+      refused(why) {
+        throw new Error(`${machine.name} was refused: ${why}`)
+      }
+    }
   }
 
   client<R>(name: string, resources: R): ActorSystem<R> {
@@ -288,6 +373,7 @@ export class SimulatedCluster {
           machine.saved = state
         }
       },
+      run: this.#runPortOf(machine),
       left: () => {
         if (machine.hasLeft) return
         machine.hasLeft = true
@@ -312,7 +398,14 @@ export class SimulatedCluster {
   #startData(machine: Machine, thread: number): void {
     const resources = (clock: HostClock): StoreResources => {
       const store = this.#store(machine, clock)
-      const resources = storeResources(store, dotClockOf(machine, store, clock), {
+      const { identity, threads } = this.#processes.get(machine)!
+      const take = (): Epoch => {
+        machine.epochs++
+        return identity.takeEpoch(thread)
+      }
+      const dots = dotClockOf(take, store, clock)
+      threads.set(thread, { store, dots })
+      const resources = storeResources(store, dots, {
         defaults: this.#defaults(),
         pairBytesMax: this.pairBytesMax,
         requestTimeoutMs: 2_000,
@@ -344,8 +437,7 @@ export class SimulatedCluster {
 /** Delay until an epoch is on disk, as with a real host's identity file. */
 const epochMs = 2
 
-function dotClockOf(machine: Machine, store: MemoryStore, clock: HostClock): CountingDotClock {
-  const take = (): Epoch => ({ vnode: vnodeIdOf(machine.uid, ++machine.epochs), counter: 0 })
+function dotClockOf(take: () => Epoch, store: MemoryStore, clock: HostClock): CountingDotClock {
   return new CountingDotClock(take(), {
     failures: () => store.failures,
     now: () => clock.now(),

@@ -51,6 +51,10 @@ export class SimulatedHost {
     this.#world = world
   }
 
+  get wallMs(): number {
+    return this.#world.clock.wallMs() + this.#wallOffsetMs
+  }
+
   get isPaused(): boolean {
     return this.#isPaused
   }

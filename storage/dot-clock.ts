@@ -9,6 +9,8 @@ export interface Epoch {
   readonly vnode: number
   /** The last counter that was used. */
   readonly counter: number
+  /** The epoch of the thread's last life, if that ended cleanly: see `DotClock.resume`. */
+  readonly resumable?: Epoch
 }
 
 export interface DotClockOptions {
@@ -36,13 +38,19 @@ export class CountingDotClock implements DotClock {
   #failures: number
   #isAbandoned = false
   #isRenewing = false
+  #resumable: Epoch | undefined
+  readonly #firstCounter: number
   readonly #retired: RetiredId[] = []
+  readonly isFresh: boolean
 
   /** @param options default: for a store that never fails */
   constructor(epoch: Epoch, options: DotClockOptions = nothingFails) {
     this.#options = options
     this.#vnode = epoch.vnode
     this.#counter = epoch.counter
+    this.#firstCounter = epoch.counter
+    this.#resumable = epoch.resumable
+    this.isFresh = epoch.resumable === undefined
     this.#failures = options.failures()
   }
 
@@ -54,7 +62,6 @@ export class CountingDotClock implements DotClock {
     return ++this.#counter
   }
 
-  /** At a clean stop, pass this to `closeIdentity` after the last call of `next`, if the clock `isWhole`. */
   get counter(): number {
     return this.#counter
   }
@@ -67,6 +74,20 @@ export class CountingDotClock implements DotClock {
     return this.#retired
   }
 
+  /** For `HostIdentity.close`, after the last call of `next`. An epoch that has lost a write of its own is not continued. */
+  get last(): Epoch | undefined {
+    return this.isWhole ? { vnode: this.#vnode, counter: this.#counter } : undefined
+  }
+
+  resume(): void {
+    const epoch = this.#resumable
+    this.#resumable = undefined
+    if (epoch === undefined || !this.isWhole) return
+    if (this.#counter > this.#firstCounter) this.#retired.push({ vnode: this.#vnode, atMs: this.#options.now() })
+    this.#vnode = epoch.vnode
+    this.#counter = epoch.counter
+  }
+
   abandon(): void {
     this.#isAbandoned = true
     this.#renew()
@@ -77,6 +98,8 @@ export class CountingDotClock implements DotClock {
   }
 
   #renew(): void {
+    // The lost write may be one of the earlier epoch.
+    this.#resumable = undefined
     if (this.#isRenewing) return
     const nowMs = this.#options.now()
     while (this.#retired.length > 0 && nowMs - this.#retired[0]!.atMs > retiredMs) this.#retired.shift()

@@ -1,4 +1,5 @@
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:fs'
+import { open, rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
 /**
@@ -22,5 +23,23 @@ export function replaceFile(path: string, content: string, mode = 0o666): void {
     fsyncSync(directory)
   } finally {
     closeSync(directory)
+  }
+}
+
+/** Like `replaceFile`, but does not block the thread. */
+export async function replaceFileLater(path: string, content: string): Promise<void> {
+  const temporary = `${path}.new`
+  await writeFile(temporary, content)
+  await flush(temporary)
+  await rename(temporary, path)
+  await flush(dirname(path))
+}
+
+async function flush(path: string): Promise<void> {
+  const file = await open(path, 'r')
+  try {
+    await file.sync()
+  } finally {
+    await file.close()
   }
 }

@@ -109,6 +109,13 @@ export interface DotClock {
   abandon(): void
   /** Writes work again. Requests a new id if the current one is not whole, and costs nothing otherwise. */
   recovered(): void
+  /** Whether the thread uses only ids that had minted nothing before it started. */
+  readonly isFresh: boolean
+  /**
+   * All members have confirmed that the host's directory is not an old copy. If the thread's last life ended cleanly, its id is
+   * continued from now on, so that contexts do not grow with each restart. Idempotent.
+   */
+  resume(): void
   /** Ids replaced during this life of the thread, with the time of replacement; oldest first. */
   readonly retired: readonly RetiredId[]
 }

@@ -34,7 +34,7 @@ export class DeliveredChanges {
   #bytes = 0
   /** By vnode id: the counter up to which all versions were delivered, and (`#highest`) the highest counter delivered. */
   readonly #delivered = new Map<number, number>()
-  readonly #highest = new Map<number, number>()
+  readonly #highest = new Map<number, { readonly counter: number; readonly atMs: number }>()
   /** Vnode ids that threads have used since this feed began. */
   readonly #present = new Set<number>()
   readonly #isForeign: (vnode: number) => boolean
@@ -75,7 +75,12 @@ export class DeliveredChanges {
 
   /** The highest counter of this vnode id that was delivered or replaced, from any source; 0 if there is none. */
   highest(vnode: number): number {
-    return this.#highest.get(vnode) ?? 0
+    return this.#highest.get(vnode)?.counter ?? 0
+  }
+
+  /** When `highest` last rose for this vnode id. */
+  raisedMs(vnode: number): number {
+    return this.#highest.get(vnode)?.atMs ?? Number.NEGATIVE_INFINITY
   }
 
   /**
@@ -129,7 +134,8 @@ export class DeliveredChanges {
     const { vector, cloud } = siblings?.context ?? emptyContext
     for (const seen of [vector, cloud])
       for (let at = 0; at < seen.length; at += 2)
-        if (seen[at + 1]! > this.highest(seen[at]!)) this.#highest.set(seen[at]!, seen[at + 1]!)
+        if (seen[at + 1]! > this.highest(seen[at]!))
+          this.#highest.set(seen[at]!, { counter: seen[at + 1]!, atMs: this.#clock.now() })
     const { changes } = this.#newer
     const before = changes.get(key)
     this.#bytes += delivered.siblings.length - (before === undefined ? -key.length - overheadBytes : before.siblings.length)

@@ -47,8 +47,6 @@ export class FeedSession {
   readonly #scan: FeedSnapshot
   readonly #delivered: DeliveredChanges
   readonly #sources = new Map<string, FeedSource>()
-  /** Vnode ids that their threads have replaced with new ones. */
-  readonly #ended = new Set<number>()
   #snapshot: SnapshotPlace | undefined
   #isScanning = false
   #isReady = false
@@ -126,14 +124,16 @@ export class FeedSession {
   }
 
   /**
-   * Vnode ids with delivered versions, except ids that only earlier incarnations of threads used. An id above those that the feed
-   * knows for a host may belong to a thread's next incarnation.
+   * Vnode ids with delivered versions, except ids that only earlier incarnations of threads used. An id that no thread has named
+   * may belong to a thread's next incarnation, until all threads of its host have been asked after its last version.
    */
   #presentVnodes(): readonly number[] {
-    const lowest = new Map<number, number>()
-    for (const { uid, vnode, answers } of this.#sources.values())
-      lowest.set(uid, Math.min(answers ? vnode : 0, lowest.get(uid) ?? vnode))
-    return [...this.#delivered.vnodes].filter(vnode => !this.#ended.has(vnode) && vnode >= (lowest.get(uidOf(vnode)) ?? Infinity))
+    const askedMs = new Map<number, number>()
+    for (const { uid, answers, lastAskedMs } of this.#sources.values())
+      askedMs.set(uid, Math.min(answers ? lastAskedMs : -Infinity, askedMs.get(uid) ?? Infinity))
+    const named = new Set([...this.#sources.values()].map(({ vnode }) => vnode))
+    const mayBeNext = (vnode: number): boolean => this.#delivered.raisedMs(vnode) >= (askedMs.get(uidOf(vnode)) ?? Infinity)
+    return [...this.#delivered.vnodes].filter(vnode => named.has(vnode) || mayBeNext(vnode))
   }
 
   #wake(): void {
@@ -219,10 +219,7 @@ export class FeedSession {
     source.isTried = true
     source.isBusy = false
     this.#delivered.listed(listed.vnode, listed.minted)
-    if (vnode !== listed.vnode) {
-      this.#ended.add(vnode)
-      this.#dropMarks(source.uid)
-    }
+    if (vnode !== listed.vnode) this.#dropMarks(source.uid)
     if (isBroken || isLate) this.#checkGaps()
     this.#add(changes, false, [source.mark(this.#isFilled(source))])
     if (this.#delivered.age(this.#ports.memoryBytes())) for (const each of this.#sources.values()) each.aged()

@@ -31,6 +31,8 @@ export class FeedSource {
   filled: Hole | undefined = undefined
   /** Whether the thread answered the last request. */
   answers = false
+  /** When the last request that it answered was sent. */
+  lastAskedMs = 0
   /** Whether a request has been answered or has failed. */
   isTried = false
   isBusy = false
@@ -89,6 +91,7 @@ export class FeedSource {
     this.vnode = vnode
     this.minted = minted
     this.merged = merged
+    this.lastAskedMs = askedMs
     this.isAtEnd = !isMore
     if (brokenMs !== undefined) {
       this.hole = { fromMs: this.coveredMs, toMs: nowMs - brokenMs }

@@ -29,8 +29,9 @@ import {
   unheard
 } from './gossip-probe.ts'
 import { reachedMembers } from './gossip-reach.ts'
-import type { ClusterState, Gist, GossipMessage } from './gossip-protocol.ts'
+import type { ClusterState, Gist, GossipMessage, SwimMessage } from './gossip-protocol.ts'
 import { setRow, suspicionOver, takeBrief } from './gossip-rows.ts'
+import { beginRun, emptyRunCheck, runRound, takeVerdict } from './gossip-runs.ts'
 import { type GossipContext, type GossipFigures, type GossipState, hearBeat, publishSoon, spreadSoon } from './gossip-state.ts'
 import { sendRows, setTable, spread, syncWith, takeRows, takeSync, takeTable, tellTable } from './gossip-sync.ts'
 import { forgetReturns, publish } from './gossip-view.ts'
@@ -62,6 +63,7 @@ export const gossipAgent: Behaviour<GossipState, GossipMessage, undefined, Syste
       () => state.health.score
     )
     observeClock(state, context)
+    beginRun(state, known, context)
     round(state, context)
     publish(state, context)
     return state
@@ -105,6 +107,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     dc: resources.self.dc,
     founds: resources.foundsDatacenter === true,
     uid: resources.self.uid,
+    run: emptyRunCheck(),
     members: new MemberList(),
     present: 0,
     down: new Set(),
@@ -277,8 +280,18 @@ function handle(state: GossipState, message: GossipMessage, context: GossipConte
       return takeWelcome(state, message, context)
     case 'gossip-unwelcome':
       return takeUnwelcome(state, message, context)
+    case 'gossip-verdict':
+      return takeVerdict(state, message, context)
     default:
+      return takeGossip(state, message, context)
   }
+}
+
+function takeGossip(
+  state: GossipState,
+  message: Exclude<Extract<SwimMessage, { gist: Gist }>, { kind: 'gossip-verdict' }>,
+  context: GossipContext
+): void {
   const { gist } = message
   if (!isWelcome(state, gist, context)) {
     // Two hosts that each consider the other removed would otherwise reply to each other for ever.
@@ -335,6 +348,7 @@ function round(state: GossipState, context: GossipContext): void {
   const lateMs = context.now() - state.roundDueMs
   if (lateMs > periodMs / 2) handleLateRound(state, lateMs, context)
   state.heartbeat++
+  runRound(state, context)
   knockAtDoor(state, context)
   if (state.cluster !== undefined) {
     if (!state.isSettled) askAgain(state, context)

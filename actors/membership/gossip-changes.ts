@@ -1,4 +1,4 @@
-import { isGone, type Member, withStanding, withState } from '../../model/membership.ts'
+import { isGone, type Member, ringMembers, successorOf, withStanding, withState } from '../../model/membership.ts'
 import {
   arrivalOf,
   beingRemoved,
@@ -136,7 +136,11 @@ export function takeTurn(state: GossipState, context: GossipContext): void {
 export function unready({ kind, subject, by }: Change, members: readonly Member[]): readonly Member[] {
   const wanted = arrivalOf(membershipEpoch(members), subject.uid)
   const removed = beingRemoved(members)
+  const isReplaced = (member: Member): boolean => member.state === 'down' && successorOf(member, members) !== undefined
+  // Several hosts that return at once would otherwise wait for each other's former selves. If all do, see `buryDatacenter`.
+  const skipsReplaced = kind === 'join' && !ringMembers(members).every(isReplaced)
   const isExempt = (member: Member): boolean =>
+    (skipsReplaced && isReplaced(member)) ||
     isGone(member.state) ||
     member.standing === 'drained' ||
     removed.has(member.uid) ||

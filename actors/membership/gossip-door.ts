@@ -1,11 +1,11 @@
-import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { isGone, type Member, withState } from '../../model/membership.ts'
 import { freeSeat } from '../../model/seat.ts'
 import { ticketOf } from '../../model/ring-change.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
 import type { Gist, SwimMessage } from './gossip-protocol.ts'
 import { setRow } from './gossip-rows.ts'
-import { agentOf, type GossipContext, type GossipState, isFirst, publishSoon, selfOf } from './gossip-state.ts'
+import { claimOf, isAstray, judgeRun, metForeigner } from './gossip-runs.ts'
+import { agentOf, everybody, type GossipContext, type GossipState, isFirst, publishSoon, selfOf } from './gossip-state.ts'
 import { setTable, syncWith } from './gossip-sync.ts'
 import { mergeTables } from '../ring/bucket-table.ts'
 
@@ -16,27 +16,28 @@ const answersWanted = 4
 /** How long a lone founder keeps asking whether it belongs to another cluster. */
 const founderMs = 60_000
 
-/** The address on which every gossip agent listens, so that a host that knows no other can find them. */
-const everybody: Ref<SwimMessage> = refTo(addressOf(threadAddressOf('all', 'system'), 'gossip-agent'))
-
 /** Asks to be let in, in every round until there is a reply. */
 export function knockAtDoor(state: GossipState, context: GossipContext): void {
   if (state.isFounder && (state.members.size > 1 || context.now() - state.startedMs > founderMs)) state.isFounder = false
-  if (state.cluster !== undefined && !state.isFounder) return
+  if ((state.cluster !== undefined && !state.isFounder) || state.run.held !== undefined || state.run.isOver) return
   context.signal(everybody, {
     kind: 'gossip-hello',
     member: selfOf(state, context),
     founded: state.isFounder,
-    formerly: state.formerly
+    formerly: state.formerly,
+    run: claimOf(state, context),
+    isKnock: true
   })
 }
 
 /**
  * Decides whether to let a new host in. A host is identified by its uid, not its name. If its name is in use, it is only let in
- * as a host that lost its disk. The earlier host must have had the same address, and must be down or be the new host's former
- * identity.
+ * as a host that lost its disk. The earlier host must be down and have had the same address. If it is the new host's former
+ * identity, one of the two is enough.
  */
-export function takeHello(state: GossipState, { member, founded, formerly }: Of<'gossip-hello'>, context: GossipContext): void {
+export function takeHello(state: GossipState, hello: Of<'gossip-hello'>, context: GossipContext): void {
+  if (judgeRun(state, hello, context)) return
+  const { member, founded, formerly } = hello
   // A host that does not know yet which hosts are members could split the cluster by letting another one in.
   if (state.cluster === undefined || !state.isSettled || member.uid === context.resources.self.uid) return
   const others = state.members.members
@@ -62,7 +63,8 @@ export function takeHello(state: GossipState, { member, founded, formerly }: Of<
       return refuse('its name is already in use (it will be let in once the other host is down)', holder)
     }
     if (holder.dc !== member.dc) return refuse(`its name belongs to a host of datacenter ${holder.dc}`, holder)
-    if (holder.route !== member.route) return refuse('its name belongs to a host at another address, which is down', holder)
+    if (holder.route !== member.route && holder.uid !== formerly)
+      return refuse('its name belongs to a host at another address, which is down', holder)
   }
   if (others.some(other => other.uid === member.uid && isGone(other.state))) return
   if (context.random() * state.present > answersWanted) return
@@ -101,8 +103,10 @@ function turnAway(state: GossipState, { name, uid, version }: Member, why: strin
  */
 export function takeWelcome(state: GossipState, message: Of<'gossip-welcome'>, context: GossipContext): void {
   const { uid } = context.resources.self
-  if (message.uid !== uid || (state.cluster !== undefined && (!state.isFounder || state.cluster.id === message.cluster.id)))
-    return
+  const own = state.cluster ?? state.run.held
+  if (message.uid !== uid || state.run.isOver || own?.id === message.cluster.id) return
+  if (own !== undefined && !state.isFounder)
+    return isAstray(state, context) ? metForeigner(state, message.from, message.cluster.id, context) : undefined
   const self = selfOf(state, context)
   if (state.cluster !== undefined) {
     context.log.warn(
@@ -113,6 +117,7 @@ export function takeWelcome(state: GossipState, message: Of<'gossip-welcome'>, c
   state.cluster = message.cluster
   state.isFounder = false
   state.isSettled = false
+  if (context.resources.run !== undefined) state.run.stage = 'asking'
   const { seat: _, ...rest } = withState(self, 'joining')
   const { ticket, weight = self.weight, place, waits } = message
   const came = { ...(place === undefined ? {} : { place }), ...(waits === true ? { isWaiting: true } : {}) }
@@ -148,11 +153,7 @@ export function isWelcome(state: GossipState, gist: Gist, context: GossipContext
   if (state.cluster === undefined) return false
   if (gist.cluster !== state.cluster.id) {
     refused(state, 'foreign', context)
-    if (isFirst(state, `foreign ${gist.from}`))
-      context.log.error(
-        { from: gist.from, theirs: gist.cluster, ours: state.cluster.id },
-        'ignoring a host of another cluster: start it with an empty data directory to let it join, or remove it from the seeds'
-      )
+    metForeigner(state, gist.from, gist.cluster, context)
     return false
   }
   if (gist.uid === context.resources.self.uid) return false

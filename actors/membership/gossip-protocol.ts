@@ -1,6 +1,7 @@
 import type { Ref, ThreadAddress } from '../../bus/bus.ts'
 import type { ClockOffset } from '../../model/clock-offset.ts'
 import type { Fault } from '../../model/fault.ts'
+import type { HostRun, RunHistory } from '../../model/host-run.ts'
 import type { Brief } from '../../model/member-list.ts'
 import type { HostState, Member } from '../../model/membership.ts'
 import type { Promised } from '../../model/ring-change.ts'
@@ -39,6 +40,24 @@ export interface ClusterState {
   readonly table: BucketTable
   /** The ring to which this host has promised to write. */
   readonly promised?: Promised | undefined
+  /** The latest run of each member, by uid. This host's own run is listed once it is confirmed. */
+  readonly runs?: readonly (readonly [uid: number, run: HostRun])[]
+}
+
+/**
+ * How far the check of a host's run has got. `asking`: whether another host knows a later run. `claiming`: the others are to
+ * record this run. `confirmed`: all members have recorded it.
+ */
+export const runStages = Object.freeze(['asking', 'claiming', 'confirmed'] as const)
+
+/** What a host says about its run. */
+export interface RunClaim {
+  /** Id of its cluster; '' if it has none yet. */
+  readonly cluster: string
+  readonly history: RunHistory
+  readonly stage: (typeof runStages)[number]
+  /** Whether it is still waiting for verdicts, and sends no other gossip. */
+  readonly isHeld: boolean
 }
 
 /** Proof that a member was alive when its heartbeat counter had this value. */
@@ -104,9 +123,35 @@ export type SwimMessage =
   | { readonly kind: 'gossip-table'; readonly gist: Gist; readonly table: BucketTable; readonly wantsReply: boolean }
   /**
    * Sent to all hosts by one that asks to be let in. `founded`: it has founded a cluster of its own, which it would give up.
-   * `formerly`: the uid that it had before it lost its data; 0 if there is none.
+   * `formerly`: the uid that it had before it lost its data; 0 if there is none. A member sends it too, to have its `run`
+   * checked; `isKnock` tells the two apart. The reply to that is `gossip-verdict`.
    */
-  | { readonly kind: 'gossip-hello'; readonly member: Member; readonly founded: boolean; readonly formerly: number }
+  | {
+      readonly kind: 'gossip-hello'
+      readonly member: Member
+      readonly founded: boolean
+      readonly formerly: number
+      readonly run?: RunClaim | undefined
+      readonly isKnock?: true
+    }
+  /** Judges the run with the id `run`. The `gist` lets hosts of earlier releases take it for plain gossip. */
+  | {
+      readonly kind: 'gossip-verdict'
+      readonly gist: Gist
+      readonly run: string
+      /**
+       * `passed`: the sender knows no later run. `recorded`: it has also saved this one. `outdated`: it knows a later run or
+       * identity. `alive`: it has just heard from a process of that host. `copy`: it is that host. `gone`: the host has left or
+       * was removed. `foreign`: the sender belongs to another cluster.
+       */
+      readonly verdict: 'passed' | 'recorded' | 'outdated' | 'alive' | 'copy' | 'gone' | 'foreign'
+      /** Uids of the members that the sender suspects or considers down. */
+      readonly away: readonly number[]
+      /** For `outdated`: the run that the directory lacks. */
+      readonly later?: HostRun | undefined
+      /** For `outdated` the sender's row, and for `gone` the receiver's. */
+      readonly members?: readonly Member[]
+    }
   /** Lets the host in. `ticket` and `seat` are the incarnation and the seat that it must take. For `table` see `gossip-table`. */
   | {
       readonly kind: 'gossip-welcome'

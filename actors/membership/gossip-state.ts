@@ -3,6 +3,7 @@ import type { ClockReading } from '../../model/clock-offset.ts'
 import type { Dissemination } from '../../model/dissemination.ts'
 import { spreadLimit } from '../../model/dissemination.ts'
 import { membersIn } from '../../model/datacenter.ts'
+import type { HostRun } from '../../model/host-run.ts'
 import { limits } from '../../model/limits.ts'
 import type { LocalHealth } from '../../model/local-health.ts'
 import { type Brief, briefOf, type MemberList } from '../../model/member-list.ts'
@@ -14,7 +15,7 @@ import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { wireSpoken } from '../../model/wire-version.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
-import type { Beat, ClusterShape, Gist, GossipMessage, SwimMessage } from './gossip-protocol.ts'
+import type { Beat, ClusterShape, Gist, GossipMessage, RunClaim, SwimMessage } from './gossip-protocol.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 
 export type GossipContext = Context<GossipMessage, SystemResources>
@@ -54,7 +55,30 @@ export interface Probe {
   isUnheard: boolean
 }
 
+/** The check of this host's run, and the runs of the others: see `gossip-runs.ts`. */
+export interface RunCheck {
+  stage: RunClaim['stage']
+  /** The cluster, while this host is held. `GossipState.cluster` is not set then, as if the host had not been let in. */
+  held: ClusterShape | undefined
+  /** The latest run of each member, by uid. */
+  readonly known: Map<number, HostRun>
+  /** Uids of the members that know no later run, of those that have recorded this one, and of those that others miss. */
+  readonly passed: Set<number>
+  readonly recorded: Set<number>
+  readonly away: Set<number>
+  /** A host that knows a later run. */
+  outdatedBy: Member | undefined
+  /** Whether a host has reported another process of this host in this round, and in how many rounds in a row before. */
+  hasRival: boolean
+  rivalRounds: number
+  rounds: number
+  toldTicks: number
+  /** Whether the host is about to stop or to take a new identity. */
+  isOver: boolean
+}
+
 export interface GossipState {
+  /** Not set until this host is let in, and while it is held. */
   cluster: ClusterShape | undefined
   /** Datacenter of this host. */
   readonly dc: string
@@ -64,6 +88,7 @@ export interface GossipState {
    */
   readonly founds: boolean
   readonly uid: number
+  readonly run: RunCheck
   /** Includes this host's own row. */
   readonly members: MemberList
   /** Number of members that are not gone, including this host and those being replaced. */
@@ -174,6 +199,9 @@ const freshPeriods = 5
 /** After this many probes in a row that only succeeded through others, the direct connection counts as broken. */
 const missesMax = 2
 
+/** The address on which every gossip agent listens, so that a host that knows no other can find them. */
+export const everybody: Ref<SwimMessage> = agentOf('all')
+
 export function agentOf(host: string): Ref<SwimMessage> {
   return refTo(addressOf(threadAddressOf(host, 'system'), 'gossip-agent'))
 }
@@ -231,9 +259,14 @@ export function speaks({ members }: GossipState, wire: number): boolean {
 }
 
 /** Saves the state that this host needs after a restart. */
-export function save({ cluster, members, table, promised }: GossipState, context: GossipContext): void {
+export function save({ cluster: own, members, table, promised, run }: GossipState, context: GossipContext): void {
+  const cluster = own ?? run.held
   if (cluster === undefined) return
-  const state = { cluster, members: members.members, table }
+  // Ticks are not kept. If all hosts are put back to copies that were made minutes apart, they start as after a power failure.
+  const runs = [...run.known]
+    .filter(([uid]) => !isGone(members.get(uid)?.state ?? 'up'))
+    .map(([uid, last]) => [uid, { ...last, ticks: 0 }] as const)
+  const state = { cluster, members: members.members, table, ...(runs.length === 0 ? {} : { runs }) }
   context.resources.clusterFile.save(promised === undefined ? state : { ...state, promised })
 }
 

@@ -17,6 +17,7 @@ const syncMsPerMember = 15
 /** Sends news to a few random hosts, until it has been sent often enough. */
 export function spread(state: GossipState, context: GossipContext): void {
   state.isSpreading = false
+  if (state.cluster === undefined) return
   const recipients = new Set<number>()
   for (let tries = 0; tries < 4 * fanOut && recipients.size < fanOut && state.news.size > 0; tries++) {
     const uid = state.order.any(context.random())

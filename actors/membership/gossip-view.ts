@@ -36,7 +36,8 @@ export function publish(state: GossipState, context: GossipContext): void {
     const moving = change?.subject.uid ?? 0
     const pace = paceOf(state, change)
     const members = seenMembers(state, context)
-    context.signal(keeper, { kind: 'members', members, cluster, moving, closing: state.closing, ...(pace && { pace }) })
+    const more = { ...(pace && { pace }), ...(state.run.stage !== 'confirmed' && { isUnconfirmed: true as const }) }
+    context.signal(keeper, { kind: 'members', members, cluster, moving, closing: state.closing, ...more })
   }
   if (state.isFileStale || state.isTableStale) save(state, context)
   state.isViewStale = false

@@ -21,6 +21,8 @@ export type RingKeeperMessage =
       readonly closing: string
       /** See `RingView.pace`. */
       readonly pace?: TransferPace | undefined
+      /** See `RingView.isUnconfirmed`. */
+      readonly isUnconfirmed?: true
     }
   /** From the gossip agent, whenever its bucket table has changed. */
   | { readonly kind: 'buckets'; readonly table: BucketTable }

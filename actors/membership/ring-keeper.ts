@@ -120,6 +120,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     future: isSame && state.view !== undefined ? state.view.future : moving === 0 ? [] : ringAt('future'),
     moving,
     ...(pace === undefined ? {} : { pace }),
+    ...(message.isUnconfirmed && { isUnconfirmed: message.isUnconfirmed }),
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),
     ...(state.others.length === 0 ? {} : { others: state.others }),
     ...(gone.length === 0 ? {} : { gone })

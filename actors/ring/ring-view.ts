@@ -59,6 +59,8 @@ export interface RingView {
   readonly moving: number
   /** Set while a plan is carried out: how fast each host may fetch partitions. */
   readonly pace?: TransferPace | undefined
+  /** Set until all members have confirmed that this host's directory is not an old copy: see `DotClock.resume`. */
+  readonly isUnconfirmed?: true
   /**
    * Number of founding hosts of the cluster; only set until the ring has had that many hosts. Quorums are computed as if all of
    * them were there.

@@ -1,5 +1,6 @@
 import type { UserTable } from '../../model/access/user-table.ts'
 import type { Fault } from '../../model/fault.ts'
+import type { RunHistory } from '../../model/host-run.ts'
 import type { Member } from '../../model/membership.ts'
 import type { BucketProperties } from './bucket-table.ts'
 import type { ScaleSettings } from '../moves/autoscaler-protocol.ts'
@@ -27,6 +28,8 @@ export interface SystemResources {
   readonly foundsDatacenter?: boolean
   readonly defaults: BucketProperties
   readonly clusterFile: ClusterFile
+  /** undefined: the host's directory is not checked, as in a simulation of gossip alone. */
+  readonly run?: RunPort
   /** undefined: the cluster has no users, as in a simulation. */
   readonly users?: UsersFile
   /** Called when this host was removed, or has left the cluster and the others know it. The process may then exit. */
@@ -77,6 +80,18 @@ export interface ClusterFile {
   load(): ClusterState | undefined
   /** Saves the state to disk after a short delay. A later state replaces an earlier one. */
   save(state: ClusterState): void
+}
+
+/** The runs that the host's directory lists, and what happens to the host if the others contradict them. */
+export interface RunPort {
+  /** As it is on disk. The last run is the current one. */
+  history(): RunHistory
+  /** Starts to save a tick of the current run. It may fail. */
+  tick(): void
+  /** The directory is an old copy: the host's threads must start over under a new uid. */
+  outdated(): void
+  /** The host must stop. @param why the cause, and what to do */
+  refused(why: string): void
 }
 
 export interface UsersFile {

@@ -51,8 +51,7 @@ export function noteExpiry({ changes, erasable }: SharedState, partition: number
 
 export function storeResources(store: RecordStore, dots: DotClock, settings: StoreSettings, spans?: SpanSink): StoreResources {
   const ring: ServedRing = { epoch: '', voting: '', resizes: '', hasAllData: true }
-  // A vnode id that has minted nothing starts with counter 1.
-  const hints = new HintLedger(dots.next() === 1)
+  const hints = new HintLedger(dots.isFresh)
   const reader = new ReplicaReader(store, hints, ring)
   const ledgers = { owed: new OwedLedger(), acks: new AckLedger(), writeFaults: new WriteFaults(), loads: new RequestLoads() }
   return {

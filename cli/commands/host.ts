@@ -13,7 +13,11 @@ export function define(command: Command, terminal: Terminal): void {
     'Run one host until SIGINT or SIGTERM. Every setting can also be set in carillon.yaml or the environment: see docs/configuration.md.'
   )
   addHostOptions(command).action(async (flags: HostFlags) => {
-    const { settings } = configurationOf(flags)
+    const configuration = configurationOf(flags)
+    const { settings } = configuration
+    const { renamingOf } = await import('../../deploy/cluster-file.ts')
+    const renaming = renamingOf(configuration)
+    if (renaming !== undefined) throw startFailure(settings.name, new HostStartError('data_refused', renaming))
     const { runHost } = await import('../../deploy/host.ts')
     await interruptible(terminal, async signal => {
       const host = await runHost(settings).catch(error => {

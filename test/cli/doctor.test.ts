@@ -175,6 +175,8 @@ t.test('doctor: a taken port here → a problem without a cluster, a warning if 
   const silent = { code: 'unavailable', error: 'no server answers' }
   t.same(shortOf({ local: taken, cluster: silent }), ['problem no_cluster', 'problem port_taken'])
   t.same(shortOf({ local: taken }), ['warning port_taken'])
+  const astray = { ...local, data: 'data/b is new, but data/a holds the data of host a', joinsAlone: 'c:7620' }
+  t.same(shortOf({ local: astray, cluster: silent }), ['problem no_cluster', 'problem data_refused', 'warning own_cluster'])
 })
 
 t.test(

@@ -1,19 +1,22 @@
-// test: seconds 120
+// test: seconds 240
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { renamingOf } from '../../deploy/cluster-file.ts'
+import { readConfiguration } from '../../deploy/configuration/configuration.ts'
+import { openIdentity } from '../../storage/host-identity.ts'
 import { CarillonProcess, carillonPath } from './carillon-process.ts'
 import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
 import { fillDisk, mounted, needsRoot } from './full-disk.ts'
 import { ask } from './door-rig.ts'
 
-async function hostWords(data: string): Promise<{ readonly port: number; readonly words: readonly string[] }> {
+async function hostWords(data: string, name = 'a'): Promise<{ readonly port: number; readonly words: readonly string[] }> {
   const base = await freeBasePort()
   const ports = { 'http-port': base + 1, 'nats-port': base + 351, 'route-port': base + 551, 'monitor-port': base + 751 }
   const flags = Object.entries(ports).flatMap(([name, port]) => [`--${name}`, `${port}`])
-  return { port: base + 1, words: ['host', '--name', 'a', '--data', data, '--threads', '1', ...flags] }
+  return { port: base + 1, words: ['host', '--name', name, '--data', data, '--threads', '1', ...flags] }
 }
 
 async function isReady(port: number): Promise<boolean> {
@@ -136,3 +139,61 @@ t.test(
     t.match(host.err, /the table is mapped in pieces/)
   }
 )
+
+t.test('directories that are foreign, copied or put back → the first two stop and say why; the last loses no write', async t => {
+  const folder = temporaryDirectory(t)
+  const [a, b] = [await hostWords(join(folder, 'a')), await hostWords(join(folder, 'b'), 'b')]
+  const joining = (words: readonly string[]) => [...words, '--join', `127.0.0.1:${a.port + 550}`]
+  const start = async (port: number, words: readonly string[]): Promise<CarillonProcess> => {
+    const host = new CarillonProcess(t, words)
+    await until('the host is ready', () => isReady(port), 60_000)
+    return host
+  }
+  const stop = (host: CarillonProcess) => host.signal('SIGTERM')
+  const refused = async (words: readonly string[], why: RegExp): Promise<void> => {
+    const host = new CarillonProcess(t, joining(words))
+    t.same(await host.ended, { status: 1, signal: null })
+    t.match(host.err, why)
+  }
+  const copy = (from: string, to: string): string => {
+    rmSync(join(folder, to), { recursive: true, force: true })
+    cpSync(join(folder, from), join(folder, to), { recursive: true, filter: path => !/(?:lock|\.new)$/.test(path) })
+    return join(folder, to)
+  }
+  const put = async (value: string) => t.equal((await ask(b.port, 'PUT', '/api/v1/store', { key: 'k', value })).status, 201)
+
+  const [, alone] = await Promise.all([start(a.port, a.words), start(b.port, b.words)])
+  await stop(alone)
+  await refused(b.words, /host b ended: its data is that of a cluster of its own .* start it without join/)
+  await refused((await hostWords(copy('a', 'twin'))).words, /cannot start: a host named a is already running at 127/)
+
+  rmSync(join(folder, 'b'), { recursive: true })
+  await stop(await start(b.port, joining(b.words)))
+  copy('b', 'snapshot')
+  const original = await start(b.port, joining(b.words))
+  await refused((await hostWords(copy('b', 'twin'), 'b')).words, /host b ended: its data directory is a copy of that of b/)
+  await put('before')
+  await stop(original)
+  t.notMatch(original.err, /old copy/)
+
+  copy('snapshot', 'b')
+  const returned = await start(b.port, joining(b.words))
+  await put('after')
+  t.match((await ask(a.port, 'GET', '/api/v1/store/k')).text, /"before"/)
+  t.equal(returned.err.match(/the data directory is an old copy/g)?.length, 1)
+})
+
+t.test('the default directory is new, beside that of another name → refused, unless the name is given', async t => {
+  const folder = temporaryDirectory(t)
+  openIdentity(join(folder, 'data', 'old-name'), {
+    cluster: 'carillon',
+    name: 'old-name',
+    randomUint32: () => 1,
+    wallMs: () => 0
+  })
+  const refusalOf = (hostname: string, flags = {}) => renamingOf(readConfiguration({ hostname, workingDirectory: folder, flags }))
+  t.match(refusalOf('new.name'), /holds the data of host old-name.* add --name old-name\..* add --name new-name$/)
+  t.equal(refusalOf('old.name'), undefined)
+  for (const flags of [{ name: 'new-name' }, { data: 'data/new' }, { cluster: 'other' }])
+    t.equal(refusalOf('new.name', flags), undefined)
+})

@@ -31,7 +31,7 @@ t.test(
     const { system } = simulation.host('asker').threads.get('main')!
     cluster.kill(keeper, false)
     cluster.start(keeper)
-    for (let ms = 0; ms < 500; ms++) {
+    for (let ms = 0; ms < 2_000; ms++) {
       for (let thread = 0; thread < cluster.threads; thread++) {
         const to = {
           address: addressOf(threadAddressOf(keeper, `data-${thread}`), 'coordinator'),

@@ -1,0 +1,293 @@
+import { type HostRun, lacksRun } from '../../model/host-run.ts'
+import { isGone, type Member } from '../../model/membership.ts'
+import type { RunPort } from '../ring/system-resources.ts'
+import { type ClusterState, type RunClaim, runStages, type SwimMessage } from './gossip-protocol.ts'
+import { takeRow } from './gossip-rows.ts'
+import {
+  agentOf,
+  everybody,
+  type GossipContext,
+  type GossipState,
+  gistOf,
+  isFirst,
+  isLivingOther,
+  publishSoon,
+  type RunCheck,
+  save,
+  selfOf,
+  spreadSoon
+} from './gossip-state.ts'
+
+/*
+ * Checks a starting host's directory against the runs that the other hosts know. The host first asks whether any of them knows a
+ * run that its directory lacks, and then has them record the new run. Meanwhile it is held: it neither gossips nor gives its
+ * threads a ring, so it does not answer as an owner. See docs/decisions/0037-old-directories.md.
+ */
+
+type Hello = Extract<SwimMessage, { kind: 'gossip-hello' }>
+type Verdict = Extract<SwimMessage, { kind: 'gossip-verdict' }>
+
+/** Longest hold, in periods. Higher: a host whose peers are all away starts later. Lower: it may serve before it reaches them. */
+const heldPeriodsMax = 6
+/** A host that gave a sign of life within this many periods may still be running. */
+const silentPeriodsMin = 2
+/** If other hosts keep hearing from this host for this many rounds of its hold, they hear another process. */
+const rivalRoundsMax = 10
+/** Rounds between two ticks. A copy of a running host's directory can be recognized once it is a tick behind. */
+const roundsPerTick = 10
+/** Number of hosts that are told of a tick. */
+const tickFanOut = 3
+
+export function emptyRunCheck(): RunCheck {
+  return {
+    stage: 'confirmed',
+    held: undefined,
+    known: new Map(),
+    passed: new Set(),
+    recorded: new Set(),
+    away: new Set(),
+    outdatedBy: undefined,
+    hasRival: false,
+    rivalRounds: 0,
+    rounds: 0,
+    toldTicks: -1,
+    isOver: false
+  }
+}
+
+/** Takes over the runs of the last start, and holds the host if its directory has to be checked first. */
+export function beginRun(state: GossipState, known: ClusterState | undefined, context: GossipContext): void {
+  const { run: port, joins } = context.resources
+  const { run } = state
+  if (port === undefined) return
+  for (const [uid, last] of known?.runs ?? []) run.known.set(uid, last)
+  // Only this actor or its thread has restarted.
+  if (run.known.get(state.uid)?.id === currentOf(port).id) return
+  run.stage = 'asking'
+  if (!state.isReturning || isGone(selfOf(state, context).state) || (othersOf(state, context).length === 0 && !joins)) return
+  run.held = state.cluster
+  state.cluster = undefined
+}
+
+export function runRound(state: GossipState, context: GossipContext): void {
+  const { run: port, gossip } = context.resources
+  const { run } = state
+  if (port === undefined || run.isOver) return
+  if (++run.rounds % roundsPerTick === 0) port.tick()
+  run.rivalRounds = run.hasRival ? run.rivalRounds + 1 : 0
+  run.hasRival = false
+  if (run.rivalRounds >= rivalRoundsMax) return refuseCopy(state, port, context)
+  if (run.rivalRounds === 0) {
+    if (run.outdatedBy !== undefined) return giveUpIdentity(state, port, run.outdatedBy, context)
+    if (context.now() - state.startedMs >= heldPeriodsMax * gossip.periodMs) release(state, context)
+  }
+  if (run.held === undefined && (state.cluster === undefined || !state.isSettled)) return
+  if (run.stage === 'asking' && run.held === undefined && run.passed.size > 0) run.stage = 'claiming'
+  if (!proceed(state, port, context)) ask(state, port, context)
+}
+
+/** What this host says about its run in a `gossip-hello`. */
+export function claimOf(state: GossipState, context: GossipContext): RunClaim | undefined {
+  const history = context.resources.run?.history()
+  if (history === undefined) return undefined
+  const { stage, held } = state.run
+  return {
+    cluster: (held ?? state.cluster)?.id ?? '',
+    // All members have recorded a confirmed run, so the earlier ones no longer matter.
+    history: stage === 'confirmed' ? history.slice(-1) : history,
+    stage,
+    isHeld: held !== undefined
+  }
+}
+
+/** Whether this host is a cluster of its own, although its configuration names hosts to join. */
+export function isAstray(state: GossipState, context: GossipContext): boolean {
+  return context.resources.joins && (state.run.held !== undefined || state.isSettled) && othersOf(state, context).length === 0
+}
+
+function ask(state: GossipState, port: RunPort, context: GossipContext): void {
+  const { run } = state
+  const isLooking = isAstray(state, context)
+  const { ticks } = currentOf(port)
+  const hasTicked = run.toldTicks !== ticks
+  run.toldTicks = ticks
+  if (run.stage === 'confirmed' && !isLooking && !hasTicked) return
+  const member = selfOf(state, context)
+  // Hosts of earlier releases ignore a founder's hello. They answer any other with a welcome, which names their cluster.
+  const hello: Hello = { kind: 'gossip-hello', member, founded: !isLooking, formerly: 0, run: claimOf(state, context) }
+  if (run.stage === 'asking' || isLooking) return context.signal(everybody, hello)
+  const asked = othersOf(state, context).filter(({ uid }) => run.stage === 'claiming' && !run.recorded.has(uid))
+  for (let left = hasTicked ? tickFanOut : 0; left > 0; left--) {
+    const uid = state.order.any(context.random())
+    const other = uid !== undefined && isLivingOther(state, uid, context) ? state.members.get(uid) : undefined
+    if (other !== undefined && !asked.includes(other)) asked.push(other)
+  }
+  for (const { name } of asked) context.signal(agentOf(name), hello)
+}
+
+/** Moves on as far as the verdicts allow. @returns whether it has asked the other hosts again */
+function proceed(state: GossipState, port: RunPort, context: GossipContext): boolean {
+  const { run } = state
+  if (run.stage === 'confirmed' || run.hasRival || run.rivalRounds > 0 || run.outdatedBy !== undefined) return false
+  const others = othersOf(state, context)
+  // The hosts to join may belong to another cluster, and get the whole hold to say so.
+  if (others.length === 0 && run.held !== undefined) return false
+  const areIn = (uids: ReadonlySet<number>): boolean => others.every(({ uid }) => uids.has(uid) || run.away.has(uid))
+  if (others.every(({ uid }) => run.recorded.has(uid))) {
+    run.stage = 'confirmed'
+    run.known.set(state.uid, currentOf(port))
+    state.isFileStale = true
+    state.isViewStale = true
+    publishSoon(state, context)
+    release(state, context)
+  } else if (run.stage === 'claiming') {
+    if (areIn(run.recorded)) release(state, context)
+  } else if (areIn(run.passed)) {
+    run.stage = 'claiming'
+    ask(state, port, context)
+    return true
+  }
+  return false
+}
+
+function release(state: GossipState, context: GossipContext): void {
+  if (state.run.held === undefined) return
+  state.cluster = state.run.held
+  state.run.held = undefined
+  publishSoon(state, context)
+  spreadSoon(state, context)
+}
+
+/**
+ * Judges the run of the host that says hello.
+ * @returns false if that host asks to be let in, which is not decided here
+ */
+export function judgeRun(state: GossipState, hello: Hello, context: GossipContext): boolean {
+  const { member, run: claim } = hello
+  const theirs = claim?.history.at(-1)
+  if (claim === undefined || theirs === undefined) return false
+  const own = claimOf(state, context)
+  const ours = own?.history.at(-1)
+  const knocks = hello.isKnock === true
+  if (own === undefined || ours === undefined || own.cluster === '' || theirs.id === ours.id) return !knocks
+  const answer = (verdict: Verdict['verdict'], more: Pick<Verdict, 'later' | 'members'> = {}): true => {
+    const gist = { ...gistOf(state, context), cluster: own.cluster }
+    const away = own.isHeld ? [] : [...state.down, ...state.suspected.keys()]
+    // A message to this host's own name would not leave the process.
+    const to = member.name === context.host ? everybody : agentOf(member.name)
+    context.signal(to, { kind: 'gossip-verdict', gist, run: theirs.id, verdict, away, ...more })
+    return true
+  }
+  const isFirstOfBoth = (rankOf(own) - rankOf(claim) || (ours.id < theirs.id ? 1 : -1)) > 0
+  if (member.uid === state.uid || (hello.formerly === state.uid && !own.isHeld)) return isFirstOfBoth ? answer('copy') : true
+  if (knocks) return false
+  // Of two lone hosts that were told to join each other, one goes on.
+  if (claim.cluster !== own.cluster) return hello.founded || !isAstray(state, context) || isFirstOfBoth ? answer('foreign') : true
+  const row = state.members.get(member.uid)
+  const namesakes = state.members.members.filter(({ name, state: said }) => name === member.name && !isGone(said))
+  const isGoneHere = row !== undefined && isGone(row.state)
+  if (isGoneHere && namesakes.length === 0) return answer('gone', { members: [row] })
+  const known = state.run.known.get(member.uid)
+  if (claim.isHeld && known?.id !== theirs.id && namesakes.some(each => isHeard(state, each, context))) return answer('alive')
+  if (isGoneHere || (known !== undefined && lacksRun(claim.history, known))) {
+    state.figures.refused('old-directory').add()
+    return answer('outdated', { later: isGoneHere ? undefined : known, members: [selfOf(state, context)] })
+  }
+  if (claim.stage === 'asking') return answer('passed')
+  state.run.known.set(member.uid, theirs)
+  if (known?.id !== theirs.id) save(state, context)
+  return claim.stage === 'confirmed' || answer('recorded')
+}
+
+export function takeVerdict(state: GossipState, message: Verdict, context: GossipContext): void {
+  const { run: port } = context.resources
+  const { run } = state
+  if (port === undefined || run.isOver || message.run !== currentOf(port).id) return
+  const { verdict, gist, later, members = [] } = message
+  switch (verdict) {
+    case 'copy':
+      return refuseCopy(state, port, context)
+    case 'foreign':
+      return metForeigner(state, gist.from, gist.cluster, context)
+    case 'alive':
+      run.hasRival = run.held !== undefined
+      return
+    case 'gone':
+      for (const member of members) takeRow(state, member, undefined, gist.uid, 'rows', context)
+      return release(state, context)
+    case 'outdated':
+      // The verdict may be about an earlier tick.
+      if (later !== undefined && !lacksRun(port.history(), later)) return
+      run.outdatedBy = members[0]
+      // A held host waits for the next round: the later run may still be alive, which makes this one a copy.
+      if (run.held === undefined && run.outdatedBy !== undefined) giveUpIdentity(state, port, run.outdatedBy, context)
+      return
+    case 'recorded':
+    case 'passed':
+      if (verdict === 'recorded') run.recorded.add(gist.uid)
+      run.passed.add(gist.uid)
+      for (const uid of message.away) run.away.add(uid)
+      proceed(state, port, context)
+  }
+}
+
+/** A host of another cluster has answered. */
+export function metForeigner(state: GossipState, host: string, cluster: string, context: GossipContext): void {
+  const { run: port } = context.resources
+  const ours = (state.run.held ?? state.cluster)?.id
+  if (port !== undefined && isAstray(state, context)) {
+    end(state)
+    return port.refused(
+      `its data is that of a cluster of its own (id ${ours}), but it is told to join ${host}, which belongs to another (id ${cluster}). To keep this data, start it without join. To join, start it with an empty data directory; carillon backup and carillon restore can bring the keys along`
+    )
+  }
+  if (isFirst(state, `foreign ${host}`))
+    context.log.error(
+      { from: host, theirs: cluster, ours },
+      'ignoring a host of another cluster: start it with an empty data directory to let it join, or remove it from the seeds'
+    )
+}
+
+function refuseCopy(state: GossipState, port: RunPort, { host }: GossipContext): void {
+  end(state)
+  port.refused(
+    `its data directory is a copy of that of ${host}, which is running. To add a host, give it another name and an empty data directory. To move ${host}, stop it first`
+  )
+}
+
+function giveUpIdentity(state: GossipState, port: RunPort, witness: Member, context: GossipContext): void {
+  context.log.warn(
+    { uid: state.uid, witness: witness.name },
+    'the data directory is an old copy, since other hosts know a later run of this host: it keeps its records, and joins again under a new identity'
+  )
+  // The copy may date from a time when this host was alone. It must not take itself for the whole cluster.
+  if (state.members.get(witness.uid) === undefined) state.members.set(witness)
+  save(state, context)
+  end(state)
+  port.outdated()
+}
+
+/** The host is about to stop or to start over, and takes no further part. */
+function end(state: GossipState): void {
+  state.run.isOver = true
+  state.run.held ??= state.cluster
+  state.cluster = undefined
+}
+
+function currentOf(port: RunPort): HostRun {
+  return port.history().at(-1)!
+}
+
+function othersOf(state: GossipState, { host }: GossipContext): Member[] {
+  return state.members.members.filter(member => member.name !== host && !isGone(member.state))
+}
+
+function isHeard(state: GossipState, { uid }: Member, context: GossipContext): boolean {
+  const heard = state.heard.get(uid)
+  return heard !== undefined && context.now() - heard.atMs < silentPeriodsMin * context.resources.gossip.periodMs
+}
+
+/** Of two processes that exclude each other, the one that has got further goes on. */
+function rankOf({ stage, isHeld }: RunClaim): number {
+  return isHeld ? 0 : 1 + runStages.indexOf(stage)
+}
