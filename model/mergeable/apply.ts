@@ -302,15 +302,18 @@ class Change {
 
 /**
  * Whether `other` keeps its share of a mutation that both vnodes applied. A stand-in, or a vnode from an earlier life of its
- * host, may never change the key again, so it keeps its share. Otherwise the vnode with the lower id keeps it.
+ * host, may never change the key again, so it keeps its share. Otherwise the vnode with the lower id keeps it. Epochs are in no
+ * order, so a higher id of the same host only suggests that a life has ended. Both vnodes are judged alike, or both might undo.
  */
 function otherKeepsShare(other: VnodeId, own: VnodeId, { vector }: CausalContext): boolean {
   const isStandIn = epochOf(other) >= standInEpochs
   if (isStandIn !== epochOf(own) >= standInEpochs) return isStandIn
-  const hasEnded = vector.some(
-    (id, at) => at % 2 === 0 && uidOf(id) === uidOf(other) && id > other && epochOf(id) >= standInEpochs === isStandIn
-  )
-  return hasEnded || other < own
+  if (uidOf(other) === uidOf(own)) return other !== own
+  const seemsEnded = (vnode: VnodeId): boolean =>
+    vector.some(
+      (id, at) => at % 2 === 0 && uidOf(id) === uidOf(vnode) && id > vnode && epochOf(id) >= standInEpochs === isStandIn
+    )
+  return seemsEnded(other) === seemsEnded(own) ? other < own : seemsEnded(other)
 }
 
 function textsOf(elements: readonly unknown[]): ReadonlySet<string> {

@@ -75,9 +75,9 @@ class Replicas {
     return this.records.filter((_, at) => at !== missed).reduce(merge)
   }
 
-  /** The replica continues under a new id, as after a crash. */
+  /** The replica continues under a new id, as after a crash. It may be lower than the old one. */
   crash(at: number): void {
-    this.#lives[at]!++
+    this.#lives[at] = (this.#lives[at]! + 6_007) % 10_007
   }
 
   /** What a read of these replicas shows; undefined if the key has no value. */
