@@ -14,7 +14,19 @@ import {
   unpadded,
   withId
 } from './applied-ids.ts'
-import { type Entry, holdsLog, isValue, logOf, noTotal, type Part, partsOf, storedEntry, totalEntry, totalOf } from './entry.ts'
+import {
+  type Entry,
+  holdsLog,
+  isValue,
+  logIfRepeated,
+  logOf,
+  noTotal,
+  type Part,
+  partsOf,
+  storedEntry,
+  totalEntry,
+  totalOf
+} from './entry.ts'
 import { contentOf, expiryOf, hasValue } from './folded.ts'
 import { isRemoval, misuseOf, type Mutation, type Step } from './mutation.ts'
 import { encodeLog, fieldHashOf, fingerprintOf, type MutationLog, trimmedLog } from './mutation-log.ts'
@@ -97,7 +109,8 @@ class Change {
     this.#mutation = mutation
     // The mutation is later than all that it knows, even if the hosts' clocks differ.
     this.#minter = { ...minter, modifiedMs: nextModifiedMs(newest(before), minter.modifiedMs) }
-    this.#log = logOf(before.versions)
+    const needsIds = mutation.id !== undefined || before.versions.some(({ tombstone }) => tombstone)
+    this.#log = (needsIds || isRemoval(mutation) ? logOf : logIfRepeated)(before.versions)
     this.#id = mutation.id === undefined ? undefined : mutationIdOf(mutation.id)
     this.#listedId = hasEarlierHosts && this.#id !== undefined ? unpadded(this.#id) : this.#id
     this.#parts = partsOf(before.versions)

@@ -141,6 +141,12 @@ export function logOf(versions: readonly Sibling[]): MutationLog {
   return joinedLog(logs)
 }
 
+/** As `logOf`, but empty if it is certain that no mutation is repeated. */
+export function logIfRepeated(versions: readonly Sibling[]): MutationLog {
+  const logs = versions.filter(holdsLog)
+  return logs.length === 1 && plainVersion(logs[0]!).value[0] === 0 ? [] : logOf(logs)
+}
+
 function partsIn(value: Uint8Array): readonly [content: unknown, field?: string, order?: unknown] | undefined {
   try {
     const parts: unknown = JSON.parse(Buffer.from(value.buffer, value.byteOffset, value.length).toString('utf8'))

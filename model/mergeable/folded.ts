@@ -3,7 +3,7 @@ import { heldIn } from '../consistent/held.ts'
 import { shownRecord } from '../consistent/shown-value.ts'
 import { live, type Sibling, type Siblings } from '../siblings.ts'
 import { countedTwice } from './applied-ids.ts'
-import { isEntry, isValue, kindOf, logOf, type Part, partsOf, totalOf } from './entry.ts'
+import { isEntry, isValue, kindOf, logIfRepeated, type Part, partsOf, totalOf } from './entry.ts'
 import { withoutRepeats } from './repeats.ts'
 
 /** The expiry time of a version that never expires. It sorts after all others. */
@@ -70,7 +70,7 @@ export function expiryOf(parts: readonly Sibling[]): number {
  */
 function folded(versions: readonly Sibling[]): unknown {
   const stored = partsOf(versions)
-  const parts = withoutRepeats(stored, logOf(versions))
+  const parts = withoutRepeats(stored, logIfRepeated(versions))
   const fields = new Map<string | undefined, Part[]>()
   for (const part of parts.filter(({ entry }) => isValue(entry))) {
     const others = fields.get(part.entry.field)

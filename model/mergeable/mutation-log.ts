@@ -1,7 +1,7 @@
 import { type Cursor, MalformedBytes, readVarint, varintLength, writeVarint } from '../dot-codec.ts'
 import { hash53, hashOfText } from '../hash.ts'
 import type { VnodeId } from '../version-vector.ts'
-import type { MutationId } from './applied-ids.ts'
+import { isSameId, type MutationId } from './applied-ids.ts'
 import type { Step } from './mutation.ts'
 
 /** A mutation with an id, as one vnode applied it. */
@@ -45,6 +45,21 @@ export function joinedLog(logs: readonly MutationLog[]): MutationLog {
   return all.filter(({ vnode, first }, at) => vnode !== all[at - 1]?.vnode || first !== all[at - 1]?.first)
 }
 
+/** For each mutation that is in the log more than once, all its applications. */
+export function repeatedMutations(log: MutationLog): LoggedMutation[][] {
+  const byHash = new Map<number, LoggedMutation[]>()
+  const repeated = new Set<LoggedMutation[]>()
+  for (const mutation of log) {
+    let hash = (mutation.client + mutation.number) & 0x3fff_ffff
+    let same = byHash.get(hash)
+    while (same !== undefined && !(isSameId(same[0]!, mutation) && same[0]!.fingerprint === mutation.fingerprint))
+      same = byHash.get(++hash)
+    if (same === undefined) byHash.set(hash, [mutation])
+    else if (same.push(mutation) > 1) repeated.add(same)
+  }
+  return [...repeated]
+}
+
 /** Drops the oldest mutations. @param pinned mutations that readers still need; up to `loggedMax` of them stay as well */
 export function trimmedLog(log: MutationLog, pinned: ReadonlySet<LoggedMutation>): MutationLog {
   const older = log.slice(0, -loggedMax).filter(mutation => pinned.has(mutation))
@@ -58,9 +73,12 @@ export function trimmedLog(log: MutationLog, pinned: ReadonlySet<LoggedMutation>
   return kept
 }
 
-/** A list of varints. A hash or a vnode id is written once, after the next free index; later its index stands for it. */
+/**
+ * A list of varints. The first is 1 if a mutation is repeated, so that readers can usually skip the rest. A hash or a vnode id is
+ * written once, after the next free index; later its index stands for it.
+ */
 export function encodeLog(log: MutationLog): Uint8Array {
-  const numbers: number[] = []
+  const numbers = log.length === 0 ? [] : [Math.min(1, repeatedMutations(log).length)]
   const indexes = new Map<number, number>()
   const pushLong = (value: number): void => {
     const index = indexes.get(value)
@@ -86,7 +104,7 @@ export function encodeLog(log: MutationLog): Uint8Array {
 
 /** @throws {MalformedBytes} */
 export function decodeLog(bytes: Uint8Array): MutationLog {
-  const cursor: Cursor = { bytes, at: 0 }
+  const cursor: Cursor = { bytes, at: 1 }
   const longs: number[] = []
   const read = (): number => readVarint(cursor)
   const readLong = (): number => {

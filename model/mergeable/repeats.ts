@@ -1,6 +1,6 @@
-import { isSameId, withoutId } from './applied-ids.ts'
+import { withoutId } from './applied-ids.ts'
 import { isValue, type Part, type Total, totalEntry, totalOf } from './entry.ts'
-import { fieldHashOf, type LoggedMutation, loggedMax, type MutationLog } from './mutation-log.ts'
+import { fieldHashOf, type LoggedMutation, loggedMax, type MutationLog, repeatedMutations } from './mutation-log.ts'
 
 /**
  * The traces of mutations that several vnodes have applied, because none of them knew of the others. That happens if a retry
@@ -26,7 +26,7 @@ export interface RepeatedShare {
 export function repeatsIn(parts: readonly Part[], log: MutationLog): Repeats {
   const outdated = new Set<Part>()
   const shares: RepeatedShare[] = []
-  for (const all of repeatedIn(log)) {
+  for (const all of repeatedMutations(log)) {
     const minted = all.map(mutation =>
       parts.filter(part => isMadeBy(part, mutation) && (isValue(part.entry) || part.entry.kind === 'empty'))
     )
@@ -67,21 +67,6 @@ export function withoutRepeats(parts: readonly Part[], log: MutationLog): readon
 
 export function withoutShare({ sum, ids, since, undone }: Total, { mutation, by }: RepeatedShare): Total {
   return { sum: sum - by, ids: withoutId(ids, mutation), since, undone: [...undone.slice(1 - loggedMax), mutation.first] }
-}
-
-/** For each mutation that is in the log more than once, all its applications. */
-function repeatedIn(log: MutationLog): LoggedMutation[][] {
-  const byHash = new Map<number, LoggedMutation[]>()
-  const repeated = new Set<LoggedMutation[]>()
-  for (const mutation of log) {
-    let hash = (mutation.client + mutation.number) & 0x3fff_ffff
-    let same = byHash.get(hash)
-    while (same !== undefined && !(isSameId(same[0]!, mutation) && same[0]!.fingerprint === mutation.fingerprint))
-      same = byHash.get(++hash)
-    if (same === undefined) byHash.set(hash, [mutation])
-    else if (same.push(mutation) > 1) repeated.add(same)
-  }
-  return [...repeated]
 }
 
 function isMadeBy({ version }: Part, { vnode, first, last }: LoggedMutation): boolean {
