@@ -2,7 +2,8 @@ import type { Ref } from '../../bus/bus.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'
-import { isSettled, isStray, ownersOf, type Placement, straysOf } from '../ring/stray-partitions.ts'
+import type { BucketChoice } from '../ring/key-classes.ts'
+import { isSettled, type Placement, reachedOwnersOf, straysIn } from '../ring/stray-partitions.ts'
 import { attemptMs, Deliveries, deliveriesFrom, toVnodes, type VnodeDelivery } from '../repair/deliveries.ts'
 import type { WorkFigures } from '../repair/work-protocol.ts'
 import {
@@ -22,6 +23,8 @@ type StrayContext = WorkerContext<VnodeReply>
 /** The partition being cleared; there is only one at a time. */
 interface Clearing {
   readonly partition: number
+  /** The buckets whose keys in it this host does not own. */
+  readonly buckets: BucketChoice
   /** Token from this host's vnode that identifies the clearing; '' until there is one. */
   token: string
   /** Where the next page starts. */
@@ -60,12 +63,12 @@ const pagePairs = 128
 const failuresMax = 128
 
 /**
- * Worker for `clear/HOST`: clears partitions that this host holds but no longer owns for any bucket's n. Each record is sent to
- * all present owners of its key, and erased here once all of them have flushed it. Writes made under an earlier ring thus reach
- * the current owners, and disk space is freed. Idempotent: records are merged, and only erased if unchanged.
+ * Worker for `clear/HOST`: clears records that this host holds but does not own, because the ring or a bucket's n has changed.
+ * Each record is sent to all present owners of its key, and erased here once all of them have flushed it. Earlier writes thus
+ * reach the current owners, and disk space is freed. Idempotent: records are merged, and only erased if unchanged.
  *
- *     look     ask this host's vnode whether it has anything in the partition
- *     begin    the vnode erases its floors and returns a token, which any message meant for an owner invalidates
+ *     look     ask this host's vnode whether it has any such record in the partition
+ *     begin    the vnode gives up its floors and returns a token, which any message meant for an owner invalidates
  *     check    ask the ring keeper whether the ring is still the same
  *     page     read some records and send them to all owners
  *     forget   erase those that all owners have flushed; then read the next page
@@ -97,10 +100,11 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
     // If the ring changes, another run starts once it has settled.
     if (!isSettled(view) || (before !== undefined && before.view.epoch !== view.epoch)) return end(state, 'again', context)
     state.self = self
-    if (before === undefined) state.partitions = straysOf(cluster, self)
+    if (before === undefined) state.partitions = [...view.owners.keys()].filter(each => straysIn(cluster, each, self))
     const { clearing } = state
-    // A bucket's n may have been raised, so that this host owns the partition again.
-    if (clearing !== undefined && !isStray(cluster, clearing.partition, self)) return skipPartition(state, context)
+    // A bucket's n may have been raised, so that this host owns its keys again.
+    const isSame = clearing && JSON.stringify(straysIn(cluster, clearing.partition, self)) === JSON.stringify(clearing.buckets)
+    if (isSame === false) return skipPartition(state, context)
     if (clearing !== undefined && isAnswer(state, context)) return askPage(state, clearing, context)
     proceed(state, context)
   },
@@ -159,7 +163,7 @@ function end(state: StrayState, outcome: Outcome, context: StrayContext): void {
   const facts = figures(state)
   if (state.records > 0 || facts['failed']! > 0) {
     const again = outcome === 'again'
-    context.log.info({ ...facts, again }, 'sent records of partitions that this host no longer owns to their owners')
+    context.log.info({ ...facts, again }, 'sent records that this host no longer owns to their owners')
   }
   endWork(state, facts, outcome, context)
 }
@@ -193,8 +197,9 @@ function proceed(state: StrayState, context: StrayContext): void {
   if (clearing !== undefined) return pageDelivered(state, clearing, context)
   const partition = state.partitions.pop()
   if (partition === undefined) return end(state, failures > 0 ? 'again' : 'done', context)
-  if (!isStray(cluster, partition, state.self)) return proceed(state, context)
-  state.clearing = { partition, token: '', after: undefined, isLast: false, settled: [] }
+  const buckets = straysIn(cluster, partition, state.self)
+  if (buckets === undefined) return proceed(state, context)
+  state.clearing = { partition, buckets, token: '', after: undefined, isLast: false, settled: [] }
   askScan(state, 'look', 1, context)
 }
 
@@ -211,8 +216,8 @@ function ask(
 }
 
 function askScan(state: StrayState, kind: 'look' | 'page', pairsMax: number, context: StrayContext): void {
-  const after = state.clearing?.after
-  ask(state, kind, replyTo => ({ kind: 'scan', after, pairsMax, keysOnly: false, replyTo }), context)
+  const { after, buckets } = state.clearing ?? {}
+  ask(state, kind, replyTo => ({ kind: 'scan', after, pairsMax, keysOnly: false, buckets, replyTo }), context)
 }
 
 function askPage(state: StrayState, clearing: Clearing, context: StrayContext): void {
@@ -229,7 +234,7 @@ function takePage(state: StrayState, page: Extract<VnodeReply, { kind: 'page' }>
       state.clearing = undefined
       return proceed(state, context)
     }
-    return ask(state, 'begin', replyTo => ({ kind: 'begin-clearing', replyTo }), context)
+    return ask(state, 'begin', replyTo => ({ kind: 'begin-clearing', buckets: clearing.buckets, replyTo }), context)
   }
   clearing.after = page.next
   clearing.isLast = page.next === undefined
@@ -238,7 +243,7 @@ function takePage(state: StrayState, page: Extract<VnodeReply, { kind: 'page' }>
 }
 
 function deliver(state: StrayState, placement: Placement, partition: number, key: Key, siblings: Uint8Array): void {
-  const left = ownersOf(placement, partition, key)
+  const left = reachedOwnersOf(placement, partition, key)
   if (left.length === 0) return state.deliveries.skipped()
   const { resolver } = propertiesOf(placement.table, bucketOf(key), placement.defaults)
   state.deliveries.add({ partition, key, siblings, digest: digestOf(siblings), resolver, left })

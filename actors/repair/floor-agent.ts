@@ -6,11 +6,11 @@ import type { Counter } from '../../runtime/metrics.ts'
 import { type BucketTable, keyClassesOf } from '../ring/bucket-table.ts'
 import type { FloorAgentMessage, FloorAgentReply } from './floor-agent-protocol.ts'
 import { FloorRound, phases } from './floor-round.ts'
-import type { KeyClasses } from '../ring/key-classes.ts'
+import { bucketsOfClasses, classesHash, type KeyClasses } from '../ring/key-classes.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { awayOf, epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
-import { preferenceOf, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
+import { ownersOf, preferenceOf, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import { floorDefaults, type SystemResources } from '../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
@@ -244,15 +244,18 @@ function settle(state: AgentState, id: number, round: FloorRound, context: Agent
 
 function guard(state: AgentState, message: Extract<FloorAgentMessage, { kind: 'ask-guard' }>, context: AgentContext): void {
   const { view } = state
+  const { partition, purged, replyTo } = message
   const self = view?.hosts.find(host => host.name === context.host)
-  if (view === undefined || self === undefined || epochOfAll(view) !== message.epoch || !isStable(view)) {
-    const why = fault('unavailable', `${context.host} has a different view of the members, or some of them are down`, {
+  const isSameClasses = purged === undefined || (view !== undefined && purged.classes === classesHash(classesOf(state, view)))
+  if (view === undefined || self === undefined || epochOfAll(view) !== message.epoch || !isStable(view) || !isSameClasses) {
+    const why = fault('unavailable', `${context.host} has a different view of the members or buckets, or some hosts are down`, {
       outcome: 'refused'
     })
-    return context.send<VnodeReply>(message.replyTo, { kind: 'failed', fault: why })
+    return context.send<VnodeReply>(replyTo, { kind: 'failed', fault: why })
   }
-  const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(self, message.partition))
-  context.send(to, { kind: 'guard-floor', replyTo: message.replyTo }, phaseMs)
+  const isStray = (n: number): boolean => n === purged?.n && !ownersOf(view, partition, n).includes(self)
+  const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(self, partition))
+  context.send(to, { kind: 'guard-floor', strays: bucketsOfClasses(classesOf(state, view), isStray), replyTo }, phaseMs)
 }
 
 function described(state: AgentState, partition: number, context: AgentContext): FloorAgentReply {

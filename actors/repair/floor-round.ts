@@ -57,6 +57,8 @@ export class FloorRound {
   #minting: number[] = []
   #tokens: string[] = []
   #floors: VersionVector[] = []
+  /** Whether an owner's floor was proved for other buckets, and so may not cover all of this class. */
+  #hasOtherClasses = false
   /** Keys whose writes may have been in flight during the snapshots. */
   #changed: readonly Key[] = []
   #end: RoundEnd | undefined
@@ -113,7 +115,8 @@ export class FloorRound {
     if (this.#phase === 'guard') {
       const agent = addressOf(threadAddressOf(host.name, 'system'), floorAgentName)
       const to: Ref<FloorAgentMessage> = refTo(agent)
-      return context.send(to, { kind: 'ask-guard', epoch: epochOfAll(this.#view), partition, replyTo }, askMs)
+      const purged = { n, classes: classesHash(this.#classes) }
+      return context.send(to, { kind: 'ask-guard', epoch: epochOfAll(this.#view), partition, purged, replyTo }, askMs)
     }
     const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(host, partition))
     const classes = this.#classes
@@ -154,6 +157,7 @@ export class FloorRound {
           if (reply?.kind !== 'floor-prepared') return this.#stop('unexpected reply')
           this.#tokens.push(reply.token)
           this.#floors.push(reply.floor)
+          this.#hasOtherClasses ||= reply.classes !== undefined && reply.classes !== classesHash(this.#classes)
         }
         return this.#enter('roots', this.#owners, refOf, context)
       case 'roots': {
@@ -184,7 +188,7 @@ export class FloorRound {
       (floor, slot): FloorWitness => ({ floor, seen: roots[slot]!.seen, seenBefore: this.#seenBefore[slot]! })
     )
     const floor = provenFloor(witnesses, this.#minting)
-    const isKept = this.#floors.every(kept => descends(kept, floor))
+    const isKept = !this.#hasOtherClasses && this.#floors.every(kept => descends(kept, floor))
     this.#floors = [floor]
     this.#enter(isKept ? 'sweep' : 'raise', this.#owners, refOf, context)
   }
@@ -216,8 +220,8 @@ export class FloorRound {
         this.#stop(`${this.#asked[slot]?.name} has hints for the partition that are not delivered yet`)
         return false
       }
-      if (reply.records && this.#ownsNothing(this.#asked[slot])) {
-        this.#stop(`${this.#asked[slot]?.name} still has records of the partition, but no longer owns it`)
+      if (reply.hasStrays === true || (reply.records && this.#ownsNothing(this.#asked[slot]))) {
+        this.#stop(`${this.#asked[slot]?.name} still has records of the partition that it no longer owns`)
         return false
       }
       this.#minting.push(...reply.ids)

@@ -136,11 +136,18 @@ export function replicaCountsOf(entry: BucketEntry | undefined, replicas: number
   return replicationsOf(entry, defaults).map(({ n }) => n)
 }
 
+/** Cache for `keyClassesOf`, which is called for each partition. */
+const classesOfTables = new WeakMap<BucketTable, KeyClasses>()
+
 export function keyClassesOf(table: BucketTable, replicas: number): KeyClasses {
-  return classesFrom(
+  const known = classesOfTables.get(table)
+  if (known?.replicas === replicas) return known
+  const classes = classesFrom(
     Object.entries(table).map(([bucket, entry]) => [bucket, replicaCountsOf(entry, replicas)[0]!]),
     replicas
   )
+  classesOfTables.set(table, classes)
+  return classes
 }
 
 /** All values of n that any bucket uses. */

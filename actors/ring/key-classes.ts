@@ -47,11 +47,13 @@ export interface BucketChoice {
   readonly isListed: boolean
 }
 
+export const allBuckets: BucketChoice = Object.freeze({ names: [], isListed: false })
+
 /** The buckets whose n is wanted; undefined if there are none. */
 export function bucketsOfClasses({ replicas, others }: KeyClasses, isWanted: (n: number) => boolean): BucketChoice | undefined {
   const isListed = !isWanted(replicas)
   const names = others.flatMap(([bucket, n]) => (isWanted(n) === isListed ? bucket : []))
-  return isListed && names.length === 0 ? undefined : { names, isListed }
+  return names.length > 0 ? { names, isListed } : isListed ? undefined : allBuckets
 }
 
 export function isChosen({ names, isListed }: BucketChoice, bucket: string): boolean {

@@ -1,12 +1,13 @@
 import { bucketOf, type Key } from '../../model/key.ts'
-import { type BucketProperties, type BucketTable, propertiesOf } from './bucket-table.ts'
-import { type HostView, isReachable, preferenceOf, type RingView } from './ring-view.ts'
+import { type BucketTable, keyClassesOf, propertiesOf, type ServedProperties } from './bucket-table.ts'
+import { type BucketChoice, bucketsOfClasses } from './key-classes.ts'
+import { type HostView, isReachable, ownersOf, preferenceOf, type RingView } from './ring-view.ts'
 
 /** The current ring and the bucket properties, which together determine the owners of a key. */
 export interface Placement {
   readonly view: RingView
   readonly table: BucketTable
-  readonly defaults: BucketProperties
+  readonly defaults: ServedProperties
 }
 
 /** Whether no host is joining or leaving, and all members are up and write to this ring only. */
@@ -16,30 +17,15 @@ export function isSettled({ epoch, future, hosts }: RingView): boolean {
   return members.every(host => host.state === 'up' && host.standing === 'up' && !host.isReplaced && host.seen === epoch)
 }
 
-/** Partitions that the host at index `self` does not own for any bucket. */
-export function straysOf(placement: Placement, self: number): number[] {
-  const strays: number[] = []
-  for (let partition = 0; partition < placement.view.partitions; partition++) {
-    if (isStray(placement, partition, self)) strays.push(partition)
-  }
-  return strays
+/** The buckets whose keys in this partition the host at index `self` does not own; undefined if it owns those of all buckets. */
+export function straysIn({ view, table, defaults }: Placement, partition: number, self: number): BucketChoice | undefined {
+  const isStray = (n: number): boolean =>
+    [view.owners, view.future].every(ring => !preferenceOf(ring, partition, n).includes(self))
+  return bucketsOfClasses(keyClassesOf(table, defaults.n), isStray)
 }
 
-export function isStray({ view, table, defaults }: Placement, partition: number, self: number): boolean {
-  // A longer preference list starts with the shorter one, so the highest n is enough.
-  const counts = Object.values(table).map(({ properties }) => properties.n ?? 0)
-  const n = Math.max(view.replicas, defaults.n, ...counts)
-  return !preferenceOf(view.owners, partition, n).includes(self) && !preferenceOf(view.future, partition, n).includes(self)
-}
-
-/** All owners of the key. Empty if one of them cannot be reached from here, or is unknown. */
-export function ownersOf({ view, table, defaults }: Placement, partition: number, key: Key): HostView[] {
-  const { n } = propertiesOf(table, bucketOf(key), defaults)
-  const owners: HostView[] = []
-  for (const index of preferenceOf(view.owners, partition, n)) {
-    const host = view.hosts[index]
-    if (host === undefined || !isReachable(host) || !host.isDirect) return []
-    owners.push(host)
-  }
-  return owners
+/** All owners of the key. Empty if one of them cannot be reached from here. */
+export function reachedOwnersOf({ view, table, defaults }: Placement, partition: number, key: Key): HostView[] {
+  const owners = ownersOf(view, partition, propertiesOf(table, bucketOf(key), defaults).n)
+  return owners.every(host => isReachable(host) && host.isDirect) ? owners : []
 }

@@ -4,7 +4,7 @@ import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import type { VersionVector } from '../../model/version-vector.ts'
 import type { Durability } from '../../storage/record-store.ts'
-import type { KeyClasses } from '../ring/key-classes.ts'
+import type { BucketChoice, KeyClasses } from '../ring/key-classes.ts'
 
 /** Messages about floors, handled by the vnode. They come from the same host only; see `model/floor.ts`. */
 export type FloorMessage =
@@ -15,8 +15,8 @@ export type FloorMessage =
   | { readonly kind: 'strip'; readonly key: Key; readonly floor: VersionVector; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Asks whether the partition has tombstones. The reply is `floor-wanted`. */
   | { readonly kind: 'want-floor'; readonly classes: KeyClasses; readonly replyTo: Ref<FloorReply | Settlement> }
-  /** Asks whether this vnode keeps hints, and under which ids it mints. The reply is `floor-guarded`. */
-  | { readonly kind: 'guard-floor'; readonly replyTo: Ref<FloorReply | Settlement> }
+  /** Asks whether this vnode keeps hints or records of `strays`, and under which ids it mints. The reply is `floor-guarded`. */
+  | { readonly kind: 'guard-floor'; readonly strays?: BucketChoice | undefined; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Starts tracking changes, because a floor may follow. The reply is `floor-prepared`. */
   | { readonly kind: 'prepare-floor'; readonly n: number; readonly replyTo: Ref<FloorReply | Settlement> }
   /**
@@ -64,6 +64,8 @@ export type FloorReply =
       readonly restore?: boolean | undefined
       /** Whether there are user records, including damaged ones. */
       readonly records: boolean
+      /** Whether there are records of the round's class, although this host does not own them. */
+      readonly hasStrays?: boolean | undefined
       readonly ids: readonly number[]
       /** Missing before wire version 9. */
       readonly clock?: HostTime | undefined
@@ -73,8 +75,9 @@ export type FloorReply =
       readonly partition: number
       /** To be returned with `raise-floor`; only the latest token is valid. */
       readonly token: string
-      /** The floor that is kept now. */
+      /** The floor that is kept now, and the hash of its classes. */
       readonly floor: VersionVector
+      readonly classes?: number | undefined
     }
   | { readonly kind: 'swept'; readonly partition: number; readonly purged: number; readonly left: number }
 

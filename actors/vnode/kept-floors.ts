@@ -3,7 +3,7 @@ import type { Key } from '../../model/key.ts'
 import { descends, join } from '../../model/version-vector.ts'
 import type { RecordStore } from '../../storage/record-store.ts'
 import type { KeptFloor } from '../ring/floor-codec.ts'
-import { ClassLookup } from '../ring/key-classes.ts'
+import { ClassLookup, classesHash } from '../ring/key-classes.ts'
 
 /** A floor with a lookup that tells whether it covers a key's class. */
 export interface LookedUpFloor extends KeptFloor {
@@ -54,7 +54,9 @@ export class FloorIntake {
    * @param floors the floors that came with a later page
    */
   areKept(floors: readonly KeptFloor[]): boolean {
-    return this.floors.every(({ n, vector }) => floors.some(kept => kept.n === n && descends(kept.vector, vector)))
+    return this.floors.every(({ n, vector, classes }) =>
+      floors.some(kept => kept.n === n && descends(kept.vector, vector) && classesHash(kept.classes) === classesHash(classes))
+    )
   }
 
   /** @param upTo last key that was compared; undefined: all of them */

@@ -1,17 +1,18 @@
 import type { Ref } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
+import type { BucketChoice } from '../ring/key-classes.ts'
 import type { Settlement } from './floor-protocol.ts'
 
 /**
  * Messages about strays, handled by the vnode. They come from the stray agent of the same host, which no longer owns the
- * partition.
+ * partition's keys of some or all buckets.
  */
 export type StrayMessage =
   /**
-   * Prepares to forget records. The floors are erased first, because they would be wrong once records are missing. The reply is
+   * Prepares to forget records of these buckets. Their floors go first, because they would be wrong once records are missing. The reply is
    * `clearing` once that is flushed, or `failed` if a floor is being written.
    */
-  | { readonly kind: 'begin-clearing'; readonly replyTo: Ref<StrayReply | Settlement> }
+  | { readonly kind: 'begin-clearing'; readonly buckets: BucketChoice; readonly replyTo: Ref<StrayReply | Settlement> }
   /**
    * Forgets these records unless they have changed, because all owners now hold them. The reply is `strays-forgotten`. It is
    * `failed` if the token is no longer valid or the store refused.

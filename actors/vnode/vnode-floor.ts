@@ -14,7 +14,15 @@ import type { Counter } from '../../runtime/metrics.ts'
 import { type Completion, readIfSound, retiredMs, type RecordStore } from '../../storage/record-store.ts'
 import { decodeFloor, encodeFloor, floorKeysOf, floorsEnd, floorsStart, type KeptFloor } from '../ring/floor-codec.ts'
 import { type ReceivedVersions, noteReceived } from './received-versions.ts'
-import { ClassLookup, classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
+import {
+  allBuckets,
+  type BucketChoice,
+  ClassLookup,
+  classesHash,
+  classesIn,
+  classesWithout,
+  type KeyClasses
+} from '../ring/key-classes.ts'
 import { FloorIntake, type LookedUpFloor, vectorIn, withLookup } from './kept-floors.ts'
 import { refuse } from './refusal.ts'
 import { SettledWrite } from './settled-write.ts'
@@ -23,6 +31,7 @@ import type { StoreResources } from './store-resources.ts'
 import type { NoteRepair } from './damage-protocol.ts'
 import type { FloorMessage, FloorReply, Settlement } from './floor-protocol.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
+import { firstChosen } from './chosen-keys.ts'
 import { isRestoreOpen } from './vnode-restore.ts'
 import type { VnodeTree } from './vnode-tree.ts'
 
@@ -152,19 +161,32 @@ export class VnodeFloors {
     all.close()
   }
 
-  /**
-   * Gives up all floors, because the partition is handed over. Any intake or round in progress is abandoned.
-   * @returns false if a floor is being written; nothing has changed then
-   */
-  letGo(): boolean {
-    if (this.#enforcing > 0) return false
+  /** Whether a floor is being written. Floors cannot be given up meanwhile. */
+  get isWriting(): boolean {
+    return this.#enforcing > 0
+  }
+
+  /** Takes some buckets out of all floors, because their records are handed over. Any intake or round in progress is abandoned. */
+  narrow(buckets: BucketChoice, onSettled: (why: Fault | undefined) => void, context: VnodeContext): void {
+    this.#prepared = undefined
+    this.#intake = undefined
+    const all = new SettledWrites(this.#partition, context.resources.shared.writeFaults, onSettled)
+    for (const own of [...this.#kept]) {
+      const completion = all.expect()
+      const narrowed = { n: own.n, vector: own.vector, classes: classesWithout(own.classes, buckets) }
+      this.#enforce(own, narrowed, why => completion.settled(why), context)
+    }
+    all.close()
+  }
+
+  /** Gives up all floors, because the partition is handed over. Any intake or round in progress is abandoned. */
+  letGo(): void {
     this.#kept.length = 0
     this.#prepared = undefined
     this.#intake = undefined
     // Counted again when the floor agent next asks.
     this.#left = undefined
     this.#deleted = undefined
-    return true
   }
 
   /** A tombstone has been written here. */
@@ -209,7 +231,7 @@ export class VnodeFloors {
       case 'want-floor':
         return this.#want(message.classes, message.replyTo, context)
       case 'guard-floor':
-        return context.send(message.replyTo, this.#guard(context))
+        return context.send(message.replyTo, this.#guard(message.strays, context))
       case 'prepare-floor':
         return this.#prepare(message.n, message.replyTo, context)
       case 'raise-floor':
@@ -251,6 +273,8 @@ export class VnodeFloors {
   }
 
   #want(classes: KeyClasses, replyTo: FloorRef, context: VnodeContext): void {
+    // Tombstones are counted by class.
+    if (this.#classes !== undefined && classesHash(this.#classes) !== classesHash(classes)) this.#left = undefined
     this.#classes = classes
     if (this.#left === undefined && this.#sweep === undefined) this.#startSweep(false, undefined, context)
     const wanted = new Set<number>()
@@ -264,13 +288,14 @@ export class VnodeFloors {
     })
   }
 
-  #guard(context: VnodeContext): FloorReply {
+  #guard(strays: BucketChoice | undefined, context: VnodeContext): FloorReply {
     const { dots, store, shared } = context.resources
     const { pairs, corrupt } = store.scan(this.#partition, hintsStart, 1)
     // Writes owed to another datacenter are stored right after the hints, and are in transit just like them.
     const hints = (pairs[0]?.key ?? owedEnd) < owedEnd || (corrupt[0] ?? owedEnd) < owedEnd
-    const users = store.scan(this.#partition, systemKeysEnd, 1)
-    const records = users.pairs.length + users.corrupt.length > 0
+    const has = (buckets: BucketChoice): boolean => firstChosen(store, this.#partition, systemKeysEnd, buckets) !== undefined
+    const records = has(allBuckets)
+    const hasStrays = strays !== undefined && has(strays)
     const ids: number[] = []
     // If an id has lost a write, its other writes may still be in transit.
     const counter = dots.isWhole ? dots.counter : 0
@@ -280,15 +305,21 @@ export class VnodeFloors {
     const wallMs = context.wallMs()
     const clock = { wallMs, steadyMs: shared.clock.read(wallMs, context.now()) }
     // Hosts of an earlier release only look at `hints`.
-    return { kind: 'floor-guarded', partition: this.#partition, hints: hints || restore, restore, records, ids, clock }
+    return { kind: 'floor-guarded', partition: this.#partition, hints: hints || restore, restore, records, hasStrays, ids, clock }
   }
 
   #prepare(n: number, replyTo: FloorRef, context: VnodeContext): void {
     const { failures } = context.resources.store
     const token = `${context.incarnation}-${++this.#prepares}`
     this.#prepared = { token, failures, received: new Map() }
-    const floor = this.#kept.find(kept => kept.n === n)?.vector ?? []
-    context.send(replyTo, { kind: 'floor-prepared', partition: this.#partition, token, floor })
+    const { vector: floor = [], classes } = this.#kept.find(kept => kept.n === n) ?? {}
+    context.send(replyTo, {
+      kind: 'floor-prepared',
+      partition: this.#partition,
+      token,
+      floor,
+      classes: classes && classesHash(classes)
+    })
   }
 
   #raise({ n, classes, token, floor, replyTo }: Raise, context: VnodeContext): void {

@@ -6,6 +6,7 @@ import type { ValueUpdate } from '../../model/mergeable/apply.ts'
 import type { VersionVector } from '../../model/version-vector.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { KeptFloor } from '../ring/floor-codec.ts'
+import type { BucketChoice } from '../ring/key-classes.ts'
 import type { FloorMessage, FloorReply } from './floor-protocol.ts'
 import type { OwedMessage, OwedReply } from './owed-protocol.ts'
 import type { RepairMessage, RepairReply } from './damage-protocol.ts'
@@ -97,6 +98,8 @@ export type VnodeMessage =
       readonly pairsMax: number
       /** Whether to leave out the siblings. */
       readonly keysOnly: boolean
+      /** Limits the page to these buckets. Only for a vnode of the same host: earlier releases ignore it. */
+      readonly buckets?: BucketChoice | undefined
       /** Digests of records that the caller has. If a record here is the same, only its digest is returned. */
       readonly known?: readonly KnownRecord[] | undefined
       /**

@@ -5,6 +5,7 @@ import { NodeSet } from '../../model/node-set.ts'
 import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
 import type { Context } from '../../runtime/actor.ts'
+import { scanChosen } from './chosen-keys.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
@@ -23,11 +24,17 @@ const pageBytesMax = 256 * 1024
 /** Limit on the records counted in one turn. */
 const countedMax = 1_000
 
-/** Returns one page of the partition in key order, filtered by `known` and `below`. */
+/** Returns one page of the partition in key order, filtered by `buckets`, `known` and `below`. */
 export function scan(state: Scanned, message: Extract<VnodeMessage, { kind: 'scan' }>, context: VnodeContext): void {
   // A listing asks for one key more than fits on its page, to see whether more follow.
   const pairsMax = Math.min(message.pairsMax, limits.listPageMax + 1)
-  const page = context.resources.store.scan(state.partition, message.after ?? systemKeysEnd, pairsMax)
+  const { store } = context.resources
+  const { buckets } = message
+  const after = message.after ?? systemKeysEnd
+  const page =
+    buckets === undefined
+      ? store.scan(state.partition, after, pairsMax)
+      : scanChosen(store, state.partition, after, pairsMax, buckets)
   if (page.corrupt.length > 0) state.repair.foundAll(page.corrupt, context)
   const known = message.known === undefined ? undefined : new Map(message.known)
   const pairs: { key: Key; siblings: Uint8Array; digest?: number }[] = []

@@ -1,13 +1,14 @@
 import type { Ref } from '../../bus/bus.ts'
 import { counterSeen } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { type Key, systemKeysEnd } from '../../model/key.ts'
+import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { contextOfBytes, digestOf } from '../../model/siblings-codec.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import { encodeFloor, floorsEnd, floorsStart } from '../ring/floor-codec.ts'
+import { allBuckets, type BucketChoice, isChosen } from '../ring/key-classes.ts'
 import type { Settlement } from './floor-protocol.ts'
 import { refuse } from './refusal.ts'
 import type { StoreResources } from './store-resources.ts'
@@ -38,7 +39,7 @@ const floorsPerScan = 64
 const emptiedFloor = encodeFloor({ n: 0, vector: [], classes: { replicas: 0, others: [] } })
 
 /**
- * Forgets records of a partition that this host no longer owns, once all owners hold them. The token makes this safe even if
+ * Forgets records that this host no longer owns, once all owners hold them. The token makes this safe even if
  * hosts disagree about the ring: a vnode that receives a record, or takes the partition over, stops forgetting. If two hosts
  * each take the other for the owner and exchange a record, at least one of them keeps it.
  * @see docs/decisions/0006-joining-by-joint-quorum.md
@@ -53,6 +54,9 @@ export class VnodeStrays {
   /** Token that becomes valid once the floors are erased. */
   #opening: string | undefined
   #token: string | undefined
+  #buckets = allBuckets
+  /** Revision of the thread's ring when the token was issued; only set if some buckets stay. */
+  #revision: string | undefined
 
   constructor(partition: number, tree: VnodeTree, floors: VnodeFloors, owed: VnodeOwed, { metrics }: VnodeContext) {
     this.#owed = owed
@@ -61,7 +65,7 @@ export class VnodeStrays {
     this.#floors = floors
     this.#cleared = metrics.counter(
       'strays_cleared_total',
-      'Records of partitions that this host no longer owns, forgotten because all owners hold them'
+      'Records that this host no longer owns, forgotten because all owners hold them'
     )
   }
 
@@ -70,23 +74,26 @@ export class VnodeStrays {
   }
 
   /** Must be called for each message while `isClearing`. */
-  heard(kind: VnodeMessage['kind']): void {
-    if (!ownerOnlyKinds.has(kind)) return
+  heard(message: VnodeMessage): void {
+    if (!ownerOnlyKinds.has(message.kind) || ('key' in message && !isChosen(this.#buckets, bucketOf(message.key)))) return
     this.#token = undefined
     this.#opening = undefined
   }
 
   receive(message: StrayMessage, context: VnodeContext): void {
-    if (message.kind === 'begin-clearing') this.#begin(message.replyTo, context)
+    if (message.kind === 'begin-clearing') this.#begin(message.buckets, message.replyTo, context)
     else this.#forget(message.token, message.strays, message.replyTo, context)
   }
 
-  #begin(replyTo: StrayRef, context: VnodeContext): void {
+  #begin(buckets: BucketChoice, replyTo: StrayRef, context: VnodeContext): void {
     const token = `${context.incarnation}-${++this.#begun}`
     this.#token = undefined
     this.#opening = undefined
-    if (!this.#floors.letGo()) return refuse(replyTo, floorBeingWritten, context)
+    if (this.#floors.isWriting) return refuse(replyTo, floorBeingWritten, context)
+    const isAll = !buckets.isListed && buckets.names.length === 0
     this.#opening = token
+    this.#buckets = buckets
+    this.#revision = isAll ? undefined : revisionIn(context)
     const onSettled = (why: Fault | undefined): void => {
       const isOpen = this.#opening === token
       if (isOpen) this.#opening = undefined
@@ -95,6 +102,8 @@ export class VnodeStrays {
       this.#token = token
       context.send(replyTo, { kind: 'clearing', partition: this.#partition, token })
     }
+    if (!isAll) return this.#floors.narrow(buckets, onSettled, context)
+    this.#floors.letGo()
     this.#eraseFloors(onSettled, context)
   }
 
@@ -116,7 +125,9 @@ export class VnodeStrays {
   }
 
   #forget(token: string, strays: readonly Stray[], replyTo: StrayRef, context: VnodeContext): void {
-    if (token !== this.#token) return refuse(replyTo, interrupted, context)
+    // If a bucket's n was raised again, an exchange may have found these records here, and counted on them.
+    const isOutdated = this.#revision !== undefined && this.#revision !== revisionIn(context)
+    if (token !== this.#token || isOutdated) return refuse(replyTo, interrupted, context)
     if (strays.length > limits.listPageMax) return refuse(replyTo, tooMany(strays.length), context)
     let erased = 0
     const onSettled = (why: Fault | undefined): void => {
@@ -140,6 +151,10 @@ export class VnodeStrays {
     if (store.erase(this.#partition, key, writes.expect())) this.#tree.changed(key, record, undefined)
     return true
   }
+}
+
+function revisionIn({ resources }: VnodeContext): string {
+  return resources.shared.ring.news?.view.revision ?? ''
 }
 
 const floorBeingWritten = fault('unavailable', 'a floor of the partition is being written: try again later', {

@@ -103,7 +103,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
   },
 
   receive(state, message, context) {
-    if (state.strays.isClearing) state.strays.heard(message.kind)
+    if (state.strays.isClearing) state.strays.heard(message)
     try {
       switch (message.kind) {
         case 'write':

@@ -52,7 +52,9 @@ export class PlansRig {
   newcomer(): string {
     const { name } = this.cluster.add({ asksFirst: true })
     this.cluster.start(name)
-    this.until(() => this.row(name)?.isWaiting === true)
+    const isKnown = () =>
+      this.cluster.machine('h1').saved?.members.some(row => row.name === name && row.isWaiting === true) === true
+    this.until(() => this.row(name)?.isWaiting === true && isKnown())
     return name
   }
 

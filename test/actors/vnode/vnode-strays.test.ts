@@ -1,4 +1,5 @@
 import t from 'tap'
+import { allBuckets } from '../../../actors/ring/key-classes.ts'
 import { decodeFloor, encodeFloor, floorKeysOf } from '../../../actors/ring/floor-codec.ts'
 import type { KeptFloor } from '../../../actors/ring/floor-codec.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
@@ -43,7 +44,7 @@ const read: Request = replyTo => ({ kind: 'read', key, replyTo })
 const forget =
   (token: string, strays = [stray]): Request =>
   replyTo => ({ kind: 'forget-strays', token, strays, replyTo })
-const begin: Request = replyTo => ({ kind: 'begin-clearing', replyTo })
+const begin: Request = replyTo => ({ kind: 'begin-clearing', buckets: allBuckets, replyTo })
 
 /** Sends a request to the vnode. @throws {Error} it does not answer with this kind of reply within `ms` */
 function ask<K extends VnodeReply['kind']>(rig: CoordinatorRig, kind: K, message: Request, ms = 10): Reply<K> {
