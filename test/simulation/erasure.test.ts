@@ -1,0 +1,212 @@
+// test: seconds 240
+import t, { type Test } from 'tap'
+import { jumpHeldMs } from '../../model/clock-offset.ts'
+import { type Key, keyOfText, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { shownVersions } from '../../model/mergeable/folded.ts'
+import { mutationType } from '../../model/mergeable/mutation.ts'
+import { decodeSiblings, decodeSiblingsOrEmpty, encodeSiblings } from '../../model/siblings-codec.ts'
+import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { areEqual, sumOf } from './exchange-cluster.ts'
+import { type SimulatedClient, servingCluster } from './serving-cluster.ts'
+
+const partitions = 8
+const quick = { partitions, isRepairing: true, floors: { roundMs: 1_000, pauseMsMax: 10_000 } }
+const all = { level: 'all' } as const
+const dayMs = 86_400_000
+
+/** The records of users on all disks. */
+function recordsIn({ machines }: SimulatedCluster, wanted?: Key): Uint8Array[] {
+  return machines.flatMap(({ disk }) =>
+    [...disk.partitions()].flatMap(partition =>
+      [...(disk.pairs(partition) ?? [])].flatMap(([key, record]) =>
+        key > systemKeysEnd && key === (wanted ?? key) ? [record] : []
+      )
+    )
+  )
+}
+
+function wait(cluster: SimulatedCluster, ms: number): void {
+  cluster.clock.run(cluster.clock.now() + ms)
+}
+
+function isEmptied(cluster: SimulatedCluster, withinMs = 60_000): boolean {
+  return cluster.simulation.runUntil(() => recordsIn(cluster).length === 0, withinMs, 500)
+}
+
+function shown(cluster: SimulatedCluster, client: SimulatedClient, key: Key): string[] | undefined {
+  const reply = client.get('h1', key, all)
+  if (reply?.kind !== 'got') return undefined
+  return shownVersions(decodeSiblingsOrEmpty(reply.siblings), cluster.clock.wallMs()).map(({ value }) =>
+    Buffer.from(value).toString()
+  )
+}
+
+function calm(t: Test, { crashes }: SimulatedCluster): void {
+  t.same(
+    crashes.map(crash => `${crash.actor}: ${crash.error}`),
+    []
+  )
+}
+
+t.test('erasure: 5 hosts, buckets of every kind → nothing of an expired key is left, and live keys stay', async t => {
+  const { cluster, client } = servingCluster({ seed: 1, hosts: 5, ...quick })
+  const buckets = {
+    plain: [{}, 'x'],
+    latest: [{ resolver: 'last-write-wins' }, 'x'],
+    single: [{ n: 1 }, 'x'],
+    wide: [{ n: 5 }, 'x'],
+    locks: [{ type: 'consistent' }, 'x'],
+    counts: [{ type: 'counter' }, '3'],
+    sets: [{ type: 'set' }, '["a","b"]'],
+    maps: [{ type: 'map' }, '{"a":1,"b":true}']
+  } as const
+  for (const [bucket, [properties]] of Object.entries(buckets)) client.setBucket(bucket, { ...properties, ttl: 2 })
+  wait(cluster, 30_000)
+  for (const [bucket, [, value]] of Object.entries(buckets)) {
+    for (const host of ['h1', 'h2', 'h4']) t.equal(client.put(host, keyOfText(bucket, 'brief'), value)?.kind, 'written')
+    client.put('h3', keyOfText(bucket, 'lasting'), value, undefined, {}, { ttlSeconds: 3_600 })
+  }
+  const isGone = (): boolean => Object.keys(buckets).every(bucket => recordsIn(cluster, keyOfText(bucket, 'brief')).length === 0)
+  t.ok(cluster.simulation.runUntil(isGone, 60_000, 500))
+  for (const [bucket, [, value]] of Object.entries(buckets)) t.same(shown(cluster, client, keyOfText(bucket, 'lasting')), [value])
+  t.equal(sumOf(cluster, 'expired_erased_total'), 8)
+  t.equal(sumOf(cluster, 'deletes_total'), 0)
+  calm(t, cluster)
+})
+
+t.test('erasure: an expired value beside a live one → only that one goes, and it leaves no tombstone', async t => {
+  const { cluster, client } = servingCluster({ seed: 2, hosts: 3, ...quick })
+  const key = keyOfText('b', 'k')
+  client.put('h1', key, 'usual')
+  client.put('h2', key, 'sale', undefined, all, { ttlSeconds: 1 })
+  client.put('h3', key, 'later', undefined, all, { ttlSeconds: 30 })
+  const counts = (): number[] => recordsIn(cluster).map(record => decodeSiblings(record).versions.length)
+  wait(cluster, 15_000)
+  t.same(counts(), [2, 2, 2])
+  wait(cluster, 30_000)
+  t.same(counts(), [1, 1, 1])
+  t.same(client.values('h3', key, all), ['usual'])
+  t.ok(areEqual(cluster.machines))
+  calm(t, cluster)
+})
+
+t.test('erasure: a write that the first owner has not seen → it survives, also if the last write wins', async t => {
+  for (const resolver of ['siblings', 'last-write-wins'] as const) {
+    const { cluster, client } = servingCluster({ seed: 3, hosts: 3, partitions, defaults: { resolver } })
+    const keys = Array.from({ length: 12 }, (_, index) => keyOfText('b', `k${index}`))
+    for (const key of keys) {
+      client.put('h1', key, 'brief', undefined, all, { ttlSeconds: 1 })
+      const version = {
+        vnode: 77 * 2 ** 20,
+        counter: 1,
+        value: Buffer.from('new'),
+        contentType: '',
+        expiresMs: 0,
+        tombstone: false
+      }
+      const versions = [{ ...version, modifiedMs: cluster.clock.wallMs() }]
+      const siblings = encodeSiblings({ context: { vector: [version.vnode, 1], cloud: [] }, versions })
+      client.vnode('h2', key, replyTo => ({ kind: 'replicate', key, siblings, resolver, durability: 'flushed', replyTo }))
+    }
+    wait(cluster, 15_000)
+    t.ok(sumOf(cluster, 'expired_erased_total') > 0)
+    for (const key of keys) t.same(client.values('h3', key, all), ['new'], resolver)
+    calm(t, cluster)
+  }
+})
+
+t.test('erasure: a host misses the renewal of sets → their older elements stay', async t => {
+  // No repair runs, so the host remains behind.
+  const { cluster, client } = servingCluster({ seed: 4, hosts: 3, partitions })
+  client.setBucket('sets', { type: 'set' })
+  const keys = Array.from({ length: 12 }, (_, index) => keyOfText('sets', `k${index}`))
+  const add = (key: Key, element: string, ttlSeconds: number): string | undefined =>
+    client.put('h1', key, `{"add":["${element}"]}`, undefined, {}, { ttlSeconds, contentType: mutationType })?.kind
+  for (const key of keys) add(key, 'first', 20)
+  wait(cluster, 100)
+  cluster.kill('h3', false)
+  for (const key of keys) t.equal(add(key, 'second', 3_600), 'written')
+  cluster.start('h3')
+  wait(cluster, 45_000)
+  for (const key of keys) t.same(shown(cluster, client, key), ['["first","second"]'])
+  calm(t, cluster)
+})
+
+t.test('erasure: a host is away while a value replaces another and expires → neither comes back', async t => {
+  const { cluster, client } = servingCluster({ seed: 5, hosts: 3, ...quick })
+  const key = keyOfText('b', 'k')
+  const old = client.put('h1', key, 'old', undefined, all)
+  cluster.kill('h3', false)
+  client.put('h1', key, 'brief', old?.kind === 'written' ? old.context : undefined, {}, { ttlSeconds: 1 })
+  wait(cluster, 60_000)
+  cluster.start('h3')
+  t.ok(isEmptied(cluster, 120_000))
+  wait(cluster, 60_000)
+  t.same(recordsIn(cluster), [])
+  calm(t, cluster)
+})
+
+t.test('erasure: clocks jump a day ahead, on one host and on all → live values stay', async t => {
+  const { cluster, client } = servingCluster({ seed: 6, hosts: 3, ...quick })
+  const keys = Array.from({ length: 16 }, (_, index) => keyOfText('b', `k${index}`))
+  for (const key of keys) client.put('h1', key, 'x', undefined, all, { ttlSeconds: 120 })
+  cluster.kill('h2', false)
+  cluster.host('h2').skew(dayMs)
+  cluster.start('h2')
+  wait(cluster, 30_000)
+  cluster.kill('h2', false)
+  cluster.host('h2').skew(0)
+  cluster.start('h2')
+  wait(cluster, 10_000)
+  for (const name of ['h1', 'h2', 'h3']) cluster.host(name).skew(dayMs)
+  wait(cluster, 30_000)
+  for (const name of ['h1', 'h2', 'h3']) cluster.host(name).skew(0)
+  for (const key of keys) t.same(shown(cluster, client, key), ['x'])
+  t.ok(isEmptied(cluster, 90_000), 'they go when their time has come')
+  calm(t, cluster)
+})
+
+t.test('erasure: the clock of the only host is set a day ahead → it is believed once it has held', async t => {
+  const { cluster, client } = servingCluster({ seed: 7, hosts: 1, partitions })
+  client.put('h1', keyOfText('b', 'k'), 'x', undefined, all, { ttlSeconds: 7_200 })
+  cluster.host('h1').skew(dayMs)
+  // The test's client polls each millisecond.
+  cluster.simulation.host('tester').kill()
+  wait(cluster, jumpHeldMs - 60_000)
+  t.equal(sumOf(cluster, 'expired_erased_total'), 0)
+  t.ok(isEmptied(cluster, 120_000))
+  calm(t, cluster)
+})
+
+t.test('erasure: more keys expire in one second than the list holds → all of them go', async t => {
+  const { cluster, client } = servingCluster({ seed: 9, hosts: 1, threads: 1, partitions: 256 })
+  wait(cluster, 10_000)
+  const keys = Array.from({ length: 120_000 }, (_, index) => keyOfText('b', `k${index}`)).filter(
+    key => partitionOf(positionOf(key), 256) === 0
+  )
+  t.ok(keys.length > limits.expiriesHeld / 256)
+  for (const key of keys) client.startPut('h1', key, 'x', 20)
+  wait(cluster, 1_000)
+  t.equal(recordsIn(cluster).length, keys.length)
+  t.ok(isEmptied(cluster, 90_000))
+  calm(t, cluster)
+})
+
+t.test('erasure: ten minutes of steady writes with a short time to live → the number of records stays flat', async t => {
+  const weather = { delayMinMs: 20, delayMaxMs: 60 }
+  const { cluster, client } = servingCluster({ seed: 10, hosts: 3, partitions, isRepairing: true, weather })
+  const perSecond = 20
+  let written = 0
+  const counts: number[] = []
+  for (let second = 0; second < 600; second++) {
+    for (let index = 0; index < perSecond; index++) {
+      client.startPut(`h${1 + (written % 3)}`, keyOfText('b', `k${written++}`), 'x', 5)
+      wait(cluster, 1_000 / perSecond)
+    }
+    if (second % 5 === 0) counts.push(recordsIn(cluster).length / 3)
+  }
+  t.ok(sumOf(cluster, 'tombstones_purged_total') > 3 * 0.9 * written)
+  t.ok(Math.max(...counts) <= 60 * perSecond, `at most the writes of a minute: ${Math.max(...counts)} keys`)
+  calm(t, cluster)
+})
