@@ -65,7 +65,9 @@ const requestMs = 1_000
 const giveUpMs = 1_200
 const retryMs = 50
 const keysPerBucket = 2
-const doneMax = 24
+/** An operation that is sent again is one of the last few, or of all that are kept. */
+const doneFew = 16
+const doneMax = 512
 /** Share of turns in which an acknowledged operation is sent again, as after a lost reply. */
 const replayShare = 0.25
 /** Share of turns in which a record is backed up or restored. */
@@ -123,7 +125,8 @@ function pick<T>(items: readonly T[], context: TallyContext): T {
 
 function nextOperation(state: TallyState, context: TallyContext): Operation {
   const { name, ledger } = state.args
-  const replayed = context.random() < replayShare && state.done.length > 0 ? pick(state.done, context) : undefined
+  const earlier = context.random() < 0.5 ? state.done.slice(-doneFew) : state.done
+  const replayed = context.random() < replayShare && earlier.length > 0 ? pick(earlier, context) : undefined
   if (replayed !== undefined && ledger.isRemembered(replayed.key, replayed.position!)) return replayed
   const number = ++state.operations
   const random = Math.floor(context.random() * 2 ** 48)
