@@ -18,8 +18,6 @@ const noPlanReply = nobody as Ref<never> as Ref<PlanReply>
 export class FaultInjector {
   /** Whether a replica has lost acknowledged data, or cannot read it. */
   hasLostData = false
-  /** Whether an owner has gone back to an earlier state of its disk, and so forgotten votes. */
-  hasLostVotes = false
   readonly #cluster: SimulatedCluster
   readonly #chance: Random
   /** Number of current faults that keep each host from running. */
@@ -309,7 +307,6 @@ export class FaultInjector {
     const putBack = (): void => {
       if (backup === undefined || cluster.isGone(host) || this.#isOnlyOwner(host)) return
       this.hasLostData = true
-      this.hasLostVotes = true
       cluster.kill(host, true)
       cluster.restore(host, backup)
     }

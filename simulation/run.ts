@@ -364,7 +364,7 @@ class Run {
 
   /** Consensus needs owners that remember their votes. */
   #checkConsistent(key: Key, values: readonly string[]): void {
-    if (this.#injector.hasLostVotes) return
+    if (this.#cluster.hasServedOutdated) return
     this.#consistent.check(key, values, this.#check)
     this.#feeds.check(key, values, this.#check)
   }

@@ -112,7 +112,7 @@ export interface MachineSnapshot {
 interface Process {
   readonly identity: HostIdentity
   /** The current life of each data thread. */
-  readonly threads: Map<number, { readonly store: MemoryStore; readonly dots: CountingDotClock }>
+  readonly threads: Map<number, { readonly resources: StoreResources; readonly dots: CountingDotClock }>
 }
 
 const uidFirstDefault = 1000
@@ -127,6 +127,9 @@ export class SimulatedCluster {
   readonly #processes = new Map<Machine, Process>()
   /** The highest uid that each machine has had, since a disk that is put back brings an earlier one. */
   readonly #lastUids = new Map<Machine, number>()
+  /** Machines whose disks were put back, until their hosts take a new identity. */
+  readonly #outdated = new Set<Machine>()
+  #hasServedOutdated = false
   #starts = 0
 
   constructor(options: SimulationOptions) {
@@ -228,8 +231,8 @@ export class SimulatedCluster {
     const process = this.#processes.get(machine)
     if (process === undefined) return
     const lasts = new Map<number, Epoch>()
-    for (const [thread, { store, dots }] of process.threads)
-      if (dots.last !== undefined && store.figures().memoryTablePairs === 0) lasts.set(thread, dots.last)
+    for (const [thread, { resources, dots }] of process.threads)
+      if (dots.last !== undefined && resources.store.figures().memoryTablePairs === 0) lasts.set(thread, dots.last)
     machine.disk.flush()
     this.kill(name, false)
     process.identity.close(lasts)
@@ -259,6 +262,7 @@ export class SimulatedCluster {
     const machine = this.machine(name)
     if (!machine.isRunning) return
     machine.isRunning = false
+    this.#hasServedOutdated = this.hasServedOutdated
     this.#processes.delete(machine)
     this.host(name).kill()
     if (losesPower) machine.disk.losePower()
@@ -286,6 +290,13 @@ export class SimulatedCluster {
     machine.disk.restore(snapshot.disk)
     const { saved, uid, identity, runs } = snapshot
     Object.assign(machine, { saved, uid, identity, runs })
+    this.#outdated.add(machine)
+  }
+
+  /** Whether a host has ever answered as an owner with a disk that was put back, because no other host told it in time. */
+  get hasServedOutdated(): boolean {
+    const threads = [...this.#outdated].flatMap(machine => [...(this.#processes.get(machine)?.threads.values() ?? [])])
+    return this.#hasServedOutdated || threads.some(({ resources }) => resources.shared.ring.epoch !== '')
   }
 
   /** Replaces the disk by an empty one, which makes the host of this name a new host. It must not be running. */
@@ -304,6 +315,8 @@ export class SimulatedCluster {
   }
 
   #takeUid(machine: Machine): void {
+    this.#hasServedOutdated = this.hasServedOutdated
+    this.#outdated.delete(machine)
     machine.uid = this.#lastUidOf(machine) + uidAfterWipe
     this.#lastUids.set(machine, machine.uid)
   }
@@ -404,7 +417,6 @@ export class SimulatedCluster {
         return identity.takeEpoch(thread)
       }
       const dots = dotClockOf(take, store, clock)
-      threads.set(thread, { store, dots })
       const resources = storeResources(store, dots, {
         defaults: this.#defaults(),
         pairBytesMax: this.pairBytesMax,
@@ -415,6 +427,7 @@ export class SimulatedCluster {
         traceShare: 0,
         events: false
       })
+      threads.set(thread, { resources, dots })
       return { ...resources, shared: { ...resources.shared, room: machine.room } }
     }
     this.host(machine.name).thread(`data-${thread}`, { resources, tree: dataTree(undefined) })

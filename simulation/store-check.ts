@@ -24,6 +24,8 @@ export class StoreCheck {
   readonly #check: ReadCheck
   /** Hash of the value for each dot. */
   readonly #values = new Map<string, number>()
+  /** Key of each dot. A thread has one counter for all its keys. */
+  readonly #keys = new Map<string, Key>()
   /** Dot for each value, by name. Clients' values are unique. */
   readonly #dots = new Map<string, string>()
   /** Dots that a replica has replaced by a record that had seen them. */
@@ -69,14 +71,17 @@ export class StoreCheck {
     const known = this.#values.get(dot)
     if (known === undefined) {
       this.#values.set(dot, value)
+      const text = vnodeText(version.vnode, version.counter)
+      const first = this.#keys.get(text)
+      if (first === undefined) this.#keys.set(text, key)
+      else this.#check.report('I6', key, `the dot ${text} was made twice, for ${keyText(first)} and for ${keyText(key)}`)
       // A value of a consistent bucket may be written again in a higher round.
       if (version.tombstone || isEntry(version) || hasBallot(version)) return
       const id = nameOfValue(version)
       const other = this.#dots.get(id)
       if (other === undefined) this.#dots.set(id, dot)
       else if (other !== dot) {
-        const text = `the value ${id} of ${keyText(key)} has two dots: ${dotText(other)} and ${dotText(dot)}`
-        this.#check.report('I8', key, text)
+        this.#check.report('I8', key, `the value ${id} of ${keyText(key)} has two dots: ${dotText(other)} and ${text}`)
       }
     } else if (known !== value) {
       this.#check.report('I6', key, `the dot ${dotText(dot)} of ${keyText(key)} names two values`)
@@ -108,7 +113,6 @@ export class StoreCheck {
   }
 }
 
-/** Each vnode has its own counters, so a dot belongs to a single key. */
 function dotOf(key: Key, { vnode, counter }: Sibling): string {
   return `${vnode}:${counter}:${key}`
 }

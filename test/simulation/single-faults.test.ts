@@ -54,7 +54,7 @@ t.test('I22: a host is paused for 25 s → its late messages do no harm, and not
 t.test("I6: one host's disk is rolled back, another host loses power → no dot names two values", async t => {
   const faults: PlannedFault[] = [
     { kind: 'power', host: 'h3', atMs: 14_000, lastsMs: 1_000 },
-    { kind: 'restore', host: 'h2', atMs: 25_000, ageMs: 12_000, lastsMs: 2_000 }
+    { kind: 'restore', host: 'h2', atMs: 25_000, ageMs: 12_000, lastsMs: 2_000, isClean: true }
   ]
   const outcome = runScenario(scenario(faults, ['set', 'register', 'recreate']))
   t.same(outcome.violations, [])
