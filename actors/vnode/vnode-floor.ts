@@ -5,7 +5,8 @@ import { hintsStart, standInIdOf } from '../../model/hint.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { owedEnd } from '../../model/owed.ts'
-import { holdsRecentIds } from '../../model/mergeable/entry.ts'
+import { holdsLog } from '../../model/mergeable/entry.ts'
+import { deletedLogKeptMs } from '../../model/mergeable/mutation-log.ts'
 import { emptySiblings, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import { counterOf, covers, join } from '../../model/version-vector.ts'
@@ -82,6 +83,8 @@ export class VnodeFloors {
   #tombstones = 0
   /** Tombstones left by the last sweep, by class; undefined before the first one. */
   #left: ReadonlyMap<number, number> | undefined
+  /** By class: the floor at `atMs`, and one from at least `deletedLogKeptMs` before that. */
+  readonly #earlier = new Map<number, { readonly atMs: number; readonly floor: Floor; readonly aged: Floor | undefined }>()
   #tombstonesAtSweep = 0
   #classes: KeyClasses | undefined
   #sweep: Sweep | undefined
@@ -416,17 +419,26 @@ export class VnodeFloors {
     const siblings = decodeSiblings(record)
     // A tombstone or an intent beside a value stays until the next write replaces it.
     if (!siblings.versions.every(({ tombstone }) => tombstone)) return
+    const n = lookup.of(key)
     const floor = this.vectorFor(key)
-    if (sweep.purges && floor !== undefined && isPurgeable(floor, siblings) && !holdsRecentIds(siblings, context.wallMs())) {
+    const isCovered = sweep.purges && floor !== undefined && isPurgeable(floor, siblings)
+    if (isCovered && (!siblings.versions.some(holdsLog) || this.#hasAged(siblings, n, floor, context.now()))) {
       const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.tombstoneCame(key))
       this.#erase(key, record, new SettledWrite(this.#partition, context.resources.shared.writeFaults, settled), context)
       this.#purged.add()
       sweep.purged++
     } else {
       this.mayBeDeleted(key)
-      const n = lookup.of(key)
       sweep.left.set(n, (sweep.left.get(n) ?? 0) + 1)
     }
+  }
+
+  /** Whether a tombstone has kept its ids for long enough. An earlier floor says so without trusting any wall clock. */
+  #hasAged(siblings: Siblings, n: number, floor: Floor, nowMs: number): boolean {
+    let earlier = this.#earlier.get(n)
+    if (earlier === undefined || nowMs - earlier.atMs >= deletedLogKeptMs)
+      this.#earlier.set(n, (earlier = { atMs: nowMs, floor, aged: earlier?.floor }))
+    return earlier.aged !== undefined && isPurgeable(earlier.aged, siblings)
   }
 
   #erase(key: Key, record: Uint8Array, done: Completion, context: VnodeContext): void {

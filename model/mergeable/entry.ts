@@ -1,7 +1,7 @@
-import type { Sibling, Siblings } from '../siblings.ts'
+import type { Sibling } from '../siblings.ts'
 import { MalformedBytes } from '../dot-codec.ts'
 import type { AppliedIds } from './applied-ids.ts'
-import { decodeLog, deletedLogKeptMs, encodeLog, joinedLog, type MutationLog } from './mutation-log.ts'
+import { decodeLog, encodeLog, joinedLog, type MutationLog } from './mutation-log.ts'
 import { MalformedValue, plainType, plainVersion } from '../value-coding.ts'
 
 /**
@@ -122,11 +122,6 @@ export function partsOf(versions: readonly Sibling[]): Part[] {
 
 export function holdsLog(version: Sibling): boolean {
   return version.tombstone ? version.value.length > 0 && plainType(version.contentType) === '' : kindOf(version) === 'log'
-}
-
-/** Whether a deleted value's ids are still needed. The host that deleted it may have had a wrong clock, in either direction. */
-export function holdsRecentIds({ versions }: Siblings, nowMs: number): boolean {
-  return versions.some(version => holdsLog(version) && Math.abs(nowMs - version.modifiedMs) < deletedLogKeptMs)
 }
 
 /** What all logs among these versions hold. @throws {MalformedValue} */

@@ -274,11 +274,13 @@ t.test('B8: values of every type, with a time to live → they come back as new,
     for (const isPurged of [false, true]) {
       for (const bucket of buckets) t.equal(client.delete('h3', keyOfText(bucket, 'k'))?.kind, 'written')
       if (isPurged) {
+        for (const { name } of cluster.machines) cluster.host(name).skew(900_000)
         cluster.clock.advance(280_000)
         t.equal(source.write('set', '{"add":["a"],"id":"a"}', 'h2'), 'written')
-        t.same(source.read('set'), [], 'a tombstone with ids stays for five minutes, so a retry changes nothing')
+        t.same(source.read('set'), [], 'a tombstone with ids stays for five minutes, even if clocks jump')
+        for (const { name } of cluster.machines) cluster.host(name).skew(0)
         const areGone = () => cluster.machines.every(({ name }) => recordsOf(cluster, name).size === 0)
-        t.ok(cluster.simulation.runUntil(areGone, 60_000, 1_000), 'purged')
+        t.ok(cluster.simulation.runUntil(areGone, 400_000, 1_000), 'purged')
       }
       t.match(await source.operator.restore(directory, cut, { asNew: true }), { minted: buckets.length, failed: 0 })
       t.same(
