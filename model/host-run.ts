@@ -1,7 +1,7 @@
 /**
  * One run of a host's process. The host's directory lists its last runs, and every other host remembers the latest that it has
  * heard of. A directory that lacks that run is an old copy.
- * @see docs/decisions/0037-old-directories.md
+ * @see docs/decisions/0036-old-directories.md
  */
 export interface HostRun {
   /** 1 for the first run in a directory, and one more for each further run. */

@@ -66,7 +66,7 @@ const resumedCounterMax = 2 ** 52
  * The host's identity, and the epochs in which its data threads mint dots. A dot names one value for ever, and the directory may
  * be an old copy that knows nothing of later runs. So a thread starts in a random epoch, which is made durable before it is used.
  * The epoch of a clean stop is only offered: see `DotClock.resume`.
- * @see docs/decisions/0037-old-directories.md
+ * @see docs/decisions/0036-old-directories.md
  */
 export class HostIdentity {
   readonly #terms: IdentityTerms

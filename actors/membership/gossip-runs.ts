@@ -21,7 +21,7 @@ import {
 /*
  * Checks a starting host's directory against the runs that the other hosts know. The host first asks whether any of them knows a
  * run that its directory lacks, and then has them record the new run. Meanwhile it is held: it neither gossips nor gives its
- * threads a ring, so it does not answer as an owner. See docs/decisions/0037-old-directories.md.
+ * threads a ring, so it does not answer as an owner. See docs/decisions/0036-old-directories.md.
  */
 
 type Hello = Extract<SwimMessage, { kind: 'gossip-hello' }>

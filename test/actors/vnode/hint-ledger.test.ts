@@ -2,7 +2,7 @@ import t from 'tap'
 import { HintLedger } from '../../../actors/vnode/hint-ledger.ts'
 import { storeResources, type StoreSettings } from '../../../actors/vnode/store-resources.ts'
 import { vnodeIdOf } from '../../../model/version-vector.ts'
-import { CountingDotClock } from '../../../storage/dot-clock.ts'
+import { CountingDotClock, type Epoch } from '../../../storage/dot-clock.ts'
 import { MemoryStore } from '../../../storage/memory-store.ts'
 import { VirtualDisk } from '../../../storage/virtual-disk.ts'
 import fc from '../../properties.ts'
@@ -113,8 +113,9 @@ t.test('hint ledger: the disk refuses a hint → readers no longer look for hint
 
 t.test('hint ledger: a data thread starts → complete only if its vnode id has not created any dots yet', async t => {
   const store = new MemoryStore({ disk: new VirtualDisk(), schedule: () => {}, commitMs: 0.2, flushMs: 1 })
-  const dots = new CountingDotClock({ vnode: vnodeIdOf(1, 1), counter: 0 })
-  const isComplete = () => storeResources(store, dots, {} as StoreSettings).shared.hints.open(0, new Map()).isComplete
-  t.equal(isComplete(), true)
-  t.equal(isComplete(), false, 'the first start has used a dot')
+  const isComplete = (epoch: Epoch) =>
+    storeResources(store, new CountingDotClock(epoch), {} as StoreSettings).shared.hints.open(0, new Map()).isComplete
+  const epoch = { vnode: vnodeIdOf(1, 1), counter: 70 }
+  t.equal(isComplete(epoch), true)
+  t.equal(isComplete({ ...epoch, resumable: { vnode: vnodeIdOf(1, 0), counter: 5 } }), false, 'it may continue an earlier id')
 })
