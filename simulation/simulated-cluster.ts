@@ -91,6 +91,8 @@ export interface Machine {
   hasCome: boolean
   /** Whether its host waits until a plan that includes it is committed. */
   readonly asksFirst: boolean
+  /** Release and wire versions that its host announces when it starts; default: those of this build. */
+  version?: string | undefined
 }
 
 export interface MachineOptions {
@@ -369,7 +371,7 @@ export class SimulatedCluster {
         http: '',
         nats: '',
         route: '',
-        version: versionWithRange('0'),
+        version: machine.version ?? versionWithRange('0'),
         pid: 1,
         seen: '',
         arrived: ''

@@ -6,6 +6,7 @@ import { limits } from '../../model/limits.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty, encodeSiblings } from '../../model/siblings-codec.ts'
+import { versionWithRange } from '../../model/wire-version.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { areEqual, sumOf } from './exchange-cluster.ts'
 import { type SimulatedClient, servingCluster } from './serving-cluster.ts'
@@ -176,6 +177,23 @@ t.test('erasure: the clock of the only host is set a day ahead → it is believe
   wait(cluster, jumpHeldMs - 60_000)
   t.equal(sumOf(cluster, 'expired_erased_total'), 0)
   t.ok(isEmptied(cluster, 120_000))
+  calm(t, cluster)
+})
+
+t.test('erasure: a host of the release before → values stay until it is upgraded, then a scan finds them', async t => {
+  const { cluster, client } = servingCluster({ seed: 8, hosts: 3, ...quick })
+  const restart = (name: string, version?: string): void => {
+    cluster.kill(name, false)
+    cluster.machine(name).version = version
+    cluster.start(name)
+    wait(cluster, 5_000)
+  }
+  restart('h3', versionWithRange('0', { least: 1, most: 8 }))
+  for (let index = 0; index < 16; index++) client.put('h1', keyOfText('b', `k${index}`), 'x', undefined, all, { ttlSeconds: 1 })
+  wait(cluster, 30_000)
+  t.equal(recordsIn(cluster).length, 48)
+  for (const name of ['h1', 'h2', 'h3']) restart(name)
+  t.ok(isEmptied(cluster))
   calm(t, cluster)
 })
 
