@@ -50,7 +50,9 @@ t.test(
           const renewed = host.view.find(member => member.uid === 7777)
           if (renewed?.seenState === 'joining' && old?.seenState !== 'down') wasOldReachable = true
         }
-        return cluster.isConverged()
+        // The removal of the old identity may arrive in a later message than the new one's row.
+        const hasOld = cluster.running.some(({ view }) => view.some(({ uid, state }) => uid === 1003 && !isGone(state)))
+        return cluster.isConverged() && !hasOld
       }, 30_000)
       t.ok(isBack, `seed ${seed}: all hosts see it as up`)
       t.notOk(
