@@ -26,6 +26,7 @@ export class FaultInjector {
   readonly #cuts = new Map<string, number>()
   readonly #onFault: (text: string) => void
   readonly #plans: PlanOperator
+  #buckets: readonly string[] = []
 
   constructor(cluster: SimulatedCluster, tell: (text: string) => void = () => {}) {
     this.#cluster = cluster
@@ -36,7 +37,9 @@ export class FaultInjector {
     )
   }
 
-  schedule(faults: readonly PlannedFault[]): void {
+  /** @param buckets those of the clients' workloads */
+  schedule(faults: readonly PlannedFault[], buckets: readonly string[] = []): void {
+    this.#buckets = buckets
     const { simulation } = this.#cluster
     for (const fault of faults) {
       const actions = this.#actionsOf(fault)
@@ -129,6 +132,8 @@ export class FaultInjector {
       case 'replace':
       case 'weight':
         return this.#plan(fault)
+      case 'replicas':
+        return { begin: () => this.#changeN(fault), end() {} }
       case 'wipe':
         return this.#wipe(fault.host)
       case 'restore':
@@ -138,6 +143,16 @@ export class FaultInjector {
       default:
         throw new RangeError(`there is no fault ${JSON.stringify(fault)}`)
     }
+  }
+
+  /** Chooses among the buckets of the workloads, and those whose type the host knows, so that the change keeps their type. */
+  #changeN({ host, bucket: chance, n }: Extract<PlannedFault, { kind: 'replicas' }>): void {
+    const table = this.#cluster.machine(host).saved?.table ?? {}
+    const buckets = [...new Set([...this.#buckets, ...Object.keys(table)])].filter(
+      name => table[name]?.properties.type !== 'consistent'
+    )
+    const bucket = buckets[Math.floor(chance * buckets.length)]
+    if (bucket !== undefined) this.order(host, { kind: 'set-bucket', bucket, properties: { n }, replyTo: nobody as Ref<never> })
   }
 
   #pause(host: string): { begin(): void; end(): void } {

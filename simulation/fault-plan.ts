@@ -22,6 +22,7 @@ export const faultKinds = Object.freeze([
   'remove',
   'replace',
   'weight',
+  'replicas',
   'wipe',
   'restore',
   'corrupt'
@@ -68,6 +69,8 @@ export type PlannedFault = { readonly atMs: number; readonly lastsMs: number } &
   | { readonly kind: 'thread'; readonly host: string; readonly thread: string }
   /** Bits flip in this many records. */
   | { readonly kind: 'corrupt'; readonly host: string; readonly records: number }
+  /** A host is told to change the n of a bucket. `bucket` picks one of those in use: 0 ≤ bucket < 1. */
+  | { readonly kind: 'replicas'; readonly host: string; readonly bucket: number; readonly n: number }
   /** A new host joins. */
   | { readonly kind: 'join' }
   /** A host is told to leave. `isTakenBack`: the departure is cancelled when the fault ends. */
@@ -121,6 +124,7 @@ const perMinute: Readonly<Record<FaultKind, number>> = Object.freeze({
   remove: 0,
   replace: 0,
   weight: 0,
+  replicas: 0,
   wipe: 0,
   restore: 0,
   corrupt: 0
@@ -136,6 +140,8 @@ const joinsMax = 2
 const leavesMax = 2
 const replacementsMax = 1
 const weightsMax = 2
+const replicaChangesMax = 16
+const replicasMax = 5
 const hourMs = 3_600_000
 
 /** Draws a plan. The same random numbers, kinds and bounds give the same plan. */
@@ -155,6 +161,7 @@ export function drawFaults(kinds: readonly FaultKind[], bounds: PlanBounds, rand
     if (kind === 'leave') count = dice.below(leavesMax + 1)
     if (kind === 'replace') count = dice.below(replacementsMax + 1)
     if (kind === 'weight') count = dice.below(weightsMax + 1)
+    if (kind === 'replicas' && dice.next() < 0.5) count = 1 + dice.below(replicaChangesMax)
     if (destructive.includes(kind)) count = kind === lost ? 1 : 0
     for (let drawn = 0; drawn < count; drawn++) faults.push(drawFault(kind, bounds, dice))
   }
@@ -204,6 +211,18 @@ function drawFault(kind: FaultKind, bounds: PlanBounds, dice: Random): PlannedFa
       }
     case 'kill':
       return { kind, ...times, host, ...(atMs % 3 === 0 ? { isClean: true } : {}) }
+    case 'replicas': {
+      const n = 1 + dice.below(replicasMax)
+      // Early, so that most changes complete while clients work.
+      return {
+        kind,
+        atMs: Math.floor(fromMs + (atMs - fromMs) * dice.next()),
+        lastsMs: 0,
+        host,
+        bucket: dice.below(100) / 100,
+        n
+      }
+    }
     case 'join':
       return { kind, ...times }
     case 'leave':
@@ -219,6 +238,17 @@ function drawFault(kind: FaultKind, bounds: PlanBounds, dice: Random): PlannedFa
     default:
       return { kind, ...times, host }
   }
+}
+
+/**
+ * A single copy does not survive the loss of a disk. So a plan has either such a loss, or buckets with n = 1.
+ * @param keepsSingleCopies which of the two it keeps if it has both
+ */
+export function survivable(faults: readonly PlannedFault[], keepsSingleCopies: boolean): readonly PlannedFault[] {
+  const isSingle = (fault: PlannedFault): boolean => fault.kind === 'replicas' && fault.n === 1
+  const isLoss = ({ kind }: PlannedFault): boolean => destructive.includes(kind)
+  if (!faults.some(isSingle) || !faults.some(isLoss)) return faults
+  return faults.filter(fault => !(keepsSingleCopies ? isLoss(fault) : isSingle(fault)))
 }
 
 /** For faults that hosts need more time to handle. */

@@ -1,5 +1,6 @@
-import { preferenceOf, type RingView } from '../actors/ring/ring-view.ts'
-import { type Key, keyText, partitionOf, positionOf, systemKeysEnd } from '../model/key.ts'
+import { type BucketTable, entryOf, replicaCountsOf } from '../actors/ring/bucket-table.ts'
+import { ownersOf, type RingView } from '../actors/ring/ring-view.ts'
+import { bucketOf, type Key, keyText, partitionOf, positionOf, systemKeysEnd } from '../model/key.ts'
 import { decodeSiblings, encodeSiblings } from '../model/siblings-codec.ts'
 import { plainVersions } from '../model/value-coding.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
@@ -14,10 +15,10 @@ export interface Disagreement {
 /**
  * Compares the owners' records of each key, directly on their disks.
  * @param views rings that name the owners, one for each datacenter
- * @param n replicas of a key
+ * @param replicas the n of buckets that do not set it
  * @returns keys whose owners differ
  */
-export function disagreements(cluster: SimulatedCluster, views: readonly RingView[], n: number): Disagreement[] {
+export function disagreements(cluster: SimulatedCluster, views: readonly RingView[], replicas: number): Disagreement[] {
   const keys = new Map<Key, number>()
   for (const { disk } of cluster.machines) {
     for (const partition of disk.partitions()) {
@@ -30,7 +31,8 @@ export function disagreements(cluster: SimulatedCluster, views: readonly RingVie
       found.push({ key, text: `${keyText(key)} is stored in partition ${partition}, where it does not belong` })
       continue
     }
-    const owners = views.flatMap(view => preferenceOf(view.owners, partition, n).map(index => view.hosts[index]!.name))
+    const n = nOf(cluster, key, replicas)
+    const owners = views.flatMap(view => ownersOf(view, partition, n).map(({ name }) => name))
     const gone = owners.find(name => cluster.machines.every(machine => machine.name !== name))
     if (gone !== undefined) {
       found.push({ key, text: `${gone} is an owner of ${keyText(key)}, but that machine does not exist` })
@@ -55,17 +57,29 @@ export function disagreements(cluster: SimulatedCluster, views: readonly RingVie
 }
 
 /**
- * Whether a host still has users' records of a partition that it does not own.
+ * The users' keys that a host still has, but does not own.
  * @param views as in `disagreements`
  */
-export function keepsStrays(cluster: SimulatedCluster, views: readonly RingView[], host: string): boolean {
+export function straysAt(cluster: SimulatedCluster, views: readonly RingView[], host: string): Key[] {
   const { disk } = cluster.machine(host)
   const view = views.find(({ hosts }) => hosts.some(({ name }) => name === host))
-  const self = view?.hosts.findIndex(({ name }) => name === host) ?? -1
-  const isOwn = (partition: number): boolean =>
-    view === undefined || preferenceOf(view.owners, partition, view.replicas).includes(self)
-  const keys = (partition: number): Key[] => [...(disk.pairs(partition)?.keys() ?? [])]
-  return [...disk.partitions()].some(partition => !isOwn(partition) && keys(partition).some(key => key > systemKeysEnd))
+  if (view === undefined) return []
+  const isOwn = (partition: number, key: Key): boolean =>
+    ownersOf(view, partition, nOf(cluster, key, view.replicas)).some(({ name }) => name === host)
+  return [...disk.partitions()].flatMap(partition =>
+    [...(disk.pairs(partition)?.keys() ?? [])].filter(key => key > systemKeysEnd && !isOwn(partition, key))
+  )
+}
+
+/** Buckets whose n is still changing, according to some host. */
+export function resizingBuckets({ present }: SimulatedCluster): string[] {
+  const entries = present.flatMap(({ saved }) => Object.entries(saved?.table ?? {}))
+  return [...new Set(entries.flatMap(([bucket, { resize }]) => (resize === undefined ? [] : bucket)))]
+}
+
+function nOf({ present }: SimulatedCluster, key: Key, replicas: number): number {
+  const table: BucketTable = present[0]?.saved?.table ?? {}
+  return replicaCountsOf(entryOf(table, bucketOf(key)), replicas)[0]!
 }
 
 /** Records are canonical: equal siblings have equal bytes after decompression. */

@@ -13,7 +13,7 @@ import { finalReader } from './final-reader.ts'
 import { checkHints, hintsOnDisk } from './hint-check.ts'
 import { checkOwed, owedOnDisk } from './owed-check.ts'
 import { ReadCheck } from './read-check.ts'
-import { type Disagreement, disagreements, keepsStrays } from './replica-check.ts'
+import { type Disagreement, disagreements, resizingBuckets, straysAt } from './replica-check.ts'
 import { checkRings } from './ring-check.ts'
 import { ringObserver, type RingViews } from './ring-observer.ts'
 import { type CourseOutcome, newcomersOfResize, ResizeOperator } from './resize-course.ts'
@@ -142,7 +142,7 @@ class Run {
     this.#startObserver()
     simulation.run(fromMs)
     this.#startClients()
-    this.#injector.schedule(faults)
+    this.#injector.schedule(faults, this.#scenario.clients)
     this.#course?.begin()
     simulation.run(untilMs)
     this.#heal()
@@ -292,6 +292,7 @@ class Run {
     let differing: Disagreement[] = []
     const isQuiet = (): boolean => {
       rings = this.#datacenters().flatMap(names => checkRings(this.#views, names))
+      rings.push(...resizingBuckets(cluster).map(bucket => `the n of bucket ${bucket} is still changing`))
       const views = this.#ringViews()
       differing = views.length === 0 ? [] : disagreements(cluster, views, views[0]!.replicas)
       const isNothingKept = (name: string): boolean => hintsOnDisk(cluster, name) === 0 && owedOnDisk(cluster, name) === 0
@@ -325,7 +326,7 @@ class Run {
   #awaitSilence(): void {
     const { clock, simulation } = this.#cluster
     simulation.run(clock.now() + lateMs)
-    const keepsNone = (): boolean => !this.#names().some(name => keepsStrays(this.#cluster, this.#ringViews(), name))
+    const keepsNone = (): boolean => this.#names().every(name => straysAt(this.#cluster, this.#ringViews(), name).length === 0)
     simulation.runUntil(keepsNone, straysMsMax, pollMs)
     this.#expiry.awaitErasure(silenceMs)
     const before = this.#storeCheck.writes

@@ -1,6 +1,6 @@
 import type { LinkWeather } from '../bus/memory-bus.ts'
 import { type Random, SeededRandom } from '../runtime/random.ts'
-import { drawFaults, type FaultKind, type PlanBounds, type PlannedFault } from './fault-plan.ts'
+import { drawFaults, type FaultKind, type PlanBounds, type PlannedFault, survivable } from './fault-plan.ts'
 import { drawResize, faultsBeside, newcomersOfResize, type ResizeCourse } from './resize-course.ts'
 import { type WorkloadName, workloadNames } from './workload.ts'
 
@@ -134,7 +134,9 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     ...(seed % feedingShare === 0 ? { hasFeeds: true } : {}),
     ...(seed % expiringShare === 2 ? { hasExpiry: true } : {}),
     ...(drawnClients.includes('large') ? drawSizes(dice.fork('large')) : {}),
-    faults: drawnCourse?.faults ?? drawFaults(options.faults, bounds, dice.fork('faults')),
+    faults:
+      drawnCourse?.faults ??
+      survivable(drawFaults(options.faults, bounds, dice.fork('faults')), dice.fork('copies').next() < 0.6),
     ...(drawnCourse === undefined ? {} : { course: drawnCourse.course }),
     healMsMax: healMsMaxDefault
   }

@@ -68,6 +68,27 @@ t.test('feeds: every host restarts while the consumer is away → a gap, all pre
   t.same(shown(pull(cluster, 'h3', last.position).changes), ['put later 1'])
 })
 
+t.test('feeds: n = 1, and one host restarts while the consumer is away → a gap, since no other host has its changes', async t => {
+  const { cluster, client } = servingCluster({ seed: 6, hosts: 3, partitions: 8, isRepairing: true })
+  client.setBucket('b', { n: 1 })
+  const names = Array.from({ length: 12 }, (_, index) => `k${index}`)
+  const { position } = pull(cluster, 'h1', '')
+  for (const name of names) client.put('h1', keyOfText('b', name), 'x')
+  cluster.kill('h2', false)
+  cluster.start('h2')
+  const isBack = () => names.every(name => client.values('h1', keyOfText('b', name), { sloppy: false })?.length === 1)
+  t.ok(cluster.simulation.runUntil(isBack, 60_000, 200))
+  cluster.clock.advance(3_000)
+  let last = pull(cluster, 'h3', position)
+  t.match(last.gap, /not known any more/)
+  const found = shown(last.changes)
+  while (!last.isCurrent) {
+    last = pull(cluster, 'h3', last.position)
+    found.push(...shown(last.changes))
+  }
+  t.same([...new Set(found)].sort(), names.map(name => `put ${name} x`).sort())
+})
+
 t.test('feeds: the bucket allows one watcher → a second is refused while the first is there, which may go on', async t => {
   const { cluster } = servingCluster({ seed: 3, hosts: 1, partitions: 8, defaults: { watchers: 1 } })
   const first = pull(cluster, 'h1', '', 100)

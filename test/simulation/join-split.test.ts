@@ -55,3 +55,42 @@ t.test(
     t.same(crashesOf(cluster), [])
   }
 )
+
+t.test(
+  'I10: a host takes its place just as h1 and h3 are cut off from it → strict reads on both sides miss no write',
+  async t => {
+    const cluster = stoppedCluster({ seed: 84, hosts: 3, partitions, workBehaviours: {} })
+    const newcomer = cluster.add()
+    const client = new SimulatedClient(cluster, partitions)
+    for (const name of ['h1', 'h2', 'h3']) cluster.start(name)
+    const isServing = () => client.get('h1', keyAt(0), { replicas: 3 })?.kind === 'got'
+    t.ok(cluster.simulation.runUntil(isServing, 60_000, 100))
+    cluster.clock.advance(2_000)
+    cluster.start(newcomer.name)
+    // The news that it is up is the first message that h1 and h3 do not get.
+    cluster.simulation.watch(({ from, message }) => {
+      const { news = [] } = (message as { gist?: { news: { uid: number; state: string }[] } }).gist ?? {}
+      const isUp = news.some(({ uid, state }) => uid === newcomer.uid && state === 'up') || rowOf(newcomer)?.standing === 'up'
+      if (isUp && from?.startsWith(`${newcomer.name}.`) === true)
+        cluster.network.partition([
+          ['h1', 'h3'],
+          ['h2', newcomer.name]
+        ])
+    })
+    t.ok(cluster.simulation.runUntil(() => rowOf(newcomer)?.standing === 'up', 60_000, 1))
+    cluster.clock.advance(15_000)
+    t.equal(cluster.machine('h1').saved?.members.find(({ uid }) => uid === newcomer.uid)?.standing, 'joining')
+    const strict = { sloppy: false }
+    for (const [writer, reader] of [['h1', 'h2'] as const, ['h2', 'h1'] as const]) {
+      const keys = Array.from({ length: 24 }, (_, index) => keyOfText('b', `${writer}-${index}`))
+      const written = keys.filter(key => client.put(writer, key, 'new', undefined, strict)?.kind === 'written')
+      t.ok(written.length > 0, `${writer} still writes some keys`)
+      t.same(
+        written.filter(key => client.values(reader, key, strict)?.length === 0),
+        [],
+        `${reader} finds them, or refuses`
+      )
+    }
+    t.same(crashesOf(cluster), [])
+  }
+)

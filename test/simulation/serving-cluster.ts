@@ -111,10 +111,10 @@ export class SimulatedClient {
   }
 
   /** Sets properties of a bucket, and gives them time to spread. */
-  setBucket(bucket: string, properties: Partial<BucketProperties>): void {
+  setBucket(bucket: string, properties: Partial<BucketProperties>, spreadMs = 3_000): void {
     const to = addressOf(threadAddressOf('h1', 'system'), 'gossip-agent')
     this.#ask(to, replyTo => ({ kind: 'set-bucket', bucket, properties, replyTo }))
-    this.#cluster.clock.run(this.#cluster.clock.now() + 3_000)
+    this.#cluster.clock.run(this.#cluster.clock.now() + spreadMs)
   }
 
   vnode(host: string, key: Key, message: (replyTo: Ref<VnodeReply>) => VnodeMessage): VnodeReply | undefined {

@@ -142,7 +142,8 @@ t.test('stray agent: a bucket changes to n=4 before the token arrives → the pa
   const rig = new StrayRig()
   rig.cluster = { ...rig.cluster, table: { b: { version: 1, writer: 'h1', properties: { n: 4 } } } }
   rig.begin()
-  t.same(rig.kinds(), [])
+  t.match(rig.sent, [{ message: { kind: 'scan', pairsMax: 1, buckets: { names: ['b'], isListed: false } } }], 'the next one')
+  rig.empty(2)
   t.match(rig.ends, [{ again: true, figures: { records: 0 } }])
 })
 

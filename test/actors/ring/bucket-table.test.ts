@@ -5,37 +5,49 @@ import {
   type BucketTable,
   bucketChangeOf,
   bucketsWithProperties,
+  defaultsIn,
   keptProperties,
+  keyClassesOf,
   mergeTables,
   propertiesOf
 } from '../../../actors/ring/bucket-table.ts'
 import fc from '../../properties.ts'
 import { bucketDefaults } from '../host-views.ts'
 
-// As in a cluster, entries with the same version and writer are equal.
+const marks = fc
+  .uniqueArray(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max: 2 }), fc.constantFrom('', 'r1', 'r2')), {
+    selector: ([uid]) => uid
+  })
+  .map(list => list.toSorted(([a], [b]) => a - b))
+// As in a cluster, entries with the same version and writer differ only in how far their change of n has come.
 const entry = fc
-  .record({ version: fc.integer({ min: 1, max: 5 }), writer: fc.constantFrom('h1', 'h2', 'h3') })
+  .record({ version: fc.integer({ min: 1, max: 5 }), writer: fc.constantFrom('h1', 'h2', 'h3'), marks: fc.option(marks) })
   .map(
-    ({ version, writer }): BucketEntry =>
-      (version + writer.length) % 2 === 0
-        ? { version, writer, properties: {}, removal: version }
-        : { version, writer, properties: { ttl: version } }
+    ({ version, writer, marks }): BucketEntry => ({
+      version,
+      writer,
+      ...((version + writer.length) % 2 === 0 ? { properties: {}, removal: version } : { properties: { ttl: version } }),
+      ...(marks !== null && { resize: { former: [{ n: 1, r: 0, w: 0 }], marks } })
+    })
   )
 const table: fc.Arbitrary<BucketTable> = fc.dictionary(fc.constantFrom('a', 'b', 'c', '__proto__'), entry)
 
-t.test('bucket tables: any tables with removals → merging is commutative, associative and idempotent', async () => {
-  const areSame = (a: BucketTable, b: BucketTable) => {
-    t.strictSame(Object.entries(a).toSorted(), Object.entries(b).toSorted())
+t.test(
+  'bucket tables: any tables with removals and changes of n → merging is commutative, associative and idempotent',
+  async () => {
+    const areSame = (a: BucketTable, b: BucketTable) => {
+      t.strictSame(Object.entries(a).toSorted(), Object.entries(b).toSorted())
+    }
+    fc.assert(
+      fc.property(table, table, table, (a, b, c) => {
+        areSame(mergeTables(a, b), mergeTables(b, a))
+        areSame(mergeTables(mergeTables(a, b), c), mergeTables(a, mergeTables(b, c)))
+        return mergeTables(a, a) === a && mergeTables(mergeTables(a, b), b) !== undefined
+      }),
+      { numRuns: 50 }
+    )
   }
-  fc.assert(
-    fc.property(table, table, table, (a, b, c) => {
-      areSame(mergeTables(a, b), mergeTables(b, a))
-      areSame(mergeTables(mergeTables(a, b), c), mergeTables(a, mergeTables(b, c)))
-      return mergeTables(a, a) === a && mergeTables(mergeTables(a, b), b) !== undefined
-    }),
-    { numRuns: 50 }
-  )
-})
+)
 
 t.test(
   'bucket tables: a removal → wins over earlier properties, loses to later ones, and is dropped once all hosts know it',
@@ -66,3 +78,20 @@ t.test('bucket change: null → clears a known property; an unknown one is refus
   t.same(keptProperties(own, 'a', ['ttl']), { n: 5 })
   t.same(keptProperties(own, 'a', 'all'), {})
 })
+
+t.test('bucket properties: n is changing → served and classed by the highest n, each n with its own quorums', async t => {
+  const former = [{ n: 5, r: 5, w: 1 }]
+  const changing: BucketTable = { a: { version: 2, writer: 'h1', properties: { n: 2, w: 2 }, resize: { former, marks: [] } } }
+  t.match(propertiesOf(changing, 'a', bucketDefaults), { n: 5, r: 5, w: 1, smaller: [{ n: 2, r: 0, w: 2 }] })
+  t.same(keyClassesOf(changing, 3), { replicas: 3, others: [['a', 5]] })
+})
+
+t.test(
+  "bucket defaults: a host is configured with another N than the cluster's → it still meets the cluster's quorums",
+  async t => {
+    t.same(defaultsIn(3, { ...bucketDefaults, n: 1 }), bucketDefaults)
+    t.match(defaultsIn(3, { ...bucketDefaults, n: 5 }), { n: 5, smaller: [{ n: 3 }] })
+    const own: BucketTable = { a: { version: 1, writer: 'h1', properties: { n: 2 } } }
+    t.same(propertiesOf(own, 'a', defaultsIn(3, { ...bucketDefaults, n: 5 })), { ...bucketDefaults, n: 2 })
+  }
+)
