@@ -19,7 +19,7 @@ export interface Replication {
  *     filled      each host then runs the exchanges that it leads, and marks that
  *     complete    the first host that sees all these marks removes the change; surplus copies are then cleared
  *
- * @see docs/decisions/0036-changing-n.md
+ * @see docs/decisions/0037-changing-n.md
  */
 export interface Resize {
   /** What hosts may still use, or what the latest write of a key may have used. */

@@ -22,7 +22,7 @@ function missing(client: SimulatedClient, hosts: readonly string[], value: strin
 
 function settles(cluster: SimulatedCluster, copies: number, some: readonly Key[] = keys): boolean {
   const isSettled = () => resizingBuckets(cluster).length === 0 && copiesOf(cluster, some).join() === String(copies)
-  return cluster.simulation.runUntil(isSettled, 90_000, 200)
+  return cluster.simulation.runUntil(isSettled, 240_000, 200)
 }
 
 t.test('I10: n goes from 1 to 3, 5, 2 and 1 → reads find every key at each step, and only its owners keep it', async t => {

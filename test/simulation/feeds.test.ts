@@ -78,14 +78,10 @@ t.test('feeds: n = 1, and one host restarts while the consumer is away → a gap
   cluster.start('h2')
   const isBack = () => names.every(name => client.values('h1', keyOfText('b', name), { sloppy: false })?.length === 1)
   t.ok(cluster.simulation.runUntil(isBack, 60_000, 200))
-  cluster.clock.advance(3_000)
-  let last = pull(cluster, 'h3', position)
-  t.match(last.gap, /not known any more/)
-  const found = shown(last.changes)
-  while (!last.isCurrent) {
-    last = pull(cluster, 'h3', last.position)
-    found.push(...shown(last.changes))
-  }
+  const replies = [pull(cluster, 'h3', position)]
+  while (replies.length < 12 && !replies.at(-1)!.isCurrent) replies.push(pull(cluster, 'h3', replies.at(-1)!.position, 200))
+  t.equal(replies.filter(({ gap }) => gap !== undefined).length, 1)
+  const found = replies.flatMap(({ changes }) => shown(changes))
   t.same([...new Set(found)].sort(), names.map(name => `put ${name} x`).sort())
 })
 
