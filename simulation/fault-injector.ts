@@ -152,7 +152,7 @@ export class FaultInjector {
       name => table[name]?.properties.type !== 'consistent'
     )
     const bucket = buckets[Math.floor(chance * buckets.length)]
-    if (bucket !== undefined) this.order(host, { kind: 'set-bucket', bucket, properties: { n }, replyTo: nobody as Ref<never> })
+    if (bucket !== undefined) this.order(host, { kind: 'set-bucket', bucket, properties: { n }, replyTo: refTo(nobody.address) })
   }
 
   #pause(host: string): { begin(): void; end(): void } {
