@@ -9,6 +9,7 @@ import { replaceFileLater } from '../storage/durable-file.ts'
 import { identityIn } from '../storage/host-identity.ts'
 import { versionedContent } from '../storage/versioned-file.ts'
 import type { Configuration } from './configuration/configuration.ts'
+import { isLoopback } from './configuration/configuration-security.ts'
 import { replaceWithReserve } from './disk-reserve.ts'
 
 const formatVersion = 1
@@ -77,6 +78,18 @@ function hostsIn(parent: string, cluster: string): string[] {
     const found = orNone(() => identityIn(join(parent, name)))
     return found?.name === name && found.cluster === cluster
   })
+}
+
+/**
+ * Whether the next run may continue the epochs of this one. A lone host asks no other before it does. If hosts on other machines
+ * can join it, a snapshot of its disk may later come back into a cluster that knows more of those epochs.
+ */
+export function mayResumeEpochs({
+  data,
+  bind,
+  busServers
+}: Pick<Configuration['settings'], 'data' | 'bind' | 'busServers'>): boolean {
+  return (isLoopback(bind) && busServers.length === 0) || !isAloneIn(data)
 }
 
 /** Whether the directory holds a cluster of one host. Such a host cannot join another cluster. */

@@ -41,6 +41,7 @@ import type { HostTls } from './host-tls.ts'
 import { MonitorDoor } from './monitor-door.ts'
 import { threadBus } from './thread-bus.ts'
 import { ProcessFigures } from './process-figures.ts'
+import { mayResumeEpochs } from './cluster-file.ts'
 import type { CommonSettings } from './thread-settings.ts'
 import { version } from './version.ts'
 
@@ -255,7 +256,7 @@ export class RunningHost implements Host {
     await this.#system?.stop()
     const lasts = await this.#threads?.stop()
     await this.#closeParts()
-    if (lasts !== undefined) this.#identity.close(lasts)
+    if (lasts !== undefined) this.#identity.close(mayResumeEpochs(this.#settings) ? lasts : new Map())
     this.#lock.release()
     this.#log.info({}, 'the host has stopped')
   }

@@ -62,6 +62,11 @@ export const gossipAgent: Behaviour<GossipState, GossipMessage, undefined, Syste
       'How unreliable this host considers its own probes: 0 healthy, 8 worst',
       () => state.health.score
     )
+    context.metrics.observe(
+      'buckets_resizing',
+      'Buckets whose n is changing',
+      () => Object.values(state.table).filter(({ resize }) => resize !== undefined).length
+    )
     observeClock(state, context)
     beginRun(state, known, context)
     round(state, context)

@@ -55,6 +55,17 @@ const properties = {
   merge: { type: 'string', description: 'Name of the merge function that TypeScript clients apply to concurrent values' }
 }
 
+const resizing = {
+  type: 'object',
+  description: 'Only while n changes',
+  properties: {
+    from: { type: 'array', items: { type: 'integer' }, description: 'Earlier values of n, whose owners are still asked' },
+    filled: { type: 'integer', description: 'Hosts that have compared their keys with the other owners' },
+    hosts: { type: 'integer' },
+    waits_for: { type: 'array', items: { type: 'string' } }
+  }
+}
+
 function orNull(of: Readonly<Record<string, object>>): Readonly<Record<string, object>> {
   return Object.fromEntries(Object.entries(of).map(([name, schema]) => [name, { anyOf: [schema, { type: 'null' }] }]))
 }
@@ -90,7 +101,7 @@ export const describeBucket = {
     tags,
     summary: "A bucket's properties",
     params: bucketInPath,
-    response: { 200: jsonReply('Properties', properties), 400: problem }
+    response: { 200: jsonReply('Properties', { ...properties, resizing }), 400: problem }
   },
   put: {
     tags,
@@ -100,7 +111,7 @@ export const describeBucket = {
       type: 'object',
       properties: orNull({ ...properties, preset: { type: 'string', enum: ['read-fast', 'write-fast', 'balanced'] } })
     },
-    response: { 200: jsonReply('All properties after the change', properties), 400: problem }
+    response: { 200: jsonReply('All properties after the change', { ...properties, resizing }), 400: problem }
   },
   delete: {
     tags,

@@ -107,7 +107,8 @@ export class SessionRead {
   #covers(got: Got, { context, versions }: Siblings): boolean {
     const { receipt, strength } = got
     // The bucket's n may be below the cluster's. Hosts beyond it own nothing, and are never asked.
-    const haveAllAnswered = this.options.level === 'all' && receipt?.acks.every(isOwner) === true
+    const haveAllAnswered =
+      this.options.level === 'all' && receipt !== undefined && receipt.acks.filter(isOwner).length >= receipt.needed
     const hasAnswered = ({ name }: Owner): boolean => haveAllAnswered || receipt?.acks.some(({ host }) => host === name) === true
     if (this.#isOutOfReach || !this.#requiredOwners.every(hasAnswered)) return false
     const needsQuorum = !this.#isWhole && this.#session.forgotten.isOnQuorum

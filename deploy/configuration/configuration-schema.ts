@@ -178,7 +178,8 @@ export const hostSettingsSchema = Type.Object(
       default: 3,
       minimum: 1,
       maximum: limits.replicasMax,
-      description: 'N: hosts that hold each key, unless the bucket sets it. A cluster with fewer hosts keeps one replica on each.'
+      description:
+        'N: hosts that hold each key, unless the bucket sets it. It is fixed when the cluster is founded. A cluster with fewer hosts keeps one replica on each.'
     }),
     foundingHosts: Type.Integer({
       default: 0,

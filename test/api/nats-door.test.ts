@@ -28,6 +28,23 @@ t.test('NATS door: W=4 with N=3 → 400 from the coordinator', async t => {
   t.match(JSON.parse(answer.payload.toString()), { code: 'bad_request', limit: 3, size: 4 })
 })
 
+t.test(
+  'NATS door: n = 1, and what the session has written was deleted and purged → not found, once that owner says so',
+  async t => {
+    const { client, store } = await natsRig(t)
+    const coordinate = store.coordinate.bind(store)
+    store.coordinate = (host, request) => {
+      const reply = coordinate(host, request)
+      if (reply.kind === 'refused') return reply
+      const receipt = reply.receipt && { ...reply.receipt, needed: 1 }
+      return { ...reply, strength: 'weak', receipt, ...(reply.kind === 'got' && { siblings: new Uint8Array(0) }) }
+    }
+    const put = await client.request('carillon.kv.put.b.k', { payload: 'x', headers: { 'Carillon-Session': 'alice' } })
+    const headers = { 'Carillon-Session': header(put, 'Carillon-Session') }
+    t.equal(code(await client.request('carillon.kv.get.b.k', { headers })), '404')
+  }
+)
+
 t.test('NATS door: replies lack what the session has written → it is read again, then after pauses; at last 503', async t => {
   const { client, store } = await natsRig(t, { requestTimeoutMs: 2_000 })
   const coordinate = store.coordinate.bind(store)

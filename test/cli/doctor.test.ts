@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { HostCheckup } from '../../api/admin/admin-checkup.ts'
+import type { CheckupShown, HostCheckup } from '../../api/admin/admin-checkup.ts'
 import type { HostShown } from '../../cli/cluster-shapes.ts'
 import type { ClusterFacts } from '../../cli/cluster-findings.ts'
 import { type DoctorFacts, findingsOf } from '../../cli/findings.ts'
@@ -33,7 +33,7 @@ interface Changes {
   readonly checkups?: Readonly<Record<string, Partial<HostCheckup>>>
   readonly wire?: number | null
   readonly owners?: readonly (readonly string[])[]
-  readonly bucket?: { readonly n: number; readonly r: number; readonly w: number }
+  readonly bucket?: Omit<CheckupShown['buckets'][number], 'bucket'>
 }
 
 /** Hosts a, b, c and d with three replicas of each partition, and everything well but the changes. */
@@ -101,6 +101,11 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
     'a bucket with w=3 and two hosts up',
     { hosts: { a: { state: 'down' }, b: { state: 'down' } }, bucket: { n: 3, r: 0, w: 3 } },
     ['problem no_quorum', 'problem host_away a', 'problem host_away b', 'problem quorum_at_risk', 'problem bucket_unmet']
+  ],
+  [
+    'a bucket whose n is changing',
+    { bucket: { n: 3, r: 0, w: 0, resizing: { from: [1], filled: 1, hosts: 4, waits_for: ['b'] } } },
+    ['warning bucket_resizing']
   ],
   ['a bucket with n=5 and four hosts', { bucket: { n: 5, r: 0, w: 0 } }, ['warning bucket_replicas']],
   [

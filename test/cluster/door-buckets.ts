@@ -16,6 +16,28 @@ export async function bucketProperties(t: Test, { http, kv, stores, raw }: DoorR
   const receiptOf = async (host: number, method: string, path: string, body?: unknown) =>
     (await http(host, method, `${path}&receipt=true`, body)).json.receipt
 
+  await t.test('bucket properties: n of a bucket with keys is raised → reads and listings find them all at once', async t => {
+    const keys = Array.from({ length: 30 }, (_, index) => `k${index}`).sort()
+    const isDone = async () => (await http(2, 'GET', '/api/v1/buckets/grown')).json.resizing === undefined
+    await set(0, 'grown', { n: 1 })
+    await untilEverywhere('grown', { n: 1, resizing: undefined })
+    for (const key of keys) await http(0, 'PUT', `/api/v1/store/${key}?bucket=grown`, { value: key })
+    const raised = set(1, 'grown', { n: 3, resizing: { from: [7] } })
+    const read = await Promise.all(
+      keys.map(async (key, at) => (await http(at % 3, 'GET', `/api/v1/store/${key}?bucket=grown`)).json.value)
+    )
+    t.same(read, keys)
+    t.same((await http(2, 'GET', '/api/v1/buckets/grown/keys')).json.keys, keys)
+    t.match(await raised, { status: 200, json: { n: 3 } }, 'progress that is sent back is no property')
+    await until('the change is complete', isDone)
+    for (const key of keys.slice(0, 5))
+      t.match((await http(0, 'GET', `/api/v1/explain/grown/${key}`)).json.preference, [
+        { found: true },
+        { found: true },
+        { found: true }
+      ])
+  })
+
   await t.test('bucket properties: n, r and w are set at one host → they hold at the others', async t => {
     t.match((await http(2, 'GET', '/api/v1/buckets/plain')).json, { n: 3, resolver: 'siblings', ttl: 0, durability: 'flushed' })
     t.match(await set(0, 'tuned', { r: 3, w: 1 }), { status: 200, json: { n: 3, r: 3, w: 1 } })
@@ -31,7 +53,7 @@ export async function bucketProperties(t: Test, { http, kv, stores, raw }: DoorR
     await untilEverywhere('tuned', { r: 0, w: 0 })
 
     await set(1, 'single', { n: 1 })
-    await untilEverywhere('single', { n: 1 })
+    await untilEverywhere('single', { n: 1, resizing: undefined })
     await http(0, 'PUT', '/api/v1/store/k?bucket=single', { value: 'one copy' })
     for (const host of [0, 1, 2]) {
       const { preference } = (await http(host, 'GET', '/api/v1/explain/single/k')).json

@@ -1,10 +1,10 @@
-// test: soak, seconds 420
+// test: soak, seconds 600
 import { join } from 'node:path'
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import type { TargetHost } from '../../bench/targets/target-host.ts'
-import { wireRange } from '../../model/wire-version.ts'
+import { wireOfUsers, wireRange } from '../../model/wire-version.ts'
 import { CarillonProcess, carillonPath } from './carillon-process.ts'
 import { pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
 import { buildOf, historyLacks } from './earlier-build.ts'
@@ -19,7 +19,8 @@ interface Release {
 
 const releases: readonly Release[] = [
   { commit: '47fd1a5', wire: 1 },
-  { commit: 'f7faa76', wire: 3, token: 'the-token-of-the-release-before' }
+  { commit: 'f7faa76', wire: 3, token: 'the-token-of-the-release-before' },
+  { commit: '22fdaf17', wire: 8, token: 'the-token-of-the-release-before' }
 ]
 
 interface ClusterView {
@@ -131,7 +132,9 @@ function mixed({ commit, wire, token = '' }: Release, missing: string | undefine
         )
         t.match(command.out, both)
       }
-      if (token !== '') t.match(await addUser(), [400, /upgrade all hosts first/])
+      if (token !== '' && wire < wireOfUsers) t.match(await addUser(), [400, /upgrade all hosts first/])
+      const resize = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{"n":2}' }
+      t.match(await (await first.ask('/api/v1/buckets/mixed', resize)).text(), /cannot change its n: upgrade all hosts first/)
       await restartWith(third, carillonPath)
       stop.abort()
       await Promise.all(load)

@@ -4,8 +4,9 @@ import { once } from 'node:events'
 import { chmodSync, cpSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { renamingOf } from '../../deploy/cluster-file.ts'
+import { clusterFileIn, mayResumeEpochs, renamingOf } from '../../deploy/cluster-file.ts'
 import { readConfiguration } from '../../deploy/configuration/configuration.ts'
+import type { Member } from '../../model/membership.ts'
 import { openIdentity } from '../../storage/host-identity.ts'
 import { CarillonProcess, carillonPath } from './carillon-process.ts'
 import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
@@ -197,3 +198,20 @@ t.test('the default directory is new, beside that of another name → refused, u
   for (const flags of [{ name: 'new-name' }, { data: 'data/new' }, { cluster: 'other' }])
     t.equal(refusalOf('new.name', flags), undefined)
 })
+
+t.test(
+  'a lone host that other machines can join stops → its next run takes new epochs, since no member can vouch for it',
+  async t => {
+    const data = temporaryDirectory(t)
+    const withMembers = (count: number): void => {
+      const members = Array.from({ length: count }, (_, uid) => ({ uid, state: 'up' }) as Member)
+      clusterFileIn(data).save({ cluster: { id: 'c', partitions: 8, replicas: 3 }, members, table: {} })
+    }
+    withMembers(1)
+    t.equal(mayResumeEpochs({ data, bind: '127.0.0.1', busServers: [] }), true)
+    t.equal(mayResumeEpochs({ data, bind: '0.0.0.0', busServers: [] }), false)
+    t.equal(mayResumeEpochs({ data, bind: '127.0.0.1', busServers: ['nats://bus.example:4222'] }), false)
+    withMembers(3)
+    t.equal(mayResumeEpochs({ data, bind: '0.0.0.0', busServers: [] }), true)
+  }
+)
