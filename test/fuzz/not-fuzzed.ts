@@ -46,6 +46,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'deploy/version.ts': own,
   'model/mergeable/apply.ts': own,
   'runtime/random.ts': own,
+  'simulation/expiry-crew.ts': own,
   'simulation/tally-client.ts': own,
   'simulation/tally-crew.ts': own,
   'storage/directory-lock.ts': own,

@@ -14,23 +14,30 @@ const { keyOfText } = await import('../../model/key.ts')
 const { put } = await import('../contract/store-harness.ts')
 const { LmdbHarness } = await import('./lmdb-harness.ts')
 
+const valueBytes = 1_500
+
 t.test('macOS: writes, while segments fill and are reused → each step waits for a full flush of what it depends on', async t => {
-  const unflushed = new Set<number>()
+  /** What was written to each descriptor since its last flush. A segment may be sealed, and the next one opened, while a write is acknowledged. */
+  const unflushed = new Map<unknown, 'header' | 'batch'>()
+  const has = (what: 'header' | 'batch'): boolean => [...unflushed.values()].includes(what)
   const steps: string[] = []
   t.capture(
     fs,
     'write',
-    noting(fs.write, fd => unflushed.add(fd as number))
+    noting(fs.write, ([fd, , , length, position]) => {
+      if (position === 0) unflushed.set(fd, 'header')
+      else if (Number(length) > valueBytes) unflushed.set(fd, 'batch')
+    })
   )
   t.capture(
     fs,
     'fdatasync',
-    noting(fs.fdatasync, fd => unflushed.delete(fd as number))
+    noting(fs.fdatasync, ([fd]) => unflushed.delete(fd))
   )
   t.capture(
     fs,
     'rename',
-    noting(fs.rename, () => steps.push(unflushed.size === 0 ? 'reused' : 'reused before a flush'))
+    noting(fs.rename, () => steps.push(has('header') ? 'reused before a flush' : 'reused'))
   )
   const { open } = promises
   t.capture(promises, 'open', async (path: string, flags: string) => {
@@ -50,17 +57,17 @@ t.test('macOS: writes, while segments fill and are reused → each step waits fo
   t.teardown(() => harness.end())
   const store = await harness.open()
   for (let number = 0; number < 4; number++) {
-    t.equal(await put(store, 1, keyOfText('b', `k${number}`), Buffer.alloc(1_500), 'flushed'), undefined)
-    t.equal(unflushed.size, 0, 'a write is acknowledged after its flush')
+    t.equal(await put(store, 1, keyOfText('b', `k${number}`), Buffer.alloc(valueBytes), 'flushed'), undefined)
+    t.equal(has('batch'), false, 'a write is acknowledged after its flush')
     await harness.settled(store)
   }
   t.strictSame(new Set(steps), new Set(['flushed data.mdb', 'retired', 'reused']))
   t.match(steps.filter(step => step !== 'reused').join(), /^(flushed data\.mdb,retired,?)+$/)
 })
 
-function noting<F extends (...words: never[]) => unknown>(call: F, note: (first: unknown) => unknown): F {
+function noting<F extends (...words: never[]) => unknown>(call: F, note: (words: readonly unknown[]) => unknown): F {
   return ((...words: never[]) => {
-    note(words[0])
+    note(words)
     return call(...words)
   }) as F
 }
