@@ -12,6 +12,7 @@ import { epochOfAll, ownersOfAll } from '../ring/floor-owners.ts'
 import { type HostView, hostsOfAll, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
+import type { WorkMessage, WorkReply } from './work-protocol.ts'
 import type { TreeRoot } from '../vnode/merkle-protocol.ts'
 
 export const phases = ['before', 'guard', 'prepare', 'roots', 'snapshot', 'compare', 'raise', 'sweep'] as const
@@ -150,7 +151,7 @@ export class FloorRound {
         return this.#enter('guard', hostsOfAll(this.#view), refOf, context)
       }
       case 'guard':
-        if (!this.#guarded()) return
+        if (!this.#guarded(context)) return
         return this.#enter('prepare', this.#owners, refOf, context)
       case 'prepare':
         for (const reply of this.#replies) {
@@ -204,7 +205,7 @@ export class FloorRound {
     this.#raise(roots, refOf, context)
   }
 
-  #guarded(): boolean {
+  #guarded(context: RoundContext): boolean {
     for (const [slot, reply] of this.#replies.entries()) {
       if (reply?.kind !== 'floor-guarded') {
         this.#stop('unexpected reply')
@@ -222,6 +223,9 @@ export class FloorRound {
       }
       if (reply.hasStrays === true || (reply.records && this.#ownsNothing(this.#asked[slot]))) {
         this.#stop(`${this.#asked[slot]?.name} still has records of the partition that it no longer owns`)
+        // A record that arrived late would otherwise stay until that host's next regular run.
+        const keeper = refTo<WorkMessage>(addressOf(threadAddressOf(this.#asked[slot]!.name, 'system'), 'work-keeper'))
+        context.signal(keeper, { kind: 'run', kinds: ['clear'], replyTo: context.replyRef<WorkReply>(0) })
         return false
       }
       this.#minting.push(...reply.ids)

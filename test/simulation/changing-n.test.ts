@@ -2,7 +2,7 @@ import t from 'tap'
 import { keyOfText, type Key } from '../../model/key.ts'
 import { resizingBuckets } from '../../simulation/replica-check.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
-import { contentsOf, crashesOf, sumOf } from './exchange-cluster.ts'
+import { contentsOf, crashesOf, place, recordOf, sumOf } from './exchange-cluster.ts'
 import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
 
 const quick = { partitions: 8, isRepairing: true, floors: { roundMs: 1_000, pauseMsMax: 5_000 } }
@@ -117,3 +117,15 @@ t.test(
     t.same(missing(client, hosts, ''), [])
   }
 )
+
+t.test('I12: a surplus copy turns up after the clearing → the purge waits for it, and has it cleared at once', async t => {
+  const { cluster, client } = servingCluster({ seed: 6, hosts: 3, ...quick })
+  const key = keys[0]!
+  client.setBucket('resized', { n: 1 }, 90_000)
+  client.put('h1', key, 'x')
+  const other = cluster.machines.find(machine => !contentsOf(machine).has(key))!
+  place(other, key, recordOf(7, 1), quick.partitions)
+  client.delete('h1', key)
+  t.ok(cluster.simulation.runUntil(() => !contentsOf(other).has(key), 20_000, 200))
+  t.equal(client.values('h1', key)?.length, 1, 'the owner has got its value, which the delete had not seen')
+})
