@@ -76,6 +76,17 @@ export function withoutHome<P extends Partial<BucketProperties>>(properties: P):
   return shown
 }
 
+/**
+ * The properties that can be given to a new bucket. A consistent one may have kept others from before it became so, and the
+ * cluster chooses its home by itself.
+ */
+export function settableProperties(properties: Partial<BucketProperties>, replicas: number): Partial<BucketProperties> {
+  if (properties.type !== 'consistent') return properties
+  const { home: _, n: _n, resolver: _resolver, durability: _durability, r = 0, w = 0, ...others } = properties
+  const fits = (needed: number): boolean => needed >= quorumOf(replicas) && needed <= replicas
+  return { ...others, ...(fits(r) && { r }), ...(fits(w) && { w }) }
+}
+
 /** The fault for hosts that have not confirmed the type in time. */
 export function notToldFault(bucket: string, hosts: readonly HostView[]): Fault {
   const names = hosts.map(({ name }) => name).join(', ')

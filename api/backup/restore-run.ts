@@ -5,7 +5,7 @@ import { Pace } from '../../model/pace.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { CutBegun } from '../admin/admin-backup.ts'
 import type { UsersRestored } from '../admin/admin-users.ts'
-import { withoutHome } from '../admin/consistent-bucket.ts'
+import { settableProperties } from '../admin/consistent-bucket.ts'
 import type { RestoredRecord, RestoreOutcome } from '../admin/restore-outcome.ts'
 import { BadRequest } from '../client/errors.ts'
 import type { BackupDirectory } from './backup-directory.ts'
@@ -141,9 +141,9 @@ export class RestoreRun {
       }
       this.figures.bucketsSet++
       if (this.#options.isDry) continue
-      // The cluster chooses the home of a consistent bucket by itself.
-      await this.#retried(() => this.#requests.bucketSet(bucket, withoutHome(properties)))
-      if (properties.n !== undefined) known.push([bucket, properties.n])
+      const settable = settableProperties(properties, begun.replicas)
+      await this.#retried(() => this.#requests.bucketSet(bucket, settable))
+      if (settable.n !== undefined) known.push([bucket, settable.n])
     }
     return known
   }

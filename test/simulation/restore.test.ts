@@ -1,4 +1,5 @@
 import t from 'tap'
+import { settableProperties } from '../../api/admin/consistent-bucket.ts'
 import { contextOfBytes, decodeSiblings, decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
 import { type Key, keyOfText, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
@@ -331,4 +332,11 @@ t.test('B8: values of every type, with a time to live → they come back as new,
       t.same([target.read('plain'), target.read('voted')], [['3'], ['3']])
     }
   )
+})
+
+t.test('B8: a bucket had other properties before it became consistent → a restore sets only those that fit', async t => {
+  const earlier = { n: 1, r: 1, resolver: 'last-write-wins', durability: 'committed' } as const
+  const properties = { ...earlier, type: 'consistent', w: 3, ttl: 60, home: 'dc1' } as const
+  t.same(settableProperties(properties, 3), { type: 'consistent', w: 3, ttl: 60 })
+  t.equal(settableProperties(earlier, 3), earlier, 'other buckets keep theirs')
 })
