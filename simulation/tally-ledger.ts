@@ -18,6 +18,8 @@ interface Member {
   changes: number
   /** Whether the last operation has an unknown outcome. */
   isOpen: boolean
+  /** Whether an attempt to delete the key had an unknown outcome. A delete has no id, so a frozen host may carry it out later. */
+  hasLateDelete?: boolean
   /** Operations whose first attempt may lie hidden on some host, with their position among the key's operations. */
   readonly doubtful: { readonly position: number; readonly by: number }[]
 }
@@ -53,6 +55,8 @@ export class TallyLedger {
     if ('by' in effect) member.sum = (member.sum ?? 0) + effect.by
     else member.value = JSON.stringify(effect.becomes)
     member.changes++
+    if (doubtful !== undefined && effect.member === '' && 'becomes' in effect && effect.becomes === undefined)
+      member.hasLateDelete = true
     if (doubtful !== undefined) member.doubtful.push({ position: doubtful, by: 'by' in effect ? effect.by : 0 })
   }
 
@@ -73,7 +77,8 @@ export class TallyLedger {
    * @returns what is wrong with the value
    */
   faultsOf(key: Key, value: unknown, areQuorumsSound: boolean, only?: string): readonly string[] {
-    return [...this.#tallyOf(key).members].flatMap(([name, { sum, open, value: expected, changes, isOpen, doubtful }]) => {
+    return [...this.#tallyOf(key).members].flatMap(([name, member]) => {
+      const { sum, open, value: expected, changes, isOpen, doubtful } = member
       if (only !== undefined && name !== only) return []
       const held = memberIn(value, name)
       const what = name === '' ? 'it' : `its member ${name}`
@@ -84,6 +89,7 @@ export class TallyLedger {
         const most = forgotten.reduce((most, { by }) => most + by, sum + open)
         return count >= sum && count <= most ? [] : [`${what} is ${count}, but ${sum} was acknowledged and ${open} is open`]
       }
+      if (held === undefined && member.hasLateDelete === true) return []
       if (isOpen || forgotten.length > 0 || (!areQuorumsSound && changes > 1) || JSON.stringify(held) === expected) return []
       return [
         `${what} is ${JSON.stringify(held) ?? 'absent'}, but its last acknowledged operation made it ${expected ?? 'absent'}`
