@@ -1,6 +1,6 @@
 import { hasBallot } from '../model/consistent/ballot.ts'
 import { hash53 } from '../model/hash.ts'
-import { type Key, keyText, systemKeysEnd } from '../model/key.ts'
+import { bucketOf, type Key, keyText, systemKeysEnd } from '../model/key.ts'
 import { hasVersion, relation, type Sibling, type Siblings } from '../model/siblings.ts'
 import { isEntry } from '../model/mergeable/entry.ts'
 import { decodeSiblings } from '../model/siblings-codec.ts'
@@ -52,20 +52,22 @@ export class StoreCheck {
     if (isKnown && before === undefined) return
     if (before === record) return
     const after = decodeSiblings(record)
-    if (!isKnown) this.#remember(key, record, after)
+    // If the last write wins, a write that meets a later stamp is made again, and replaces its first version.
+    const mayBeRestamped = machine.saved?.table[bucketOf(key)]?.properties.resolver === 'last-write-wins'
+    if (!isKnown) this.#remember(key, record, after, mayBeRestamped)
     if (before !== undefined) this.#replaced(machine.name, key, decodeSiblings(before), after)
   }
 
-  #remember(key: Key, record: Uint8Array, siblings: Siblings): void {
+  #remember(key: Key, record: Uint8Array, siblings: Siblings, mayBeRestamped: boolean): void {
     if (++this.#seenCount > seenMax) {
       this.#seen = new WeakSet()
       this.#seenCount = 0
     }
     this.#seen.add(record)
-    for (const version of siblings.versions) this.#version(key, version)
+    for (const version of siblings.versions) this.#version(key, version, mayBeRestamped)
   }
 
-  #version(key: Key, version: Sibling): void {
+  #version(key: Key, version: Sibling, mayBeRestamped: boolean): void {
     const dot = dotOf(key, version)
     const value = version.tombstone ? -1 : hash53(plainVersion(version).value.subarray(0, hashedBytesMax))
     const known = this.#values.get(dot)
@@ -76,7 +78,7 @@ export class StoreCheck {
       if (first === undefined) this.#keys.set(text, key)
       else this.#check.report('I6', key, `the dot ${text} was made twice, for ${keyText(first)} and for ${keyText(key)}`)
       // A value of a consistent bucket may be written again in a higher round.
-      if (version.tombstone || isEntry(version) || hasBallot(version)) return
+      if (version.tombstone || isEntry(version) || hasBallot(version) || mayBeRestamped) return
       const id = nameOfValue(version)
       const other = this.#dots.get(id)
       if (other === undefined) this.#dots.set(id, dot)
