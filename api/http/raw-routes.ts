@@ -31,16 +31,16 @@ const path = '/api/v1/buckets/:bucket/keys/:key'
 
 type RawKey = { Params: { bucket: string; key: string } }
 
+function setWriteHeaders(reply: FastifyReply, written: Written, operation: OperationTerms, { core }: Door): void {
+  tellWritten(reply, written)
+  tellSession(reply, operation, core)
+  tellReceipt(reply, written.receipt)
+}
+
 /** The raw door: a body is the value's bytes. It has its own Fastify context, whose parser accepts every content type. */
 export function rawRoutes(app: FastifyInstance, door: Door): void {
   const { core, settings } = door
   takeBodies(app, '*', settings)
-
-  const setWriteHeaders = (reply: FastifyReply, written: Written, operation: OperationTerms): void => {
-    tellWritten(reply, written)
-    tellSession(reply, operation, core)
-    tellReceipt(reply, written.receipt)
-  }
 
   app.get<RawKey>(path, { schema: describeRaw.get }, async (request, reply) => {
     const operation = operationOf(request, 'get', settings.requestTimeoutMs, request.params.bucket)
@@ -72,7 +72,7 @@ export function rawRoutes(app: FastifyInstance, door: Door): void {
     if (tooLarge !== undefined) return sendFault(reply, tooLarge)
     const written = await putValue(storeFor(operation, core), operation, key, { bytes, contentType }, operation.context, 'put')
     if (isFault(written)) return sendFault(reply, written)
-    setWriteHeaders(reply, written, operation)
+    setWriteHeaders(reply, written, operation, door)
     return reply.code(201).send()
   })
 
@@ -91,7 +91,7 @@ export function rawRoutes(app: FastifyInstance, door: Door): void {
       'put'
     )
     if (isFault(written)) return sendFault(reply, written)
-    setWriteHeaders(reply, written, operation)
+    setWriteHeaders(reply, written, operation, door)
     return reply.header('content-type', jsonType).send(bufferOf(written.value ?? Buffer.from('null')))
   })
 
@@ -105,7 +105,7 @@ export function rawRoutes(app: FastifyInstance, door: Door): void {
     if (isFault(context)) return sendFault(reply, context)
     const written = await deleteKey(storeFor(operation, core), operation, key, context)
     if (isFault(written)) return sendFault(reply, written)
-    setWriteHeaders(reply, written, operation)
+    setWriteHeaders(reply, written, operation, door)
     return reply.code(204).send()
   })
 }

@@ -36,6 +36,7 @@ export async function bucketProperties(t: Test, { http, kv, stores, raw }: DoorR
         { found: true },
         { found: true }
       ])
+    t.equal((await http(2, 'DELETE', '/api/v1/buckets/grown')).status, 204)
   })
 
   await t.test('bucket properties: n, r and w are set at one host → they hold at the others', async t => {
