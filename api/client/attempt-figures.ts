@@ -6,9 +6,6 @@ export class AttemptFigures {
   refused = 0
   /** Gets that owners answered without a coordinator. */
   direct = 0
-  /** Puts whose acknowledgements the client counted. */
-  counted = 0
-  recalls = 0
   /** Gets that shared the answer of another get for the same key. */
   shared = 0
   /** Writes given up because their host or the connection was lost before the reply. */

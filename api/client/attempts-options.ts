@@ -12,6 +12,4 @@ export interface AttemptsOptions {
   nextCorrelation(): number
   /** Whether gets go directly to the owners when that is sufficient. */
   readonly asksOwners: boolean
-  /** Whether the client counts the acknowledgements of puts when that is sufficient. */
-  readonly countsAcks: boolean
 }

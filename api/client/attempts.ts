@@ -1,15 +1,12 @@
-import type { GetRequest, PutRequest, QuorumOptions, Refused, Written } from '../../actors/coordinator/coordinator-protocol.ts'
-import type { Acked, Coordinated } from '../../actors/vnode/ack-protocol.ts'
+import type { GetRequest, PutRequest, Refused, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { Peeked, PeekedList } from '../../actors/vnode/peek-protocol.ts'
 import type { Bus, Envelope, Ref, ThreadAddress, UndeliveredReason } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
-import { mutationType } from '../../model/mergeable/mutation.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { AttemptFigures } from './attempt-figures.ts'
 import type { AttemptsOptions } from './attempts-options.ts'
 import { TimeoutWheel } from './timeout-wheel.ts'
-import { CountedPut, CountedPuts } from './counted-puts.ts'
 import { errorOf } from './errors.ts'
 import { OwnerReads } from './owner-reads.ts'
 import { HedgeDelay } from './hedge-delay.ts'
@@ -33,7 +30,6 @@ export class Attempts {
   readonly #hedgeDelay = new HedgeDelay()
   /** When the connection was last lost, along with the answers on their way. */
   #cutMs = Number.NEGATIVE_INFINITY
-  readonly #counting: CountedPuts | undefined
   readonly #bus: Bus
   readonly #clock: Clock
   readonly #options: AttemptsOptions
@@ -66,7 +62,6 @@ export class Attempts {
       },
       options.asksOwners
     )
-    this.#counting = options.countsAcks ? new CountedPuts() : undefined
     this.#wheel = new TimeoutWheel<Request>(options.clock, request => this.#due(request))
   }
 
@@ -78,16 +73,8 @@ export class Attempts {
     else this.#reads.begin(request, nowMs)
   }
 
-  /** Whether the client counts the acknowledgements of this put. */
-  counts(put: Pick<PutRequest, 'mode' | 'ifMatch' | 'contentType'>, options: QuorumOptions): boolean {
-    // The coordinator's reply has the value after a mutation.
-    if (put.contentType === mutationType) return false
-    return this.#counting?.takes(put, options, this.inFlight.size, this.#clock.now()) === true
-  }
-
   answer(request: Request, answer: Answer): void {
     if (answer.kind === 'written') this.#voted.written(request, answer as Written)
-    if (request.isRecalled && answer.kind === 'written') this.#counting?.lost(this.#clock.now())
     if (request.coordinator !== undefined) this.#hedgeDelay.answered(this.#clock.now() - request.deadlineMs + request.timeoutMs)
     this.#end(request)
     request.resolve(answer)
@@ -120,17 +107,6 @@ export class Attempts {
     this.#reads.listLost(number)
   }
 
-  /** An owner acknowledged a put. */
-  acked(request: Request, ack: Acked | Coordinated): void {
-    if (!request.isCounting) return
-    const written = (request.acks ??= new CountedPut()).acknowledged(ack)
-    if (written === undefined) return
-    this.figures.counted += 1
-    request.isRecalled = false
-    this.#counting?.ended(this.#clock.now() - request.deadlineMs + request.timeoutMs)
-    this.answer(request, written)
-  }
-
   refusedBy(request: Request, { fault: why, epoch }: Refused): void {
     if (why.takesVotes === true && request.to === undefined) this.#voted.add((request.message as GetRequest).key)
     if (request.direct !== undefined && why.code === 'unavailable') return this.#reads.askCoordinator(request)
@@ -155,8 +131,6 @@ export class Attempts {
 
   undelivered(request: Request, reason: UndeliveredReason): void {
     if (request.direct !== undefined) return this.#reads.askCoordinator(request)
-    // The message was delivered twice, and only one copy was refused.
-    if (request.acks !== undefined) return
     if (reason === 'expired') {
       this.figures.timeouts += 1
       const why = `it arrived after its timeout of ${request.timeoutMs} ms${whereOf(request)}`
@@ -243,8 +217,7 @@ export class Attempts {
     const waits = request.isWrite ? 0 : request.slowness
     let waitMs = isWatched ? Math.min(leftMs, this.#hedgeDelay.msFor(request.timeoutMs, waits)) : leftMs
     request.hasLooked = false
-    if (request.isCounting) waitMs = Math.min(waitMs, this.#counting?.slowMs ?? waitMs)
-    else if (isWatched && request.isWrite) waitMs = Math.min(waitMs, this.#hedgeDelay.lookMs)
+    if (isWatched && request.isWrite) waitMs = Math.min(waitMs, this.#hedgeDelay.lookMs)
     this.#wait(request, request.deadlineMs - leftMs + waitMs)
   }
 
@@ -312,9 +285,7 @@ export class Attempts {
       return
     } else if (coordinator === undefined && request.to === undefined) {
       this.#attempt(request, nowMs, undefined)
-    } else if (request.isCounting && !request.isRecalled && coordinator !== undefined) {
-      this.#recall(request, coordinator, nowMs)
-    } else if (request.isWrite && !request.isCounting && !request.hasLooked && coordinator !== undefined) {
+    } else if (request.isWrite && !request.hasLooked && coordinator !== undefined) {
       this.#checkHost(request, coordinator, nowMs)
     } else {
       if (request.slowness === 0 || !request.isWrite) {
@@ -341,14 +312,6 @@ export class Attempts {
     this.fail(request, unanswered(request, 'unavailable', `the path of its reply was lost${whereOf(request)}`))
   }
 
-  /** Too few acknowledgements have arrived: ask the coordinator for the outcome. */
-  #recall(request: Request, coordinator: Coordinator, nowMs: number): void {
-    request.isRecalled = true
-    this.figures.recalls += 1
-    this.#counting?.late()
-    this.#askOutcome(request, coordinator, nowMs)
-  }
-
   /**
    * Checks whether the host of a slow write is still up. The broker reports a missing host only in reply to a message sent to it,
    * and none is sent while all writes wait for that host. A coordinator that is merely slow does not reply to this question.
@@ -358,11 +321,6 @@ export class Attempts {
     // Another write has asked since then, or the broker has already reported it.
     if (Math.max(coordinator.lookedMs, coordinator.goneMs) >= request.sentMs) return this.#waitUntilSlow(request, nowMs)
     coordinator.lookedMs = nowMs
-    this.#askOutcome(request, coordinator, nowMs)
-  }
-
-  /** Asks the coordinator for the outcome of a write. */
-  #askOutcome(request: Request, coordinator: Coordinator, nowMs: number): void {
     const { to } = coordinator
     const { message, deadlineMs } = request
     const replyTo = { ...(message as PutRequest).replyTo, correlation: this.#options.nextCorrelation() }

@@ -52,11 +52,7 @@ export interface ConnectOptions {
    * or if the read needs more than they report. `coordinator`: always to a coordinator.
    */
   readonly readsFrom?: Asked | undefined
-  /**
-   * What counts the acknowledgements of puts. `coordinator` (default): always the coordinator. `owners`: the client counts them
-   * itself while it has few requests in flight. That saves one message of latency but costs more messages, so it suits hosts on
-   * separate machines.
-   */
+  /** @deprecated Has no effect: a coordinator always counts the acknowledgements of a put. */
   readonly acksFrom?: Asked | undefined
   /**
    * Whether each request is a span of the program's OpenTelemetry SDK, below its active span. The hosts' spans then belong to

@@ -132,7 +132,6 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     requestsMax: settings.requestsMax,
     preferredHost: place.preferredHost,
     asksOwners: settings.readsFrom === 'owners',
-    countsAcks: settings.acksFrom === 'owners',
     beginSpan: spans?.beginClientSpan,
     onStale: refresh
   })

@@ -32,8 +32,7 @@ export function lostBatchOf(
       continue
     } else if (request.direct !== undefined) {
       if (request.direct.owners.includes(coordinator)) direct.push(request)
-    } else if (request.coordinator === coordinator && request.acks === undefined) {
-      // A write with acknowledgements did arrive, since some owner has stored it.
+    } else if (request.coordinator === coordinator) {
       const isLost = !request.isWrite || request.flush === flush
       if (isLost) lost.push(request)
       else doubtful.push(request)

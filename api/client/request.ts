@@ -1,6 +1,5 @@
-import type { PutRequest, StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { Message, Ref } from '../../bus/bus.ts'
-import type { CountedPut } from './counted-puts.ts'
 import type { KeyReads } from './shared-reads.ts'
 import type { DirectRead } from './direct-reads.ts'
 import type { Coordinator } from './routes.ts'
@@ -42,10 +41,6 @@ export class Request extends Waiting {
   isWaiting = false
   /** Gets that share this one's answer. */
   followers: readonly Request[] | undefined = undefined
-  /** Acknowledgements of a put, if the client counts them. */
-  acks: CountedPut | undefined = undefined
-  /** Whether the coordinator was asked for the outcome. */
-  isRecalled = false
   /** W3C trace context, if it is traced. */
   traceparent: string | undefined = undefined
   /** The actor that is asked, if it is not the store. */
@@ -82,14 +77,7 @@ export class Request extends Waiting {
   renumber(correlation: number): void {
     const request = this.message as StoreRequest
     this.correlation = correlation
-    this.acks = undefined
-    this.isRecalled = false
     this.message = { ...request, replyTo: { ...request.replyTo, correlation } }
-  }
-
-  /** A put whose acknowledgements the client counts. */
-  get isCounting(): boolean {
-    return this.message.kind === 'put' && (this.message as PutRequest).countsAcks === true
   }
 
   get isWrite(): boolean {

@@ -8,7 +8,6 @@ import type {
   StoreRequest,
   Written
 } from '../../actors/coordinator/coordinator-protocol.ts'
-import type { Acked, Coordinated } from '../../actors/vnode/ack-protocol.ts'
 import type { Peeked, PeekedList } from '../../actors/vnode/peek-protocol.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import {
@@ -56,8 +55,6 @@ export interface StoreCoreOptions {
   readonly preferredHost?: string | undefined
   /** Whether gets go directly to the owners of a key when that is sufficient; default false. */
   readonly asksOwners?: boolean | undefined
-  /** Whether the client counts the acknowledgements of puts when that is sufficient; default false. */
-  readonly countsAcks?: boolean | undefined
   /** Begins the client's own span for each request. */
   readonly beginSpan?: ((request: StoreRequest, above: string | undefined) => ClientSpan) | undefined
 }
@@ -77,9 +74,9 @@ export interface StoreCoreFigures {
   readonly direct: number
   /** Gets that shared the answer of another get for the same key. */
   readonly shared: number
-  /** Puts whose acknowledgements the client counted. */
+  /** @deprecated Always 0. */
   readonly counted: number
-  /** Times that the coordinator of such a put was asked, because acknowledgements were missing. */
+  /** @deprecated Always 0. */
   readonly recalls: number
   /** Times that a get was sent to another coordinator because one was slow. */
   readonly hedges: number
@@ -128,8 +125,7 @@ export class StoreCore implements Receiver {
       random: () => options.random(),
       stale: this.#stale,
       nextCorrelation: () => ++this.#correlation,
-      asksOwners: options.asksOwners === true,
-      countsAcks: options.countsAcks === true
+      asksOwners: options.asksOwners === true
     })
     if (options.view !== undefined) this.setView(options.view)
     bus.listen(this)
@@ -189,7 +185,6 @@ export class StoreCore implements Receiver {
       ifMatch: put.ifMatch,
       ttlSeconds: put.ttlSeconds,
       options,
-      countsAcks: this.#attempts.counts(put, options),
       hops: 0,
       timeoutMs,
       replyTo: this.#ref(correlation)
@@ -252,15 +247,15 @@ export class StoreCore implements Receiver {
 
   figures(): StoreCoreFigures {
     const { inFlight, figures } = this.#attempts
-    const { direct, shared, counted, recalls, retries, hedges, timeouts, refused, lost } = figures
+    const { direct, shared, retries, hedges, timeouts, refused, lost } = figures
     return {
       waiting: inFlight.size,
       requests: this.#correlation,
       retries,
       direct,
       shared,
-      counted,
-      recalls,
+      counted: 0,
+      recalls: 0,
       hedges,
       timeouts,
       refused,
@@ -304,7 +299,6 @@ export class StoreCore implements Receiver {
       this.#listeners.get(to.correlation)?.(message)
       return
     }
-    if (message.kind === 'acked') return attempts.acked(request, message as Acked)
     const { coordinator } = request
     if (coordinator !== undefined && coordinator.avoidedUntilMs !== 0) coordinator.answered()
     switch (message.kind) {
@@ -313,9 +307,6 @@ export class StoreCore implements Receiver {
         if (request.to === undefined) this.#compareEpoch((message as Got | Written).epoch)
         attempts.answer(request, message)
         return
-      case 'coordinated':
-        this.#compareEpoch((message as Coordinated).epoch)
-        return attempts.acked(request, message as Coordinated)
       case 'peeked':
         attempts.peeked(request, message as Peeked)
         return

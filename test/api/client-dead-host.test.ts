@@ -1,5 +1,5 @@
 import t from 'tap'
-import { threadAddressOf } from '../../bus/bus.ts'
+import { type Message, threadAddressOf } from '../../bus/bus.ts'
 import { HedgeDelay } from '../../api/client/hedge-delay.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
@@ -159,5 +159,37 @@ t.test(
       outcome: 'indeterminate'
     })
     await core.close()
+  }
+)
+
+t.test('slow put: the check of its host is refused or not delivered → indeterminate, and the put is not sent again', async t => {
+  const why = fault('rate_limited', 'too many', { outcome: 'refused', retryAfterMs: 10 })
+  for (const answer of [{ kind: 'refused', fault: why, epoch: '' }, undefined]) {
+    const puts: Message[] = []
+    const rig = new Coordinators(hosts, request => {
+      if ((request as Message).kind === 'put') puts.push(request)
+      if ((request as Message).kind !== 'recall') return undefined
+      return answer ?? rig.undelivered('overloaded')
+    })
+    const core = rig.core({ view: ringOf(hosts) })
+    t.match(await rejection(rig.settle(core.put(putOf(key), {}, 1_000))), { code: 'timeout', outcome: 'indeterminate' })
+    t.equal(puts.length, 1)
+    t.match(core.figures(), { retries: 0, waiting: 0 })
+  }
+})
+
+t.test(
+  'client: a put is in flight when a read finds its host dead → the put may have arrived, and is not sent again',
+  async t => {
+    const rig = new Coordinators(hosts, () => undefined)
+    const core = rig.core({ view: ringOf(hosts), asksOwners: true })
+    const put = core.put(putOf(key), {}, 1_000)
+    put.catch(() => {})
+    rig.clock.run(rig.clock.now() + 10)
+    t.equal(rig.requests.length, 1)
+    for (const host of hosts) rig.kill(host)
+    core.get(key, { replicas: 3 }, 1_000).catch(() => {})
+    t.match(await rejection(rig.settle(put)), { outcome: 'indeterminate' })
+    t.match(core.figures(), { waiting: 0 })
   }
 )

@@ -1,5 +1,4 @@
 import type { Test } from 'tap'
-import { connect } from '../../api/client/client.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { faultStatus } from '../../model/fault.ts'
 import { header } from '../api/raw-nats-client.ts'
@@ -95,9 +94,7 @@ export async function conditions(t: Test, rig: DoorRig): Promise<void> {
   }
 }
 
-async function writtenEtags(t: Test, { http, kv, stores, cluster }: DoorRig): Promise<void> {
-  const counting = await connect({ servers: cluster.servers[0]!, acksFrom: 'owners', timeoutMs: 20_000 })
-  t.teardown(() => counting.close())
+async function writtenEtags(t: Test, { http, kv, stores }: DoorRig): Promise<void> {
   const kinds = {
     plain: {},
     newest: { resolver: 'last-write-wins' },
@@ -120,8 +117,7 @@ async function writtenEtags(t: Test, { http, kv, stores, cluster }: DoorRig): Pr
         JSON: async () => (await http(1, 'PUT', `/api/v1/store/k?bucket=${name}&w=3`, { value })).json.etag,
         batch: async () => (await batch({ op: 'put', value })).etag,
         NATS: async () => header(await kv(1, `put.${name}.k`, { payload, headers }), 'Carillon-ETag'),
-        client: async () => `"${(await stores[2]!.bucket(name).put('k', value, { w: 3 })).etag}"`,
-        'counting client': async () => `"${(await counting.bucket(name).put('k', value, { w: 3 })).etag}"`
+        client: async () => `"${(await stores[2]!.bucket(name).put('k', value, { w: 3 })).etag}"`
       }
       if (kind === 'counted')
         writes['operation'] = async () => (await http(0, 'POST', `${keys}/k?w=3`, { increment: 1 })).headers.get('etag')

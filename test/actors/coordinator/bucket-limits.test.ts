@@ -31,16 +31,6 @@ t.test('bucket concurrency: 2 requests wait for replicas → the third is refuse
   t.match(rig.replies[3], { kind: 'refused', fault: { code: 'rate_limited' } })
 })
 
-t.test('bucket concurrency: a client counts the acknowledgements itself → the put ends all the same', async t => {
-  const rig = limited({ concurrency: 1 })
-  for (let count = 0; count < 3; count++) {
-    rig.countedPut()
-    rig.storesAndAcks('h2')
-    rig.storesAndAcks('h3')
-  }
-  t.notOk(rig.replies.some(({ kind }) => kind === 'refused'))
-})
-
 t.test('bucket bandwidth: a large value was read → the next request waits for it; a delete counts little', async t => {
   const rig = limited({ bandwidth: 1_000 })
   const record = recordBy('h2', 1, 'x'.repeat(5_000))

@@ -199,29 +199,6 @@ export class CoordinatorRig {
     this.#request({ kind: 'delete', key, context: undefined, ifMatch: '', options, hops: 0, replyTo: this.#client(), ...more })
   }
 
-  /** A put whose client counts the acknowledgements itself. */
-  countedPut(options: PutRequest['options'] = {}, more: Partial<PutRequest> = {}): void {
-    this.put({ receipt: false, ...options }, { countsAcks: true, ...more })
-  }
-
-  /** Asks for the outcome of the last put, as its client or as another one. */
-  recall(client = 't', incarnation = 1): void {
-    const put = this.#requests
-    const replyTo = { ...this.#client(), address: addressOf(threadAddressOf('client', client), 'door'), incarnation }
-    this.#system.send<CoordinatorMessage>(this.#coordinator, { kind: 'recall', put, replyTo }, 2_000)
-    this.run()
-  }
-
-  /** Answers that `host` stored the record and acknowledged it to the client itself, `agoMs` ago. */
-  storesAndAcks(host: string, agoMs = 1): VnodeMessage {
-    const { message } = this.take(host)
-    const { address, incarnation, correlation } = (message as { readonly replyTo: Ref }).replyTo
-    const to: Ref<CoordinatorMessage> = { address, incarnation, correlation: 0 }
-    this.#system.send(to, { kind: 'stored-list', acks: [correlation, agoMs * 1_000] })
-    this.run()
-    return message
-  }
-
   get(options: GetRequest['options'] = {}, traceparent?: string): void {
     this.#request({ kind: 'get', key, options: { receipt: true, ...options }, hops: 0, replyTo: this.#client() }, traceparent)
   }

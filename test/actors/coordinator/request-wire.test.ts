@@ -33,8 +33,7 @@ t.test('replies to writes with a digest → decoded with it; earlier releases do
   const digest = Number.MAX_SAFE_INTEGER
   for (const earlier of [
     { ...reply, kind: 'written', answered: 2, value: undefined },
-    { ...reply, kind: 'written', answered: 2, value: Buffer.from('7') },
-    { ...reply, kind: 'coordinated', slot: 0, needed: 2, asked: 3 }
+    { ...reply, kind: 'written', answered: 2, value: Buffer.from('7') }
   ]) {
     const bytes = bytesOf({ ...earlier, digest })
     t.has(codec.read(new Reader().open(bytes)), { ...earlier, digest })

@@ -2,12 +2,12 @@ import t from 'tap'
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
-import { hostOf, threadAddressOf } from '../../bus/bus.ts'
+import { threadAddressOf } from '../../bus/bus.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import type { RingViews } from '../../simulation/ring-observer.ts'
-import { crashesOf, startAll, sumOf, watchRing } from './exchange-cluster.ts'
+import { crashesOf, startAll, watchRing } from './exchange-cluster.ts'
 
 const partitions = 16
 const keys = Array.from({ length: 5 }, (_, index) => keyOfText('b', `key-${index}`))
@@ -36,7 +36,7 @@ const readersOfOne = 5
 const noBytes = new Uint8Array(0)
 
 /** A cluster that serves requests, and two of its clients: one for puts and one for gets. */
-function serving(seed: number, hosts: number, countsAcks = true) {
+function serving(seed: number, hosts: number) {
   const cluster = new SimulatedCluster({ seed, hosts, partitions })
   const { clock, simulation } = cluster
   startAll(cluster)
@@ -51,8 +51,7 @@ function serving(seed: number, hosts: number, countsAcks = true) {
       random: () => simulation.random.next(),
       view: view(),
       onStale: () => clock.after(50, () => core.setView(view())),
-      asksOwners: true,
-      countsAcks
+      asksOwners: true
     })
     return core
   }
@@ -78,10 +77,9 @@ const putOf = (key: Key, value: number, context?: Written['context']) =>
   ({ key, value: Buffer.from(String(value)), contentType: '', context, mode: 'put', ifMatch: '', ttlSeconds: 0 }) as const
 
 t.test(
-  'I5, I10: a client counts acknowledgements, unreliable network, hosts die and one joins → every acknowledged put is stored, and stays',
+  'I5, I10: a client writes and asks the owners, unreliable network, hosts die and one joins → every acknowledged put is stored, and stays',
   async t => {
-    let counted = 0
-    let recalls = 0
+    let stored = 0
     let shared = 0
     for (let seed = 1; seed <= 2; seed++) {
       const { cluster, clock, core, reader } = serving(seed, 4)
@@ -99,6 +97,7 @@ t.test(
             if (have.length < written.answered || written.answered < 2) wrong.push(`seed ${seed}: ${value} is on ${have}`)
             context = written.context
             acknowledged.set(key, value)
+            stored++
           } catch {
             // The outcome is unknown. If the value was stored, the next one becomes its sibling.
           }
@@ -139,77 +138,11 @@ t.test(
           wrong.push(`seed ${seed}: ${shown} in the end, ${acknowledged.get(key)} was acknowledged`)
       }
       t.same(wrong, [])
-      counted += core.figures().counted
-      recalls += core.figures().recalls
       shared += reader.figures().shared
       t.same(crashesOf(cluster), [])
     }
-    t.ok(counted > 150, `${counted} puts were counted by the client`)
+    t.ok(stored > 150, `${stored} puts were acknowledged`)
     t.ok(shared > 20, `${shared} gets of one key shared a read`)
-    t.ok(recalls > 0, 'coordinators were asked after acknowledgements were lost')
-  }
-)
-
-t.test('put: each message takes 10 ms → 30 ms if the client counts acknowledgements, 40 ms if a coordinator answers', async t => {
-  const took = new Map<boolean, number>()
-  const messages = new Map<boolean, number>()
-  for (const countsAcks of [true, false]) {
-    const { cluster, clock, core } = serving(7, 3, countsAcks)
-    cluster.network.setWeather({ delayMinMs: 10, delayMaxMs: 10 })
-    const kinds = ['put', 'replicate', 'stored', 'stored-list', 'written', 'coordinated', 'acked']
-    let sent = 0
-    cluster.simulation.watch(({ from, to, message, isArrival }) => {
-      if (!isArrival && from !== undefined && hostOf(from) !== hostOf(to.address) && kinds.includes(message.kind)) sent++
-    })
-    const startedMs = clock.now()
-    const burst: Promise<Written>[] = []
-    for (let value = 1; value <= 8; value++) burst.push(core.put(putOf(keys[0]!, value), {}, 2_000))
-    const written = await settle(cluster, Promise.all(burst))
-    took.set(countsAcks, clock.now() - startedMs)
-    clock.run(clock.now() + 100)
-    messages.set(countsAcks, sent)
-    t.match(written[7], { kind: 'written', strength: 'strong', answered: 2, receipt: undefined })
-    t.equal(core.figures().counted, countsAcks ? 8 : 0)
-    t.equal(sumOf(cluster, 'puts_direct_total'), countsAcks ? 8 : 0)
-    t.equal(sumOf(cluster, 'hints_created_total'), 0)
-    t.equal(sumOf(cluster, 'requests_in_flight'), 0, 'coordinators know the outcome')
-  }
-  t.ok(took.get(true)! >= 30 && took.get(true)! < 35, `${took.get(true)} ms`)
-  t.ok(took.get(false)! >= 40 && took.get(false)! < 45, `${took.get(false)} ms`)
-  // For each put: one message by the client, two to replicas, one by each owner. Coordinators get one list for many puts.
-  t.ok(messages.get(true)! <= messages.get(false)! + 6, `${messages.get(true)} and ${messages.get(false)} messages`)
-})
-
-t.test(
-  'put: replicas cannot reach the client → the coordinator reports the outcome; after three such puts, coordinators answer for a while',
-  async t => {
-    const { cluster, clock, core } = serving(8, 3)
-    cluster.network.setWeather({ delayMinMs: 1, delayMaxMs: 1 })
-    const hosts = cluster.machines.map(({ name }) => name)
-    // Only the host that coordinates the put can reach the client. The other links are cut once the put is sent.
-    let coordinator = ''
-    cluster.simulation.watch(({ to, message }) => {
-      if (message.kind !== 'put' || coordinator !== '') return
-      coordinator = hostOf(to.address)
-      for (const host of hosts) if (host !== coordinator) cluster.network.cut(host, 'client')
-    })
-    const startedMs = clock.now()
-    let written = await settle(cluster, core.put(putOf(keys[0]!, 1), {}, 2_000))
-    t.equal(written.kind, 'written')
-    t.ok(clock.now() - startedMs < 500, `${clock.now() - startedMs} ms`)
-    t.match(core.figures(), { counted: 0, recalls: 1 })
-    for (let value = 2; value <= 3; value++) {
-      coordinator = ''
-      for (const host of hosts) cluster.network.mend(host, 'client')
-      written = await settle(cluster, core.put(putOf(keys[0]!, value, written.context), {}, 2_000))
-    }
-    t.match(core.figures(), { counted: 0, recalls: 3 })
-    for (const host of hosts) cluster.network.mend(host, 'client')
-    await settle(cluster, core.put(putOf(keys[0]!, 4, written.context), {}, 2_000))
-    t.match(core.figures(), { counted: 0, recalls: 3 })
-    clock.run(clock.now() + 11_000)
-    await settle(cluster, core.put(putOf(keys[0]!, 5, written.context), {}, 2_000))
-    t.match(core.figures(), { counted: 1, recalls: 3 })
   }
 )
 
@@ -219,7 +152,7 @@ t.test('put: no host can reach the client → indeterminate at its deadline, and
   const why = await settle(cluster, core.put(putOf(keys[0]!, 1), {}, 1_000)).catch((error: unknown) => error)
   t.ok(why instanceof StoreError)
   t.match(why, { code: 'timeout', outcome: 'indeterminate' })
-  t.match(core.figures(), { retries: 0, recalls: 1, waiting: 0 })
+  t.match(core.figures(), { retries: 0, waiting: 0 })
   for (const { name } of cluster.machines) cluster.network.mend(name, 'client')
   const got: Got = await settle(cluster, core.get(keys[0]!, {}, 2_000))
   t.equal(decodeSiblings(got.siblings).versions.length, 1)
