@@ -88,6 +88,12 @@ export async function until(what: string, holds: () => boolean | Promise<boolean
   }
 }
 
+/** How many hosts a reply of `/api/v1/cluster` shows as up. Until a host knows the ring, its reply is a problem without hosts. */
+export function hostsUpIn(reply: unknown): number {
+  const { hosts = [] } = reply as { readonly hosts?: readonly { readonly state: string }[] }
+  return hosts.filter(({ state }) => state === 'up').length
+}
+
 /** Fetches a JSON document from a host over HTTP. */
 export async function ask<T>(port: number, path: string): Promise<T> {
   const response = await fetch(`http://127.0.0.1:${port}${path}`, { signal: AbortSignal.timeout(5_000) })

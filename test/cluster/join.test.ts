@@ -2,7 +2,7 @@
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { type Host, startHost } from '../../deploy/host.ts'
-import { pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
+import { hostsUpIn, pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
 
 const pairs = 400
 
@@ -64,7 +64,7 @@ t.test('S3: one host serves alone, four more join under load → nothing is lost
       `all hosts see ${name} as up`,
       async () => {
         const views = await Promise.all(hosts.map(host => view(host)))
-        return views.every(({ hosts: seen }) => seen.length === hosts.length && seen.every(host => host.state === 'up'))
+        return views.every(each => hostsUpIn(each) === hosts.length)
       },
       60_000
     )

@@ -4,7 +4,7 @@ import t from 'tap'
 import { connect } from '../../api/client/client.ts'
 import type { Host } from '../../deploy/host.ts'
 import { issue, type Issued, TlsFiles } from '../deploy/certificate-files.ts'
-import { freeBasePort, until } from './cluster-rig.ts'
+import { freeBasePort, hostsUpIn, until } from './cluster-rig.ts'
 import { askTls, startHosts } from './secured-rig.ts'
 import { serialAt, serialOf } from './shown-certificate.ts'
 
@@ -63,7 +63,7 @@ t.test(
     const seesBoth = async (host: Host, caller: Issued): Promise<boolean> => {
       const { ca, cert, key } = caller
       const { body } = await askTls(`${host.http}/api/v1/cluster`, { ca, cert, key, token })
-      return (JSON.parse(body) as { hosts: { state: string }[] }).hosts.filter(each => each.state === 'up').length === 2
+      return hostsUpIn(JSON.parse(body)) === 2
     }
     await until('both hosts are up', () => seesBoth(hosts[1]!, old), 60_000)
     for (const [index, host] of hosts.entries())

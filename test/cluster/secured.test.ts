@@ -5,7 +5,7 @@ import type { AuditShown } from '../../api/admin/admin-audit.ts'
 import { connect } from '../../api/client/client.ts'
 import type { Host, HostOptions } from '../../deploy/host.ts'
 import { natsTls } from '../../bus/nats-tls.ts'
-import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
+import { freeBasePort, hostsUpIn, temporaryDirectory, until } from './cluster-rig.ts'
 import { type OpenPort, openPortsOf, ownChildren, saidTo } from './open-ports.ts'
 import { hasProc } from './processes.ts'
 import { askTls, securedFiles, startHosts } from './secured-rig.ts'
@@ -35,10 +35,7 @@ t.test(
     for (const host of hosts) {
       await until(
         `${host.name} sees all hosts as up`,
-        async () => {
-          const { hosts: seen } = await viewOf(host.http)
-          return seen.length === 3 && seen.every(each => each.state === 'up')
-        },
+        async () => hostsUpIn(await viewOf(host.http)) === 3,
         60_000
       )
       await until(
@@ -112,10 +109,8 @@ t.test(
       const bind = addresses[index]!
       return { bind, data: `${data}/h${index + 1}`, routePort: ports[index]!, seeds: from, ...secured.optionsOf(bind) }
     }
-    const sees = async (host: Host | undefined): Promise<number> => {
-      const { hosts } = JSON.parse((await askTls(`${host?.http}/api/v1/cluster`, { ca, token })).body) as Cluster
-      return hosts.filter(each => each.state === 'up').length
-    }
+    const sees = async (host: Host | undefined): Promise<number> =>
+ hostsUpIn(JSON.parse((await askTls(`${host?.http}/api/v1/cluster`, { ca, token })).body))
     const [founder, second] = await startHosts(t, [optionsOf(0, []), optionsOf(1, seeds)])
     await until('both hosts are up', async () => (await sees(second)) === 2, 60_000)
     await founder!.stop()
