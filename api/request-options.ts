@@ -1,31 +1,35 @@
 import type { QuorumOptions } from '../actors/coordinator/coordinator-protocol.ts'
+import {
+  expectedOf,
+  fits,
+  noOptions,
+  optionsBySide,
+  optionsFrom,
+  type OptionType,
+  type OptionValue,
+  timeoutOption,
+  ttlOption
+} from '../actors/coordinator/option-table.ts'
 import { fault, isFault, type Fault } from '../model/fault.ts'
 import { limits } from '../model/limits.ts'
-import { type ConsistencyLevel, consistencyLevels } from '../model/quorum.ts'
-import type { Durability } from '../storage/record-store.ts'
 
 export type StoreOperation = 'get' | 'put' | 'delete'
 
-const durabilities: readonly Durability[] = ['flushed', 'committed']
 const shownCharactersMax = 64
 
-const none: QuorumOptions = Object.freeze({})
+const typesByName: ReadonlyMap<string, OptionType> = new Map(
+  [...optionsBySide.read, ...optionsBySide.write, timeoutOption, ttlOption].map(({ name, type }) => [name, type])
+)
+
+/** The names that `OptionsReader` takes. */
+export const textOptionNames: readonly string[] = [...typesByName.keys()]
 
 /**
  * Reads the options of a request, one text at a time. All doors use the same names: as query parameters over HTTP, and as
  * `Carillon-` headers over NATS. An invalid option becomes a fault with the parameter, its value and what was expected.
  */
 export class OptionsReader {
-  #level: ConsistencyLevel | undefined = undefined
-  #r: number | undefined = undefined
-  #w: number | undefined = undefined
-  #pr: number | undefined = undefined
-  #pw: number | undefined = undefined
-  #dw: number | undefined = undefined
-  #durability: Durability | undefined = undefined
-  #sloppy: boolean | undefined = undefined
-  #receipt: boolean | undefined = undefined
-  #any = false
+  #given: Map<string, OptionValue> | undefined = undefined
   /** Milliseconds; 0 if the request sets none. */
   timeoutMs = 0
   /** Seconds; `limits.ttlSecondsMax` if the value never expires; 0 if the request sets none and the bucket decides. */
@@ -37,48 +41,13 @@ export class OptionsReader {
    * @returns whether the name is a known option; a fault if its value is invalid
    */
   take(name: string, value: string, shownAs: string): boolean | Fault {
-    switch (name) {
-      case 'timeout': {
-        const timeout = wholeNumber(shownAs, value, 1, limits.requestTimeoutMsMax, 'milliseconds ')
-        if (isFault(timeout)) return timeout
-        this.timeoutMs = timeout
-        return true
-      }
-      case 'ttl': {
-        const ttl = wholeNumber(shownAs, value, 0, limits.ttlSecondsMax, 'seconds ')
-        if (isFault(ttl)) return ttl
-        this.ttlSeconds = ttl === 0 ? limits.ttlSecondsMax : ttl
-        return true
-      }
-      case 'r':
-      case 'w':
-      case 'pr':
-      case 'pw':
-      case 'dw':
-        return this.#takeReplicas(name, value, shownAs)
-      case 'consistency': {
-        const level = oneOf(shownAs, value, consistencyLevels)
-        if (isFault(level)) return level
-        this.#level = level
-        break
-      }
-      case 'durability': {
-        const durability = oneOf(shownAs, value, durabilities)
-        if (isFault(durability)) return durability
-        this.#durability = durability
-        break
-      }
-      case 'sloppy':
-      case 'receipt': {
-        if (value !== 'true' && value !== 'false') return badParameter(shownAs, value, 'true, false')
-        if (name === 'sloppy') this.#sloppy = value === 'true'
-        else this.#receipt = value === 'true'
-        break
-      }
-      default:
-        return false
-    }
-    this.#any = true
+    const type = typesByName.get(name)
+    if (type === undefined) return false
+    const parsed = parse(type, value, shownAs)
+    if (isFault(parsed)) return parsed
+    if (name === timeoutOption.name) this.timeoutMs = parsed as number
+    else if (name === ttlOption.name) this.ttlSeconds = (parsed as number) || limits.ttlSecondsMax
+    else (this.#given ??= new Map()).set(name, parsed)
     return true
   }
 
@@ -90,40 +59,24 @@ export class OptionsReader {
 
   /** Options for the coordinator. Those of reads and of writes may be given together, so that one set fits all operations. */
   optionsOf(operation: StoreOperation): QuorumOptions {
-    if (!this.#any) return none
-    const reads = operation === 'get'
-    return {
-      level: this.#level,
-      replicas: reads ? this.#r : this.#w,
-      primaries: reads ? this.#pr : this.#pw,
-      durable: reads ? undefined : this.#dw,
-      durability: this.#durability,
-      sloppy: this.#sloppy,
-      receipt: this.#receipt
-    }
-  }
-
-  /** The coordinator checks whether the number exceeds the bucket's n, because it knows the bucket. */
-  #takeReplicas(name: 'r' | 'w' | 'pr' | 'pw' | 'dw', value: string, shownAs: string): true | Fault {
-    const least = name === 'r' || name === 'w' ? 1 : 0
-    const number = wholeNumber(shownAs, value, least, limits.replicasMax, '', ", at most the bucket's n")
-    if (isFault(number)) return number
-    this.#any = true
-    if (name === 'r') this.#r = number
-    else if (name === 'w') this.#w = number
-    else if (name === 'pr') this.#pr = number
-    else if (name === 'pw') this.#pw = number
-    else this.#dw = number
-    return true
+    const given = this.#given
+    return given === undefined ? noOptions : optionsFrom(operation === 'get' ? 'read' : 'write', ({ name }) => given.get(name))
   }
 }
 
+function parse(type: OptionType, text: string, shownAs: string): OptionValue | Fault {
+  let value: OptionValue = text
+  if (type.kind === 'whole' && /^\d{1,10}$/.test(text)) value = Number(text)
+  else if (type.kind === 'flag' && (text === 'true' || text === 'false')) value = text === 'true'
+  return fits(type, value) ? value : badParameter(shownAs, text, expectedOf(type))
+}
+
 /** @returns the number, or a fault with the parameter, its value and what was expected */
-export function wholeNumber(shownAs: string, value: string, min: number, max: number, unit = '', further = ''): number | Fault {
+export function wholeNumber(shownAs: string, value: string, min: number, max: number, unit = ''): number | Fault {
   const number = /^\d{1,10}$/.test(value) ? Number(value) : Number.NaN
   return number >= min && number <= max
     ? number
-    : badParameter(shownAs, value, `a whole number of ${unit}from ${min} to ${max}${further}`.replace('of from', 'from'))
+    : badParameter(shownAs, value, `a whole number of ${unit}from ${min} to ${max}`.replace('of from', 'from'))
 }
 
 export function oneOf<T extends string>(shownAs: string, value: string, allowed: readonly T[]): T | Fault {

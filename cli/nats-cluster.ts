@@ -1,4 +1,6 @@
 import { connect as connectTcp } from 'node:net'
+import { optionsBySide, type Side } from '../actors/coordinator/option-table.ts'
+import type { ReadOptions, WriteOptions } from '../api/client/operation-options.ts'
 import { limits } from '../model/limits.ts'
 import type { ValueOperation } from '../api/client/apply-operation.ts'
 import { rawBytes } from '../api/client/bucket.ts'
@@ -68,8 +70,8 @@ class NatsCluster implements Cluster {
   readonly #search: HostSearch
   readonly #requests: HostRequests
   readonly #connect: () => Promise<Store>
-  readonly #reading = new LastGiven(readOptions)
-  readonly #writing = new LastGiven(writeOptions)
+  readonly #reading = new LastGiven(options => clientOptions('read', options))
+  readonly #writing = new LastGiven(options => clientOptions('write', options))
   /** Opened only when a command requests data. */
   #opened: Promise<Store> | undefined = undefined
 
@@ -197,10 +199,8 @@ function quoted(etag: string | undefined): string | undefined {
   return etag === undefined ? undefined : `"${etag}"`
 }
 
-function readOptions({ timeoutMs, level, replicas, primaries, sloppy, receipt }: RequestOptions) {
-  return { timeoutMs, consistency: level, r: replicas, pr: primaries, sloppy, receipt }
-}
-
-function writeOptions({ timeoutMs, level, replicas, primaries, durable, durability, sloppy, receipt, ifMatch }: RequestOptions) {
-  return { timeoutMs, consistency: level, w: replicas, pw: primaries, dw: durable, durability, sloppy, receipt, ifMatch }
+/** The options under the names of the client. */
+export function clientOptions(side: Side, options: RequestOptions): ReadOptions & WriteOptions {
+  const spelt: object = Object.fromEntries(optionsBySide[side].map(({ name, member }) => [name, options[member]]))
+  return { timeoutMs: options.timeoutMs, ...(side === 'write' && { ifMatch: options.ifMatch }), ...spelt }
 }

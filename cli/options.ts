@@ -1,6 +1,14 @@
 import { InvalidArgumentError, Option, type Command } from 'commander'
+import type { QuorumOptions } from '../actors/coordinator/coordinator-protocol.ts'
+import {
+  optionRows,
+  optionsBySide,
+  type Side,
+  type SpeltOption,
+  timeoutOption as timeout,
+  usualOf
+} from '../actors/coordinator/option-table.ts'
 import { serversIn, shownServer } from '../api/server-list.ts'
-import type { ConsistencyLevel } from '../model/quorum.ts'
 import { bucketFault, keyFault } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import type { ClusterOptions, Cluster, RequestOptions } from './cluster.ts'
@@ -23,15 +31,7 @@ export interface ConnectionFlags {
   readonly connectTimeout: number
 }
 
-export interface QuorumFlags {
-  readonly read?: number
-  readonly write?: number
-  readonly primaries?: number
-  readonly durable?: number
-  readonly consistency?: ConsistencyLevel
-  readonly durability?: 'flushed' | 'committed'
-  readonly sloppy: boolean
-  readonly receipt?: boolean
+export interface QuorumFlags extends QuorumOptions {
   readonly timeout: number
 }
 
@@ -60,42 +60,17 @@ export function addConnectionOptions(command: Command): Command {
     .option('--json', 'print JSON')
 }
 
-export function addQuorumOptions(command: Command, kind: 'read' | 'write'): Command {
-  const isRead = kind === 'read'
-  command
-    .addOption(
-      wholeOption(
-        isRead ? '-r, --read <N>' : '-w, --write <N>',
-        `replicas that have to ${isRead ? 'answer' : 'acknowledge'}`,
-        1,
-        limits.replicasMax
-      )
-    )
-    .addOption(
-      renamed(
-        wholeOption(isRead ? '--pr <N>' : '--pw <N>', 'how many of them have to be primaries', 1, limits.replicasMax),
-        'primaries'
-      )
-    )
-  if (!isRead) {
-    command
-      .addOption(renamed(wholeOption('--dw <N>', 'how many of them have to have flushed', 1, limits.replicasMax), 'durable'))
-      .addOption(
-        new Option('--durability <LEVEL>', 'what a replica does before it acknowledges').choices(['flushed', 'committed'])
-      )
-  }
-  return command
-    .addOption(
-      new Option('--consistency <LEVEL>', 'named consistency level').choices([
-        'one',
-        'quorum',
-        'all',
-        'local_quorum',
-        'each_quorum'
-      ])
-    )
-    .option('--no-sloppy', 'do not let fallbacks stand in for primaries')
-    .addOption(timeoutOption())
+/** @param printsReceipt whether the command has `--receipt` */
+export function addQuorumOptions(command: Command, side: Side, printsReceipt = false): Command {
+  for (const option of optionsBySide[side])
+    if (printsReceipt || option.member !== 'receipt') command.addOption(renamed(quorumOption(option), option.member))
+  return command.addOption(timeoutOption())
+}
+
+function quorumOption({ name, flags = `--${name}`, about, type }: SpeltOption): Option {
+  if (type.kind === 'whole') return wholeOption(`${flags} <N>`, about, type.min, type.max)
+  if (type.kind === 'choice') return new Option(`${flags} <LEVEL>`, about).choices(type.values)
+  return type.usual ? new Option(`--no-${name}`, `do not ${about}`) : new Option(flags, about)
 }
 
 /** For commands that handle a single key. */
@@ -103,14 +78,8 @@ export function ifMatchOption(): Option {
   return new Option('--if-match <ETAG>', 'only if the value has this ETag, from the --json of a read or write; * for any value')
 }
 
-export function receiptOption(): Option {
-  return new Option('--receipt', 'print which hosts answered or acknowledged')
-}
-
 export function timeoutOption(): Option {
-  return wholeOption('--timeout <MS>', 'timeout of a request in milliseconds', 1, limits.requestTimeoutMsMax).default(
-    limits.requestTimeoutMsDefault
-  )
+  return wholeOption('--timeout <MS>', timeout.about, timeout.type.min, timeout.type.max).default(limits.requestTimeoutMsDefault)
 }
 
 /** `--bucket <NAME>`, validated. */
@@ -224,16 +193,8 @@ function fromEnvironment<T>(variable: string, text: string, parse: (text: string
 }
 
 export function requestOptionsOf(flags: QuorumFlags): RequestOptions {
-  return {
-    level: flags.consistency,
-    replicas: flags.read ?? flags.write,
-    primaries: flags.primaries,
-    durable: flags.durable,
-    durability: flags.durability,
-    sloppy: flags.sloppy ? undefined : false,
-    receipt: flags.receipt,
-    timeoutMs: flags.timeout
-  }
+  const given = optionRows.map(({ member, type }) => [member, flags[member] === usualOf(type) ? undefined : flags[member]])
+  return { ...(Object.fromEntries(given) as QuorumOptions), timeoutMs: flags.timeout }
 }
 
 /** @param text as `carillon keys` prints it @throws {UsageError} it is empty, too long, or not base64 */

@@ -2,7 +2,6 @@ import type { Ref } from '../../bus/bus.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
-import type { ConsistencyLevel } from '../../model/quorum.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { HintFigures } from '../vnode/hint-ledger.ts'
@@ -10,24 +9,11 @@ import type { AdoptMessage, AdoptReply } from './adopt-protocol.ts'
 import type { StoredList } from '../vnode/ack-protocol.ts'
 import type { PeekedList, PeekReply } from '../vnode/peek-protocol.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
+import type { OptionValues } from './option-table.ts'
 import type { ListSlow } from './slow-protocol.ts'
 
 /** Quorum requirements of a request. If a number is 0 or undefined, the bucket's setting applies. */
-export interface QuorumOptions {
-  readonly level?: ConsistencyLevel | undefined
-  /** Replies to wait for: R of a get, W of a put or delete. */
-  readonly replicas?: number | undefined
-  /** How many of these must come from primaries: PR or PW. */
-  readonly primaries?: number | undefined
-  /** How many of these must have flushed the write: DW. */
-  readonly durable?: number | undefined
-  /** What a replica must have done before it acknowledges. If undefined, the bucket's setting applies. */
-  readonly durability?: Durability | undefined
-  /** Whether fallbacks may stand in for owners; default true. */
-  readonly sloppy?: boolean | undefined
-  /** Whether the reply lists the replicas that acknowledged. */
-  readonly receipt?: boolean | undefined
-}
+export type QuorumOptions = OptionValues
 
 /** Handled by the coordinator: reads a key. */
 export interface GetRequest {

@@ -1,16 +1,12 @@
 import type { Message, Ref } from '../../bus/bus.ts'
 import type { Reader, Writer } from '../../bus/codec.ts'
-import type { ConsistencyLevel } from '../../model/quorum.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { QuorumOptions, Strength } from './coordinator-protocol.ts'
+import { fits, noOptions, optionRows } from './option-table.ts'
 
-const levels: readonly (ConsistencyLevel | undefined)[] = [undefined, 'one', 'quorum', 'all', 'local_quorum', 'each_quorum']
 export const strengths: readonly Strength[] = ['weak', 'sloppy', 'strong']
 export const durabilities: readonly Durability[] = ['committed', 'flushed']
 
-const flagNumbers = 1
-const flagStrict = 2
-const flagReceipt = 4
 /** Placeholder until the reference from the envelope is filled in. */
 export const noReplyTo = undefined as unknown as Ref<Message>
 
@@ -19,39 +15,44 @@ export function at<T>(list: readonly T[], index: number, reader: Reader): T {
   return list[index] as T
 }
 
+/** In the first byte: the options that have a byte of their own follow. */
+const flagBytes = 1
+const inBytes = optionRows.filter(({ wire }) => wire === 'byte').map(({ member }) => member)
+const inFirstByte = optionRows.flatMap(({ member, wire }) =>
+  wire === 'byte' ? [] : [{ member, mask: 2 ** Math.ceil(Math.log2(wire.codes.length)) - 1, ...wire }]
+)
+
 export function writeOptions(options: QuorumOptions, writer: Writer): void {
-  const hasNumbers = options.replicas !== undefined || options.primaries !== undefined || options.durable !== undefined
-  writer.u8(
-    (hasNumbers ? flagNumbers : 0) |
-      (options.sloppy === false ? flagStrict : 0) |
-      (options.receipt === true ? flagReceipt : 0) |
-      (levels.indexOf(options.level) << 3) |
-      ((options.durability === undefined ? 0 : durabilities.indexOf(options.durability) + 1) << 6)
-  )
-  if (!hasNumbers) return
-  writer.u8(options.replicas ?? 0)
-  writer.u8(options.primaries ?? 0)
-  writer.u8(options.durable ?? 0)
+  let first = 0
+  if (options !== noOptions) {
+    for (const { member, codes, shift } of inFirstByte) first |= Math.max(0, codes.indexOf(options[member])) << shift
+    for (const member of inBytes) if (options[member] !== undefined) first |= flagBytes
+  }
+  writer.u8(first)
+  if ((first & flagBytes) !== 0) for (const member of inBytes) writer.u8((options[member] as number | undefined) ?? 0)
 }
 
-const optionsByFlags: (QuorumOptions | undefined)[] = new Array(256).fill(undefined)
+const optionsByFirstByte = Array.from({ length: 256 }, (_, first) => (first === 0 ? noOptions : undefined))
 
 export function readOptions(reader: Reader): QuorumOptions {
-  const flags = reader.u8()
-  const known = optionsByFlags[flags]
+  const first = reader.u8()
+  const known = optionsByFirstByte[first]
   if (known !== undefined) return known
-  const level = at(levels, (flags >> 3) & 7, reader)
-  const durability = flags >> 6 === 0 ? undefined : at(durabilities, (flags >> 6) - 1, reader)
-  const sloppy = (flags & flagStrict) === 0
-  const receipt = (flags & flagReceipt) !== 0
-  if ((flags & flagNumbers) === 0) {
-    const options = Object.freeze({ level, durability, sloppy, receipt })
-    optionsByFlags[flags] = options
-    return options
-  }
-  // Built as one literal: objects made by spreading have many shapes, which slows down every access to them.
-  const replicas = reader.u8() || undefined
-  const primaries = reader.u8() || undefined
-  const durable = reader.u8() || undefined
-  return { level, durability, sloppy, receipt, replicas, primaries, durable }
+  const options: Record<string, unknown> = {}
+  for (const { member, codes, shift, mask } of inFirstByte) options[member] = at(codes, (first >> shift) & mask, reader)
+  if ((first & flagBytes) === 0) return (optionsByFirstByte[first] = Object.freeze(options))
+  for (const member of inBytes) options[member] = reader.u8() || undefined
+  return options
+}
+
+const byte = { kind: 'whole', min: 0, max: 255 } as const
+
+/** Whether a client's options have a wire form. The coordinator checks the numbers against the bucket. */
+export function areOptions(options: unknown): options is QuorumOptions {
+  if (options === noOptions) return true
+  if (typeof options !== 'object' || options === null) return false
+  return optionRows.every(({ member, type, wire }) => {
+    const value = (options as QuorumOptions)[member]
+    return value === undefined || fits(wire === 'byte' ? byte : type, value)
+  })
 }

@@ -1,4 +1,5 @@
 import type { Got, QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { decodeContext, join, type CausalContext } from '../../model/causal-context.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
@@ -387,8 +388,6 @@ export class Bucket<T = unknown> {
     throw errorOf(fault('too_large', detail, { limit, size, outcome: 'refused' }))
   }
 }
-
-const noOptions: QuorumOptions = Object.freeze({})
 
 /** Leaves values as they are stored. */
 export const rawBytes: ValueCodec<Uint8Array> = Object.freeze({

@@ -1,4 +1,5 @@
 import type { GetRequest, Got, PeekRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import { setsOnly } from '../../actors/coordinator/option-table.ts'
 import { ReplyTimes } from '../../actors/coordinator/reply-times.ts'
 import type { Peeked } from '../../actors/vnode/peek-protocol.ts'
 import { bucketOf } from '../../model/key.ts'
@@ -6,6 +7,7 @@ import { quorumOf } from '../../model/quorum.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
 import type { Coordinator, Routes } from './routes.ts'
 
+const isServable = setsOnly('level', 'replicas', 'sloppy', 'durability')
 /** Share of gets that go to a coordinator anyway: it may ask every owner, and repair stale ones. */
 const coordinatedShare = 1 / 16
 /** Number of buckets whose R is remembered. */
@@ -83,8 +85,8 @@ export class DirectReads {
 
   /** @returns undefined if the get has to go to a coordinator */
   begin({ key, options }: GetRequest, routes: Routes, partition: number, nowMs: number, flush: number): DirectRead | undefined {
-    const { level, primaries, durable, receipt } = options
-    if (receipt === true || primaries !== undefined || durable !== undefined) return undefined
+    if (!isServable(options)) return undefined
+    const { level } = options
     if (level !== undefined && level !== 'one') return undefined
     const needed = options.replicas ?? (level === 'one' ? 1 : (this.#needed.get(bucketOf(key)) ?? quorumOf(routes.view.replicas)))
     if (needed < 1 || needed > ownersMax || this.#random() < coordinatedShare) return undefined

@@ -1,4 +1,16 @@
 import type { QuorumOptions } from '../../actors/coordinator/coordinator-protocol.ts'
+import {
+  expectedOf,
+  fits,
+  noOptions,
+  type OptionName,
+  optionsBySide,
+  optionsFrom,
+  type OptionType,
+  type Side,
+  timeoutOption,
+  ttlOption
+} from '../../actors/coordinator/option-table.ts'
 import { limits } from '../../model/limits.ts'
 import type { ConsistencyLevel } from '../../model/quorum.ts'
 import { parseTraceparent } from '../../runtime/trace-context.ts'
@@ -55,51 +67,57 @@ export interface PutBytesOptions extends PutOptions {
   readonly contentType?: string | undefined
 }
 
-const common = ['consistency', 'sloppy', 'receipt', 'timeoutMs', 'traceparent'] as const
-const writing = [...common, 'w', 'pw', 'dw', 'durability'] as const
+/** The interfaces above document the options for users. This does not compile if they lack one of the table. */
+type Documented<S extends Side> = (S extends 'read' ? keyof ReadOptions : keyof WriteOptions) & string
+const namesOn = <S extends Side>(side: S & ([OptionName<S>] extends [Documented<S>] ? unknown : never)): readonly string[] => [
+  ...optionsBySide[side].map(({ name }) => name),
+  'timeoutMs',
+  'traceparent'
+]
+
+const writing = namesOn('write')
 const replacing = [...writing, 'context', 'ifMatch'] as const
 const putting = [...replacing, 'create', 'ttl'] as const
 
 export const optionNames = Object.freeze({
-  get: [...common, 'r', 'pr'],
+  get: namesOn('read'),
   put: putting,
   putBytes: [...putting, 'contentType'],
   apply: [...writing, 'ttl'],
   delete: replacing
 } as const)
 
-const levels: readonly ConsistencyLevel[] = ['one', 'quorum', 'all', 'local_quorum', 'each_quorum']
-const durabilities: readonly Durability[] = ['flushed', 'committed']
 const etagPattern = /^(?:"([0-9a-f]{1,14})"|([0-9a-f]{1,14})|(\*))$/
-const none: QuorumOptions = Object.freeze({})
 
 /** Checks the options and converts them. @throws {BadRequest} names the option, its value and what was expected */
 export function readQuorum(options: ReadOptions | undefined): QuorumOptions {
-  if (options === undefined) return none
-  if (!setsQuorum(options, optionNames.get)) return none
-  return {
-    ...commonOf(options),
-    replicas: replicasOf('r', options.r, 1),
-    primaries: replicasOf('pr', options.pr, 0)
-  }
+  return options === undefined ? noOptions : quorumOf('read', options, optionNames.get)
 }
 
 /** @throws {BadRequest} */
 export function writeQuorum(options: WriteOptions | undefined, names: readonly string[]): QuorumOptions {
-  if (options === undefined) return none
-  if (!setsQuorum(options, names)) return none
-  return {
-    ...commonOf(options),
-    replicas: replicasOf('w', options.w, 1),
-    primaries: replicasOf('pw', options.pw, 0),
-    durable: replicasOf('dw', options.dw, 0),
-    durability: oneOf('durability', options.durability, durabilities)
+  return options === undefined ? noOptions : quorumOf('write', options, names)
+}
+
+const quorumNames: ReadonlySet<string> = new Set([...optionsBySide.read, ...optionsBySide.write].map(({ name }) => name))
+
+function quorumOf(side: Side, options: object, names: readonly string[]): QuorumOptions {
+  checkNames(options, names)
+  for (const given in options) {
+    if (quorumNames.has(given))
+      return optionsFrom(side, ({ name, type }) => checked(name, (options as Record<string, unknown>)[name], type))
   }
+  return noOptions
+}
+
+function checked<T>(name: string, value: T, type: OptionType): T {
+  if (value !== undefined && !fits(type, value)) throw bad(name, value, expectedOf(type))
+  return value
 }
 
 /** @throws {BadRequest} */
 export function timeoutOf(timeoutMs: number | undefined, defaultMs: number): number {
-  return timeoutMs === undefined ? defaultMs : wholeNumber('timeoutMs', timeoutMs, 1, limits.requestTimeoutMsMax)
+  return checked('timeoutMs', timeoutMs, timeoutOption.type) ?? defaultMs
 }
 
 /** @throws {BadRequest} */
@@ -114,7 +132,7 @@ export function traceparentOf(options: CommonOptions | undefined): string | unde
 /** @returns seconds; 0 if the bucket decides. @throws {BadRequest} */
 export function ttlOf(ttl: number | undefined): number {
   if (ttl === undefined) return 0
-  return wholeNumber('ttl', ttl, 0, limits.ttlSecondsMax) || limits.ttlSecondsMax
+  return checked('ttl', ttl, ttlOption.type) || limits.ttlSecondsMax
 }
 
 /** @returns the digest, or '' if there is none. @throws {BadRequest} */
@@ -131,16 +149,6 @@ export function wholeNumber(name: string, value: unknown, min: number, max: numb
   if (typeof value !== 'number' || !Number.isInteger(value) || value < min || value > max)
     throw bad(name, value, `a whole number from ${min} to ${max}`)
   return value
-}
-
-/** Options that do not affect the quorum. Most requests set only these, and so share the empty `QuorumOptions`. */
-const nonQuorumNames: readonly string[] = ['context', 'timeoutMs', 'traceparent', 'ifMatch', 'create', 'ttl', 'contentType']
-
-/** @throws {BadRequest} names the first unknown option */
-function setsQuorum(options: object, names: readonly string[]): boolean {
-  checkNames(options, names)
-  for (const name in options) if (!nonQuorumNames.includes(name)) return true
-  return false
 }
 
 /** @throws {BadRequest} names the first unknown option */
@@ -161,24 +169,6 @@ export function flag(name: string, value: unknown): boolean | undefined {
 
 export function bad(name: string, value: unknown, allowed: string) {
   return badRequest(`${name} is ${shown(value)}: expected ${allowed}`)
-}
-
-function commonOf(options: CommonOptions) {
-  return {
-    level: oneOf('consistency', options.consistency, levels),
-    sloppy: flag('sloppy', options.sloppy),
-    receipt: flag('receipt', options.receipt)
-  }
-}
-
-/** The coordinator checks whether the number exceeds the bucket's n, because it knows the bucket. */
-function replicasOf(name: string, value: number | undefined, least: number): number | undefined {
-  return value === undefined ? undefined : wholeNumber(name, value, least, limits.replicasMax)
-}
-
-function oneOf<T extends string>(name: string, value: T | undefined, allowed: readonly T[]): T | undefined {
-  if (value !== undefined && !allowed.includes(value)) throw bad(name, value, allowed.join(', '))
-  return value
 }
 
 function shown(value: unknown): string {

@@ -1,4 +1,5 @@
 import type { GetRequest, Got } from '../../actors/coordinator/coordinator-protocol.ts'
+import { mayShareReply, noOptions } from '../../actors/coordinator/option-table.ts'
 import type { Key } from '../../model/key.ts'
 import type { Message } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
@@ -35,9 +36,7 @@ export class SharedReads<R extends SharedRead<R>> {
   /** @returns whether the read waits. If not, it starts now, and `ended` has to be called at its end */
   waits(request: R): boolean {
     const { key, options } = request.message as GetRequest
-    // Reads with other options may have another answer: from more owners, or with a receipt.
-    const { level, replicas, primaries, durable, sloppy, receipt } = options
-    if ((level ?? replicas ?? primaries ?? durable) !== undefined || sloppy === false || receipt === true) return false
+    if (!mayShareReply(options, noOptions)) return false
     let reads = this.#keys.get(key)
     if (reads === undefined) {
       if (this.#keys.size >= keysMax) return false

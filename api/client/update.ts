@@ -1,4 +1,5 @@
 import type { Got, QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { fault } from '../../model/fault.ts'
 import { errorOf, KeyExists, PreconditionFailed, type StoreError } from './errors.ts'
 import { etagOf, storedOf, type Reading, type Stored } from './found.ts'
@@ -43,7 +44,6 @@ export interface UpdatedKey<T> {
 
 export type Change<T> = (value: T | undefined) => T | undefined | Promise<T | undefined>
 
-const defaultQuorum: QuorumOptions = Object.freeze({})
 /**
  * Asking for a receipt makes a coordinator handle the read. It merges the replicas, repairs stale ones, and applies the bucket's
  * resolver.
@@ -65,7 +65,7 @@ export async function update<T>(
 ): Promise<Updated<T> | undefined> {
   for (let attempts = 1; ; attempts += 1) {
     const startedMs = key.nowMs()
-    let { got, reading } = await key.read(attempts === 1 ? defaultQuorum : byCoordinator)
+    let { got, reading } = await key.read(attempts === 1 ? noOptions : byCoordinator)
     if (reading.versions.length > 1 && attempts === 1) ({ got, reading } = await key.read(byCoordinator))
     const isNew = reading.versions.length === 0
     const value = await change(isNew ? undefined : await oneOf(key, reading, merge))

@@ -9,7 +9,7 @@ import { sessionOf, tokenOf } from '../../model/session/session-token.ts'
 import type { KeyStore } from '../client/store-core.ts'
 import { type KeyEncoding, keyBytesOf, keyEncodings } from '../key-text.ts'
 import { type Reading, writtenEtag } from '../reading.ts'
-import { badParameter, OptionsReader, oneOf, type StoreOperation } from '../request-options.ts'
+import { badParameter, OptionsReader, oneOf, type StoreOperation, textOptionNames } from '../request-options.ts'
 import { datacenterOf } from '../session/session-read.ts'
 import { SessionStore } from '../session/session-store.ts'
 import { revalidated } from './cache-control.ts'
@@ -19,7 +19,7 @@ import { type Query, repeatedParameter, unknownParameter } from './unused-input.
 
 const sessionHeader = 'carillon-session'
 const headerPrefix = 'carillon-'
-const parameterNames = 'r w pr pw dw consistency durability timeout sloppy receipt ttl bucket encoding context'.split(' ')
+const parameterNames = [...textOptionNames, 'bucket', 'encoding', 'context']
 const nonOptionHeaders: readonly string[] = ['context', 'session', 'client', 'if-match']
 /** What to send instead of a `Carillon-` header that only NATS has, or that a client may guess. */
 const spellings: ReadonlyMap<string, string> = new Map([

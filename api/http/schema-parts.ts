@@ -1,3 +1,5 @@
+import { optionsBySide, type OptionType, timeoutOption, ttlOption } from '../../actors/coordinator/option-table.ts'
+
 /*
  * Pieces of the OpenAPI document. They only describe the API and never validate or serialise anything: a stored value is any
  * JSON, and a schema's serialiser would drop or convert parts of it.
@@ -6,7 +8,6 @@
 type Schema = Readonly<Record<string, unknown>>
 
 const text = (description: string): Schema => ({ type: 'string', description })
-const replicas = (what: string): Schema => ({ type: 'integer', minimum: 0, description: `${what}; at most the bucket's n` })
 
 export const keyInPath: Schema = {
   type: 'object',
@@ -29,27 +30,29 @@ export const bucketAndKeyInPath: Schema = {
   required: ['bucket', 'key']
 }
 
+function parameters(...options: readonly { name: string; about: string; type: OptionType }[]): Schema {
+  return Object.fromEntries(options.map(({ name, about, type }) => [name, parameter(about, type)]))
+}
+
+function parameter(about: string, type: OptionType): Schema {
+  const description = about[0]!.toUpperCase() + about.slice(1)
+  if (type.kind === 'choice') return { type: 'string', enum: type.values, description }
+  if (type.kind === 'flag') return { type: 'boolean', default: type.usual, description }
+  const note = type.note === undefined ? '' : `; ${type.note}`
+  return { type: 'integer', minimum: type.min, maximum: type.max, description: description + note }
+}
+
 const common = {
-  consistency: {
-    type: 'string',
-    enum: ['one', 'quorum', 'all', 'local_quorum', 'each_quorum'],
-    description: 'Named consistency level'
-  },
-  timeout: { type: 'integer', minimum: 1, maximum: 60_000, description: 'Milliseconds' },
-  sloppy: { type: 'boolean', default: true, description: 'Whether fallbacks may stand in for primaries' },
-  receipt: { type: 'boolean', default: false, description: 'Report which hosts answered' },
+  ...parameters(timeoutOption),
   encoding: { type: 'string', enum: ['utf8', 'base64url'], default: 'utf8', description: 'Encoding of the key' }
 }
 const bucket = { bucket: { type: 'string', default: 'default', description: 'Bucket of the key' } }
-const reads = { r: replicas('Replicas that must answer'), pr: replicas('How many of them must be primaries') }
+const reads = parameters(...optionsBySide.read)
 const writes = {
-  w: replicas('Replicas that must acknowledge the write'),
-  pw: replicas('How many of them must be primaries'),
-  dw: replicas('How many of them must have flushed it to disk'),
-  durability: { type: 'string', enum: ['flushed', 'committed'], description: 'What a replica does before it acknowledges' },
+  ...parameters(...optionsBySide.write),
   context: text('Context from the last read of this key; the header Carillon-Context is equivalent')
 }
-const ttl = { ttl: { type: 'integer', minimum: 0, description: 'Seconds to live; 0: the value never expires' } }
+const ttl = parameters(ttlOption)
 
 export const readQuery: Schema = { type: 'object', properties: { ...bucket, ...reads, ...common } }
 export const writeQuery: Schema = { type: 'object', properties: { ...bucket, ...writes, ...ttl, ...common } }

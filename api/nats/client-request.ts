@@ -5,13 +5,13 @@ import type {
   RecallRequest,
   StoreRequest
 } from '../../actors/coordinator/coordinator-protocol.ts'
+import { areOptions } from '../../actors/coordinator/options-wire.ts'
 import type { Message } from '../../bus/bus.ts'
 import { type CausalContext, entriesOf } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, type Key, keyFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
-import { consistencyLevels } from '../../model/quorum.ts'
 import { isWhole } from '../../model/value-checks.ts'
 
 const etagCharactersMax = 64
@@ -116,24 +116,6 @@ function checkedKey(key: unknown): Key | Fault {
 
 const malformedOptions = fault('bad_request', 'the options of the request are malformed')
 const malformedKey = fault('bad_request', 'the key is malformed: expected the bucket and the key, with one character per byte')
-
-function areOptions(options: unknown): options is StoreRequest['options'] {
-  if (typeof options !== 'object' || options === null) return false
-  const { level, replicas, primaries, durable, durability, sloppy, receipt } = options as Record<string, unknown>
-  return (
-    (level === undefined || (consistencyLevels as readonly unknown[]).includes(level)) &&
-    isReplicas(replicas) &&
-    isReplicas(primaries) &&
-    isReplicas(durable) &&
-    (durability === undefined || durability === 'flushed' || durability === 'committed') &&
-    isFlag(sloppy) &&
-    isFlag(receipt)
-  )
-}
-
-function isReplicas(value: unknown): boolean {
-  return value === undefined || isWhole(value, 0, 255)
-}
 
 function isFlag(value: unknown): boolean {
   return value === undefined || typeof value === 'boolean'

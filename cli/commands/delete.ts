@@ -7,7 +7,6 @@ import {
   ifMatchOption,
   keyEncodingOption,
   keyOfArgument,
-  receiptOption,
   requestOptionsOf,
   withCluster,
   type ConnectionFlags,
@@ -36,22 +35,20 @@ export function define(command: Command, terminal: Terminal): void {
       'delete the versions that the read with this context returned (default: those that a quorum holds now)'
     )
     .addOption(ifMatchOption())
-  addConnectionOptions(addQuorumOptions(command, 'write').addOption(receiptOption())).action(
-    async (texts: string[], flags: Flags) => {
-      const keys = texts.map(text => keyOfArgument(text, flags.keyBase64 === true))
-      if (keys.length > 1 && flags.context !== undefined)
-        throw new UsageError('--context belongs to a single key: delete the others in another command')
-      if (keys.length > 1 && flags.ifMatch !== undefined)
-        throw new UsageError('--if-match belongs to a single key: delete the others in another command')
-      const options = { ...requestOptionsOf(flags), ifMatch: flags.ifMatch }
-      await withCluster(terminal, flags, async cluster => {
-        const outcomes = await Promise.allSettled(keys.map(key => cluster.delete(flags.bucket, key, flags.context, options)))
-        for (const [index, outcome] of outcomes.entries()) {
-          if (outcome.status === 'rejected') continue
-          await tellWritten(terminal, cluster, flags, { message: 'key deleted', ...shownKey(keys[index]!) }, outcome.value)
-        }
-        throwFailures(keys, outcomes)
-      })
-    }
-  )
+  addConnectionOptions(addQuorumOptions(command, 'write', true)).action(async (texts: string[], flags: Flags) => {
+    const keys = texts.map(text => keyOfArgument(text, flags.keyBase64 === true))
+    if (keys.length > 1 && flags.context !== undefined)
+      throw new UsageError('--context belongs to a single key: delete the others in another command')
+    if (keys.length > 1 && flags.ifMatch !== undefined)
+      throw new UsageError('--if-match belongs to a single key: delete the others in another command')
+    const options = { ...requestOptionsOf(flags), ifMatch: flags.ifMatch }
+    await withCluster(terminal, flags, async cluster => {
+      const outcomes = await Promise.allSettled(keys.map(key => cluster.delete(flags.bucket, key, flags.context, options)))
+      for (const [index, outcome] of outcomes.entries()) {
+        if (outcome.status === 'rejected') continue
+        await tellWritten(terminal, cluster, flags, { message: 'key deleted', ...shownKey(keys[index]!) }, outcome.value)
+      }
+      throwFailures(keys, outcomes)
+    })
+  })
 }

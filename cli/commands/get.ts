@@ -10,7 +10,6 @@ import {
   bucketOption,
   keyEncodingOption,
   keyOfArgument,
-  receiptOption,
   requestOptionsOf,
   withCluster,
   type ConnectionFlags,
@@ -37,7 +36,7 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(bucketOption())
     .addOption(keyEncodingOption())
     .option('-a, --all', 'print every concurrent version, newest first, one per line')
-  addConnectionOptions(addQuorumOptions(command, 'read').addOption(receiptOption())).action((texts: string[], flags: Flags) => {
+  addConnectionOptions(addQuorumOptions(command, 'read', true)).action((texts: string[], flags: Flags) => {
     const keys = texts.map(text => keyOfArgument(text, flags.keyBase64 === true))
     return withCluster(terminal, flags, cluster =>
       keys.length === 1 ? showOne(terminal, cluster, keys[0]!, flags) : showMany(terminal, cluster, keys, flags)

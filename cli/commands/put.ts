@@ -8,7 +8,6 @@ import {
   ifMatchOption,
   keyEncodingOption,
   keyOfArgument,
-  receiptOption,
   requestOptionsOf,
   wholeOption,
   withCluster,
@@ -55,7 +54,7 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(
       wholeOption('--ttl <SECONDS>', 'seconds to live; 0: the value never expires (default: the bucket’s)', 0, 2 ** 31 - 1)
     )
-  addConnectionOptions(addQuorumOptions(command, 'write').addOption(receiptOption())).action(
+  addConnectionOptions(addQuorumOptions(command, 'write', true)).action(
     async (text: string, argument: string | undefined, flags: Flags) => {
       const key = keyOfArgument(text, flags.keyBase64 === true)
       if (flags.create === true && flags.context !== undefined)

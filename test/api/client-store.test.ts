@@ -150,7 +150,7 @@ t.test('store: options → passed on to the coordinator; a wrong one → refused
   }
   t.match(
     (await errorOf(bucket.get('k', { w: 2 } as never))).message,
-    'consistency, sloppy, receipt, timeoutMs, traceparent, r, pr'
+    'r, pr, consistency, sloppy, receipt, timeoutMs, traceparent'
   )
   t.equal(cluster.requests.length, length)
   await store.close()

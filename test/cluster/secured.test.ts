@@ -33,11 +33,7 @@ t.test(
     const viewOf = async (http: string): Promise<Cluster> =>
       JSON.parse((await askTls(`${http}/api/v1/cluster`, { ca, token })).body) as Cluster
     for (const host of hosts) {
-      await until(
-        `${host.name} sees all hosts as up`,
-        async () => hostsUpIn(await viewOf(host.http)) === 3,
-        60_000
-      )
+      await until(`${host.name} sees all hosts as up`, async () => hostsUpIn(await viewOf(host.http)) === 3, 60_000)
       await until(
         `${host.name} reports without credentials that it is ready`,
         async () => (await askTls(`${host.http}/healthz?ready`, { ca })).status === 200,
@@ -110,7 +106,7 @@ t.test(
       return { bind, data: `${data}/h${index + 1}`, routePort: ports[index]!, seeds: from, ...secured.optionsOf(bind) }
     }
     const sees = async (host: Host | undefined): Promise<number> =>
- hostsUpIn(JSON.parse((await askTls(`${host?.http}/api/v1/cluster`, { ca, token })).body))
+      hostsUpIn(JSON.parse((await askTls(`${host?.http}/api/v1/cluster`, { ca, token })).body))
     const [founder, second] = await startHosts(t, [optionsOf(0, []), optionsOf(1, seeds)])
     await until('both hosts are up', async () => (await sees(second)) === 2, 60_000)
     await founder!.stop()

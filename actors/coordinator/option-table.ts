@@ -1,0 +1,177 @@
+import { limits } from '../../model/limits.ts'
+import { consistencyLevels } from '../../model/quorum.ts'
+
+/*
+ * The options of a request. Parsers, checks, codec, OpenAPI document, command line and shared reads are derived from this file.
+ * To add an option, add a row, and let the coordinator act on it.
+ */
+
+export type OptionType =
+  | { readonly kind: 'whole'; readonly min: number; readonly max: number; readonly unit?: string; readonly note?: string }
+  | { readonly kind: 'choice'; readonly values: readonly string[] }
+  | { readonly kind: 'flag'; readonly usual: boolean }
+
+export interface Spelling {
+  /** The HTTP parameter, and the member of the options in TypeScript. The header of HTTP and NATS is `Carillon-` and this name. */
+  readonly name: string
+  /** The option of the command line, if it is not `--` and the name. */
+  readonly flags?: string
+  readonly about: string
+}
+
+/** The side of a put also covers deletes and updates. */
+export type Side = 'read' | 'write'
+
+export interface OptionRow {
+  readonly type: OptionType
+  /** Missing if a get does not have the option. */
+  readonly read?: Spelling
+  /** Missing if a write does not have the option. */
+  readonly write?: Spelling
+  /**
+   * Either the position of the value in `codes`, stored in the first byte from bit `shift` on, or `byte`: a byte of its own, in
+   * the order of the rows. This is a released format, and the first byte is full: a new option needs a wire version.
+   */
+  readonly wire: { readonly shift: number; readonly codes: readonly unknown[] } | 'byte'
+  /** What gets that differ in the option may share: nothing, the read of the replicas, or also the reply. */
+  readonly shares: 'nothing' | 'read' | 'reply'
+}
+
+/** The coordinator checks whether the number exceeds the bucket's n, because it knows the bucket. */
+const replicasFrom = (min: number) => ({ kind: 'whole', min, max: limits.replicasMax, note: "at most the bucket's n" }) as const
+const onBothSides = <const S extends Spelling>(spelling: S) => ({ read: spelling, write: spelling })
+
+const table = {
+  /** Replies to wait for: R of a get, W of a put or delete. */
+  replicas: {
+    type: replicasFrom(1),
+    read: { name: 'r', flags: '-r, --read', about: 'replicas that must answer' },
+    write: { name: 'w', flags: '-w, --write', about: 'replicas that must acknowledge' },
+    wire: 'byte',
+    shares: 'nothing'
+  },
+  /** How many of these must come from primaries: PR or PW. */
+  primaries: {
+    type: replicasFrom(0),
+    read: { name: 'pr', about: 'how many of them must be primaries' },
+    write: { name: 'pw', about: 'how many of them must be primaries' },
+    wire: 'byte',
+    shares: 'nothing'
+  },
+  /** How many of these must have flushed the write: DW. */
+  durable: {
+    type: replicasFrom(0),
+    write: { name: 'dw', about: 'how many of them must have flushed the write to disk' },
+    wire: 'byte',
+    shares: 'nothing'
+  },
+  durability: {
+    type: { kind: 'choice', values: ['flushed', 'committed'] },
+    write: { name: 'durability', about: 'what a replica does before it acknowledges' },
+    wire: { shift: 6, codes: [undefined, 'committed', 'flushed'] },
+    shares: 'reply'
+  },
+  level: {
+    type: { kind: 'choice', values: consistencyLevels },
+    ...onBothSides({ name: 'consistency', about: 'named consistency level' }),
+    wire: { shift: 3, codes: [undefined, ...consistencyLevels] },
+    shares: 'nothing'
+  },
+  sloppy: {
+    type: { kind: 'flag', usual: true },
+    ...onBothSides({ name: 'sloppy', about: 'let fallbacks stand in for primaries' }),
+    wire: { shift: 1, codes: [true, false] },
+    shares: 'nothing'
+  },
+  receipt: {
+    type: { kind: 'flag', usual: false },
+    ...onBothSides({ name: 'receipt', about: 'report which hosts answered or acknowledged' }),
+    wire: { shift: 2, codes: [false, true] },
+    shares: 'read'
+  }
+} as const satisfies Readonly<Record<string, OptionRow>>
+
+/** Options that travel as members of the request itself. */
+export const timeoutOption = {
+  name: 'timeout',
+  about: 'timeout of the request in milliseconds',
+  type: { kind: 'whole', min: 1, max: limits.requestTimeoutMsMax, unit: 'milliseconds' }
+} as const
+export const ttlOption = {
+  name: 'ttl',
+  about: 'seconds to live; 0: the value never expires',
+  type: { kind: 'whole', min: 0, max: limits.ttlSecondsMax, unit: 'seconds' }
+} as const
+
+type Table = typeof table
+type ValueOf<T> = T extends { readonly values: readonly (infer V)[] } ? V : T extends { readonly kind: 'flag' } ? boolean : number
+export type OptionMember = keyof Table
+export type OptionValue = string | number | boolean
+export type OptionValues = { readonly [M in keyof Table]?: ValueOf<Table[M]['type']> | undefined }
+/** The names that users write on one side. */
+export type OptionName<S extends Side> = Extract<Table[OptionMember], Record<S, Spelling>>[S]['name']
+
+/** Shared by all requests without options, so that each layer recognises them with one comparison. */
+export const noOptions: OptionValues = Object.freeze({})
+
+export const optionRows = Object.entries(table).map(([member, row]): OptionRow & { readonly member: OptionMember } => ({
+  member: member as OptionMember,
+  ...row
+}))
+
+export interface SpeltOption extends Spelling {
+  readonly member: OptionMember
+  readonly type: OptionType
+}
+
+const speltFor = (side: Side): readonly SpeltOption[] =>
+  optionRows.flatMap(({ member, type, [side]: spelling }) => (spelling === undefined ? [] : [{ member, type, ...spelling }]))
+
+export const optionsBySide = Object.freeze({ read: speltFor('read'), write: speltFor('write') })
+
+/** Picks the options of one side from values that are listed under the names that users write. */
+export function optionsFrom(side: Side, valueOf: (option: SpeltOption) => unknown): OptionValues {
+  let options: Record<string, unknown> | undefined
+  for (const option of optionsBySide[side]) {
+    const value = valueOf(option)
+    if (value !== undefined) (options ??= {})[option.member] = value
+  }
+  return options ?? noOptions
+}
+
+export function fits(type: OptionType, value: unknown): value is OptionValue {
+  if (type.kind === 'whole') return Number.isInteger(value) && (value as number) >= type.min && (value as number) <= type.max
+  return type.kind === 'flag' ? typeof value === 'boolean' : type.values.includes(value as string)
+}
+
+/** Completes "expected …" in an error. */
+export function expectedOf(type: OptionType): string {
+  if (type.kind !== 'whole') return type.kind === 'flag' ? 'true, false' : type.values.join(', ')
+  const { min, max, unit, note } = type
+  return `a whole number ${unit === undefined ? '' : `of ${unit} `}from ${min} to ${max}${note === undefined ? '' : `, ${note}`}`
+}
+
+/** The value that means the same as no value. */
+export function usualOf(type: OptionType): OptionValue | undefined {
+  return type.kind === 'whole' ? 0 : type.kind === 'flag' ? type.usual : undefined
+}
+
+function equalIn(rows: typeof optionRows): (one: OptionValues, other: OptionValues) => boolean {
+  return (one, other) =>
+    one === other || rows.every(({ member, type }) => (one[member] ?? usualOf(type)) === (other[member] ?? usualOf(type)))
+}
+
+/** Whether one read of the replicas can serve both gets, if each gets a reply of its own. */
+export const mayShareRead = equalIn(optionRows.filter(({ shares }) => shares === 'nothing'))
+
+/** Whether both gets can be given the same reply. */
+export const mayShareReply = equalIn(optionRows.filter(({ shares }) => shares !== 'reply'))
+
+/**
+ * For a short path that handles only some options. All others, later ones included, send a request to the general path.
+ * @returns a test whether a request sets no other options than these
+ */
+export function setsOnly(...members: readonly OptionMember[]): (options: OptionValues) => boolean {
+  const areEqual = equalIn(optionRows.filter(({ member }) => !members.includes(member)))
+  return options => areEqual(options, noOptions)
+}
