@@ -1,5 +1,4 @@
 import { hostOf, type ThreadAddress } from './bus.ts'
-import type { Writer } from './codec.ts'
 import { isRefusal } from './nats-connect.ts'
 import { NatsLink } from './nats-link.ts'
 import type { PeerConnection } from '../model/peer-connection.ts'
@@ -91,7 +90,6 @@ export interface DirectLinksOptions {
   locate(thread: ThreadAddress): Promise<LinkAddress | undefined>
   readonly name: string
   readonly tls?: TlsMaterial | undefined
-  recycle(writer: Writer): void
   /** A connection to a thread is open: subscribe on it. */
   opened(link: NatsLink): void
   /** The thread has announced that it is about to end. */
@@ -215,33 +213,30 @@ export class DirectLinks {
   }
 
   async #connect(slot: DirectSlot): Promise<NatsLink | undefined> {
-    const { name, tls, locate, recycle, opened } = this.#options
+    const { name, tls, locate, opened } = this.#options
     const address = await locate(slot.thread)
     slot.hasAddress = address !== undefined
     if (address === undefined) return undefined
     slot.isServer = address.isServer === true
-    const link: NatsLink = await NatsLink.connect(
-      {
-        servers: address.url,
-        user: address.user,
-        password: address.password,
-        tls,
-        name,
-        reconnects: false,
-        pingIntervalMs,
-        findsSilence: true,
-        onStatus: ({ type }) => {
-          // A nats-server that is shutting down stays up longer than the thread.
-          if (type === 'error' || slot.link !== link || (type === 'leaving' && slot.isServer)) return
-          slot.link = undefined
-          this.#lost(slot)
-          if (type === 'leaving') this.#options.endsSoon(slot.thread)
-          if (type === 'silent') void this.#retire(link)
-          else if (type === 'leaving') void lingering().then(() => this.#retire(link))
-        }
-      },
-      recycle
-    )
+    const link: NatsLink = await NatsLink.connect({
+      servers: address.url,
+      user: address.user,
+      password: address.password,
+      tls,
+      name,
+      reconnects: false,
+      pingIntervalMs,
+      findsSilence: true,
+      onStatus: ({ type }) => {
+        // A nats-server that is shutting down stays up longer than the thread.
+        if (type === 'error' || slot.link !== link || (type === 'leaving' && slot.isServer)) return
+        slot.link = undefined
+        this.#lost(slot)
+        if (type === 'leaving') this.#options.endsSoon(slot.thread)
+        if (type === 'silent') void this.#retire(link)
+        else if (type === 'leaving') void lingering().then(() => this.#retire(link))
+      }
+    })
     try {
       // If the other end is a nats-server, answers may arrive twice: here and on the thread's own connection, whose server may
       // end first.

@@ -41,7 +41,7 @@ export interface EndpointRequests {
   take(request: EndpointRequest): boolean
 }
 
-/** A request of a NATS client. Its bytes are valid only during the call to `take`. */
+/** A request of a NATS client. Its bytes are views of a network buffer. */
 export interface EndpointRequest {
   readonly subject: string
   /** '' if no reply is expected. */

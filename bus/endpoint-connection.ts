@@ -4,6 +4,7 @@ import type { Writer } from './codec.ts'
 import { type ConnectedClient, connectedClient, inboxOf } from './connected-client.ts'
 import type { EndpointAccount } from './endpoint-account.ts'
 import type { LinkWatch } from './link-watch.ts'
+import { type HeaderBlock, LinkOutput } from './link-output.ts'
 import { type LinkCommands, LinkParser, LinkProtocolError } from './link-parser.ts'
 import type { Subscription, SubscriptionTable } from './subscription-table.ts'
 
@@ -33,10 +34,9 @@ const quietTicks = 2
 const silentTicks = 4
 const deadTicks = 20
 const inboxesKept = 4
-const lineEnd = Buffer.from('\r\n')
 const nothing = new Uint8Array(0)
 /** Reply of a nats-server to a request without subscribers. */
-const noResponders = Buffer.from('NATS/1.0 503\r\n\r\n')
+const noResponders = 'NATS/1.0 503\r\n\r\n'
 /** End of the subject for undelivered messages, see `undeliveredSubject`. */
 const undeliveredEnd = '.!.>'
 
@@ -53,8 +53,7 @@ export class EndpointConnection implements LinkCommands {
   readonly #greeting: object
   #socket: Socket
   #account: EndpointAccount | undefined
-  /** Output that is written at the end of this turn. */
-  #parts: Buffer[] = []
+  readonly #output = new LinkOutput(() => this.#flush())
   #isVerbose = false
   #takesHeaders = false
   /** Whether the other end wants to be told if a request has no subscribers. */
@@ -94,12 +93,7 @@ export class EndpointConnection implements LinkCommands {
   /** @returns false if the other end reads too slowly: send the frame another way */
   send({ subject, id }: Subscription<EndpointConnection>, frame: Writer): boolean {
     if (this.#quiet >= silentTicks || this.#socket.writableLength > limits.linkPendingBytesMax) return false
-    const line = `MSG ${subject} ${id} ${frame.position}\r\n`
-    const bytes = Buffer.allocUnsafe(line.length + frame.position + lineEnd.length)
-    bytes.latin1Write(line, 0)
-    bytes.set(frame.view(), line.length)
-    bytes.set(lineEnd, line.length + frame.position)
-    this.#write(bytes)
+    this.#output.message('MSG', `${subject} ${id}`, undefined, frame.view())
     return true
   }
 
@@ -107,12 +101,9 @@ export class EndpointConnection implements LinkCommands {
    * Delivers a message that has no other route. If the client reads too slowly, the connection is closed so that the client
    * notices.
    */
-  deliver(to: Subscription<EndpointConnection>, subject: string, headers: Uint8Array | undefined, payload: Uint8Array): void {
+  deliver(to: Subscription<EndpointConnection>, subject: string, headers: HeaderBlock | undefined, payload: Uint8Array): void {
     if (this.#socket.writableLength > limits.linkPendingBytesMax) return this.#refuse('Slow Consumer')
-    const head = this.#takesHeaders && headers !== undefined ? headers : nothing
-    const size = head.length + payload.length
-    const line = head.length === 0 ? `MSG ${subject} ${to.id} ${size}` : `HMSG ${subject} ${to.id} ${head.length} ${size}`
-    this.#write(Buffer.concat([Buffer.from(line), lineEnd, head, payload, lineEnd]))
+    this.#output.message('MSG', `${subject} ${to.id}`, this.#takesHeaders ? headers : undefined, payload)
     if (++to.heard >= to.most) this.#leave(to)
   }
 
@@ -122,7 +113,7 @@ export class EndpointConnection implements LinkCommands {
     this.#quiet++
     if (this.#account === undefined && this.#ticks > loginTicksMax) this.#refuse('Authentication Timeout')
     else if (this.#quiet > deadTicks) this.#refuse('Stale Connection')
-    else if (this.#quiet === quietTicks && this.#account !== undefined) this.#write(Buffer.from('PING\r\n'))
+    else if (this.#quiet === quietTicks && this.#account !== undefined) this.#output.add('PING\r\n')
   }
 
   checkUser(): void {
@@ -135,7 +126,7 @@ export class EndpointConnection implements LinkCommands {
    */
   async announceEnd(): Promise<void> {
     if (this.#account === undefined) return this.end()
-    this.#write(Buffer.from(`INFO ${JSON.stringify({ ...this.#greeting, ldm: true })}\r\n`))
+    this.#output.add(`INFO ${JSON.stringify({ ...this.#greeting, ldm: true })}\r\n`)
     // The first answer confirms the announcement. The second one follows everything that was sent before the other end acted on
     // it.
     for (let round = 0; round < 2 && !this.#hasEnded; round++) await this.#answered()
@@ -168,7 +159,7 @@ export class EndpointConnection implements LinkCommands {
   }
 
   ping(): void {
-    this.#write(Buffer.from('PONG\r\n'))
+    this.#output.add('PONG\r\n')
   }
 
   pong(): void {
@@ -185,7 +176,7 @@ export class EndpointConnection implements LinkCommands {
     const isInbox = account?.isInbox(subject) === true || account?.requests?.mayHear(subject) === true
     if (!(isInbox || account?.mayWatch === true) || !isNamed) return this.#deny(`Subscription to "${subject}"`)
     if (this.#subscriptions.has(id)) return this.#agree()
-    const subscription = { listener: this, subject, id, heard: 0, most: Number.POSITIVE_INFINITY }
+    const subscription = { listener: this, subject, tokens: subject.split('.'), id, heard: 0, most: Number.POSITIVE_INFINITY }
     const isFull = this.#subscriptions.size >= limits.linkSubscriptionsMax
     if (isFull || !(isInbox || this.#options.watch.add(subscription))) return this.#complain('maximum subscriptions exceeded')
     if (isInbox) this.#options.subscriptions.add(subscription)
@@ -208,7 +199,7 @@ export class EndpointConnection implements LinkCommands {
     this.#options.watch.show(subject, payload)
     const { prefix, id } = this.#undelivered
     if (account.isOpen()) account.take(payload)
-    else if (prefix !== '' && reply.startsWith(prefix)) this.#write(Buffer.from(`MSG ${reply} ${id} 0\r\n\r\n`))
+    else if (prefix !== '' && reply.startsWith(prefix)) this.#output.add(`MSG ${reply} ${id} 0\r\n\r\n`)
     this.#agree()
   }
 
@@ -231,12 +222,12 @@ export class EndpointConnection implements LinkCommands {
   }
 
   #answered(): Promise<void> {
-    this.#write(Buffer.from('PING\r\n'))
+    this.#output.add('PING\r\n')
     return new Promise(resolve => this.#asking.push(resolve))
   }
 
   #agree(): void {
-    if (this.#isVerbose) this.#write(Buffer.from('+OK\r\n'))
+    if (this.#isVerbose) this.#output.add('+OK\r\n')
   }
 
   #deny(what: string): void {
@@ -246,7 +237,7 @@ export class EndpointConnection implements LinkCommands {
   }
 
   #complain(why: string): void {
-    this.#write(Buffer.from(`-ERR '${why}'\r\n`))
+    this.#output.add(`-ERR '${why}'\r\n`)
   }
 
   #take(chunk: Buffer): void {
@@ -260,15 +251,8 @@ export class EndpointConnection implements LinkCommands {
     }
   }
 
-  #write(bytes: Buffer): void {
-    if (this.#parts.push(bytes) === 1) queueMicrotask(this.#flush)
-  }
-
-  readonly #flush = (): void => {
-    const parts = this.#parts
-    if (parts.length === 0) return
-    this.#parts = []
-    if (!this.#hasEnded) this.#socket.write(parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts))
+  #flush(): void {
+    this.#output.writeTo(this.#hasEnded ? undefined : this.#socket)
   }
 
   #refuse(why: string): void {

@@ -6,6 +6,7 @@ import type { Writer } from './codec.ts'
 import type { ConnectedClient } from './connected-client.ts'
 import type { EndpointAccount } from './endpoint-account.ts'
 import { EndpointConnection } from './endpoint-connection.ts'
+import type { HeaderBlock } from './link-output.ts'
 import { LinkWatch } from './link-watch.ts'
 import type { TlsMaterial } from './nats-tls.ts'
 import { SubscriptionTable } from './subscription-table.ts'
@@ -116,7 +117,7 @@ export class Endpoint {
    * Sends a message to the NATS clients of this endpoint that subscribe to the subject.
    * @returns false if there are none: send it another way
    */
-  answer(subject: string, headers: Uint8Array | undefined, payload: Uint8Array): boolean {
+  answer(subject: string, headers: HeaderBlock | undefined, payload: Uint8Array): boolean {
     const heard = this.#subscriptions.hearing(subject)
     for (const each of heard) each.listener.deliver(each, subject, headers, payload)
     if (heard.length > 0) this.watch.show(subject, payload, headers)

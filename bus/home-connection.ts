@@ -1,5 +1,4 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import type { Writer } from './codec.ts'
 import { NatsLink, type NatsLinkOptions } from './nats-link.ts'
 import { withoutNames } from './nats-tls.ts'
 import { connectToOther, known, lingering, serversBeside } from './server-change.ts'
@@ -27,7 +26,6 @@ export interface HomeOptions extends Pick<NatsLinkOptions, 'user' | 'password' |
   readonly others: (() => readonly string[]) | undefined
   /** Subscribes on a new connection. The previous connection may still deliver messages. */
   readonly listen: (link: NatsLink) => void
-  readonly recycle: (writer: Writer) => void
   /** The connection is lost, but may recover. */
   readonly lost: () => void
   readonly onStatus: (status: HomeStatus) => void
@@ -135,29 +133,26 @@ export class HomeConnection {
 
   /** @param more overrides of the options */
   async #open(more: Partial<NatsLinkOptions>): Promise<NatsLink> {
-    const { servers, user, password, tls, name, others, recycle, onStatus, lost } = this.#options
+    const { servers, user, password, tls, name, others, onStatus, lost } = this.#options
     let link: NatsLink | undefined = undefined
-    link = await NatsLink.connect(
-      {
-        servers,
-        user,
-        password,
-        tls,
-        name,
-        reconnects: true,
-        pingIntervalMs,
-        findsSilence: others !== undefined,
-        onStatus: ({ type, detail }) => {
-          if (link === undefined || link !== this.#link) return
-          if (type === 'disconnected') lost()
-          if (type === 'disconnected' || type === 'silent') void this.#failOver(link)
-          if (type === 'leaving' && this.#options.others !== undefined) void this.#leaveBehind(link)
-          if (type !== 'closed' && type !== 'silent' && type !== 'leaving') onStatus({ type, detail })
-        },
-        ...more
+    link = await NatsLink.connect({
+      servers,
+      user,
+      password,
+      tls,
+      name,
+      reconnects: true,
+      pingIntervalMs,
+      findsSilence: others !== undefined,
+      onStatus: ({ type, detail }) => {
+        if (link === undefined || link !== this.#link) return
+        if (type === 'disconnected') lost()
+        if (type === 'disconnected' || type === 'silent') void this.#failOver(link)
+        if (type === 'leaving' && this.#options.others !== undefined) void this.#leaveBehind(link)
+        if (type !== 'closed' && type !== 'silent' && type !== 'leaving') onStatus({ type, detail })
       },
-      recycle
-    )
+      ...more
+    })
     return link
   }
 

@@ -52,9 +52,7 @@ export class Interest {
 
   has(subject: string): boolean {
     if (!this.#isKnown || this.#patterns.size >= patternsMax) return true
-    if (this.#patterns.size === 0) return false
-    const tokens = subject.split('.')
-    for (const pattern of this.#patterns.values()) if (covers(pattern, tokens)) return true
+    for (const pattern of this.#patterns.values()) if (covers(pattern, subject)) return true
     return false
   }
 

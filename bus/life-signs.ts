@@ -1,5 +1,5 @@
-import type { Socket } from 'node:net'
 import type { NatsConnection } from 'nats'
+import { socketOf } from './nats-wire.ts'
 
 /**
  * Detects whether the other end of a connection is alive. There are two signs of life: bytes arrive from it, or it accepts more
@@ -19,8 +19,8 @@ export class LifeSigns {
   /** @returns whether there was a sign since the last call */
   look(): boolean {
     const socket = socketOf(this.#nc)
-    // The library counts only complete messages, so a large one would look like silence.
-    const arrived = socket?.bytesRead ?? this.#nc.stats().inBytes
+    // Counts bytes, since a large message that is still arriving is no silence.
+    const arrived = socket?.bytesRead ?? this.#arrived
     const queued = socket?.writableLength ?? 0
     const taken = (socket?.bytesWritten ?? 0) - queued
     // If nothing is queued, the operating system accepts bytes even for a frozen server.
@@ -30,13 +30,4 @@ export class LifeSigns {
     this.#hasQueue = queued > 0
     return isAlive
   }
-}
-
-interface Inner {
-  readonly protocol?: { readonly transport?: { readonly socket?: Socket } }
-}
-
-/** The library does not expose the socket, and uses a new one for each connection. */
-function socketOf(nc: NatsConnection): Socket | undefined {
-  return (nc as NatsConnection & Inner).protocol?.transport?.socket
 }

@@ -1,16 +1,16 @@
 import { limits } from '../model/limits.ts'
+import type { HeaderBlock } from './link-output.ts'
 import { covers } from './subject-pattern.ts'
 import type { Subscription } from './subscription-table.ts'
 
 /** The connection of an operator who observes traffic. */
 export interface Onlooker {
-  deliver(to: Subscription<Onlooker>, subject: string, headers: Uint8Array | undefined, payload: Uint8Array): void
+  deliver(to: Subscription<Onlooker>, subject: string, headers: HeaderBlock | undefined, payload: Uint8Array): void
 }
 
 /** Shows operators the traffic on the direct links of a thread, as a subscription at a nats-server does for traffic there. */
 export class LinkWatch {
-  /** Watchers with the tokens of their subjects. */
-  readonly #watchers = new Map<Subscription<Onlooker>, readonly string[]>()
+  readonly #watchers = new Set<Subscription<Onlooker>>()
 
   /** Whether there are any watchers. If not, a message costs only this check. */
   get isOpen(): boolean {
@@ -20,7 +20,7 @@ export class LinkWatch {
   /** @returns false if the limit of watchers is reached */
   add(subscription: Subscription<Onlooker>): boolean {
     if (this.#watchers.size >= limits.linkWatchersMax) return false
-    this.#watchers.set(subscription, subscription.subject.split('.'))
+    this.#watchers.add(subscription)
     return true
   }
 
@@ -28,12 +28,11 @@ export class LinkWatch {
     this.#watchers.delete(subscription)
   }
 
-  show(subject: string, payload: Uint8Array, headers?: Uint8Array): void {
+  show(subject: string, payload: Uint8Array, headers?: HeaderBlock): void {
     if (this.#watchers.size === 0) return
-    const tokens = subject.split('.')
     // A watcher that reads too slowly is removed during delivery, so iterate over a copy.
-    for (const [watcher, pattern] of [...this.#watchers]) {
-      if (covers(pattern, tokens)) watcher.listener.deliver(watcher, subject, headers, payload)
+    for (const watcher of [...this.#watchers]) {
+      if (covers(watcher.tokens, subject)) watcher.listener.deliver(watcher, subject, headers, payload)
     }
   }
 }

@@ -142,7 +142,6 @@ export class NatsBus implements Bus {
       name,
       // Other hosts must show a certificate for their own name.
       tls: tls === undefined ? undefined : withoutNames(tls),
-      recycle: writer => this.#outbox.recycle(writer),
       endsSoon: to => this.#receiver?.endsSoon?.(to),
       opened: link => {
         // The other end also answers on this connection. Endpoints do not forward messages, so nothing arrives twice.
@@ -169,7 +168,6 @@ export class NatsBus implements Bus {
       waitForServer: waitForServer ?? false,
       others,
       listen: link => bus.#listenOn(link),
-      recycle: writer => bus.#outbox.recycle(writer),
       lost: () => bus.#disconnected(),
       onStatus: status => options.onStatus?.(status)
     })
@@ -300,8 +298,9 @@ export class NatsBus implements Bus {
     const size = frame.position
     // A connection opened by the other end serves as well as one of our own, so there need not be two.
     const isAnswer = route.slot?.link === undefined && this.#endpoint?.publish(route.subject, frame) === true
-    if (isAnswer) this.#outbox.recycle(frame)
-    else if (!this.#publish(to, route, frame, messages)) return
+    const isSent = isAnswer || this.#publish(to, route, frame, messages)
+    this.#outbox.recycle(frame)
+    if (!isSent) return
     this.#messagesOut += messages
     this.#batchesOut++
     this.#bytesOut += size
@@ -342,7 +341,7 @@ export class NatsBus implements Bus {
       if (undelivered !== undefined) return receiver.unreachable(undelivered.to, undelivered.flush)
       this.#takeFrame(data, exceptOwn, this.#options.scheme.door === 'c' ? senderOf(message.subject) : undefined)
     } catch (thrown) {
-      // This is an error in our own code, not in the data. Thrown from here, it would silently end the connection's reader.
+      // This is an error in our own code, not in the data. Thrown from here, it would look like a lost connection.
       queueMicrotask(() => {
         throw thrown
       })

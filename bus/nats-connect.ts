@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { connect, type ConnectionOptions, errors, type NatsConnection } from 'nats'
+import { takeOverWire } from './nats-wire.ts'
 
 /** Maximum number of attempts if the server keeps closing the new connection. */
 const endingsMax = 4
@@ -23,6 +24,7 @@ export async function connectToNats(options: ConnectionOptions): Promise<NatsCon
     try {
       const connection = await connect(first)
       optionsOf(connection).reconnect = reconnect
+      takeOverWire(connection)
       return connection
     } catch (error) {
       const isFinal = waits ? error instanceof errors.InvalidArgumentError : failures === endingsMax || !isEnding(error)

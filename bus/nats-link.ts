@@ -52,9 +52,6 @@ const pingsUnansweredMax = 2
 export class NatsLink {
   readonly #nc: NatsConnection
   readonly #onStatus: (status: NatsLinkStatus) => void
-  readonly #recycle: (writer: Writer) => void
-  /** Writers that nats-core still refers to, until it copies them in a microtask. */
-  readonly #lent: Writer[] = []
   readonly #silence: SilenceWatch | undefined
   readonly #subscriptions: Subscription[] = []
   #connected = true
@@ -64,21 +61,17 @@ export class NatsLink {
   /** Number of reconnects. Answers to pings from an earlier connection are ignored. */
   #reconnects = 0
 
-  private constructor(nc: NatsConnection, options: NatsLinkOptions, recycle: (writer: Writer) => void) {
+  private constructor(nc: NatsConnection, options: NatsLinkOptions) {
     this.#nc = nc
     this.#onStatus = options.onStatus
-    this.#recycle = recycle
     if (options.findsSilence === true) {
       this.#silence = new SilenceWatch(nc, () => this.#onStatus({ type: 'silent', detail: `${this.address} says nothing` }))
     }
     void this.#watch()
   }
 
-  /**
-   * @param recycle receives each published writer once its bytes are no longer needed
-   * @throws {Error} if no server answers, or it refuses the credentials
-   */
-  static async connect(options: NatsLinkOptions, recycle: (writer: Writer) => void): Promise<NatsLink> {
+  /** @throws {Error} if no server answers, or it refuses the credentials */
+  static async connect(options: NatsLinkOptions): Promise<NatsLink> {
     const { servers, user, password, tls, name, waitForServer = false, reconnects, pingIntervalMs, inOrder = false } = options
     const nc = await connectToNats({
       servers: typeof servers === 'string' ? servers : [...servers],
@@ -100,7 +93,7 @@ export class NatsLink {
       pingInterval: pingIntervalMs,
       maxPingOut: pingsUnansweredMax
     })
-    return new NatsLink(nc, options, recycle)
+    return new NatsLink(nc, options)
   }
 
   get connected(): boolean {
@@ -171,24 +164,16 @@ export class NatsLink {
   }
 
   /**
-   * Publishes a frame, which stays on loan until it is recycled.
+   * Publishes a copy of a frame.
    * @param reply subject for the server's report that nothing listens; '' for none
    * @throws {Error} if the server closed the connection in this turn, or reads too slowly
    */
   publish(subject: string, reply: string, frame: Writer): void {
     this.#nc.publish(subject, frame.view(), reply === '' ? undefined : { reply })
-    // The microtask of nats-core is already queued, so this one runs after it.
-    if (this.#lent.push(frame) === 1) queueMicrotask(this.#reclaim)
     this.#unread += frame.position
     this.#window += frame.position
     this.#silence?.sent()
     if (this.#window >= windowBytes) this.#confirmRead()
-  }
-
-  readonly #reclaim = (): void => {
-    // If the connection was lost in between, nats-core may still hold the writers.
-    if (this.#connected) for (const writer of this.#lent) this.#recycle(writer)
-    this.#lent.length = 0
   }
 
   /** A server answers a ping once it has read everything before it. */

@@ -1,7 +1,20 @@
-/** Whether a subject with wildcards matches one without. Both are given as tokens. */
-export function covers(pattern: readonly string[], tokens: readonly string[]): boolean {
-  if (pattern.at(-1) !== '>') return pattern.length === tokens.length && meets(pattern, tokens)
-  return tokens.length >= pattern.length && meets(pattern, tokens)
+/** Whether a subject with wildcards, given as tokens, matches one without. */
+export function covers(pattern: readonly string[], subject: string): boolean {
+  let at = 0
+  for (const token of pattern) {
+    if (at > subject.length) return false
+    if (token === '>') return true
+    const end = token === '*' ? tokenEnd(subject, at) : at + token.length
+    if (token !== '*' && !(subject.startsWith(token, at) && (end === subject.length || subject[end] === '.'))) return false
+    at = end + 1
+  }
+  return at > subject.length
+}
+
+/** Where the token ends that starts at an index. */
+export function tokenEnd(subject: string, start: number): number {
+  const dot = subject.indexOf('.', start)
+  return dot < 0 ? subject.length : dot
 }
 
 /** Whether a subject with wildcards can match one that starts with these tokens. */

@@ -1,18 +1,17 @@
-import { covers } from './subject-pattern.ts'
+import { covers, tokenEnd } from './subject-pattern.ts'
 
 /** One subscription of one connection. */
 export interface Subscription<Listener> {
   readonly listener: Listener
   readonly subject: string
+  /** The tokens of the subject. */
+  readonly tokens: readonly string[]
   /** The id that the connection chose. */
   readonly id: string
   /** Number of messages received, and the number after which the subscription ends. */
   heard: number
   most: number
 }
-
-/** Number of leading tokens without wildcards: `_INBOX.<token>.*`. */
-const plainTokens = 2
 
 /** Subscriptions of all connections, by subject. Subjects may have wildcards from the third token on. */
 export class SubscriptionTable<Listener> {
@@ -50,11 +49,10 @@ export class SubscriptionTable<Listener> {
 
   /** All subscriptions that match a subject. */
   hearing(subject: string): readonly Subscription<Listener>[] {
-    const exact = this.#exact.get(subject)
     const wild = this.#wild.size === 0 ? undefined : this.#wild.get(prefixOf(subject))
-    if (wild === undefined) return exact === undefined ? [] : [...exact]
-    const tokens = subject.split('.')
-    return [...(exact ?? []), ...wild.filter(each => covers(each.subject.split('.'), tokens))]
+    const matching = wild?.filter(each => covers(each.tokens, subject)) ?? []
+    const exact = this.#exact.size === 0 ? undefined : this.#exact.get(subject)
+    return exact === undefined ? matching : [...exact, ...matching]
   }
 
   #placeOf(subject: string): [map: Map<string, Subscription<Listener>[]>, key: string] {
@@ -66,6 +64,7 @@ function hasWildcard(subject: string): boolean {
   return /(?:^|\.)[*>](?:\.|$)/.test(subject)
 }
 
+/** The leading tokens, which have no wildcards: `_INBOX.<token>`. */
 function prefixOf(subject: string): string {
-  return subject.split('.', plainTokens).join('.')
+  return subject.slice(0, tokenEnd(subject, tokenEnd(subject, 0) + 1))
 }

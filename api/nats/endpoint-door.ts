@@ -1,16 +1,8 @@
-import {
-  type Msg,
-  type MsgHdrsImpl,
-  MsgImpl,
-  type NatsConnection,
-  type Payload,
-  type PublishOptions,
-  type Subscription,
-  type SubscriptionOptions
-} from 'nats'
+import type { Msg, MsgHdrsImpl, NatsConnection, Payload, PublishOptions, Subscription, SubscriptionOptions } from 'nats'
 import type { Endpoint } from '../../bus/endpoint.ts'
 import type { EndpointRequest, EndpointRequests } from '../../bus/endpoint-account.ts'
-import { applicationPermissions, ownRequests, type RequestKind, requestKinds, requestWildcard } from '../../bus/subject.ts'
+import { WireMessage } from '../../bus/nats-wire.ts'
+import { applicationPermissions, ownRequests, requestKinds, requestWildcard } from '../../bus/subject.ts'
 import { covers } from '../../bus/subject-pattern.ts'
 import { userPermissions } from '../../bus/user-permissions.ts'
 import { userInboxes } from '../../bus/user-subject.ts'
@@ -34,7 +26,7 @@ interface Listener {
 }
 
 const nothing = new Uint8Array(0)
-
+const emptyToken = /^\.|\.\.|\.$/
 const inbox = /^_INBOX\.[^.*>]+(?:\.[^.]+)*$/
 
 /**
@@ -45,10 +37,10 @@ export class EndpointDoor implements DoorConnection, EndpointRequests {
   readonly #options: EndpointDoorOptions
   readonly #allowed: readonly (readonly string[])[]
   /**
-   * Subject patterns that applications use, with the kind of request. `take` maps them to this host's own subjects, as the host's
-   * nats-server does.
+   * Subject patterns that applications use, each with this host's own pattern. `take` maps them as the host's nats-server
+   * does.
    */
-  readonly #requestPatterns: readonly { readonly tokens: readonly string[]; readonly kind: RequestKind }[]
+  readonly #requestPatterns: readonly { readonly tokens: readonly string[]; readonly own: string }[]
   readonly #own: string
   /** Listeners by the subject that they subscribe to. */
   readonly #listeners = new Map<string, Listener>()
@@ -58,7 +50,10 @@ export class EndpointDoor implements DoorConnection, EndpointRequests {
     this.#options = options
     this.#own = ownRequests(requestPrefix, host)
     this.#allowed = applicationPermissions(cluster, requestPrefix, host).publish.map(subject => subject.split('.'))
-    this.#requestPatterns = requestKinds.map(kind => ({ kind, tokens: requestWildcard(cluster, kind).split('.') }))
+    this.#requestPatterns = requestKinds.map(kind => ({
+      own: requestWildcard(this.#own, kind),
+      tokens: requestWildcard(cluster, kind).split('.')
+    }))
   }
 
   // ---- for the door
@@ -75,7 +70,7 @@ export class EndpointDoor implements DoorConnection, EndpointRequests {
     const { connection, endpoint } = this.#options
     const bytes = typeof payload === 'string' ? Buffer.from(payload) : payload
     const headers = options?.headers as MsgHdrsImpl | undefined
-    if (!endpoint.answer(subject, headers?.encode(), bytes)) connection.publish(subject, payload, options)
+    if (!endpoint.answer(subject, headers?.toString(), bytes)) connection.publish(subject, payload, options)
   }
 
   // ---- for the clients of the endpoint
@@ -103,25 +98,17 @@ export class EndpointDoor implements DoorConnection, EndpointRequests {
 
   take({ subject, reply, headers, payload }: EndpointRequest): boolean {
     const { cluster, connection } = this.#options
-    const tokens = subject.split('.')
-    const matched = this.#requestPatterns.find(each => covers(each.tokens, tokens))
-    const listener = this.#listeners.get(matched === undefined ? subject : requestWildcard(this.#own, matched.kind))
+    const matched = this.#requestPatterns.find(each => covers(each.tokens, subject))
+    const listener = this.#listeners.get(matched?.own ?? subject)
     if (listener === undefined || listener.subscription.isClosed() || listener.subscription.isDraining()) return false
-    const head = headers ?? nothing
-    const place = {
-      subject: Buffer.from(matched === undefined ? subject : this.#own + subject.slice(cluster.length)),
-      reply: Buffer.from(reply),
-      sid: 0,
-      hdr: headers === undefined ? -1 : head.length,
-      size: head.length + payload.length
-    }
+    const mapped = matched === undefined ? subject : this.#own + subject.slice(cluster.length)
     // Copied, because a stored value would otherwise keep the whole network buffer in memory.
-    listener.callback(null, new MsgImpl(place, Buffer.concat([head, payload]), connection) as Msg)
+    const data = payload.length === 0 ? nothing : Buffer.from(payload)
+    listener.callback(null, new WireMessage(0, mapped, reply, data, headers, connection))
     return true
   }
 }
 
 function isCovered(subject: string, patterns: readonly (readonly string[])[]): boolean {
-  const tokens = subject.split('.')
-  return !tokens.includes('') && patterns.some(pattern => covers(pattern, tokens))
+  return !emptyToken.test(subject) && patterns.some(pattern => covers(pattern, subject))
 }

@@ -35,8 +35,8 @@ export async function memoryDoors(t: Test, gate: Gate): Promise<MemoryDoors> {
     status: async function* () {}
   } as unknown as NatsConnection
   const endpoint = {
-    answer(subject: string, headers: Uint8Array | undefined, payload: Uint8Array): boolean {
-      waiting.get(subject)?.(Buffer.concat([headers ?? new Uint8Array(0), payload]).toString('latin1'))
+    answer(subject: string, headers: string | Uint8Array | undefined, payload: Uint8Array): boolean {
+      waiting.get(subject)?.(Buffer.concat([Buffer.from(headers ?? ''), payload]).toString('latin1'))
       return waiting.delete(subject)
     }
   }

@@ -1,10 +1,11 @@
-import { connect, type NatsConnection } from 'nats'
+import type { NatsConnection } from 'nats'
 import type { Test } from 'tap'
 import { AdminDoor } from '../../api/nats/admin-door.ts'
 import { EndpointDoor } from '../../api/nats/endpoint-door.ts'
 import { type EventPublisherArguments, eventPublisherSpec } from '../../api/nats/event-publisher.ts'
 import { natsDoorSpec } from '../../api/nats/nats-door.ts'
 import { refTo, addressOf } from '../../bus/bus.ts'
+import { connectToNats } from '../../bus/nats-connect.ts'
 import { Endpoint } from '../../bus/endpoint.ts'
 import type { NatsPorts } from '../../bus/nats-config.ts'
 import type { NatsServer } from '../../bus/nats-server.ts'
@@ -44,7 +45,11 @@ export async function natsRig(
   } = {}
 ): Promise<NatsRig> {
   const server = await natsServerFor(t, args.ports === undefined ? {} : { ports: args.ports })
-  const connection: NatsConnection = await connect({ servers: server.url, user: server.door.user, pass: server.door.password })
+  const connection: NatsConnection = await connectToNats({
+    servers: server.url,
+    user: server.door.user,
+    pass: server.door.password
+  })
   const endpoint = await Endpoint.open({ name: 'a-nats', bindHost: '127.0.0.1', port: 0, onError: () => {} })
   const requests = new EndpointDoor({ connection, endpoint, cluster: 'carillon', requestPrefix: 'carillon', host: 'a' })
   const frames = { subject: 'carillon.c.a.nats.~', isInbox: () => false, isOpen: () => false, take: () => {} }

@@ -172,7 +172,7 @@ t.test(
 t.test('direct links: a thread refuses the credentials three times → no attempt for ten minutes', async t => {
   const endpoint = await endpointFor(t)
   const locate = async () => ({ url: urlOf(endpoint), ...secret })
-  const links = new DirectLinks({ linksMax: 1, name: 'a', locate, recycle() {}, opened() {}, endsSoon() {} })
+  const links = new DirectLinks({ linksMax: 1, name: 'a', locate, opened() {}, endsSoon() {} })
   t.teardown(() => links.close(0))
   const slot = links.slotOf(b)
   const triesAt = async (seconds: number): Promise<boolean> => {

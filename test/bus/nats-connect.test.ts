@@ -1,5 +1,8 @@
+import type { Socket } from 'node:net'
+import { headers } from 'nats'
 import t from 'tap'
 import { connectToNats } from '../../bus/nats-connect.ts'
+import { WireMessage } from '../../bus/nats-wire.ts'
 import { until } from '../runtime/until.ts'
 import { natsServerFor } from './nats-fixture.ts'
 import { type Treatment, unsteadyFront } from './unsteady-front.ts'
@@ -77,4 +80,61 @@ t.test('connect: the connection is lost later → it reconnects only if that is 
     else await connection.closed()
     t.equal(connection.isClosed(), !reconnect)
   }
+})
+
+t.test('wire: messages of any size, before and after a reconnect → read as bytes, whole and in order', async t => {
+  const server = await natsServerFor(t)
+  const { user, password: pass } = server.internal
+  const connection = await connectToNats({ servers: server.url, user, pass, reconnectTimeWait: 10, noAsyncTraces })
+  t.teardown(() => connection.close())
+  let heard: unknown[] = []
+  connection.subscribe('carillon.echo.*', {
+    callback(_, message) {
+      heard.push([message instanceof WireMessage, message.subject, message.reply, message.headers?.get('Note'), message.string()])
+    }
+  })
+  const head = headers()
+  head.set('Note', 'größer')
+  const texts = ['', 'ä\r\n', 'x'.repeat(300_000), 'last']
+  for (const when of ['at first', 'after a reconnect']) {
+    await connection.flush()
+    await new Promise(resolve => setImmediate(resolve))
+    heard = []
+    for (const text of texts) {
+      connection.publish('carillon.echo.ö', text)
+      connection.publish('carillon.echo.b', text, { reply: 'back', headers: head })
+    }
+    await connection.flush()
+    const sent = texts.flatMap(text => [
+      [true, 'carillon.echo.ö', '', undefined, text],
+      [true, 'carillon.echo.b', 'back', 'größer', text]
+    ])
+    t.same(heard, sent, when)
+    const first = connection.info?.client_id
+    await connection.reconnect()
+    await until('another connection', () => (connection.info?.client_id ?? first) !== first)
+  }
+  const full = Buffer.alloc(connection.info!.max_payload)
+  t.throws(() => connection.publish('carillon.echo.b', full, { headers: head }), /max_payload/)
+})
+
+t.test('wire: the login ends within a message, and nonsense follows → the message arrives, then the connection ends', async t => {
+  let peer: Socket | undefined
+  const servers = await unsteadyFront(t, 1, [
+    client => {
+      peer = client
+      client.write('INFO {"server_id":"a","version":"2.9.10","proto":1,"headers":true,"max_payload":1048576}\r\n')
+      client.once('data', () => client.write('PONG\r\nMSG a 1 5\r\nfi'))
+    }
+  ])
+  const connection = await connectToNats({ servers, reconnect: false, noAsyncTraces })
+  const heard: string[] = []
+  connection.subscribe('a', { callback: (_, message) => void heard.push(message.string()) })
+  await new Promise(resolve => setImmediate(resolve))
+  peer!.write('rst\r\n')
+  await until('the first message', () => heard.length > 0)
+  await new Promise(resolve => setImmediate(resolve))
+  peer!.write('MSG a 1 6\r\nsecond\r\nNONSENSE\r\nMSG a 1 5\r\nthird\r\n')
+  t.match(await connection.closed(), { message: 'Unknown Protocol Operation' })
+  t.same(heard, ['first', 'second'])
 })

@@ -67,7 +67,6 @@ t.test('home connection: its server will stop, others do not answer at first →
     others: () => (++asked < 3 ? [] : [serverB.url]),
     name: 'a client',
     listen: link => link.subscribe('news', () => void events.push('news')),
-    recycle: () => {},
     lost: () => void events.push('lost'),
     onStatus: ({ type }) => void events.push(type)
   })

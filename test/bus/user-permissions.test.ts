@@ -18,7 +18,7 @@ const grant: fc.Arbitrary<Grant> = fc.oneof(
 )
 
 function isPermitted(patterns: readonly string[], subject: string): boolean {
-  return patterns.some(pattern => covers(pattern.split('.'), subject.split('.')))
+  return patterns.some(pattern => covers(pattern.split('.'), subject))
 }
 
 t.test('I26: any role and grants → a nats-server permits plain subjects only for keys that the user may use', async () => {

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { Duplex } from 'node:stream'
 import type { Socket } from 'node:net'
-import { MsgImpl } from 'nats'
 import { headersOf } from '../../../api/nats/connection.ts'
 import { kvRequestOf } from '../../../api/nats/kv-request.ts'
 import type { EndpointAccount } from '../../../bus/endpoint-account.ts'
 import { EndpointConnection } from '../../../bus/endpoint-connection.ts'
-import { type LinkCommands, LinkParser, LinkProtocolError } from '../../../bus/link-parser.ts'
+import { type LinkCommands, LinkParser, LinkProtocolError, ServerParser } from '../../../bus/link-parser.ts'
 import { LinkWatch } from '../../../bus/link-watch.ts'
+import { WireMessage } from '../../../bus/nats-wire.ts'
 import { isInboxSubject, isSubjectTail, parseChangesSubject, parseKvSubject, undeliveredBatch } from '../../../bus/subject.ts'
 import { SubscriptionTable } from '../../../bus/subscription-table.ts'
 import { encodeContext } from '../../../model/causal-context.ts'
@@ -33,11 +33,13 @@ export const natsParsers: readonly FuzzedParser[] = [
     name: 'NATS protocol',
     covers: ['bus/link-parser.ts'],
     make: protocol,
-    call(bytes) {
-      const whole = commandsIn(bytes, bytes.length)
-      assert.deepEqual(commandsIn(bytes, 1 + (bytes.length % 61)), whole, 'the same in chunks of any size')
-      return whole.length > 0 ? whole : undefined
-    }
+    call: bytes => sameInChunks(bytes, 'client')
+  }),
+  fuzzed<Buffer>({
+    name: 'NATS protocol of servers',
+    covers: ['bus/link-parser.ts', 'bus/nats-wire.ts'],
+    make: serverProtocol,
+    call: bytes => sameInChunks(bytes, 'server')
   }),
   fuzzed<Buffer>({
     name: 'NATS connection',
@@ -71,8 +73,8 @@ export const natsParsers: readonly FuzzedParser[] = [
 ]
 
 function requestOf(about: string, bytes: Buffer, headerBytes: number): unknown {
-  const place = { subject: Buffer.from(about), reply: Buffer.alloc(0), sid: 1, hdr: headerBytes, size: bytes.length }
-  const message = new MsgImpl(place, bytes, undefined as never)
+  const block = headerBytes > 0 ? bytes.subarray(0, headerBytes) : undefined
+  const message = new WireMessage(1, about, '', bytes.subarray(block?.length), block, { publish() {} })
   const headers = headersOf(message)
   return isFault(headers) ? headers : kvRequestOf('carillon', message.subject, headers, message.data, limits.pairBytesDefault)
 }
@@ -119,8 +121,31 @@ function protocol(draw: Draw): Buffer {
   return Buffer.from(parts.join(lineEnd) + lineEnd)
 }
 
+function serverProtocol(draw: Draw): Buffer {
+  const parts = draw.list(6, () => {
+    const [head, payload] = [headerBlock(draw), draw.text()]
+    const [headSize, size] = [Buffer.byteLength(head), Buffer.byteLength(payload)]
+    const about = `${subject(draw)} ${draw.below(99)}${draw.pick(['', ' _INBOX.abcdefghijklmnopqrstuv.1'])}`
+    return draw.pick([
+      'PING',
+      '+OK',
+      'INFO {"ldm":true}',
+      "-ERR 'Stale Connection'",
+      `MSG ${about} ${size}${lineEnd}${payload}`,
+      `HMSG ${about} ${headSize} ${headSize + size}${lineEnd}${head}${payload}`
+    ])
+  })
+  return Buffer.from(parts.join(lineEnd) + lineEnd)
+}
+
+function sameInChunks(bytes: Buffer, sender: 'client' | 'server'): unknown {
+  const whole = commandsIn(bytes, bytes.length, sender)
+  assert.deepEqual(commandsIn(bytes, 1 + (bytes.length % 61), sender), whole, 'the same in chunks of any size')
+  return whole.length > 0 ? whole : undefined
+}
+
 /** The commands in a stream that arrives in chunks of a size, then the error that ended it. */
-function commandsIn(bytes: Buffer, chunkBytes: number): readonly unknown[] {
+function commandsIn(bytes: Buffer, chunkBytes: number, sender: 'client' | 'server'): readonly unknown[] {
   const heard: unknown[] = []
   const note =
     (name: string) =>
@@ -134,7 +159,10 @@ function commandsIn(bytes: Buffer, chunkBytes: number): readonly unknown[] {
     unsubscribe: note('unsubscribe'),
     publish: note('publish')
   }
-  const parser = new LinkParser(commands)
+  const parser =
+    sender === 'client'
+      ? new LinkParser(commands)
+      : new ServerParser({ info: note('info'), error: note('error'), message: note('message'), ...commands })
   parser.payloadBytesMax = limits.linkPayloadBytesMax
   try {
     for (let at = 0; at < bytes.length; at += chunkBytes) parser.take(bytes.subarray(at, at + chunkBytes))
