@@ -7,6 +7,7 @@ import { type Fault, fault } from '../../model/fault.ts'
 import type { Gate } from '../access/gate.ts'
 import { forbidden, tokenIn, trustedCaller, userCaller } from './caller.ts'
 import { accessIn, certificateIn } from './client-certificate.ts'
+import type { HttpRequest, Step } from './exchange.ts'
 import { problemOf, sendFault } from './problem.ts'
 import { type RouteNeed, routeNeeds } from './route-access.ts'
 
@@ -46,14 +47,19 @@ export function declareNeeds(app: FastifyInstance): void {
  * Authenticates and authorizes each request before anything else, even for paths that do not exist.
  * @param cluster name of the cluster, as it appears in certificates
  * @param refused is called for each refusal, with the access of the user if there is one
+ * @returns the same check for a plain request, whose route needs `keys`. If it returns false, Fastify has to refuse the request
  */
 export function requireAccess(
   app: FastifyInstance,
   gate: Gate,
   cluster: string,
-  refused: (request: FastifyRequest, access: Access | undefined) => void
-): void {
+  refused: (request: HttpRequest, access: Access | undefined) => void
+): Step<boolean> {
   const connections = new UserConnections(gate)
+  const admitUser = (request: HttpRequest, access: Access): void => {
+    request.caller = userCaller(access, () => refused(request, access))
+    connections.add(request.raw.socket, access)
+  }
   app.decorateRequest('caller', undefined as never)
   app.addHook('onRoute', route => {
     if (route.config?.changesUsers !== true) return
@@ -77,11 +83,16 @@ export function requireAccess(
       refused(request, access)
       return sendFault(reply.header('connection', 'close'), forbidden(why))
     }
-    request.caller = userCaller(access, () => refused(request, access))
-    connections.add(request.raw.socket, access)
+    admitUser(request, access)
     if (streamPath.test(request.routeOptions.url ?? '')) connections.addStream(request.raw.socket, reply.raw, access)
     done()
   })
+  return request => {
+    const access = accessIn(request.raw, gate, cluster)
+    if (access === fullAccess) request.caller = trustedCaller
+    else if (access !== undefined) admitUser(request, access)
+    return access !== undefined
+  }
 }
 
 function refusalOf(request: IncomingMessage, gate: Gate, cluster: string): Fault {

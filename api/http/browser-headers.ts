@@ -1,22 +1,12 @@
-import { IncomingMessage, type OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
-import type { FastifyInstance } from 'fastify'
 import helmet from 'helmet'
-
-/** Adds the headers to each reply that passes Fastify's hooks. */
-export function protectBrowsers(app: FastifyInstance, forBrowsers: OutgoingHttpHeaders): void {
-  const headers = Object.entries(forBrowsers)
-  app.addHook('onRequest', (_request, reply, done) => {
-    for (const [name, value] of headers) reply.header(name, value)
-    done()
-  })
-}
 
 /**
  * The headers that protect browsers. Compute them once: Fastify's plugin for helmet computes them for each request, and keeps the
  * request alive until the next major garbage collection.
  */
-export function browserHeaders(hasTls: boolean): OutgoingHttpHeaders {
+export function browserHeaders(hasTls: boolean): Readonly<Record<string, string>> {
   const setHeaders = helmet({
     // Without TLS, this header would lock browsers out.
     strictTransportSecurity: hasTls,
@@ -32,5 +22,5 @@ export function browserHeaders(hasTls: boolean): OutgoingHttpHeaders {
   setHeaders(sample.req, sample, error => {
     if (error !== undefined) throw new Error('the headers for browsers are invalid', { cause: error })
   })
-  return sample.getHeaders()
+  return sample.getHeaders() as Record<string, string>
 }

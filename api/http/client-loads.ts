@@ -1,5 +1,5 @@
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { LoadCounts } from '../../model/busiest/load-counts.ts'
+import type { HttpReply, HttpRequest } from './exchange.ts'
 
 declare module 'fastify' {
   interface FastifyRequest {
@@ -11,16 +11,9 @@ declare module 'fastify' {
 const nameHeader = 'carillon-client'
 const nameCharactersMax = 64
 
-/** Counts the load of each client. A client is identified by its `Carillon-Client` header, or else by its address. */
-export function countClients(app: FastifyInstance, clients: LoadCounts): void {
-  app.decorateRequest('operations', 1)
-  app.addHook('onResponse', (request, reply, done) => {
-    if (isAboutKeys(request.routeOptions.url)) count(clients, request, reply)
-    done()
-  })
-}
-
-function count(clients: LoadCounts, request: FastifyRequest, reply: FastifyReply): void {
+/** Adds an answered request to the load of its client, which is identified by its `Carillon-Client` header or its address. */
+export function countClient(clients: LoadCounts, request: HttpRequest, reply: HttpReply): void {
+  if (!isAboutKeys(request.routeOptions.url)) return
   const address = request.ip.replace(/^::ffff:/, '')
   const given = request.headers[nameHeader]
   const name = typeof given === 'string' ? given.trim().slice(0, nameCharactersMax) : ''

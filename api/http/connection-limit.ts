@@ -31,7 +31,6 @@ export class ConnectionLimit {
   }
 
   watch(server: Server): void {
-    if (this.#servers.has(server)) return
     this.#servers.add(server)
     server.on('connection', (socket: Socket) => this.#accept(socket))
     server.on('request', (request: IncomingMessage) => this.#onRequest(request))

@@ -4,7 +4,7 @@ import { extname } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { fault } from '../../model/fault.ts'
-import { revalidated } from './cache-control.ts'
+import { revalidated } from './etags.ts'
 import { sendFault } from './problem.ts'
 
 /**

@@ -1,6 +1,9 @@
 /** How two ETags are compared. In a strong comparison a weak ETag (`W/"…"`) never matches. @see RFC 9110, section 8.8.3.2 */
 export type Comparison = 'strong' | 'weak'
 
+/** `Cache-Control` for data: a cache may keep it, but has to revalidate it with its ETag before each use. */
+export const revalidated = 'no-cache'
+
 /** Elements of a list of ETags. A comma between quotes belongs to the ETag. */
 const elements = /(?:"[^"]*"|[^,"])+/g
 /** ETags in the format of `etagOf`. */

@@ -1,30 +1,16 @@
 import { randomUUID } from 'node:crypto'
-import type { FastifyError, FastifyInstance, FastifyRequest } from 'fastify'
+import type { FastifyError, FastifyInstance } from 'fastify'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Log } from '../../runtime/log.ts'
 import { CorruptRecord, StoreError } from '../client/errors.ts'
+import type { HttpReply, HttpRequest } from './exchange.ts'
 import { sendFault } from './problem.ts'
 import type { HttpSettings } from './settings.ts'
 import { slashFault } from './slash-in-path.ts'
 
 /** Turns every error thrown during a request into a problem document. */
 export function answerFailures(app: FastifyInstance, log: Log): void {
-  app.setErrorHandler((error: FastifyError | StoreError, request, reply) => {
-    const why = error instanceof StoreError ? error.fault : faultOf(error)
-    const isUnexpected = why.code === 'internal'
-    // A logged error needs an id, so that the reply can point to its log entry.
-    const isLogged = isUnexpected || isUnreadable(error)
-    const requestId = why.requestId ?? request.trace?.id ?? (isLogged ? randomUUID() : undefined)
-    const about = { route: request.routeOptions.url, request: requestId }
-    if (reply.raw.headersSent) {
-      log.warn({ ...about, error: error.message }, 'a reply was interrupted')
-      request.raw.destroy()
-      return reply
-    }
-    noteUnreadable(error, request.url, log, requestId)
-    if (isUnexpected) log.error({ ...about, error: error.stack ?? String(error) }, 'a request failed unexpectedly')
-    return sendFault(reply, requestId === undefined ? why : { ...why, requestId })
-  })
+  app.setErrorHandler((error: Error, _request, reply) => sendFailure(reply, error, log))
   app.setNotFoundHandler((request, reply) => {
     const { method, url } = request
     const why = slashFault(pathOf(url))
@@ -33,6 +19,25 @@ export function answerFailures(app: FastifyInstance, log: Log): void {
       why ?? fault('not_found', `there is nothing at ${method} ${shownPath(url)}: see /docs for the available routes`)
     )
   })
+}
+
+/** Answers a request that ended with an error. */
+export function sendFailure<Reply extends HttpReply>(reply: Reply, error: Error, log: Log): Reply {
+  const { request } = reply
+  const why = error instanceof StoreError ? error.fault : faultOf(error as FastifyError)
+  const isUnexpected = why.code === 'internal'
+  // A logged error needs an id, so that the reply can point to its log entry.
+  const isLogged = isUnexpected || isUnreadable(error)
+  const requestId = why.requestId ?? request.trace?.id ?? (isLogged ? randomUUID() : undefined)
+  const about = { route: request.routeOptions.url, request: requestId }
+  if (reply.raw.headersSent) {
+    log.warn({ ...about, error: error.message }, 'a reply was interrupted')
+    request.raw.destroy()
+    return reply
+  }
+  noteUnreadable(error, request.url, log, requestId)
+  if (isUnexpected) log.error({ ...about, error: error.stack ?? String(error) }, 'a request failed unexpectedly')
+  return sendFault(reply, requestId === undefined ? why : { ...why, requestId })
 }
 
 /**
@@ -50,7 +55,7 @@ function isUnreadable(error: Error): boolean {
 /**
  * The fault for a body that is too large. It reports the limit that applies to the request, not the point where reading stopped.
  */
-export function bodyFault(request: FastifyRequest, { batchBytesMax, pairBytesMax }: HttpSettings): Fault {
+export function bodyFault(request: HttpRequest, { batchBytesMax, pairBytesMax }: HttpSettings): Fault {
   const isBatch = request.routeOptions.bodyLimit === batchBytesMax
   const limit = isBatch ? batchBytesMax : pairBytesMax
   const what = isBatch ? 'a batch may have' : 'key and value together may have'

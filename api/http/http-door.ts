@@ -1,6 +1,6 @@
-import type { Server } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { Server as TlsServer } from 'node:tls'
-import { fastify, type FastifyInstance } from 'fastify'
+import { fastify, type FastifyInstance, type FastifyReply } from 'fastify'
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import { type Log, silentLog } from '../../runtime/log.ts'
 import { type Metrics, silentMetrics } from '../../runtime/metrics.ts'
@@ -18,22 +18,22 @@ import { credentialsMissing, declareNeeds, requireAccess } from './authenticatio
 import { actorRoutes } from './actor-routes.ts'
 import { batchRoutes } from './batch-routes.ts'
 import { BrokenRequests } from './broken-requests.ts'
-import { browserHeaders, protectBrowsers } from './browser-headers.ts'
+import { browserHeaders } from './browser-headers.ts'
 import { bucketRoutes } from './bucket-routes.ts'
 import { certificateRoutes } from './certificate-routes.ts'
 import { changeRoutes } from './change-routes.ts'
 import { busiestRoutes } from './busiest-routes.ts'
 import { withoutByteOrderMark } from './byte-order-mark.ts'
-import { forbidCaching } from './cache-control.ts'
 import { accessIn } from './client-certificate.ts'
 import { clusterRoutes } from './cluster-routes.ts'
-import { countClients } from './client-loads.ts'
+import { countClient } from './client-loads.ts'
 import { ConnectionLimit } from './connection-limit.ts'
 import { consoleRoutes } from './console-routes.ts'
 import { permitOrigins } from './cross-origin.ts'
 import { describeApi, schemasUnused } from './description.ts'
 import type { Door } from './door.ts'
 import { eventRoutes } from './event-routes.ts'
+import type { Step } from './exchange.ts'
 import { answerFailures, faultOf } from './failures.ts'
 import { measureRequests } from './http-metrics.ts'
 import { sendFault } from './problem.ts'
@@ -41,10 +41,11 @@ import { auditRoutes } from './audit-routes.ts'
 import { noteActs, noteRefusal } from './noted-acts.ts'
 import { limitClients } from './limited-clients.ts'
 import { logRoutes } from './log-routes.ts'
+import { PlainRequests } from './plain-requests.ts'
 import { planRoutes } from './plan-routes.ts'
 import { profileRoutes } from './profile-routes.ts'
 import { rawRoutes } from './raw-routes.ts'
-import { traceRequests } from './request-traces.ts'
+import { beginTrace, endTrace } from './request-traces.ts'
 import { reachRoutes } from './reach-routes.ts'
 import { refuseMisreadBodies, takeBodies } from './request-body.ts'
 import {
@@ -116,30 +117,19 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
       // Fastify runs no hooks here, so the credentials are checked again.
       const isKnown = accessIn(request.raw, gate, settings.cluster) !== undefined
       if (!isKnown) noteRefusal(audit, request, undefined)
-      sendFault(reply.headers(forBrowsers), isKnown ? faultOf(error) : credentialsMissing)
+      sendFault((reply as FastifyReply).headers(forBrowsers), isKnown ? faultOf(error) : credentialsMissing)
     }
   }) as unknown as FastifyInstance
 
-  limitConnections(app, new ConnectionLimit(settings.connectionsMax, log, options.metrics ?? silentMetrics))
-  takeBodies(app, 'application/json', settings, withoutByteOrderMark)
-  readRefusedBodies(app)
-  forbidCaching(app)
-  protectBrowsers(app, forBrowsers)
-  answerFailures(app, log)
-  measureRequests(app, options.metrics ?? silentMetrics)
-  countClients(app, options.clients ?? new LoadCounts(limits.clientsCountedMax))
-  if (options.traces !== undefined) traceRequests(app, options.traces)
-  await permitOrigins(app, settings.corsOrigins)
-  declareNeeds(app)
-  requireAccess(app, gate, settings.cluster, (request, access) => noteRefusal(audit, request, access))
-  limitClients(app, settings, options.metrics ?? silentMetrics, log)
-  refuseMisreadBodies(app)
-  refuseUnusedInput(app)
+  const steps = await addSteps(app, door, gate, forBrowsers, options)
   const answerOtherMethods = methodsOf(app)
   noteActs(app, audit, gate.isOpen ? 'none' : 'token')
   describeApi(app, settings, options.version ?? '0')
 
-  storeRoutes(app, door)
+  const routes = { jsonRoutes: storeRoutes(door), rawRoutes: rawRoutes(door) }
+  const limit = new ConnectionLimit(settings.connectionsMax, log, options.metrics ?? silentMetrics)
+  watchServers(app, limit, new PlainRequests({ settings, log, ...routes, ...steps }))
+  for (const route of routes.jsonRoutes) app.route({ ...route })
   batchRoutes(app, door)
   bucketRoutes(app, door)
   changeRoutes(app, door)
@@ -156,10 +146,60 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   userRoutes(app, door)
   certificateRoutes(app, gate, settings.cluster)
   consoleRoutes(app)
-  await app.register(async raw => rawRoutes(raw, door))
+  // A context of their own, whose parser accepts every content type.
+  await app.register(async raw => {
+    takeBodies(raw, '*', settings)
+    for (const route of routes.rawRoutes) raw.route({ ...route })
+  })
   options.extend?.(app)
   answerOtherMethods()
   return app
+}
+
+/** Adds the hooks that every request passes. @returns the same steps for plain requests */
+async function addSteps(
+  app: FastifyInstance,
+  door: Door,
+  gate: Gate,
+  forBrowsers: Readonly<Record<string, string>>,
+  options: HttpOptions
+) {
+  const { settings, log } = door
+  const { traces, audit = noAudit, metrics = silentMetrics, clients = new LoadCounts(limits.clientsCountedMax) } = options
+  // Without `Cache-Control`, browsers and proxies guess how long a reply is valid, and may serve stale data.
+  const headers = { 'cache-control': 'no-store', ...forBrowsers }
+  const measure = measureRequests(metrics)
+  const answered: Step = (request, reply) => {
+    measure(request, reply)
+    countClient(clients, request, reply)
+    endTrace(request, reply)
+  }
+  takeBodies(app, 'application/json', settings, withoutByteOrderMark)
+  readRefusedBodies(app)
+  answerFailures(app, log)
+  app.decorateRequest('operations', 1)
+  app.decorateRequest('trace', undefined)
+  app.addHook('onRequest', (request, reply, done) => {
+    reply.headers(headers)
+    if (traces !== undefined) beginTrace(traces, request, reply)
+    done()
+  })
+  app.addHook('onResponse', (request, reply, done) => {
+    answered(request, reply)
+    done()
+  })
+  await permitOrigins(app, settings.corsOrigins)
+  declareNeeds(app)
+  const hasAccess = requireAccess(app, gate, settings.cluster, (request, access) => noteRefusal(audit, request, access))
+  const isWithinLimits = limitClients(app, settings, metrics, log)
+  refuseMisreadBodies(app)
+  refuseUnusedInput(app)
+  const admit: Step<boolean> = (request, reply) => {
+    if (!hasAccess(request, reply) || !isWithinLimits(request, reply)) return false
+    if (traces !== undefined) beginTrace(traces, request, reply)
+    return true
+  }
+  return { headers, admit, answered }
 }
 
 function serverOptionsOf({ tls, headersTimeoutMs: headersTimeout, wholeRequestTimeoutMs: requestTimeout }: HttpSettings) {
@@ -173,9 +213,15 @@ function serverOptionsOf({ tls, headersTimeoutMs: headersTimeout, wholeRequestTi
   }
 }
 
-function limitConnections(app: FastifyInstance, limit: ConnectionLimit): void {
+/** Limits the connections of the app's servers, and offers each of their requests to `plain` before Fastify. */
+function watchServers(app: FastifyInstance, limit: ConnectionLimit, plain: PlainRequests): void {
+  const route = (request: IncomingMessage, response: ServerResponse): void => {
+    if (!plain.take(request, response)) app.routing(request, response)
+  }
+  const watch = (server: Server): void => limit.watch(server.removeAllListeners('request').on('request', route))
+  watch(app.server)
   app.addHook('onListen', done => {
-    for (const server of serversOf(app)) limit.watch(server)
+    serversOf(app).slice(1).forEach(watch)
     done()
   })
 }

@@ -1,16 +1,16 @@
-import type { FastifyInstance } from 'fastify'
 import { durationBounds, type Histogram, type Metrics, metricSeriesMax } from '../../runtime/metrics.ts'
+import type { Step } from './exchange.ts'
 
 /** From 1xx to 5xx. */
 const statusClassesMax = 5
 
 /**
- * Measures the time of each request, by route pattern and status class. When nearly all series are in use, further routes share
+ * Measures the time of each answered request, by route pattern and status class. When nearly all series are in use, further routes share
  * one series per status class.
  */
-export function measureRequests(app: FastifyInstance, metrics: Metrics): void {
+export function measureRequests(metrics: Metrics): Step {
   const histograms = new Map<string, Histogram>()
-  app.addHook('onResponse', (request, reply, done) => {
+  return (request, reply) => {
     const route = request.routeOptions.url ?? 'none'
     const outcome = `${Math.floor(reply.statusCode / 100)}xx`
     const id = `${request.method} ${route} ${outcome}`
@@ -27,6 +27,5 @@ export function measureRequests(app: FastifyInstance, metrics: Metrics): void {
       histograms.set(id, histogram)
     }
     histogram.record(reply.elapsedTime / 1000)
-    done()
-  })
+  }
 }

@@ -1,4 +1,5 @@
-import type { FastifyInstance, FastifyRequest } from 'fastify'
+import type { IncomingMessage } from 'node:http'
+import type { FastifyInstance } from 'fastify'
 import { LimitNotes } from '../../actors/ring/limit-notes.ts'
 import type { Fault } from '../../model/fault.ts'
 import { InFlight } from '../../model/in-flight.ts'
@@ -6,6 +7,7 @@ import { excessFault } from '../../model/use-limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics.ts'
 import { ClientLimits, clientNameOf } from '../client-limits.ts'
+import type { HttpReply, HttpRequest, Step } from './exchange.ts'
 import { pathOf } from './failures.ts'
 import { sendFault } from './problem.ts'
 import type { HttpSettings } from './settings.ts'
@@ -18,8 +20,11 @@ const place = 'one address'
 /** A stream may end at any time. */
 const streamRetryMs = 1_000
 
-/** Limits each user's use of this door. Clients without a user are limited by address. Does nothing if no limits are set. */
-export function limitClients(app: FastifyInstance, settings: HttpSettings, metrics: Metrics, log: Log): void {
+/**
+ * Limits each user's use of this door. Clients without a user are limited by address. Does nothing if no limits are set.
+ * @returns the same check for a plain request. If it returns false, Fastify has to refuse the request
+ */
+export function limitClients(app: FastifyInstance, settings: HttpSettings, metrics: Metrics, log: Log): Step<boolean> {
   const { rateLimitPerSecond: requestsPerSecond, bytesPerSecond, requestsInFlight, watchers } = settings
   const clients = new ClientLimits({
     allowance: { requestsPerSecond, bytesPerSecond, requestsInFlight },
@@ -28,12 +33,25 @@ export function limitClients(app: FastifyInstance, settings: HttpSettings, metri
     metrics,
     log
   })
-  if (!clients.isAny && watchers === 0) return
+  if (!clients.isAny && watchers === 0) return () => true
   const open = new InFlight()
   const notes = new LimitNotes('client', metrics, log)
 
+  /** Refusals of plain requests on their way to Fastify, so that they count once. */
+  const refusals = new WeakMap<IncomingMessage, Fault>()
+
   app.addHook('onRequest', (request, reply, done) => {
     if (unlimited.has(pathOf(request.raw.url ?? ''))) return done()
+    const refusal = refusals.get(request.raw) ?? begin(request, reply)
+    return refusal === undefined ? done() : sendFault(reply, refusal)
+  })
+  return (request, reply) => {
+    const refusal = begin(request, reply)
+    if (refusal !== undefined) refusals.set(request.raw, refusal)
+    return refusal === undefined
+  }
+
+  function begin(request: HttpRequest, reply: HttpReply): Fault | undefined {
     const { id, ip, caller } = request
     const nowMs = performance.now()
     const { user } = caller.access
@@ -42,7 +60,7 @@ export function limitClients(app: FastifyInstance, settings: HttpSettings, metri
     const refusal = clients.excess(user, ip, about, nowMs) ?? (isStream ? streamFault(request, nowMs) : undefined)
     if (refusal !== undefined) {
       clients.end(id, 0)
-      return sendFault(reply, refusal)
+      return refusal
     }
     // A stream counts as a watcher instead.
     if (isStream) clients.end(id, 0)
@@ -50,10 +68,10 @@ export function limitClients(app: FastifyInstance, settings: HttpSettings, metri
       open.end(id)
       clients.end(id, lengthOf(reply.getHeader('content-length')))
     })
-    done()
-  })
+    return undefined
+  }
 
-  function streamFault({ id, ip, caller }: FastifyRequest, nowMs: number): Fault | undefined {
+  function streamFault({ id, ip, caller }: HttpRequest, nowMs: number): Fault | undefined {
     if (watchers === 0) return undefined
     const { user } = caller.access
     const name = clientNameOf(user, ip)

@@ -1,4 +1,3 @@
-import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { KeyUse } from '../../model/access/access.ts'
 import type { QuorumOptions, Receipt, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { type CausalContext, decodeContext, encodeContext } from '../../model/causal-context.ts'
@@ -12,9 +11,9 @@ import { type Reading, writtenEtag } from '../reading.ts'
 import { badParameter, OptionsReader, oneOf, type StoreOperation, textOptionNames } from '../request-options.ts'
 import { datacenterOf } from '../session/session-read.ts'
 import { SessionStore } from '../session/session-store.ts'
-import { revalidated } from './cache-control.ts'
 import type { Caller } from './caller.ts'
-import { type Comparison, digestsIn, isEtagList, namesEtag } from './etags.ts'
+import { type Comparison, digestsIn, isEtagList, namesEtag, revalidated } from './etags.ts'
+import type { HttpReply, HttpRequest } from './exchange.ts'
 import { type Query, repeatedParameter, unknownParameter } from './unused-input.ts'
 
 const sessionHeader = 'carillon-session'
@@ -61,7 +60,7 @@ export interface OperationTerms {
 
 /** @param bucket bucket in the path, if any; the query must not name another one */
 export function operationOf(
-  request: FastifyRequest,
+  request: HttpRequest,
   kind: StoreOperation,
   timeoutMsDefault: number,
   bucket?: string,
@@ -133,12 +132,12 @@ export function storeFor({ session }: OperationTerms, core: KeyStore): KeyStore 
 }
 
 /** Sets the header with the session's new token. */
-export function tellSession(reply: FastifyReply, { session }: OperationTerms, { view }: KeyStore): void {
+export function tellSession(reply: HttpReply, { session }: OperationTerms, { view }: KeyStore): void {
   if (session !== undefined && view !== undefined) reply.header(sessionHeader, tokenOf(session, datacenterOf(view)))
 }
 
 /** Reads options that are given as headers, as over NATS. @returns a fault if a header would have no effect */
-function takeHeaders(request: FastifyRequest, reader: OptionsReader): Fault | undefined {
+function takeHeaders(request: HttpRequest, reader: OptionsReader): Fault | undefined {
   if (request.headers['if-match'] !== undefined && request.headers['carillon-if-match'] !== undefined)
     return fault('bad_request', 'If-Match and Carillon-If-Match are the same condition: send only one')
   for (const header in request.headers) {
@@ -174,7 +173,7 @@ type Conditions = Pick<OperationTerms, 'ifMatch' | 'digests' | 'create' | 'unles
 
 const none: Conditions = Object.freeze({ ifMatch: '', digests: Object.freeze([]), create: false, unlessDigests: undefined })
 
-function conditionsOf(request: FastifyRequest): Conditions | Fault {
+function conditionsOf(request: HttpRequest): Conditions | Fault {
   const match = ifMatchOf(request)
   const noneMatch = headerOf(request, 'if-none-match')
   if (match === undefined && (request.headers['if-unmodified-since'] ?? request.headers.etag) !== undefined)
@@ -194,17 +193,17 @@ function conditionsOf(request: FastifyRequest): Conditions | Fault {
 }
 
 /** `If-Match`, or its form over NATS, in which the quotes are optional. */
-function ifMatchOf(request: FastifyRequest): string | undefined {
+function ifMatchOf(request: HttpRequest): string | undefined {
   return headerOf(request, 'if-match') ?? headerOf(request, 'carillon-if-match')?.replace(/^[0-9a-f]+$/, '"$&"')
 }
 
-export function headerOf(request: FastifyRequest, name: string): string | undefined {
+export function headerOf(request: HttpRequest, name: string): string | undefined {
   const value = request.headers[name]
   return typeof value === 'string' ? value : value?.join(',')
 }
 
 /** Sets the headers that describe a read. */
-export function tellReading(reply: FastifyReply, got: { strength: string; answered: number }, reading: Reading): void {
+export function tellReading(reply: HttpReply, got: { strength: string; answered: number }, reading: Reading): void {
   reply.header('carillon-consistency', got.strength)
   reply.header('carillon-answered', String(got.answered))
   reply.header('cache-control', revalidated)
@@ -214,14 +213,14 @@ export function tellReading(reply: FastifyReply, got: { strength: string; answer
 }
 
 /** Sets the header with the receipt, for replies without a JSON body. Headers are ASCII, but names of hosts may not be. */
-export function tellReceipt(reply: FastifyReply, receipt: Receipt | undefined): void {
+export function tellReceipt(reply: HttpReply, receipt: Receipt | undefined): void {
   if (receipt === undefined) return
   const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
   reply.header('carillon-receipt', JSON.stringify(receipt).replace(/[^\x20-\x7e]/g, escaped))
 }
 
 /** Sets the headers that describe a write. */
-export function tellWritten(reply: FastifyReply, written: Written): void {
+export function tellWritten(reply: HttpReply, written: Written): void {
   reply.header('carillon-consistency', written.strength)
   reply.header('carillon-answered', String(written.answered))
   reply.header('carillon-context', encodeContext(written.context))
@@ -230,7 +229,7 @@ export function tellWritten(reply: FastifyReply, written: Written): void {
 }
 
 /** Evaluates the conditions of a read, which needs no replica. @returns the status to reply with, 0 for the value */
-export function statusOfConditions(request: FastifyRequest, reading: Reading): 0 | 304 | 412 {
+export function statusOfConditions(request: HttpRequest, reading: Reading): 0 | 304 | 412 {
   const { etag: present, versions } = reading
   const has = (condition: string, comparison: Comparison): boolean =>
     versions.length > 0 && namesEtag(condition, present!, comparison)

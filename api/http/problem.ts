@@ -1,5 +1,5 @@
-import type { FastifyReply } from 'fastify'
 import { type Fault, type FaultCode, statusOf } from '../../model/fault.ts'
+import type { HttpReply } from './exchange.ts'
 
 /** @see RFC 9457 */
 export const problemType = 'application/problem+json'
@@ -49,7 +49,7 @@ export function problemOf(fault: Fault, status: number = statusOf(fault)): Reado
 }
 
 /** @param status if it differs from the code's usual status, as for 431 */
-export function sendFault(reply: FastifyReply, given: Fault, status: number = statusOf(given)): FastifyReply {
+export function sendFault<Reply extends HttpReply>(reply: Reply, given: Fault, status: number = statusOf(given)): Reply {
   const requestId = given.requestId ?? reply.request.trace?.id
   const fault = requestId === undefined ? given : { ...given, requestId }
   if (requestId !== undefined) reply.header('carillon-request-id', requestId)
@@ -61,7 +61,7 @@ export function sendFault(reply: FastifyReply, given: Fault, status: number = st
   if (reply.request.method === 'HEAD') reply.header('carillon-error', `${fault.code}: ${headerText(fault.detail)}`)
   return reply
     .code(status)
-    .header('content-type', problemType)
+    .header('content-type', `${problemType}; charset=utf-8`)
     .send(JSON.stringify(problemOf(fault, status)))
 }
 

@@ -1,4 +1,3 @@
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
@@ -7,6 +6,7 @@ import { isEmptyPayload } from '../json-text.ts'
 import { bufferOf, bytesType, jsonType } from '../json-value.ts'
 import { type Reading, readingOf, ttlSecondsOf } from '../reading.ts'
 import type { Door } from './door.ts'
+import { type HttpReply, type HttpRequest, type KeyRoute, pathParameters } from './exchange.ts'
 import { multipartOf } from './multipart.ts'
 import {
   headerOf,
@@ -21,96 +21,109 @@ import {
   tellWritten
 } from './operation.ts'
 import { sendFault } from './problem.ts'
-import { takeBodies } from './request-body.ts'
 import { describeRaw } from './raw-schemas.ts'
 import { siblingsArray } from './store-replies.ts'
 import { bodyOf } from './store-routes.ts'
 import { deleteKey, givenContext, putValue } from './writing.ts'
 
-const path = '/api/v1/buckets/:bucket/keys/:key'
+const url = '/api/v1/buckets/:bucket/keys/:key'
 
-type RawKey = { Params: { bucket: string; key: string } }
+/** A type and a subtype. Other doors store any text as the content type. */
+const mediaType = /^\s*[\w!#$%&'*+.^`|~-]+\/[\w!#$%&'*+.^`|~-]+\s*(?:;|$)/
 
-function setWriteHeaders(reply: FastifyReply, written: Written, operation: OperationTerms, { core }: Door): void {
+function setWriteHeaders(reply: HttpReply, written: Written, operation: OperationTerms, { core }: Door): void {
   tellWritten(reply, written)
   tellSession(reply, operation, core)
   tellReceipt(reply, written.receipt)
 }
 
-/** The raw door: a body is the value's bytes. It has its own Fastify context, whose parser accepts every content type. */
-export function rawRoutes(app: FastifyInstance, door: Door): void {
-  const { core, settings } = door
-  takeBodies(app, '*', settings)
-
-  app.get<RawKey>(path, { schema: describeRaw.get }, async (request, reply) => {
-    const operation = operationOf(request, 'get', settings.requestTimeoutMs, request.params.bucket)
-    if (isFault(operation)) return sendFault(reply, operation)
-    const key = keyIn(operation, request.params.key)
-    if (isFault(key)) return sendFault(reply, key)
-    const got = await storeFor(operation, core).get(key, operation.options, operation.timeoutMs, operation.traceparent)
-    const reading = readingOf(got, door.wallMs())
-    tellReading(reply, got, reading)
-    tellSession(reply, operation, core)
-    tellReceipt(reply, got.receipt)
-    const condition = statusOfConditions(request, reading)
-    if (condition === 304) return reply.code(304).send()
-    if (condition === 412)
-      return sendFault(reply, fault('precondition_failed', 'the value has changed and does not match If-Match: read it again'))
-    return sendReading(request, reply, reading, door.wallMs())
-  })
-
-  app.put<RawKey>(path, { schema: describeRaw.put, bodyLimit: settings.pairBytesMax }, async (request, reply) => {
-    const operation = operationOf(request, 'put', settings.requestTimeoutMs, request.params.bucket)
-    if (isFault(operation)) return sendFault(reply, operation)
-    const key = keyIn(operation, request.params.key)
-    if (isFault(key)) return sendFault(reply, key)
-    const contentType = headerOf(request, 'content-type') ?? bytesType
-    const wrongType = contentTypeFault(contentType)
-    if (wrongType !== undefined) return sendFault(reply, wrongType)
-    const bytes = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0)
-    const tooLarge = pairFault(key, bytes.length, settings.pairBytesMax)
-    if (tooLarge !== undefined) return sendFault(reply, tooLarge)
-    const written = await putValue(storeFor(operation, core), operation, key, { bytes, contentType }, operation.context, 'put')
-    if (isFault(written)) return sendFault(reply, written)
-    setWriteHeaders(reply, written, operation, door)
-    return reply.code(201).send()
-  })
-
-  app.post<RawKey>(path, { schema: describeRaw.post, bodyLimit: settings.pairBytesMax }, async (request, reply) => {
-    const operation = operationOf(request, 'put', settings.requestTimeoutMs, request.params.bucket)
-    if (isFault(operation)) return sendFault(reply, operation)
-    const key = keyIn(operation, request.params.key)
-    if (isFault(key)) return sendFault(reply, key)
-    const bytes = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0)
-    const written = await putValue(
-      storeFor(operation, core),
-      operation,
-      key,
-      { bytes, contentType: mutationType },
-      operation.context,
-      'put'
-    )
-    if (isFault(written)) return sendFault(reply, written)
-    setWriteHeaders(reply, written, operation, door)
-    return reply.header('content-type', jsonType).send(bufferOf(written.value ?? Buffer.from('null')))
-  })
-
-  app.delete<RawKey>(path, { schema: describeRaw.delete }, async (request, reply) => {
-    const operation = operationOf(request, 'delete', settings.requestTimeoutMs, request.params.bucket)
-    if (isFault(operation)) return sendFault(reply, operation)
-    const key = keyIn(operation, request.params.key)
-    if (isFault(key)) return sendFault(reply, key)
-    const members = Buffer.isBuffer(request.body) && !isEmptyPayload(request.body) ? bodyOf(request, ['context']) : undefined
-    const context = isFault(members) ? members : givenContext(operation, members)
-    if (isFault(context)) return sendFault(reply, context)
-    const written = await deleteKey(storeFor(operation, core), operation, key, context)
-    if (isFault(written)) return sendFault(reply, written)
-    setWriteHeaders(reply, written, operation, door)
-    return reply.code(204).send()
-  })
+/** The raw door: a body is the value's bytes, of any content type. */
+export function rawRoutes(door: Door): readonly KeyRoute[] {
+  const bodyLimit = door.settings.pairBytesMax
+  return [
+    { method: 'GET', url, schema: describeRaw.get, handler: (request, reply) => get(door, request, reply) },
+    { method: 'PUT', url, schema: describeRaw.put, bodyLimit, handler: (request, reply) => put(door, request, reply) },
+    { method: 'POST', url, schema: describeRaw.post, bodyLimit, handler: (request, reply) => mutate(door, request, reply) },
+    { method: 'DELETE', url, schema: describeRaw.delete, handler: (request, reply) => del(door, request, reply) }
+  ]
 }
 
-function sendReading(request: FastifyRequest, reply: FastifyReply, reading: Reading, nowMs: number): FastifyReply {
+async function get(door: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+  const { core, settings } = door
+  const { bucket, key: text = '' } = pathParameters(request)
+  const operation = operationOf(request, 'get', settings.requestTimeoutMs, bucket)
+  if (isFault(operation)) return sendFault(reply, operation)
+  const key = keyIn(operation, text)
+  if (isFault(key)) return sendFault(reply, key)
+  const got = await storeFor(operation, core).get(key, operation.options, operation.timeoutMs, operation.traceparent)
+  const reading = readingOf(got, door.wallMs())
+  tellReading(reply, got, reading)
+  tellSession(reply, operation, core)
+  tellReceipt(reply, got.receipt)
+  const condition = statusOfConditions(request, reading)
+  if (condition === 304) return reply.code(304).send()
+  if (condition === 412)
+    return sendFault(reply, fault('precondition_failed', 'the value has changed and does not match If-Match: read it again'))
+  return sendReading(request, reply, reading, door.wallMs())
+}
+
+async function put(door: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+  const { core, settings } = door
+  const { bucket, key: text = '' } = pathParameters(request)
+  const operation = operationOf(request, 'put', settings.requestTimeoutMs, bucket)
+  if (isFault(operation)) return sendFault(reply, operation)
+  const key = keyIn(operation, text)
+  if (isFault(key)) return sendFault(reply, key)
+  const contentType = headerOf(request, 'content-type') ?? bytesType
+  const wrongType = contentTypeFault(contentType)
+  if (wrongType !== undefined) return sendFault(reply, wrongType)
+  const bytes = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0)
+  const tooLarge = pairFault(key, bytes.length, settings.pairBytesMax)
+  if (tooLarge !== undefined) return sendFault(reply, tooLarge)
+  const written = await putValue(storeFor(operation, core), operation, key, { bytes, contentType }, operation.context, 'put')
+  if (isFault(written)) return sendFault(reply, written)
+  setWriteHeaders(reply, written, operation, door)
+  return reply.code(201).send()
+}
+
+async function mutate(door: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+  const { core, settings } = door
+  const { bucket, key: text = '' } = pathParameters(request)
+  const operation = operationOf(request, 'put', settings.requestTimeoutMs, bucket)
+  if (isFault(operation)) return sendFault(reply, operation)
+  const key = keyIn(operation, text)
+  if (isFault(key)) return sendFault(reply, key)
+  const bytes = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0)
+  const written = await putValue(
+    storeFor(operation, core),
+    operation,
+    key,
+    { bytes, contentType: mutationType },
+    operation.context,
+    'put'
+  )
+  if (isFault(written)) return sendFault(reply, written)
+  setWriteHeaders(reply, written, operation, door)
+  return reply.header('content-type', jsonType).send(bufferOf(written.value ?? Buffer.from('null')))
+}
+
+async function del(door: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+  const { core, settings } = door
+  const { bucket, key: text = '' } = pathParameters(request)
+  const operation = operationOf(request, 'delete', settings.requestTimeoutMs, bucket)
+  if (isFault(operation)) return sendFault(reply, operation)
+  const key = keyIn(operation, text)
+  if (isFault(key)) return sendFault(reply, key)
+  const members = Buffer.isBuffer(request.body) && !isEmptyPayload(request.body) ? bodyOf(request, ['context']) : undefined
+  const context = isFault(members) ? members : givenContext(operation, members)
+  if (isFault(context)) return sendFault(reply, context)
+  const written = await deleteKey(storeFor(operation, core), operation, key, context)
+  if (isFault(written)) return sendFault(reply, written)
+  setWriteHeaders(reply, written, operation, door)
+  return reply.code(204).send()
+}
+
+function sendReading(request: HttpRequest, reply: HttpReply, reading: Reading, nowMs: number): HttpReply {
   const { versions, context } = reading
   const newest = versions[0]
   if (newest === undefined) return sendFault(reply, fault('not_found', 'there is no value under this key'))
@@ -121,7 +134,9 @@ function sendReading(request: FastifyRequest, reply: FastifyReply, reading: Read
   if (versions.length === 1) {
     const ttlSeconds = ttlSecondsOf(newest, nowMs)
     if (ttlSeconds !== undefined) reply.header('carillon-ttl', String(ttlSeconds))
-    return reply.header('content-type', newest.contentType || bytesType).send(bufferOf(newest.value))
+    return reply
+      .header('content-type', mediaType.test(newest.contentType) ? newest.contentType : bytesType)
+      .send(bufferOf(newest.value))
   }
   reply.code(300).header('vary', 'accept')
   if (wantsJson(request)) {
@@ -133,7 +148,7 @@ function sendReading(request: FastifyRequest, reply: FastifyReply, reading: Read
   return reply.header('content-type', `multipart/mixed; boundary=${boundary}`).send(body)
 }
 
-function wantsJson(request: FastifyRequest): boolean {
+function wantsJson(request: HttpRequest): boolean {
   const accept = request.headers.accept ?? ''
   return accept.includes('application/json') && !accept.includes('multipart/mixed')
 }

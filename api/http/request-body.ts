@@ -3,6 +3,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { errorOf } from '../client/errors.ts'
 import { type Coding, codingsOf, codingsTaken, decoded, encodedBytesMax } from './content-coding.ts'
+import type { HttpRequest } from './exchange.ts'
 import { bodyFault } from './failures.ts'
 import type { HttpSettings } from './settings.ts'
 
@@ -71,8 +72,8 @@ async function plainBody(
 }
 
 /** Stops reading at the limit. `unread-body.ts` discards the rest. */
-function readBytes(
-  request: FastifyRequest,
+export function readBytes(
+  request: HttpRequest,
   payload: IncomingMessage,
   bytesMax: number,
   settings: HttpSettings,

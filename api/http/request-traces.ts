@@ -1,5 +1,5 @@
-import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { DoorTrace, DoorTraces } from '../door-traces.ts'
+import type { HttpReply, HttpRequest } from './exchange.ts'
 
 declare module 'fastify' {
   interface FastifyRequest {
@@ -11,23 +11,19 @@ declare module 'fastify' {
 /** Routes that read and write keys. Other routes, such as probes, do not start a trace. */
 const operations = /^\/api\/v1\/(?:store|buckets)\b/
 
-/** Continues the trace of each request that has a `traceparent` header. */
-export function traceRequests(app: FastifyInstance, traces: DoorTraces): void {
-  app.decorateRequest('trace', undefined)
-  app.addHook('onRequest', (request, reply, done) => {
-    const { traceparent, tracestate } = request.headers
-    request.trace = traces.begin(textOf(traceparent), textOf(tracestate), operations.test(request.routeOptions.url ?? ''))
-    if (request.trace !== undefined) reply.header('carillon-request-id', request.trace.id)
-    done()
-  })
-  app.addHook('onResponse', (request, reply, done) => {
-    request.trace?.end(outcomeOf(request, reply.statusCode))
-    done()
-  })
+/** Continues the trace of a request that has a `traceparent` header. */
+export function beginTrace(traces: DoorTraces, request: HttpRequest, reply: HttpReply): void {
+  const { traceparent, tracestate } = request.headers
+  request.trace = traces.begin(textOf(traceparent), textOf(tracestate), operations.test(request.routeOptions.url ?? ''))
+  if (request.trace !== undefined) reply.header('carillon-request-id', request.trace.id)
+}
+
+export function endTrace(request: HttpRequest, reply: HttpReply): void {
+  request.trace?.end(outcomeOf(request, reply.statusCode))
 }
 
 /** @see https://opentelemetry.io/docs/specs/semconv/http/http-spans/. The route is a pattern, so it contains no key. */
-function outcomeOf({ method, routeOptions }: FastifyRequest, status: number) {
+function outcomeOf({ method, routeOptions }: HttpRequest, status: number) {
   const route = routeOptions.url ?? ''
   const isFailed = status >= 500
   return {

@@ -1,9 +1,9 @@
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { pairFault, valueOf } from '../given-value.ts'
 import { jsonTextOf, type JsonMembers, membersOf, textMember, unknownMember } from '../json-text.ts'
 import { readingOf } from '../reading.ts'
 import type { Door } from './door.ts'
+import { type HttpReply, type HttpRequest, type KeyRoute, pathParameters } from './exchange.ts'
 import {
   keyIn,
   type OperationTerms,
@@ -24,55 +24,47 @@ const json = 'application/json; charset=utf-8'
 const putMembers = ['key', 'value', 'context', 'encoding', 'content_type']
 const deleteMembers = ['key', 'context']
 
-type KeyInPath = { Params: { key?: string } }
-
 /** `/api/v1/store`: values as JSON. */
-export function storeRoutes(app: FastifyInstance, door: Door): void {
-  const { core, settings } = door
-
-  app.get<KeyInPath>('/api/v1/store/:key', { schema: describeStore.get }, async (request, reply) => {
-    const operation = operationOf(request, 'get', settings.requestTimeoutMs)
-    if (isFault(operation)) return sendFault(reply, operation)
-    const text = request.params.key ?? ''
-    const key = keyIn(operation, text)
-    if (isFault(key)) return sendFault(reply, key)
-    const got = await storeFor(operation, core).get(key, operation.options, operation.timeoutMs, operation.traceparent)
-    const reading = readingOf(got, door.wallMs())
-    tellReading(reply, got, reading)
-    tellSession(reply, operation, core)
-    const condition = statusOfConditions(request, reading)
-    if (condition === 304) return reply.code(304).send()
-    if (condition === 412)
-      return sendFault(reply, fault('precondition_failed', 'the value has changed and does not match If-Match: read it again'))
-    return reply
-      .code(reading.versions.length === 0 ? 404 : 200)
-      .header('content-type', json)
-      .send(readBody(text, got, reading))
-  })
-
-  app.post('/api/v1/store', { schema: describeStore.post }, (request, reply) => put(door, request, reply, undefined, 'create'))
-  app.put('/api/v1/store', { schema: describeStore.put }, (request, reply) => put(door, request, reply, undefined, 'put'))
-  app.put<KeyInPath>('/api/v1/store/:key', { schema: describeStore.putKey }, (request, reply) =>
-    put(door, request, reply, request.params.key, 'put')
-  )
-  app.delete('/api/v1/store', { schema: describeStore.delete }, (request, reply) => del(door, request, reply, undefined))
-  app.delete<KeyInPath>('/api/v1/store/:key', { schema: describeStore.deleteKey }, (request, reply) =>
-    del(door, request, reply, request.params.key)
-  )
+export function storeRoutes(door: Door): readonly KeyRoute[] {
+  const url = '/api/v1/store'
+  const keyUrl = `${url}/:key`
+  return [
+    { method: 'GET', url: keyUrl, schema: describeStore.get, handler: (request, reply) => get(door, request, reply) },
+    { method: 'POST', url, schema: describeStore.post, handler: (request, reply) => put(door, request, reply, 'create') },
+    { method: 'PUT', url, schema: describeStore.put, handler: (request, reply) => put(door, request, reply, 'put') },
+    { method: 'PUT', url: keyUrl, schema: describeStore.putKey, handler: (request, reply) => put(door, request, reply, 'put') },
+    { method: 'DELETE', url, schema: describeStore.delete, handler: (request, reply) => del(door, request, reply) },
+    { method: 'DELETE', url: keyUrl, schema: describeStore.deleteKey, handler: (request, reply) => del(door, request, reply) }
+  ]
 }
 
-async function put(
-  { core, settings }: Door,
-  request: FastifyRequest,
-  reply: FastifyReply,
-  pathKey: string | undefined,
-  mode: 'put' | 'create'
-): Promise<FastifyReply> {
+async function get(door: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+  const { core, settings } = door
+  const operation = operationOf(request, 'get', settings.requestTimeoutMs)
+  if (isFault(operation)) return sendFault(reply, operation)
+  const text = pathParameters(request).key ?? ''
+  const key = keyIn(operation, text)
+  if (isFault(key)) return sendFault(reply, key)
+  const got = await storeFor(operation, core).get(key, operation.options, operation.timeoutMs, operation.traceparent)
+  const reading = readingOf(got, door.wallMs())
+  tellReading(reply, got, reading)
+  tellSession(reply, operation, core)
+  const condition = statusOfConditions(request, reading)
+  if (condition === 304) return reply.code(304).send()
+  if (condition === 412)
+    return sendFault(reply, fault('precondition_failed', 'the value has changed and does not match If-Match: read it again'))
+  return reply
+    .code(reading.versions.length === 0 ? 404 : 200)
+    .header('content-type', json)
+    .send(readBody(text, got, reading))
+}
+
+async function put({ core, settings }: Door, request: HttpRequest, reply: HttpReply, mode: 'put' | 'create'): Promise<HttpReply> {
   const operation = operationOf(request, 'put', settings.requestTimeoutMs)
   if (isFault(operation)) return sendFault(reply, operation)
   const members = bodyOf(request, putMembers)
   if (isFault(members)) return sendFault(reply, members)
-  const text = keyTextOf(members, pathKey)
+  const text = keyTextOf(members, pathParameters(request).key)
   if (isFault(text)) return sendFault(reply, text)
   const key = keyIn(operation, text)
   if (isFault(key)) return sendFault(reply, key)
@@ -93,14 +85,10 @@ async function put(
     .send(storedBody(text, value.shown, written))
 }
 
-async function del(
-  { core, settings }: Door,
-  request: FastifyRequest,
-  reply: FastifyReply,
-  pathKey: string | undefined
-): Promise<FastifyReply> {
+async function del({ core, settings }: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
   const operation = operationOf(request, 'delete', settings.requestTimeoutMs)
   if (isFault(operation)) return sendFault(reply, operation)
+  const pathKey = pathParameters(request).key
   const isEmpty = !Buffer.isBuffer(request.body) || request.body.length === 0
   if (isEmpty && pathKey === undefined)
     return sendFault(reply, fault('bad_request', 'the key is missing: send DELETE /api/v1/store/{key}, or a body {"key":…}'))
@@ -121,7 +109,7 @@ async function del(
 }
 
 /** Members of the body, which has to be a JSON object. */
-export function bodyOf(request: FastifyRequest, known: readonly string[]): JsonMembers | Fault {
+export function bodyOf(request: HttpRequest, known: readonly string[]): JsonMembers | Fault {
   if (!Buffer.isBuffer(request.body) || request.body.length === 0)
     return fault('bad_request', `the body is missing: send a JSON object with ${known.join(', ')}`)
   const text = jsonTextOf(request.body)

@@ -6,7 +6,8 @@ import { MetricRegistry, metricSeriesMax } from '../../runtime/metrics.ts'
 t.test('HTTP metrics: more routes than a metric can have series → the last ones are counted together as `other`', async t => {
   const app = fastify()
   const metrics = new MetricRegistry()
-  measureRequests(app, metrics)
+  const measure = measureRequests(metrics)
+  app.addHook('onResponse', async (request, reply) => measure(request, reply))
   const routes = Array.from({ length: metricSeriesMax + 20 }, (_, index) => `/route-${index}`)
   for (const [index, route] of routes.entries()) app.get(route, (_, reply) => reply.code(index % 2 === 0 ? 200 : 503).send())
   for (const route of [...routes, ...routes]) await app.inject(route)
