@@ -1,172 +1,193 @@
-import type { GetRequest, PutRequest, Refused, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { GetRequest, Got, Refused, StoreRequest, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { Peeked, PeekedList } from '../../actors/vnode/peek-protocol.ts'
-import type { Bus, Envelope, Ref, ThreadAddress, UndeliveredReason } from '../../bus/bus.ts'
-import type { Fault } from '../../model/fault.ts'
+import type { Bus, Message, Ref, ThreadAddress, UndeliveredReason } from '../../bus/bus.ts'
+import { stampsId } from '../../model/consistent/shown-value.ts'
+import { type Fault, fault } from '../../model/fault.ts'
+import { bucketOf } from '../../model/key.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { IdTable } from '../../runtime/id-table.ts'
-import { AttemptFigures } from './attempt-figures.ts'
-import type { AttemptsOptions } from './attempts-options.ts'
-import { TimeoutWheel } from './timeout-wheel.ts'
+import { undeliveredKind, undeliveredReasonOf } from '../../runtime/signal.ts'
+import { type DirectRead, DirectReads, PeekList } from './direct-reads.ts'
 import { errorOf } from './errors.ts'
-import { OwnerReads } from './owner-reads.ts'
-import { HedgeDelay } from './hedge-delay.ts'
-import { identifyFailure, notTaken, ownDoubt, unanswered, whereOf, withoutEffect } from './request-fault.ts'
-import type { Answer, Request } from './request.ts'
-import { delayMsOf, goneMs, hedgesMax, isLost, refusalsMax, setbacksMax, toldBy, troublesOfOneHost } from './retry-terms.ts'
-import type { Coordinator, Routes } from './routes.ts'
-import { TurnFlush } from './turn-flush.ts'
-import { VotedBuckets } from './voted-buckets.ts'
-import { lostBatchOf } from './lost-batch.ts'
+import { type Answer, identifyFailure, notTaken, ownDoubt, type Request, unanswered, whereOf, withoutEffect } from './request.ts'
+import {
+  goneMs,
+  HedgeDelay,
+  hedgesMax,
+  hostFailed,
+  isLost,
+  noRoute,
+  pauseMsAfter,
+  type Setback,
+  setbackOfRefusal,
+  setbackOfUndelivered
+} from './retry-policy.ts'
+import { type Coordinator, isConditional, Routes } from './routes.ts'
+import { copyOf, SharedReads } from './shared-reads.ts'
+import { TimeoutWheel } from './timeout-wheel.ts'
+
+/** Once a list of peeks is this long, it is sent without waiting for the end of the turn, so that its owner can start. */
+const earlySendSize = 32
+/** Most lists of peeks that are remembered until their owner replies. */
+const sentListsMax = 1024
+/** Most buckets that are remembered as consistent. */
+const votedBucketsMax = 1024
+/** Interval between two requests for the ring. It doubles for as long as the ring does not change. */
+const staleMsMin = 200
+const staleMsMax = 5_000
+/** While the bus is reconnecting, a request is retried until its deadline. */
+const reconnecting: Setback = { ...noRoute, retriesMax: Number.POSITIVE_INFINITY }
+
+export interface AttemptsOptions {
+  /** A bus that is not listening yet. The core owns it from now on, and closes it. */
+  readonly bus: Bus
+  readonly clock: Clock
+  /** 0 ≤ x < 1. */
+  random(): number
+  /** The ring may be outdated: fetch it and call `setView`. Called at most every 200 ms. */
+  onStale?(): void
+  /** Host whose coordinators are asked first for the keys that it owns: the one on which this door runs. */
+  readonly preferredHost?: string | undefined
+  /** Whether gets go directly to the owners of a key when that is sufficient; default false. */
+  readonly asksOwners?: boolean | undefined
+}
+
+/** Counts since the client was created. */
+export interface AttemptFigures {
+  retries: number
+  /** Gets that owners answered without a coordinator. */
+  direct: number
+  /** Gets that shared the answer of another get for the same key. */
+  shared: number
+  /** Times that a get was sent to another host because one was slow. */
+  hedges: number
+  timeouts: number
+  refused: number
+  /** Writes given up because their host or the connection was lost before the reply. */
+  lost: number
+}
 
 /**
- * The requests in flight: sends each to a coordinator until it is answered or times out. An attempt is repeated only if it
- * certainly had no effect. A write whose outcome is unknown is never sent twice.
+ * The state machine of requests in flight. `RequestState` names the states; `routes.ts` and `retry-policy.ts` make the choices.
+ *
+ * ```text
+ * get:    queued → following                     a hot key: see SharedReads
+ *           ↓
+ *         peeking → peeking-more                 the owners; on any doubt, a coordinator
+ *           ↓
+ * get, write:  sent ⇄ paused                     a slow get is sent again, and the first answer wins
+ *               ↓
+ * write:     checked → overdue                   a slow write only waits
+ * ```
  */
 export class Attempts {
   /** By correlation. */
   readonly inFlight = new IdTable<Request>()
+  readonly figures: AttemptFigures = { retries: 0, direct: 0, shared: 0, hedges: 0, timeouts: 0, refused: 0, lost: 0 }
   routes: Routes | undefined = undefined
-  readonly figures = new AttemptFigures()
-  readonly #hedgeDelay = new HedgeDelay()
-  /** When the connection was last lost, along with the answers on their way. */
-  #cutMs = Number.NEGATIVE_INFINITY
+  /** The latest number that was given to a message. */
+  correlation = 0
   readonly #bus: Bus
   readonly #clock: Clock
   readonly #options: AttemptsOptions
   readonly #wheel: TimeoutWheel<Request>
-  readonly flush: TurnFlush
-  readonly #reads: OwnerReads
-  readonly #voted = new VotedBuckets()
+  readonly #hedgeDelay = new HedgeDelay()
+  readonly #direct: DirectReads
+  readonly #shared = new SharedReads<Request>()
+  /** Lists of peeks that are not sent yet. There are few, because the requests of a turn share owners. */
+  #openLists: PeekList<Request>[] = []
+  readonly #sentLists = new IdTable<readonly Request[]>()
+  /** Buckets that replies have shown to be consistent. There the first owner of a key decides, so requests go directly to it. */
+  readonly #voted = new Set<string>()
+  /** Number of the next flush. */
+  #flush = 1
+  #isFlushDue = false
+  /** When the connection was last lost, along with the answers on their way. */
+  #cutMs = Number.NEGATIVE_INFINITY
+  /** When the ring was last asked for, and how long to wait before asking again. */
+  #staleAtMs = Number.NEGATIVE_INFINITY
+  #staleMs = 0
 
   constructor(options: AttemptsOptions) {
     this.#bus = options.bus
     this.#clock = options.clock
-    this.flush = new TurnFlush(options.bus, options.clock)
     this.#options = options
-    this.#reads = new OwnerReads(
-      {
-        bus: options.bus,
-        clock: options.clock,
-        random: () => options.random(),
-        flush: this.flush,
-        figures: this.figures,
-        hedgeDelay: this.#hedgeDelay,
-        routes: () => this.routes,
-        isVoted: request => this.#voted.has(request),
-        isInFlight: request => this.inFlight.get(request.correlation) === request,
-        wait: (request, dueMs) => this.#wait(request, dueMs),
-        nextCorrelation: () => options.nextCorrelation(),
-        renumber: request => this.#renumber(request),
-        askCoordinator: (request, nowMs) => this.#attempt(request, nowMs, undefined),
-        answer: (request, answer) => this.answer(request, answer)
-      },
-      options.asksOwners
-    )
+    this.#direct = new DirectReads(() => options.random())
     this.#wheel = new TimeoutWheel<Request>(options.clock, request => this.#due(request))
   }
+
+  nextCorrelation(): number {
+    return ++this.correlation
+  }
+
+  setView(view: RingView): void {
+    this.routes = new Routes(view, this.routes, this.#options.preferredHost)
+    this.#staleMs = Math.min(this.#staleMs, staleMsMin)
+  }
+
+  // ---- events
 
   /** @param request a request to the store, or to the actor in its `to` */
   begin(request: Request, nowMs: number): void {
     this.inFlight.set(request.correlation, request)
-    if (request.to !== undefined) this.#send(request, request.to, request.timeoutMs)
-    else if (request.message.kind !== 'get') this.#attempt(request, nowMs, undefined)
-    else this.#reads.begin(request, nowMs)
+    if (request.to !== undefined) this.#send(request, request.to, nowMs)
+    else if (request.isWrite || this.#options.asksOwners !== true) this.#askCoordinator(request, nowMs)
+    // A traced get never shares a read, because its messages have to carry its trace.
+    else if (request.traceparent !== undefined || !this.#shared.waits(request)) this.#read(request, nowMs)
+    else this.#enter(request, 'queued', nowMs + this.#direct.hedgeMs)
   }
 
-  answer(request: Request, answer: Answer): void {
-    if (answer.kind === 'written') this.#voted.written(request, answer as Written)
-    if (request.coordinator !== undefined) this.#hedgeDelay.answered(this.#clock.now() - request.deadlineMs + request.timeoutMs)
-    this.#end(request)
-    request.resolve(answer)
-    this.#reads.ended(request, answer)
-  }
-
-  fail(request: Request, error: Error): void {
-    identifyFailure(request, error)
-    this.#end(request)
-    request.reject(error)
-    this.#reads.ended(request, undefined)
-  }
-
-  /** An owner reported what it holds. */
-  peeked(request: Request, answer: Peeked): void {
-    this.#reads.peeked(request, answer)
-  }
-
-  /** An owner answered several gets in one message. @param list correlation id of the list of peeks */
-  peekedList(list: number, { answers }: PeekedList): void {
-    this.#reads.listAnswered(list)
-    for (const { number, peeked } of answers) {
-      const request = this.inFlight.get(number)
-      if (request !== undefined) this.#reads.peeked(request, peeked)
+  /** @returns false if no request has this correlation */
+  receive(correlation: number, message: Message): boolean {
+    const request = this.inFlight.get(correlation)
+    if (request === undefined) {
+      if (message.kind === 'peeked-list') this.#listAnswered(correlation, message as PeekedList)
+      else if (message.kind === 'refused' || message.kind === undeliveredKind) this.#listLost(correlation)
+      return false
     }
-  }
-
-  /** Handles a correlation id that matches no request. It may belong to a list of peeks that an owner did not accept. */
-  listLost(number: number): void {
-    this.#reads.listLost(number)
-  }
-
-  refusedBy(request: Request, { fault: why, epoch }: Refused): void {
-    if (why.takesVotes === true && request.to === undefined) this.#voted.add((request.message as GetRequest).key)
-    if (request.direct !== undefined && why.code === 'unavailable') return this.#reads.askCoordinator(request)
-    if (request.direct !== undefined) this.#reads.giveUp(request)
-    const overloaded = why.code === 'overloaded' && why.outcome !== 'indeterminate'
-    // The coordinator does not know the ring yet, or disagrees with the owner about it.
-    const unavailable = why.code === 'unavailable' && why.outcome === 'refused'
-    // The host has only just started, or its disk is full, failing or damaged: another owner may serve the request.
-    const isOfThatHost = why.outcome === 'refused' && (troublesOfOneHost.includes(why.code) || (unavailable && epoch === ''))
-    if (isOfThatHost) request.coordinator?.penalise(this.#clock.now())
-    const mayFail = isOfThatHost ? setbacksMax : refusalsMax
-    const retryAfterMs = toldBy(why)
-    const hasToWait = retryAfterMs > 0 && (overloaded || why.code === 'rate_limited')
-    if (request.to === undefined && request.setbacks < refusalsMax && hasToWait) {
-      this.#retryAfter(request, why, retryAfterMs)
-    } else if (request.to === undefined && request.setbacks < mayFail && (overloaded || unavailable || isOfThatHost)) {
-      this.#retry(request, overloaded ? 'overloaded' : 'unavailable', why.detail)
-    } else {
-      this.fail(request, errorOf(ownDoubt(request, why)))
+    const nowMs = this.#clock.now()
+    request.coordinator?.answered()
+    if (message.kind === 'refused') this.#refused(request, message as Refused, nowMs)
+    else if (message.kind === undeliveredKind) this.#undelivered(request, undeliveredReasonOf(message) ?? 'no-such-actor', nowMs)
+    else if (request.to !== undefined) this.#answer(request, message, nowMs)
+    else if (message.kind === 'peeked') this.#peeked(request, message as Peeked, nowMs)
+    else if (message.kind === 'got' || message.kind === 'written') this.#replied(request, message as Got | Written, nowMs)
+    else {
+      const kind = JSON.stringify(message.kind.slice(0, 40))
+      this.#fail(request, errorOf(fault('internal', `a coordinator answered with ${kind}, which is not a reply`)))
     }
-  }
-
-  undelivered(request: Request, reason: UndeliveredReason): void {
-    if (request.direct !== undefined) return this.#reads.askCoordinator(request)
-    if (reason === 'expired') {
-      this.figures.timeouts += 1
-      const why = `it arrived after its timeout of ${request.timeoutMs} ms${whereOf(request)}`
-      this.fail(request, withoutEffect(request, 'timeout', why))
-    } else if (reason === 'overloaded') {
-      this.#retry(request, 'overloaded', `too many requests are waiting there${whereOf(request)}`)
-    } else {
-      request.coordinator?.penalise(this.#clock.now())
-      this.#retry(request, 'unavailable', `there is no such actor${whereOf(request)} (${reason})`)
-    }
+    return true
   }
 
   /** The thread will soon stop accepting requests. */
   endsSoon(thread: ThreadAddress): void {
     const nowMs = this.#clock.now()
     this.routes?.coordinator(thread)?.endsSoon(nowMs)
-    this.#options.stale.doubted(nowMs)
+    this.#doubtRing(nowMs)
   }
 
   /** The broker reported that nothing listens at `thread`, for the batch of that flush. */
   unreachable(thread: ThreadAddress, flush: number | undefined): void {
     const nowMs = this.#clock.now()
-    const coordinator = this.routes?.coordinator(thread)
-    if (coordinator !== undefined) {
-      coordinator.penalise(nowMs)
-      coordinator.goneMs = nowMs
-      this.#options.stale.doubted(nowMs)
-    }
     const why = `nothing listens at ${thread}, whose host may be down`
-    const { asks, direct, lost, doubtful } = lostBatchOf(this.inFlight.values(), thread, coordinator, flush)
-    for (const request of asks) this.fail(request, unanswered(request, 'unavailable', why))
-    for (const request of direct) this.#reads.askCoordinator(request)
-    for (const request of doubtful) this.#wait(request, Math.min(request.deadlineMs, nowMs + goneMs))
-    for (const request of lost) {
-      request.isResent = request.isWrite
-      this.#retry(request, 'unavailable', why)
+    for (const request of this.inFlight.values())
+      if (request.to?.address.startsWith(`${thread}.`) === true) this.#fail(request, unanswered(request, 'unavailable', why))
+    const gone = this.routes?.coordinator(thread)
+    if (gone === undefined) return
+    gone.penalise(nowMs)
+    gone.goneMs = nowMs
+    this.#doubtRing(nowMs)
+    const affected = this.inFlight.values().filter(each => each.coordinator === gone || each.direct?.owners.includes(gone))
+    for (const request of affected) {
+      if (request.state === 'ended') continue
+      if (request.direct !== undefined) this.#askCoordinator(request, nowMs)
+      // A write that left in another batch may have arrived.
+      else if (request.isWrite && request.flush !== flush) this.#enter(request, request.state, nowMs + goneMs)
+      else {
+        request.isResent = request.isWrite
+        this.#retry(request, hostFailed, why, nowMs)
+      }
     }
   }
 
@@ -175,176 +196,367 @@ export class Attempts {
     this.#cutMs = this.#clock.now()
   }
 
+  failAll(code: 'unauthorized' | 'unavailable', why: string): void {
+    const requests = this.inFlight.values()
+    // Otherwise the end of one get would start the read of another.
+    for (const request of requests) this.#end(request)
+    this.#shared.clear()
+    for (const request of requests) request.reject(identifyFailure(request, unanswered(request, code, why)))
+  }
+
   close(): void {
     this.#wheel.close()
-    for (const request of this.inFlight.values()) {
-      request.reject(unanswered(request, 'unavailable', 'the client was closed before the answer came'))
-    }
-    this.inFlight.clear()
+    this.failAll('unavailable', 'the client was closed before the answer came')
   }
 
-  #renumber(request: Request): void {
-    this.inFlight.delete(request.correlation)
-    request.renumber(this.#options.nextCorrelation())
-    this.inFlight.set(request.correlation, request)
-  }
-
-  #attempt(request: Request, nowMs: number, failed: Coordinator | undefined): void {
-    const isForFirst = request.isConditional || this.#voted.has(request)
-    const coordinator = this.routes?.pick(request.partition, nowMs, isForFirst, failed, this.flush.number)
-    if (coordinator === undefined) {
-      this.#options.stale.doubted(nowMs)
-      this.#retry(request, 'unavailable', 'no host of the ring can be reached')
-      return
-    }
-    request.coordinator = coordinator
-    this.#send(request, coordinator.to, request.deadlineMs - nowMs)
-  }
-
-  #send(request: Request, to: Ref, leftMs: number): void {
-    const envelope: Envelope = { to, lane: 'data', budgetMs: leftMs, traceparent: request.traceparent, message: request.message }
-    if (!this.#bus.send(envelope)) {
-      this.#unsent(request)
-      return
-    }
-    // It may have to wait for credit, and leave with a later flush.
-    request.flush = this.#bus.isShort === true ? 0 : this.flush.number
-    request.sentMs = request.deadlineMs - leftMs
-    request.coordinator?.leaves(this.flush.number)
-    this.flush.soon()
-    // A request to a particular actor cannot go elsewhere.
-    const isWatched = request.to === undefined && (request.isWrite || request.slowness < hedgesMax)
-    const waits = request.isWrite ? 0 : request.slowness
-    let waitMs = isWatched ? Math.min(leftMs, this.#hedgeDelay.msFor(request.timeoutMs, waits)) : leftMs
-    request.hasLooked = false
-    if (isWatched && request.isWrite) waitMs = Math.min(waitMs, this.#hedgeDelay.lookMs)
-    this.#wait(request, request.deadlineMs - leftMs + waitMs)
-  }
-
-  #unsent(request: Request): void {
-    if (!this.#bus.connected) return this.#retry(request, 'unavailable', 'there is no connection to the cluster')
-    this.figures.refused += 1
-    this.fail(request, notTaken(request))
-  }
-
-  /** The refusal said when to retry: wait that long, and longer each time. Fail at once if that would be after the deadline. */
-  #retryAfter(request: Request, why: Fault, retryAfterMs: number): void {
-    const nowMs = this.#clock.now()
-    const delayMs = retryAfterMs * 2 ** request.setbacks * (1 + this.#options.random())
-    if (nowMs + delayMs >= request.deadlineMs) {
-      this.fail(request, errorOf(why))
-      return
-    }
-    request.setbacks += 1
-    request.coordinator = undefined
-    // Don't add load by asking other hosts as well.
-    request.slowness = hedgesMax
-    this.#countRetry(request)
-    this.#wait(request, nowMs + delayMs)
-  }
-
-  /** Counts another attempt. A write also gets a new correlation id. */
-  #countRetry(request: Request): void {
-    this.figures.retries += 1
-    if (request.isWrite) this.#renumber(request)
-  }
-
-  /** An attempt had no effect: retry a little later, within the deadline and the limit of attempts. */
-  #retry(request: Request, code: 'overloaded' | 'unavailable', why: string): void {
-    request.setbacks += 1
-    const failed = request.coordinator
-    request.coordinator = undefined
-    const nowMs = this.#clock.now()
-    // If a coordinator is gone, ask another one without delay.
-    const delayMs =
-      code === 'unavailable' && failed !== undefined && request.setbacks === 1
-        ? 0
-        : delayMsOf(request.setbacks, this.#options.random())
-    // While the bus is reconnecting, retry until the deadline.
-    const isEnough = this.#bus.connected && request.setbacks > (code === 'overloaded' ? refusalsMax : setbacksMax)
-    if (request.to !== undefined || isEnough || nowMs + delayMs >= request.deadlineMs) {
-      this.fail(request, withoutEffect(request, code, `${why}: tried ${request.setbacks} times`))
-      return
-    }
-    this.#countRetry(request)
-    if (delayMs > 0) this.#wait(request, nowMs + delayMs)
-    else this.#attempt(request, nowMs, failed)
-  }
-
-  /** Called by the wheel at the deadline, at the time of the next attempt, or when a coordinator counts as slow. */
+  /** The time of the request's state is up. */
   #due(request: Request): void {
     // It may have ended together with another request that was due.
-    if (this.inFlight.get(request.correlation) !== request) return
+    if (request.state === 'ended') return
     const nowMs = this.#clock.now()
-    const { coordinator } = request
     if (request.deadlineMs <= nowMs) {
-      coordinator?.penalise(nowMs)
+      request.coordinator?.penalise(nowMs)
       this.figures.timeouts += 1
-      this.fail(request, unanswered(request, 'timeout', `no answer within ${request.timeoutMs} ms${whereOf(request)}`))
-    } else if (this.#reads.due(request, nowMs)) {
-      return
-    } else if (coordinator === undefined && request.to === undefined) {
-      this.#attempt(request, nowMs, undefined)
-    } else if (request.isWrite && !request.hasLooked && coordinator !== undefined) {
-      this.#checkHost(request, coordinator, nowMs)
-    } else {
-      if (request.slowness === 0 || !request.isWrite) {
-        coordinator?.penalise(nowMs)
-        this.#options.stale.doubted(nowMs)
-      }
-      request.slowness += 1
-      if (request.isWrite) return this.#waitOrGiveUp(request, nowMs)
-      // The first of the two answers wins.
-      this.figures.hedges += 1
-      this.#attempt(request, nowMs, coordinator)
+      return this.#fail(request, unanswered(request, 'timeout', `no answer within ${request.timeoutMs} ms${whereOf(request)}`))
+    }
+    switch (request.state) {
+      case 'queued':
+        // The reads in flight are slow: start another one for all that wait.
+        return this.#read(this.#shared.next(request.reads!)!, nowMs)
+      case 'following':
+        return this.#enter(request, 'following', request.deadlineMs)
+      case 'peeking':
+      case 'peeking-more':
+        return this.#ownersAreSlow(request, request.direct!, nowMs)
+      case 'paused':
+        return this.#askCoordinator(request, nowMs)
+      case 'sent':
+        return request.isWrite ? this.#checkHost(request, request.coordinator!, nowMs) : this.#hedge(request, nowMs)
+      case 'checked':
+        this.#foundSlow(request, nowMs)
+        return this.#awaitOverdue(request, request.coordinator!, nowMs)
+      case 'overdue':
+        return this.#awaitOverdue(request, request.coordinator!, nowMs)
     }
   }
 
-  /** A write is not sent to another coordinator, since the first may have stored it. Once that host is gone, give up. */
-  #waitOrGiveUp(request: Request, nowMs: number): void {
-    const { coordinator, sentMs, deadlineMs } = request
-    if (coordinator?.hasLost(sentMs, nowMs) !== true && !isLost(this.#cutMs, sentMs, nowMs)) {
-      const goneAtMs = Math.max(coordinator?.goneMs ?? this.#cutMs, this.#cutMs)
-      const isGone = goneAtMs >= sentMs && goneAtMs + goneMs > nowMs
-      return this.#wait(request, Math.min(deadlineMs, (isGone ? goneAtMs : nowMs) + goneMs))
+  // ---- gets that ask the owners
+
+  /** Asks the owners if that is sufficient, otherwise a coordinator. */
+  #read(request: Request, nowMs: number): void {
+    if (request.followers !== undefined) for (const each of request.followers) this.#enter(each, 'following', each.deadlineMs)
+    const get = request.message as GetRequest
+    const read = this.#isVoted(request) ? undefined : this.#direct.begin(get, this.routes!, request.partition, nowMs, this.#flush)
+    if (read === undefined) return this.#askCoordinator(request, nowMs)
+    request.direct = read
+    this.#enter(request, 'peeking', nowMs + this.#direct.hedgeMs)
+    for (let slot = 0; slot < read.owners.length; slot++)
+      if (!this.#peek(request, read, slot, slot > 0)) return this.#askCoordinator(request, nowMs)
+    this.#flushIfFull()
+  }
+
+  /** @returns false if the bus refused the message */
+  #peek(request: Request, { owners, epoch }: DirectRead, slot: number, isDigest: boolean): boolean {
+    const get = request.message as GetRequest
+    const { key, options, replyTo } = get
+    const { traceparent, timeoutMs } = request
+    const owner = owners[slot]!
+    owner.leaves(this.#flush)
+    this.flushSoon()
+    if (!owner.takesLists || traceparent !== undefined) {
+      const message = { kind: 'peek', key, options, slot, isDigest, epoch, replyTo }
+      return this.#bus.send({ to: owner.to, lane: 'data', budgetMs: timeoutMs, traceparent, message })
     }
-    this.figures.lost += 1
-    this.fail(request, unanswered(request, 'unavailable', `the path of its reply was lost${whereOf(request)}`))
+    let list = this.#openLists.find(each => each.takes(owner, get, epoch))
+    if (list === undefined) this.#openLists.push((list = new PeekList(owner, get, epoch)))
+    list.add(request, { key, slot, isDigest, number: request.correlation }, timeoutMs)
+    return true
+  }
+
+  #peeked(request: Request, answer: Peeked, nowMs: number): void {
+    const { direct } = request
+    if (direct === undefined) return
+    if (answer.takesLists === true && answer.slot < direct.owners.length) direct.owners[answer.slot]!.takesLists = true
+    const outcome = direct.answered(answer)
+    if (outcome === 'waiting') return
+    if (outcome === 'too-few') this.#direct.learn(request.message as GetRequest, answer)
+    if (outcome !== 'agreed') return this.#askCoordinator(request, nowMs)
+    this.figures.direct += 1
+    // A slow read was already timed when it was found slow.
+    if (request.state === 'peeking') this.#direct.ended(direct, nowMs)
+    this.#answer(request, direct.got(), nowMs)
+  }
+
+  #listAnswered(list: number, { answers }: PeekedList): void {
+    this.#sentLists.delete(list)
+    const nowMs = this.#clock.now()
+    for (const { number, peeked } of answers) {
+      const request = this.inFlight.get(number)
+      if (request !== undefined) this.#peeked(request, peeked, nowMs)
+    }
+  }
+
+  /** An owner did not receive the list, or refused it as a whole. @param list ignored if it is not the number of a list */
+  #listLost(list: number): void {
+    const requests = this.#sentLists.get(list) ?? []
+    this.#sentLists.delete(list)
+    for (const request of requests) if (request.direct !== undefined) this.#askCoordinator(request, this.#clock.now())
+  }
+
+  /** Asks one more owner, and after a while a coordinator. */
+  #ownersAreSlow(request: Request, read: DirectRead, nowMs: number): void {
+    if (request.state === 'peeking') this.#direct.ended(read, nowMs)
+    const slowMs = read.startedMs + this.#hedgeDelay.msFor(request.timeoutMs, 0)
+    if (nowMs >= slowMs) return this.#askCoordinator(request, nowMs)
+    this.#enter(request, 'peeking-more', slowMs)
+    const another = this.routes?.anotherOwner(request.partition, read.owners)
+    if (another === undefined) return
+    this.figures.hedges += 1
+    this.#peek(request, read, read.owners.push(another) - 1, false)
+    this.#flushIfFull()
+  }
+
+  /** Late answers of the owners are dropped. */
+  #stopPeeking(request: Request): void {
+    if (request.direct === undefined) return
+    request.direct = undefined
+    this.#renumber(request)
+  }
+
+  // ---- requests to a coordinator
+
+  /** @param failed a coordinator that is asked only if there is no other */
+  #askCoordinator(request: Request, nowMs: number, failed?: Coordinator): void {
+    this.#stopPeeking(request)
+    const isForFirst = isConditional(request.message as StoreRequest) || this.#isVoted(request)
+    const coordinator = this.routes?.pick(request.partition, nowMs, isForFirst, failed, this.#flush)
+    if (coordinator === undefined) {
+      this.#doubtRing(nowMs)
+      return this.#retry(request, noRoute, 'no host of the ring can be reached', nowMs)
+    }
+    request.coordinator = coordinator
+    this.#send(request, coordinator.to, nowMs)
+  }
+
+  #send(request: Request, to: Ref, nowMs: number): void {
+    const { deadlineMs, traceparent, message, timeoutMs, hedges } = request
+    if (!this.#bus.send({ to, lane: 'data', budgetMs: deadlineMs - nowMs, traceparent, message })) {
+      if (!this.#bus.connected) return this.#retry(request, noRoute, 'there is no connection to the cluster', nowMs)
+      this.figures.refused += 1
+      return this.#fail(request, notTaken(request))
+    }
+    // It may have to wait for credit, and leave with a later flush.
+    request.flush = this.#bus.isShort === true ? 0 : this.#flush
+    request.sentMs = nowMs
+    request.coordinator?.leaves(this.#flush)
+    this.flushSoon()
+    const delay = this.#hedgeDelay
+    let dueMs = deadlineMs
+    // A request to a particular actor cannot go elsewhere.
+    if (request.to === undefined && request.isWrite) dueMs = nowMs + Math.min(delay.msFor(timeoutMs, 0), delay.lookMs)
+    else if (request.to === undefined && hedges < hedgesMax) dueMs = nowMs + delay.msFor(timeoutMs, hedges)
+    this.#enter(request, 'sent', dueMs)
+  }
+
+  #replied(request: Request, reply: Got | Written, nowMs: number): void {
+    if (reply.epoch !== this.routes?.view.epoch) this.#doubtRing(nowMs)
+    // Only the contexts of consistent buckets have this vnode id.
+    if (reply.kind === 'written' && reply.context.vector[0] === stampsId) this.#learnVoted(request)
+    if (request.coordinator !== undefined) this.#hedgeDelay.answered(nowMs - request.deadlineMs + request.timeoutMs)
+    this.#answer(request, reply, nowMs)
+  }
+
+  #refused(request: Request, refusal: Refused, nowMs: number): void {
+    const why = refusal.fault
+    if (request.to !== undefined) return this.#fail(request, errorOf(why))
+    if (refusal.epoch !== this.routes?.view.epoch) this.#doubtRing(nowMs)
+    if (why.takesVotes === true) this.#learnVoted(request)
+    if (request.direct !== undefined && why.code === 'unavailable') return this.#askCoordinator(request, nowMs)
+    this.#stopPeeking(request)
+    const setback = setbackOfRefusal(refusal)
+    if (setback === undefined) this.#fail(request, errorOf(ownDoubt(request, why)))
+    else this.#retry(request, setback, why, nowMs)
+  }
+
+  #undelivered(request: Request, reason: UndeliveredReason, nowMs: number): void {
+    if (request.direct !== undefined) return this.#askCoordinator(request, nowMs)
+    const setback = setbackOfUndelivered(reason)
+    const where = whereOf(request)
+    if (setback === undefined) {
+      this.figures.timeouts += 1
+      this.#fail(request, withoutEffect(request, 'timeout', `it arrived after its timeout of ${request.timeoutMs} ms${where}`))
+    } else if (reason === 'overloaded') this.#retry(request, setback, `too many requests are waiting there${where}`, nowMs)
+    else this.#retry(request, setback, `there is no such actor${where} (${reason})`, nowMs)
+  }
+
+  /** An attempt had no effect. @param why the refusal or a description, for the error if there is no further attempt */
+  #retry(request: Request, setback: Setback, why: Fault | string, nowMs: number): void {
+    const { coordinator: failed, retries } = request
+    if (setback.isOfHost === true) failed?.penalise(nowMs)
+    request.coordinator = undefined
+    const terms = this.#bus.connected ? setback : reconnecting
+    const pauseMs = pauseMsAfter(terms, retries, request.deadlineMs - nowMs, this.#options.random())
+    if (pauseMs === undefined || request.to !== undefined) {
+      const isOwn = typeof why === 'string'
+      return this.#fail(
+        request,
+        isOwn ? withoutEffect(request, setback.code, `${why}: tried ${retries + 1} times`) : errorOf(why)
+      )
+    }
+    request.retries += 1
+    this.figures.retries += 1
+    if (request.isWrite) this.#renumber(request)
+    // The hosts asked for less load, so no further ones are asked if one is slow.
+    if (setback.retryAfterMs !== undefined) request.hedges = hedgesMax
+    if (pauseMs === 0) this.#askCoordinator(request, nowMs, failed)
+    else this.#enter(request, 'paused', nowMs + pauseMs)
+  }
+
+  /** Sends a slow get to another coordinator as well. */
+  #hedge(request: Request, nowMs: number): void {
+    this.#foundSlow(request, nowMs)
+    request.hedges += 1
+    this.figures.hedges += 1
+    this.#askCoordinator(request, nowMs, request.coordinator)
+  }
+
+  #foundSlow({ coordinator, hedges }: Request, nowMs: number): void {
+    if (hedges >= hedgesMax) return
+    coordinator?.penalise(nowMs)
+    this.#doubtRing(nowMs)
   }
 
   /**
    * Checks whether the host of a slow write is still up. The broker reports a missing host only in reply to a message sent to it,
-   * and none is sent while all writes wait for that host. A coordinator that is merely slow does not reply to this question.
+   * and none is sent while all writes wait for that host. So the write sends a `recall`, which a coordinator ignores.
    */
   #checkHost(request: Request, coordinator: Coordinator, nowMs: number): void {
-    request.hasLooked = true
-    // Another write has asked since then, or the broker has already reported it.
-    if (Math.max(coordinator.lookedMs, coordinator.goneMs) >= request.sentMs) return this.#waitUntilSlow(request, nowMs)
+    const { sentMs, deadlineMs, timeoutMs } = request
+    this.#enter(request, 'checked', Math.max(nowMs + 1, sentMs + this.#hedgeDelay.msFor(timeoutMs, 0)))
+    // Another write has checked since then, or the broker has already reported it.
+    if (Math.max(coordinator.lookedMs, coordinator.goneMs) >= sentMs) return
     coordinator.lookedMs = nowMs
-    const { to } = coordinator
-    const { message, deadlineMs } = request
-    const replyTo = { ...(message as PutRequest).replyTo, correlation: this.#options.nextCorrelation() }
-    const recall = { kind: 'recall', put: request.correlation, replyTo }
+    // It has a number of its own, so that its refusal is not taken for that of the write.
+    const replyTo = { ...(request.message as StoreRequest).replyTo, correlation: this.nextCorrelation() }
+    const message = { kind: 'recall', put: request.correlation, replyTo }
     // Keep new requests away from a host that may be down.
-    coordinator.leaves(this.flush.number, Number.POSITIVE_INFINITY)
-    this.flush.soon()
-    this.#bus.send({ to, lane: 'data', budgetMs: deadlineMs - nowMs, traceparent: undefined, message: recall })
-    this.#waitUntilSlow(request, nowMs)
+    coordinator.leaves(this.#flush, Number.POSITIVE_INFINITY)
+    this.flushSoon()
+    this.#bus.send({ to: coordinator.to, lane: 'data', budgetMs: deadlineMs - nowMs, traceparent: undefined, message })
   }
 
-  /** Waits until the request's coordinator counts as slow. */
-  #waitUntilSlow(request: Request, nowMs: number): void {
-    const { deadlineMs, timeoutMs, sentMs } = request
-    this.#wait(request, Math.min(deadlineMs, Math.max(nowMs + 1, sentMs + this.#hedgeDelay.msFor(timeoutMs, 0))))
+  /** A write is not sent to another coordinator, since the first may have stored it. Once that host is gone, it fails. */
+  #awaitOverdue(request: Request, coordinator: Coordinator, nowMs: number): void {
+    const { sentMs } = request
+    if (coordinator.hasLost(sentMs, nowMs) || isLost(this.#cutMs, sentMs, nowMs)) {
+      this.figures.lost += 1
+      return this.#fail(request, unanswered(request, 'unavailable', `the path of its reply was lost${whereOf(request)}`))
+    }
+    const goneAtMs = Math.max(coordinator.goneMs, this.#cutMs)
+    const isGone = goneAtMs >= sentMs && goneAtMs + goneMs > nowMs
+    this.#enter(request, 'overdue', (isGone ? goneAtMs : nowMs) + goneMs)
   }
 
-  #wait(request: Request, dueMs: number): void {
+  // ---- transitions
+
+  /** @param dueMs when the state's time is up, unless the deadline comes first */
+  #enter(request: Request, state: Request['state'], dueMs: number): void {
+    request.state = state
     this.#wheel.remove(request)
-    this.#wheel.add(request, dueMs)
+    this.#wheel.add(request, Math.min(dueMs, request.deadlineMs))
   }
 
-  #end(request: Request): void {
+  #answer(request: Request, answer: Answer, nowMs: number): void {
+    const wasQueued = this.#end(request)
+    request.resolve(answer)
+    if (request.reads !== undefined) this.#readEnded(request, wasQueued, answer as Got, nowMs)
+  }
+
+  #fail(request: Request, error: Error): void {
+    const wasQueued = this.#end(request)
+    request.reject(identifyFailure(request, error))
+    if (request.reads !== undefined) this.#readEnded(request, wasQueued, undefined, this.#clock.now())
+  }
+
+  /** @returns whether the request was queued */
+  #end(request: Request): boolean {
+    const wasQueued = request.state === 'queued'
+    request.state = 'ended'
+    request.direct = undefined
     this.inFlight.delete(request.correlation)
     this.#wheel.remove(request)
+    return wasQueued
+  }
+
+  /** Answers the gets that share the read, or lets them read for themselves; then starts the next read of the key. */
+  #readEnded(request: Request, wasQueued: boolean, got: Got | undefined, nowMs: number): void {
+    for (const follower of request.followers ?? []) {
+      if (follower.state === 'ended') continue
+      if (got === undefined) this.#read(follower, nowMs)
+      else {
+        this.figures.shared += 1
+        this.#answer(follower, copyOf(got), nowMs)
+      }
+    }
+    const next = this.#shared.ended(request, wasQueued)
+    if (next !== undefined) this.#read(next, nowMs)
+  }
+
+  #renumber(request: Request): void {
+    this.inFlight.delete(request.correlation)
+    request.renumber(this.nextCorrelation())
+    this.inFlight.set(request.correlation, request)
+  }
+
+  // ---- what replies teach
+
+  #isVoted({ message }: Request): boolean {
+    return this.#voted.size > 0 && this.#voted.has(bucketOf((message as StoreRequest).key))
+  }
+
+  #learnVoted(request: Request): void {
+    if (this.#isVoted(request)) return
+    if (this.#voted.size >= votedBucketsMax) this.#voted.clear()
+    this.#voted.add(bucketOf((request.message as StoreRequest).key))
+  }
+
+  #doubtRing(nowMs: number): void {
+    if (nowMs - this.#staleAtMs < this.#staleMs) return
+    this.#staleAtMs = nowMs
+    this.#staleMs = Math.min(Math.max(this.#staleMs * 2, staleMsMin), staleMsMax)
+    this.#options.onStale?.()
+  }
+
+  // ---- batches
+
+  /** Everything that is queued in one turn of the event loop leaves together at its end. */
+  flushSoon(): void {
+    if (this.#isFlushDue) return
+    this.#isFlushDue = true
+    this.#clock.defer(this.#endTurn)
+  }
+
+  readonly #endTurn = (): void => {
+    this.#flushNow()
+    this.#isFlushDue = false
+  }
+
+  #flushIfFull(): void {
+    for (const { requests } of this.#openLists) if (requests.length >= earlySendSize) return this.#flushNow()
+  }
+
+  #flushNow(): void {
+    const lists = this.#openLists
+    if (lists.length > 0) this.#openLists = []
+    for (const list of lists) {
+      const number = this.nextCorrelation()
+      // Some lists are never answered. Their gets were sent elsewhere long ago.
+      if (this.#sentLists.size >= sentListsMax) this.#sentLists.clear()
+      this.#sentLists.set(number, list.requests)
+      const message = list.message(number)
+      if (!this.#bus.send({ to: list.owner.to, lane: 'data', budgetMs: list.timeoutMs, traceparent: undefined, message }))
+        this.#listLost(number)
+    }
+    this.#bus.flush(this.#flush++)
   }
 }

@@ -1,4 +1,4 @@
-import type { GetRequest, Got, PeekRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { GetRequest, Got, PeekAsked, PeekListRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import { setsOnly } from '../../actors/coordinator/option-table.ts'
 import { ReplyTimes } from '../../actors/coordinator/reply-times.ts'
 import type { Peeked } from '../../actors/vnode/peek-protocol.ts'
@@ -8,7 +8,10 @@ import { digestOf } from '../../model/siblings-codec.ts'
 import type { Coordinator, Routes } from './routes.ts'
 
 const isServable = setsOnly('level', 'replicas', 'sloppy', 'durability')
-/** Share of gets that go to a coordinator anyway: it may ask every owner, and repair stale ones. */
+/**
+ * Share of turns whose gets go to a coordinator anyway: it may ask every owner, and repair stale ones. A share of each turn's gets
+ * would wake all owners in every turn, for a few gets each.
+ */
 const coordinatedShare = 1 / 16
 /** Number of buckets whose R is remembered. */
 const bucketsMax = 1024
@@ -73,6 +76,9 @@ export class DirectReads {
   readonly #times = new ReplyTimes(usualMsAtFirst)
   /** R by bucket, for gets that do not set it. */
   readonly #needed = new Map<string, number>()
+  /** The latest flush, and whether its gets go to a coordinator. */
+  #flush = 0
+  #isCoordinated = false
 
   constructor(random: () => number) {
     this.#random = random
@@ -88,15 +94,13 @@ export class DirectReads {
     if (!isServable(options)) return undefined
     const { level } = options
     if (level !== undefined && level !== 'one') return undefined
-    const needed = options.replicas ?? (level === 'one' ? 1 : (this.#needed.get(bucketOf(key)) ?? quorumOf(routes.view.replicas)))
-    if (needed < 1 || needed > ownersMax || this.#random() < coordinatedShare) return undefined
+    if (flush !== this.#flush) this.#isCoordinated = this.#random() < coordinatedShare
+    this.#flush = flush
+    const learnt = this.#needed.size === 0 ? undefined : this.#needed.get(bucketOf(key))
+    const needed = options.replicas ?? (level === 'one' ? 1 : (learnt ?? quorumOf(routes.view.replicas)))
+    if (needed < 1 || needed > ownersMax || this.#isCoordinated) return undefined
     const owners = routes.owners(partition, needed, flush)
     return owners === undefined ? undefined : new DirectRead(owners, routes.view.epoch, nowMs)
-  }
-
-  /** The question to the owner in this slot. */
-  peekOf(read: DirectRead, slot: number, isDigest: boolean, { key, options, replyTo }: GetRequest): PeekRequest {
-    return { kind: 'peek', key, options, slot, isDigest, epoch: read.epoch, replyTo: replyTo as never }
   }
 
   /** Remembers that the bucket needs more owners than were asked. */
@@ -108,5 +112,39 @@ export class DirectReads {
 
   ended(read: DirectRead, nowMs: number): void {
     this.#times.record(nowMs - read.startedMs)
+  }
+}
+
+/** The questions that the gets of one turn have for the same owner. They travel as one message. */
+export class PeekList<R> {
+  readonly owner: Coordinator
+  readonly requests: R[] = []
+  readonly #asked: PeekAsked[] = []
+  /** The first get of the list. */
+  readonly #first: GetRequest
+  readonly #epoch: string
+  timeoutMs = 0
+
+  constructor(owner: Coordinator, first: GetRequest, epoch: string) {
+    this.owner = owner
+    this.#first = first
+    this.#epoch = epoch
+  }
+
+  takes(owner: Coordinator, { options }: GetRequest, epoch: string): boolean {
+    const own = this.#first.options
+    if (owner !== this.owner || epoch !== this.#epoch) return false
+    return own === options || (own.level === options.level && own.replicas === options.replicas)
+  }
+
+  add(request: R, asked: PeekAsked, timeoutMs: number): void {
+    this.requests.push(request)
+    this.#asked.push(asked)
+    if (timeoutMs > this.timeoutMs) this.timeoutMs = timeoutMs
+  }
+
+  message(correlation: number): PeekListRequest {
+    const { options, replyTo } = this.#first
+    return { kind: 'peek-list', options, epoch: this.#epoch, asked: this.#asked, replyTo: { ...replyTo, correlation } as never }
   }
 }

@@ -1,12 +1,36 @@
-import type { StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { PutRequest, StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
+import { requestIdOf } from '../../actors/coordinator/request-id.ts'
 import type { Message, Ref } from '../../bus/bus.ts'
-import type { KeyReads } from './shared-reads.ts'
+import { fault, type Fault, isTrouble } from '../../model/fault.ts'
+import { limits } from '../../model/limits.ts'
 import type { DirectRead } from './direct-reads.ts'
+import { errorOf, identify, StoreError } from './errors.ts'
 import type { Coordinator } from './routes.ts'
+import type { KeyReads } from './shared-reads.ts'
 import { Waiting } from './timeout-wheel.ts'
 
 /** The answer to a request: a store's reply, or any message if another actor was asked. */
 export type Answer = StoreReply | Message
+
+/** What a request waits for. `Attempts` makes every transition; the deadline ends a request in any state. */
+export type RequestState =
+  /** For its next attempt at a coordinator. */
+  | 'paused'
+  /** A get, for the next read of its key. */
+  | 'queued'
+  /** A get, for the answer to another get of its key. */
+  | 'following'
+  /** A get, for the owners. */
+  | 'peeking'
+  /** A get, for the owners, after it has asked one more because they are slow. */
+  | 'peeking-more'
+  /** For a coordinator, or for the actor in `to`. */
+  | 'sent'
+  /** A write, for a coordinator whose host it has checked. */
+  | 'checked'
+  /** A write, for a coordinator that counts as slow, or for proof that the reply is lost. */
+  | 'overdue'
+  | 'ended'
 
 type Resolve = (answer: Answer) => void
 type Reject = (error: Error) => void
@@ -20,8 +44,9 @@ function take(resolve: Resolve, reject: Reject): void {
   takenReject = reject
 }
 
-/** One request in flight. It waits in the wheel for its deadline, its next attempt, or until its coordinator counts as slow. */
+/** One request in flight. It waits in the wheel until its state's time is up. */
 export class Request extends Waiting {
+  state: RequestState = 'paused'
   /** Correlation of the current attempt. */
   correlation: number
   message: Message
@@ -34,11 +59,10 @@ export class Request extends Waiting {
   readonly reject: Reject
   /** Coordinator of the current attempt; undefined between attempts. */
   coordinator: Coordinator | undefined = undefined
-  /** Set while the client asks the owners directly. */
+  /** The owners' answers, while it is peeking. */
   direct: DirectRead | undefined = undefined
   /** For a get: the reads of its key that it belongs to or waits for. */
   reads: KeyReads<Request> | undefined = undefined
-  isWaiting = false
   /** Gets that share this one's answer. */
   followers: readonly Request[] | undefined = undefined
   /** W3C trace context, if it is traced. */
@@ -49,14 +73,11 @@ export class Request extends Waiting {
   sentMs = 0
   /** For a write: an earlier attempt was presumed lost, because the broker found no listener. */
   isResent = false
-  /** For a write: the coordinator is slow, and was probed since the current attempt was sent. */
-  hasLooked = false
   /** Number of the flush that carried the current attempt. */
   flush = 0
-  /** Number of attempts that certainly had no effect: refused for overload, undelivered, or not sent. */
-  setbacks = 0
-  /** How often its coordinator was found slow. A get then goes to another one as well; a write only waits. */
-  slowness = 0
+  retries = 0
+  /** How many coordinators a get has asked because earlier ones were slow. */
+  hedges = 0
 
   constructor(correlation: number, message: Message, partition: number, deadlineMs: number, timeoutMs: number) {
     super()
@@ -83,12 +104,61 @@ export class Request extends Waiting {
   get isWrite(): boolean {
     return this.message.kind === 'put' || this.message.kind === 'delete'
   }
+}
 
-  /** Conditional writes go to the first owner, which decides between them. */
-  get isConditional(): boolean {
-    const request = this.message as StoreRequest
-    return request.kind === 'put'
-      ? request.mode === 'create' || request.ifMatch !== ''
-      : request.kind === 'delete' && request.ifMatch !== ''
-  }
+type Code = 'timeout' | 'unavailable' | 'overloaded' | 'unauthorized'
+
+/** The request ends without a reply. A write that was sent may have been stored. */
+export function unanswered(request: Request, code: Code, why: string): StoreError {
+  if (!request.isWrite || request.coordinator === undefined) return withoutEffect(request, code, why)
+  return errorOf(faultOf(request, code, `${why}: a replica may hold the write`, 'indeterminate'))
+}
+
+/** The request ends, and certainly nothing was stored. */
+export function withoutEffect(request: Request, code: Code, why: string): StoreError {
+  return errorOf(faultOf(request, code, why, 'refused'))
+}
+
+function faultOf(request: Request, code: Code, why: string, outcome: 'refused' | 'indeterminate'): Fault {
+  const detail = `${request.message.kind}: ${why}`
+  return request.isWrite ? fault(code, detail, { outcome }) : fault(code, detail)
+}
+
+/**
+ * Marks the fault as indeterminate if a resent conditional write found the key changed. The first attempt was only presumed lost,
+ * so it may have caused the change.
+ */
+export function ownDoubt(request: Request, why: Fault): Fault {
+  const isCondition = why.code === 'precondition_failed' || why.code === 'key_exists'
+  if (!request.isResent || !isCondition) return why
+  return { ...why, detail: `${why.detail}; this may be the write itself, which was sent twice`, outcome: 'indeterminate' }
+}
+
+/** Adds the request's id to its error if hosts can look it up: they keep failures of this kind, or the request is traced. */
+export function identifyFailure({ message, to, traceparent }: Request, error: Error): Error {
+  if (!(error instanceof StoreError) || to !== undefined || error.requestId !== undefined) return error
+  if (isTrouble(error.code) || traceparent !== undefined)
+    identify(error, requestIdOf((message as StoreRequest).replyTo, traceparent))
+  return error
+}
+
+/** The bus did not accept the request. */
+export function notTaken(request: Request): StoreError {
+  const size = request.message.kind === 'put' ? (request.message as PutRequest).value.length : 0
+  const limit = limits.pairBytesCeiling
+  return errorOf(
+    size > limit
+      ? fault('too_large', `the value is ${size} bytes, over the limit of ${limit}: store it in parts`, {
+          limit,
+          size,
+          outcome: 'refused'
+        })
+      : fault('overloaded', 'too many bytes are waiting for the server: send less at once', { outcome: 'refused' })
+  )
+}
+
+/** Where the request was last sent, as text for people. */
+export function whereOf(request: Request): string {
+  const at = request.coordinator?.thread ?? request.to?.address
+  return at === undefined ? '' : ` from ${at}`
 }

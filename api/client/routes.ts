@@ -1,6 +1,7 @@
+import type { DeleteRequest, GetRequest, PutRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import { coordinatorAddressOf, dataThreadOf, isReachable, type HostView, type RingView } from '../../actors/ring/ring-view.ts'
 import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../bus/bus.ts'
-import { isLost } from './retry-terms.ts'
+import { isLost } from './retry-policy.ts'
 
 /** How long to avoid a coordinator that did not answer: at first, and at most. Doubled with each further failure. */
 const penaltyMsMin = 1_000
@@ -115,7 +116,14 @@ function isDown({ state }: HostView): boolean {
   return state === 'down' || state === 'left' || state === 'removed'
 }
 
-/** Chooses the coordinator for a partition, according to one view of the ring. */
+/** Whether the result depends on the present value. Such writes go to the first owner, which decides between them. */
+export function isConditional(
+  request: Pick<GetRequest, 'kind'> | Pick<PutRequest, 'kind' | 'mode' | 'ifMatch'> | Pick<DeleteRequest, 'kind' | 'ifMatch'>
+): boolean {
+  return request.kind !== 'get' && (request.ifMatch !== '' || (request.kind === 'put' && request.mode === 'create'))
+}
+
+/** Chooses the coordinator for a partition, according to one view of the ring. Every door routes with it. */
 export class Routes {
   readonly view: RingView
   readonly #coordinators: Map<ThreadAddress, Coordinator>

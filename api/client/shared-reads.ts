@@ -21,7 +21,6 @@ interface SharedRead<R> {
   readonly message: Message
   readonly deadlineMs: number
   reads: KeyReads<R> | undefined
-  isWaiting: boolean
   followers: readonly R[] | undefined
 }
 
@@ -49,7 +48,6 @@ export class SharedReads<R extends SharedRead<R>> {
       return false
     }
     reads.waiting.push(request)
-    request.isWaiting = true
     return true
   }
 
@@ -63,21 +61,18 @@ export class SharedReads<R extends SharedRead<R>> {
     if (reader === undefined) return undefined
     reads.waiting = []
     reads.running++
-    for (const request of waiting) {
-      if (request.deadlineMs > reader.deadlineMs) reader = request
-      request.isWaiting = false
-    }
+    for (const request of waiting) if (request.deadlineMs > reader.deadlineMs) reader = request
     reader.followers = waiting.filter(request => request !== reader)
     for (const follower of reader.followers) follower.reads = undefined
     return reader
   }
 
   /** A read has ended, whether it ran or waited. @returns the read that starts now */
-  ended(request: R): R | undefined {
+  ended(request: R, hasWaited: boolean): R | undefined {
     const { reads } = request
     if (reads === undefined) return undefined
     request.reads = undefined
-    if (request.isWaiting) {
+    if (hasWaited) {
       reads.waiting = reads.waiting.filter(each => each !== request)
       return undefined
     }
@@ -85,6 +80,11 @@ export class SharedReads<R extends SharedRead<R>> {
     const next = this.next(reads)
     if (reads.running === 0) this.#keys.delete(reads.key)
     return next
+  }
+
+  /** All reads have ended. */
+  clear(): void {
+    this.#keys.clear()
   }
 }
 

@@ -4,11 +4,9 @@ import type {
   Got,
   PutRequest,
   QuorumOptions,
-  Refused,
   StoreRequest,
   Written
 } from '../../actors/coordinator/coordinator-protocol.ts'
-import type { Peeked, PeekedList } from '../../actors/vnode/peek-protocol.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import {
   addressOf,
@@ -24,37 +22,19 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { partitionOf, positionOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { undeliveredKind, undeliveredReasonOf } from '../../runtime/signal.ts'
-import { Attempts } from './attempts.ts'
+import { type AttemptFigures, Attempts, type AttemptsOptions } from './attempts.ts'
 import type { ClientSpan } from './client-spans.ts'
 import { errorOf, type StoreError } from './errors.ts'
-import { Request, type Answer } from './request.ts'
-import { unanswered } from './request-fault.ts'
-import { Routes } from './routes.ts'
-import { StaleRing } from './stale-ring.ts'
+import { type Answer, Request } from './request.ts'
 
 /** Most subscriptions of `listen`. */
 const listenersMax = 1024
 const incarnations = 0x7fff_ffff
 
-export interface StoreCoreOptions {
-  /** A bus that is not listening yet. The core owns it from now on, and closes it. */
-  readonly bus: Bus
-  readonly clock: Clock
-  /** 0 ≤ x < 1. */
-  random(): number
+export interface StoreCoreOptions extends AttemptsOptions {
   readonly view?: RingView | undefined
-  /**
-   * The ring may be outdated: fetch it and call `setView`. Called at most every 200 ms, and less often while the ring does not
-   * change.
-   */
-  onStale?(): void
   /** Default: `limits.clientRequestsMax`. */
   readonly requestsMax?: number | undefined
-  /** Host whose coordinators are asked first for the keys that it owns: the one on which this door runs. */
-  readonly preferredHost?: string | undefined
-  /** Whether gets go directly to the owners of a key when that is sufficient; default false. */
-  readonly asksOwners?: boolean | undefined
   /** Begins the client's own span for each request. */
   readonly beginSpan?: ((request: StoreRequest, above: string | undefined) => ClientSpan) | undefined
 }
@@ -66,24 +46,13 @@ export type KeyStore = Pick<StoreCore, 'get' | 'put' | 'delete' | 'view'>
 /** Each member of a union without its `replyTo`. */
 export type WithoutReplyTo<M> = M extends unknown ? Omit<M, 'replyTo'> : never
 
-export interface StoreCoreFigures {
+export interface StoreCoreFigures extends Readonly<AttemptFigures> {
   readonly waiting: number
   readonly requests: number
-  readonly retries: number
-  /** Gets that owners answered without a coordinator. */
-  readonly direct: number
-  /** Gets that shared the answer of another get for the same key. */
-  readonly shared: number
   /** @deprecated Always 0. */
   readonly counted: number
   /** @deprecated Always 0. */
   readonly recalls: number
-  /** Times that a get was sent to another coordinator because one was slow. */
-  readonly hedges: number
-  readonly timeouts: number
-  readonly refused: number
-  /** Writes given up because their host or the connection was lost before the reply. */
-  readonly lost: number
 }
 
 /**
@@ -95,15 +64,12 @@ export class StoreCore implements Receiver {
   readonly #bus: Bus
   readonly #clock: Clock
   readonly #requestsMax: number
-  readonly #preferredHost: string | undefined
   readonly #beginSpan: StoreCoreOptions['beginSpan']
   readonly #self: Address
   readonly #incarnation: number
-  readonly #stale: StaleRing
   readonly #attempts: Attempts
   readonly #listeners = new Map<number, (message: Message) => void>()
   #awaitingView: (() => void)[] = []
-  #correlation = 0
   #isClosed = false
   /** Set while the cluster refuses the credentials. */
   #unauthorized: Fault | undefined = undefined
@@ -113,20 +79,11 @@ export class StoreCore implements Receiver {
     this.#bus = bus
     this.#clock = clock
     this.#requestsMax = options.requestsMax ?? limits.clientRequestsMax
-    this.#preferredHost = options.preferredHost
     this.#beginSpan = options.beginSpan
     this.#self = addressOf(bus.thread, 'store')
     // After a restart, a host's door has the same address. This number tells replies to the old door from new ones.
     this.#incarnation = 1 + Math.floor(options.random() * (incarnations - 1))
-    this.#stale = new StaleRing(options.onStale === undefined ? undefined : () => options.onStale?.())
-    this.#attempts = new Attempts({
-      bus,
-      clock,
-      random: () => options.random(),
-      stale: this.#stale,
-      nextCorrelation: () => ++this.#correlation,
-      asksOwners: options.asksOwners === true
-    })
+    this.#attempts = new Attempts(options)
     if (options.view !== undefined) this.setView(options.view)
     bus.listen(this)
   }
@@ -146,8 +103,7 @@ export class StoreCore implements Receiver {
 
   /** Uses this ring for routing from now on. */
   setView(view: RingView): void {
-    this.#attempts.routes = new Routes(view, this.#attempts.routes, this.#preferredHost)
-    this.#stale.learnt()
+    this.#attempts.setView(view)
     const awaiting = this.#awaitingView
     this.#awaitingView = []
     for (const resolve of awaiting) resolve()
@@ -164,7 +120,7 @@ export class StoreCore implements Receiver {
    * @throws {StoreError}
    */
   get(key: Key, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Got> {
-    const correlation = ++this.#correlation
+    const correlation = this.#attempts.nextCorrelation()
     const message: GetRequest = { kind: 'get', key, options, hops: 0, timeoutMs, replyTo: this.#ref(correlation) }
     return this.#submit(correlation, message, timeoutMs, traceparent) as Promise<Got>
   }
@@ -174,7 +130,7 @@ export class StoreCore implements Receiver {
    * @throws {StoreError} its `outcome` says whether the write may have been stored
    */
   put(put: PutOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
-    const correlation = ++this.#correlation
+    const correlation = this.#attempts.nextCorrelation()
     const message: PutRequest = {
       kind: 'put',
       key: put.key,
@@ -194,7 +150,7 @@ export class StoreCore implements Receiver {
 
   /** @throws {StoreError} its `outcome` says whether the delete may have been stored */
   delete(del: DeleteOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
-    const correlation = ++this.#correlation
+    const correlation = this.#attempts.nextCorrelation()
     const message: DeleteRequest = {
       kind: 'delete',
       key: del.key,
@@ -216,7 +172,7 @@ export class StoreCore implements Receiver {
   ask<R extends Message = Message>(to: Ref<never>, message: { readonly kind: string }, timeoutMs: number): Promise<R> {
     const refusal = this.#refusal()
     if (refusal !== undefined) return Promise.reject(refusal)
-    const correlation = ++this.#correlation
+    const correlation = this.#attempts.nextCorrelation()
     const nowMs = this.#clock.now()
     const request = new Request(correlation, { ...message, replyTo: this.#ref(correlation) }, -1, nowMs + timeoutMs, timeoutMs)
     request.to = to
@@ -227,7 +183,7 @@ export class StoreCore implements Receiver {
   /** Sends a message to any actor, without a reply. @returns false if the bus refused it */
   tell(to: Ref<never>, message: Message): boolean {
     const sent = this.#bus.send({ to, lane: 'control', budgetMs: 0, traceparent: undefined, message })
-    this.#attempts.flush.soon()
+    this.#attempts.flushSoon()
     return sent
   }
 
@@ -236,7 +192,7 @@ export class StoreCore implements Receiver {
     if (this.#listeners.size >= listenersMax) {
       throw new RangeError(`there are already ${listenersMax} listeners: remove one before adding another`)
     }
-    const correlation = ++this.#correlation
+    const correlation = this.#attempts.nextCorrelation()
     this.#listeners.set(correlation, handler as (message: Message) => void)
     return this.#ref(correlation)
   }
@@ -246,21 +202,8 @@ export class StoreCore implements Receiver {
   }
 
   figures(): StoreCoreFigures {
-    const { inFlight, figures } = this.#attempts
-    const { direct, shared, retries, hedges, timeouts, refused, lost } = figures
-    return {
-      waiting: inFlight.size,
-      requests: this.#correlation,
-      retries,
-      direct,
-      shared,
-      counted: 0,
-      recalls: 0,
-      hedges,
-      timeouts,
-      refused,
-      lost
-    }
+    const { inFlight, figures, correlation } = this.#attempts
+    return { waiting: inFlight.size, requests: correlation, counted: 0, recalls: 0, ...figures }
   }
 
   /** Ends requests in flight with `Unavailable`, and closes the bus. */
@@ -280,53 +223,12 @@ export class StoreCore implements Receiver {
   /** Fails all requests, also those in flight, because the cluster refuses the credentials. @param why undefined ends that */
   refuse(why: Fault | undefined): void {
     this.#unauthorized = why
-    if (why === undefined) return
-    const { inFlight } = this.#attempts
-    // It may have ended together with another request.
-    for (const request of [...inFlight.values()])
-      if (inFlight.get(request.correlation) === request)
-        this.#attempts.fail(request, unanswered(request, 'unauthorized', why.detail))
+    if (why !== undefined) this.#attempts.failAll('unauthorized', why.detail)
   }
 
-  deliver(envelope: Envelope): void {
-    const { to, message } = envelope
+  deliver({ to, message }: Envelope): void {
     if (to.incarnation !== this.#incarnation && to.incarnation !== 0) return
-    const attempts = this.#attempts
-    const request = attempts.inFlight.get(to.correlation)
-    if (request === undefined) {
-      if (message.kind === 'peeked-list') return attempts.peekedList(to.correlation, message as PeekedList)
-      if (message.kind === 'refused' || message.kind === undeliveredKind) attempts.listLost(to.correlation)
-      this.#listeners.get(to.correlation)?.(message)
-      return
-    }
-    const { coordinator } = request
-    if (coordinator !== undefined && coordinator.avoidedUntilMs !== 0) coordinator.answered()
-    switch (message.kind) {
-      case 'got':
-      case 'written':
-        if (request.to === undefined) this.#compareEpoch((message as Got | Written).epoch)
-        attempts.answer(request, message)
-        return
-      case 'peeked':
-        attempts.peeked(request, message as Peeked)
-        return
-      case 'refused':
-        if (request.to === undefined) this.#compareEpoch((message as Refused).epoch)
-        attempts.refusedBy(request, message as Refused)
-        return
-      case undeliveredKind:
-        attempts.undelivered(request, undeliveredReasonOf(message) ?? 'no-such-actor')
-        return
-      default:
-        if (request.to !== undefined) attempts.answer(request, message)
-        else
-          attempts.fail(
-            request,
-            errorOf(
-              fault('internal', `a coordinator answered with ${JSON.stringify(message.kind.slice(0, 40))}, which is not a reply`)
-            )
-          )
-    }
+    if (!this.#attempts.receive(to.correlation, message)) this.#listeners.get(to.correlation)?.(message)
   }
 
   delivered(): void {}
@@ -378,9 +280,5 @@ export class StoreCore implements Receiver {
     this.#attempts.figures.refused += 1
     const detail = `${size} requests are in flight, over the limit of ${limit}: wait for some to complete`
     return errorOf(fault('overloaded', detail, { limit, size, outcome: 'refused' }))
-  }
-
-  #compareEpoch(epoch: string): void {
-    if (epoch !== this.view?.epoch) this.#stale.doubted(this.#clock.now())
   }
 }

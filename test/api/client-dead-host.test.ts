@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type Message, threadAddressOf } from '../../bus/bus.ts'
-import { HedgeDelay } from '../../api/client/hedge-delay.ts'
+import { HedgeDelay } from '../../api/client/retry-policy.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { acceptAll, Coordinators, got, putOf, rejection, ringOf, written } from './client-coordinators.ts'
