@@ -1,6 +1,7 @@
 import type { Got, Written } from '../actors/coordinator/coordinator-protocol.ts'
 import { emptyContext, encodeContext } from '../model/causal-context.ts'
 import { fault } from '../model/fault.ts'
+import { hexOf } from '../model/hex-word.ts'
 import { shownVersions } from '../model/mergeable/folded.ts'
 import { newest, newestFirst, type Sibling } from '../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../model/siblings-codec.ts'
@@ -78,10 +79,10 @@ export function ttlSecondsOf({ expiresMs }: Pick<Sibling, 'expiresMs'>, nowMs: n
 
 /** The ETag that `If-Match` compares: the digest of context and dots in hex, which changes with every write. */
 export function etagOf(siblings: Uint8Array): string {
-  return digestOf(siblings).toString(16)
+  return hexOf(digestOf(siblings))
 }
 
 /** The ETag after a write, with its quotes; undefined if the key has no value left. */
 export function writtenEtag({ digest }: Written): string | undefined {
-  return digest === undefined ? undefined : `"${digest.toString(16)}"`
+  return digest === undefined ? undefined : `"${hexOf(digest)}"`
 }

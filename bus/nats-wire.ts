@@ -68,6 +68,29 @@ export class WireMessage implements Msg {
   }
 }
 
+/** Headers that are only published need no more than their text. */
+class HeaderLines {
+  readonly #lines: string
+
+  constructor(lines: string) {
+    this.#lines = lines
+  }
+
+  toString(): string {
+    return `NATS/1.0\r\n${this.#lines}\r\n`
+  }
+
+  /** For connections whose messages the library writes. */
+  encode(): Uint8Array {
+    return Buffer.from(this.toString())
+  }
+}
+
+/** Options of `publish` for a message with headers. @param lines each is `Name: value` and CRLF; '' for no headers */
+export function withHeaders(lines: string): PublishOptions | undefined {
+  return lines === '' ? undefined : { headers: new HeaderLines(lines) as unknown as MsgHdrs }
+}
+
 /** Makes an open connection read and write its messages as bytes, also after it has reconnected. */
 export function takeOverWire(connection: NatsConnection): void {
   new NatsWire((connection as NatsConnection & { readonly protocol: ProtocolHandler }).protocol).install()

@@ -217,14 +217,14 @@ export interface KvRequestSubject {
 
 /** @returns undefined if it is not a subject of the key-value door */
 export function parseKvSubject(cluster: string, subject: string): KvRequestSubject | undefined {
-  const base = `${cluster}.kv.`
-  if (!subject.startsWith(base)) return undefined
-  const user = userAt(subject, base.length)
-  const start = user === undefined ? base.length : base.length + user.length + 2
+  if (!subject.startsWith(cluster) || !subject.startsWith('.kv.', cluster.length)) return undefined
+  const base = cluster.length + '.kv.'.length
+  const user = userAt(subject, base)
+  const start = user === undefined ? base : base + user.length + 2
   const operationEnd = subject.indexOf('.', start)
-  if (operationEnd < 0) return undefined
-  const operation = subject.slice(start, operationEnd)
-  if (!isKvOperation(operation)) return undefined
+  // The constant, which is faster to compare and look up than a slice of the subject.
+  const operation = kvOperations.find(each => each.length === operationEnd - start && subject.startsWith(each, start))
+  if (operation === undefined) return undefined
   const bucketEnd = subject.indexOf('.', operationEnd + 1)
   const bucket = subject.slice(operationEnd + 1, bucketEnd < 0 ? undefined : bucketEnd)
   const key = bucketEnd < 0 ? undefined : subject.slice(bucketEnd + 1)
@@ -244,10 +244,6 @@ export function parseChangesSubject(cluster: string, subject: string): Pick<KvRe
   if (!subject.startsWith(start)) return undefined
   const bucket = subject.slice(start.length)
   return user === undefined ? { bucket } : { user, bucket }
-}
-
-function isKvOperation(text: string): text is KvOperation {
-  return (kvOperations as readonly string[]).includes(text)
 }
 
 /** All requests of the key-value door. */

@@ -1,4 +1,4 @@
-import { dotsLength, MalformedBytes, readDots, writeDots, type Cursor } from './dot-codec.ts'
+import { MalformedBytes, readDots, writeDots, type Cursor } from './dot-codec.ts'
 import { fault, type Fault } from './fault.ts'
 import { hash32 } from './hash.ts'
 import { limits } from './limits.ts'
@@ -109,17 +109,23 @@ const tokenVersion = 1
 const tokenPattern = /^[A-Za-z0-9_-]+$/
 const checksumSeed = 0x0c0_47e87
 const checksumBytes = 4
+const tokenCharactersMax = Math.ceil((tokenBytesMax(limits.contextEntriesMax) * 4) / 3)
+
 /** An entry takes at most 5 + 3 + 8 bytes. */
-const tokenCharactersMax = Math.ceil(((1 + 3 + 3 + limits.contextEntriesMax * 16 + checksumBytes) * 4) / 3)
+function tokenBytesMax(entries: number): number {
+  return 1 + 3 + 3 + entries * 16 + checksumBytes
+}
+
+/** Holds the bytes of a token while it is written, unless they might not fit. */
+const scratch = Buffer.alloc(1024)
 
 /** An opaque token for clients: base64url of version, vector, cloud, XXH32. Equal contexts have equal tokens. */
 export function encodeContext(context: CausalContext): string {
-  const bodyBytes = 1 + dotsLength(context.vector) + dotsLength(context.cloud)
-  const bytes = Buffer.allocUnsafe(bodyBytes + checksumBytes)
+  const bytesMax = tokenBytesMax(entriesOf(context))
+  const bytes = bytesMax <= scratch.length ? scratch : Buffer.allocUnsafe(bytesMax)
   bytes[0] = tokenVersion
-  writeDots(bytes, writeDots(bytes, 1, context.vector), context.cloud)
-  bytes.writeUInt32LE(hash32(bytes.subarray(0, bodyBytes), checksumSeed), bodyBytes)
-  return bytes.toString('base64url')
+  const bodyBytes = writeDots(bytes, writeDots(bytes, 1, context.vector), context.cloud)
+  return bytes.toString('base64url', 0, bytes.writeUInt32LE(hash32(bytes, checksumSeed, 0, bodyBytes), bodyBytes))
 }
 
 /** Decodes a client's token. @returns a fault for anything that `encodeContext` did not produce */

@@ -34,25 +34,25 @@ const prime4 = 0x27d4eb2f | 0
 const prime5 = 0x165667b1 | 0
 
 /**
- * XXH32 of `bytes`.
+ * XXH32 of `bytes`, or of a range of them.
  * @param seed unsigned 32 bits
  * @returns unsigned 32 bits
  * @see Collet, xxHash specification 0.1.1, section "XXH32 algorithm"
  */
-export function hash32(bytes: Uint8Array, seed: number): number {
-  const length = bytes.length
+export function hash32(bytes: Uint8Array, seed: number, start = 0, end = bytes.length): number {
+  const length = end - start
   if (length >= wasmBytesMin) {
-    if (quick !== undefined) return quick(bytes, seed >>> 0)
+    if (quick !== undefined) return quick(bytes.subarray(start, end), seed >>> 0)
     if (!isSettled) void loadQuickHash()
   }
-  let at = 0
+  let at = start
   let hash: number
   if (length >= 16) {
     let a = (seed + prime1 + prime2) | 0
     let b = (seed + prime2) | 0
     let c = seed | 0
     let d = (seed - prime1) | 0
-    for (const last = length - 16; at <= last; at += 16) {
+    for (const last = end - 16; at <= last; at += 16) {
       a = lane(a, wordAt(bytes, at))
       b = lane(b, wordAt(bytes, at + 4))
       c = lane(c, wordAt(bytes, at + 8))
@@ -63,10 +63,10 @@ export function hash32(bytes: Uint8Array, seed: number): number {
     hash = (seed + prime5) | 0
   }
   hash = (hash + length) | 0
-  for (const last = length - 4; at <= last; at += 4) {
+  for (const last = end - 4; at <= last; at += 4) {
     hash = Math.imul(rotate((hash + Math.imul(wordAt(bytes, at), prime3)) | 0, 17), prime4)
   }
-  for (; at < length; at++) {
+  for (; at < end; at++) {
     hash = Math.imul(rotate((hash + Math.imul(bytes[at]!, prime5)) | 0, 11), prime1)
   }
   return mixed(hash)
@@ -76,8 +76,8 @@ export function hash32(bytes: Uint8Array, seed: number): number {
  * A digest of `bytes` that a double holds exactly: 32 bits with one seed and 21 bits with another.
  * @returns 0 ≤ digest < 2^53
  */
-export function hash53(bytes: Uint8Array): number {
-  return (hash32(bytes, 0x51ed270b) & 0x1fffff) * 0x1_0000_0000 + hash32(bytes, 0)
+export function hash53(bytes: Uint8Array, start = 0, end = bytes.length): number {
+  return (hash32(bytes, 0x51ed270b, start, end) & 0x1fffff) * 0x1_0000_0000 + hash32(bytes, 0, start, end)
 }
 
 /**

@@ -77,9 +77,14 @@ export function keyLengthOf(key: Key): number {
   return key.length - key.indexOf('\0') - 1
 }
 
+/** Holds the bytes of a short key while they are hashed. */
+const scratch = Buffer.alloc(128)
+
 /** Where the key lies on the ring, 0 ≤ position < 2^32: XXH32 of `bucket NUL key`, seed 0. */
 export function positionOf(key: Key): number {
-  return hash32(Buffer.from(key, 'latin1'), 0)
+  if (key.length > scratch.length) return hash32(Buffer.from(key, 'latin1'), 0)
+  for (let at = 0; at < key.length; at++) scratch[at] = key.charCodeAt(at)
+  return hash32(scratch, 0, 0, key.length)
 }
 
 /** @param partitions a power of two; the ring is divided into that many equal arcs */

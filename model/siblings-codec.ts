@@ -162,7 +162,7 @@ function dotsOfBytes(bytes: Uint8Array): readonly number[] {
 export function digestOf(bytes: Uint8Array): number {
   const cursor: Cursor = { bytes, at: 0 }
   const end = readPreamble(cursor)
-  return hash53(bytes.subarray(cursor.at, end))
+  return hash53(bytes, cursor.at, end)
 }
 
 /**

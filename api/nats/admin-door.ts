@@ -12,7 +12,7 @@ import { adminAnswer } from '../admin/admin-requests.ts'
 import { type Act, type Audit, noAudit } from '../audit/audit-trail.ts'
 import { StoreError } from '../client/errors.ts'
 import { type DoorConnection, headersOf } from './connection.ts'
-import { faultReply } from './kv-reply.ts'
+import { faultReply, sendReply } from './kv-reply.ts'
 import { unusedHeaderFault } from './kv-request.ts'
 import { RequestQueue } from './request-queue.ts'
 
@@ -140,11 +140,6 @@ export class AdminDoor {
   }
 
   #refuse(reply: string, why: Fault): void {
-    const { payload, headers } = faultReply(why)
-    try {
-      this.#connection.publish(reply, payload, { headers })
-    } catch (error) {
-      this.#log.debug({ error: String(error) }, 'a reply could not be sent: the connection is closed')
-    }
+    sendReply(this.#connection, reply, faultReply(why), this.#log)
   }
 }

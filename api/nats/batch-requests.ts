@@ -1,6 +1,5 @@
-import { headers } from 'nats'
 import type { QuorumOptions, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
-import { parseKvSubject, processInbox } from '../../bus/subject.ts'
+import { processInbox } from '../../bus/subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -16,10 +15,11 @@ import { StoreError } from '../client/errors.ts'
 import { jsonTextOf, membersOf, unknownMember } from '../json-text.ts'
 import { jsonType } from '../json-value.ts'
 import type { Incoming } from './connection.ts'
-import { begin, clientOf, endpointOf, publish, refuse, userBehind, waitedTooLong } from './door-requests.ts'
+import { begin, clientOf, refuse, succeed, userBehind, waitedTooLong } from './door-requests.ts'
+import { header, textReply } from './kv-reply.ts'
 import { givenBy, type KvAction, type KvRequest, nothingGiven } from './kv-request.ts'
-import type { DoorContext, Pending, State } from './nats-door-state.ts'
-import { tellSession } from './session-requests.ts'
+import type { DoorContext, State } from './nats-door-state.ts'
+import { sessionHeader } from './session-requests.ts'
 
 /** Space for the headers of a reply. */
 const headerBytesMax = 1_024
@@ -32,36 +32,30 @@ interface Batch {
   readonly about: Omit<KvRequest, 'action' | 'options'>
 }
 
-export function isBatch({ args }: State, { subject }: Incoming): boolean {
-  return parseKvSubject(args.cluster, subject)?.operation === 'batch'
-}
-
 /**
  * Serves a message with many operations, and replies with one result for each. All operations are sent in the same turn, so each
  * host receives its share of them together.
  */
-export function serveBatch(state: State, incoming: Incoming, startedMs: number, context: DoorContext): void {
-  const { subject, reply } = incoming
-  const endpoint = endpointOf(state, subject)
+export function serveBatch(state: State, incoming: Incoming, context: DoorContext): void {
+  const { reply, startedMs } = incoming
   const nowMs = context.now()
-  if (!state.admission.takes(nowMs - startedMs, nowMs)) return refuse(state, endpoint, reply, waitedTooLong, context)
+  if (!state.admission.takes(nowMs - startedMs, nowMs)) return refuse(state, incoming, waitedTooLong, context)
   const batch = batchOf(state, incoming)
-  if (isFault(batch)) return refuse(state, endpoint, reply, batch, context)
+  if (isFault(batch)) return refuse(state, incoming, batch, context)
   const { texts, terms } = batch
   const results = new BatchResults(texts.length, limits.busMessageBytesMax - headerBytesMax)
-  const from = { reply, endpoint, startedMs }
   clientOf(state, reply).add(texts.length - 1, 0)
   for (const [index, text] of texts.entries()) {
     // The first operation was counted with the message.
     const operation = (index === 0 ? undefined : excessOf(state, incoming, nowMs)) ?? batchOperationOf(text, terms)
     const take = (outcome: StoreReply, now: DoorContext): void => {
       addOutcome(results, index, operation as BatchOperation, outcome, now)
-      if (results.isComplete) answer(state, from, results, batch, now)
+      if (results.isComplete) answer(state, incoming, results, batch, now)
     }
-    const refusal = isFault(operation) ? operation : begin(state, requestOf(batch, operation), { take, ...from }, context)
+    const refusal = isFault(operation) ? operation : begin(state, requestOf(batch, operation), incoming, context, take)
     if (refusal !== undefined) addFault(results, index, refusal)
   }
-  if (results.isComplete) answer(state, from, results, batch, context)
+  if (results.isComplete) answer(state, incoming, results, batch, context)
 }
 
 function requestOf({ options, about }: Batch, { action }: BatchOperation): KvRequest {
@@ -86,25 +80,14 @@ function addOutcome(
   }
 }
 
-function answer(
-  state: State,
-  { reply, endpoint, startedMs }: Pick<Pending, 'reply' | 'endpoint' | 'startedMs'>,
-  results: BatchResults,
-  { about }: Batch,
-  context: DoorContext
-): void {
-  endpoint.count(context.now() - startedMs, '')
-  const payload = Buffer.from(results.toString(), 'utf8')
-  clientOf(state, reply).bytes += payload.length
-  const head = headers()
-  head.set('Content-Type', jsonType)
-  tellSession(state, about.session, head)
-  publish(state, reply, { payload, headers: head }, context)
+function answer(state: State, incoming: Incoming, results: BatchResults, { about }: Batch, context: DoorContext): void {
+  const headers = header('Content-Type', jsonType) + sessionHeader(state, about.session)
+  succeed(state, incoming, textReply(results.toString(), headers), context)
 }
 
 /** Everything about the batch as a whole is checked here, before any operation is carried out. */
-function batchOf({ args }: State, { subject, headers: sent, data }: Incoming): Batch | Fault {
-  const { user, bucket = '', key } = parseKvSubject(args.cluster, subject) ?? {}
+function batchOf({ args }: State, { about, headers: sent, data }: Incoming): Batch | Fault {
+  const { user, bucket = '', key } = about ?? {}
   const wrongBucket = bucketFault(bucket)
   if (wrongBucket !== undefined) return wrongBucket
   const given = sent === undefined ? nothingGiven : givenBy(sent, 'batch')

@@ -10,8 +10,8 @@ import { changeText } from '../change-text.ts'
 import { clientNameOf } from '../client-limits.ts'
 import { feedServerAt, meetingPlace } from '../feed-place.ts'
 import type { Incoming } from './connection.ts'
-import { publish, userBehind, userRefusal } from './door-requests.ts'
-import { faultReply } from './kv-reply.ts'
+import { nextCorrelation, publish, userBehind, userRefusal } from './door-requests.ts'
+import { faultReply, textReply } from './kv-reply.ts'
 import { unusedHeaderFault } from './kv-request.ts'
 import type { DoorContext, State } from './nats-door-state.ts'
 
@@ -24,7 +24,6 @@ const waitMsDefault = 1_000
 /** How long a request is kept after its wait time has passed, in case its feed server has crashed. */
 const graceMs = 10_000
 const valueCharactersMax = limits.busMessageBytesMax - 64 * 1024
-const textEncoder = new TextEncoder()
 
 /** @returns whether the message asks for changes; if so, it has been handled */
 export function takePull(state: State, { subject, headers, data, reply }: Incoming, context: DoorContext): boolean {
@@ -44,8 +43,7 @@ export function takePull(state: State, { subject, headers, data, reply }: Incomi
   state.args.limits.end(reply, 0)
   const nowMs = context.now()
   for (const [id, pull] of state.pulls) if (pull.untilMs < nowMs) state.pulls.delete(id)
-  state.correlation = state.correlation >= 0xffff_ffff ? 1 : state.correlation + 1
-  state.pulls.set(state.correlation, { reply, untilMs: nowMs + asked.waitMs + graceMs })
+  state.pulls.set(nextCorrelation(state), { reply, untilMs: nowMs + asked.waitMs + graceMs })
   const hosts = state.routes?.view.hosts.filter(isReachable) ?? []
   const { share } = asked
   const host = share === undefined ? hosts.find(({ name }) => name === context.host) : meetingPlace(hosts, share.group)
@@ -63,7 +61,7 @@ export function pullReplied(state: State, id: number, message: ChangesPulled | R
   if (pull === undefined) return false
   state.pulls.delete(id)
   if (message.kind === 'refused') publish(state, pull.reply, faultReply(message.fault), context)
-  else publish(state, pull.reply, { payload: textEncoder.encode(pageText(message)) }, context)
+  else publish(state, pull.reply, textReply(pageText(message)), context)
   return true
 }
 

@@ -1,4 +1,5 @@
 import type { MsgHdrs, NatsConnection } from 'nats'
+import type { KvRequestSubject } from '../../bus/subject.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 
 /** Parts of an application-account connection that the doors use. The owner of the connection closes it. */
@@ -7,10 +8,14 @@ export type DoorConnection = Pick<NatsConnection, 'subscribe' | 'publish'>
 /** A received message. The receiver may keep its bytes. */
 export interface Incoming {
   readonly subject: string
+  /** The parts of the subject; undefined unless it names an operation on keys. */
+  readonly about: KvRequestSubject | undefined
   readonly headers: MsgHdrs | undefined
   readonly data: Uint8Array
   /** Subject for the reply; '' if none is expected. */
   readonly reply: string
+  /** Time of arrival on the connection. The request may have waited at the door since. */
+  readonly startedMs: number
 }
 
 /**

@@ -3,7 +3,7 @@ import type { KeyUse } from '../../model/access/access.ts'
 import { requestIdOf } from '../../actors/coordinator/request-id.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { hostOf, type Ref, type ThreadAddress, threadOf, type UndeliveredReason } from '../../bus/bus.ts'
-import { connectionInbox, parseKvSubject, subscribedInbox } from '../../bus/subject.ts'
+import { connectionInbox, subscribedInbox } from '../../bus/subject.ts'
 import { nameInInbox, userAt } from '../../bus/user-subject.ts'
 import type { LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault, isTrouble } from '../../model/fault.ts'
@@ -12,12 +12,12 @@ import { limits } from '../../model/limits.ts'
 import type { DoorOutcome } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { Incoming } from './connection.ts'
-import { faultReply, gotReply, type KvReply, requestIdHeader, writtenReply } from './kv-reply.ts'
+import { faultReply, gotReply, header, type KvReply, requestIdHeader, sendReply, writtenReply } from './kv-reply.ts'
 import { type KvRequest, kvRequestOf } from './kv-request.ts'
 import type { DoorContext, Pending, State } from './nats-door-state.ts'
 import { refusalOf } from './request-keys.ts'
 import type { EndpointFigures } from './service.ts'
-import { noteInSession, optionsOf, sessionReadOf, tellSession } from './session-requests.ts'
+import { noteInSession, optionsOf, sessionHeader, sessionReadOf } from './session-requests.ts'
 
 /*
  * The life of a request at a NATS door, from the incoming message to the reply.
@@ -36,25 +36,24 @@ export const waitedTooLong = Object.freeze(
 /** Allows one retry at another host. If all hosts are overloaded, more attempts would add to the load. */
 const attemptsOverloadedMax = 2
 
-/** @param startedMs time of arrival on the connection; the message may have waited in the door's mailbox since */
-export function serve(state: State, { subject, headers, data, reply }: Incoming, startedMs: number, context: DoorContext): void {
-  const { cluster, pairBytesMax } = state.args
-  const endpoint = endpointOf(state, subject)
-  const nowMs = context.now()
-  if (!state.admission.takes(nowMs - startedMs, nowMs)) return refuse(state, endpoint, reply, waitedTooLong, context)
-  const request = kvRequestOf(cluster, subject, headers, data, pairBytesMax)
-  if (isFault(request)) return refuse(state, endpoint, reply, request, context)
-  const why = begin(state, request, { reply, endpoint, startedMs }, context)
-  if (why !== undefined) refuse(state, endpoint, reply, why, context)
+export function serve(state: State, incoming: Incoming, context: DoorContext): void {
+  const { about, headers, data, startedMs } = incoming
+  const nowMs = context.recently()
+  if (!state.admission.takes(nowMs - startedMs, nowMs)) return refuse(state, incoming, waitedTooLong, context)
+  const request = kvRequestOf(state.args.cluster, about, headers, data, state.args.pairBytesMax)
+  const why = 'action' in request ? begin(state, request, incoming, context) : request
+  if (why !== undefined) refuse(state, incoming, why, context)
 }
 
 /** Sends a request to a coordinator, if its user may use the key. @returns a fault if the request was not sent */
 export function begin(
   state: State,
   request: KvRequest,
-  { reply, endpoint, startedMs, take }: Pick<Pending, 'reply' | 'endpoint' | 'startedMs' | 'take'>,
-  context: DoorContext
+  incoming: Incoming,
+  context: DoorContext,
+  take?: Pending['take']
 ): Fault | undefined {
+  const { reply, startedMs } = incoming
   const forbidden = request.user === undefined ? undefined : refusalOfUser(state, request.user, request, reply)
   if (forbidden !== undefined) return forbidden
   const to = state.routes?.pick(partitionIn(state.routes.view, request), request, undefined)
@@ -63,21 +62,13 @@ export function begin(
     return fault('unavailable', `${why}: try again in a moment`, { outcome: 'refused' })
   }
   const deadlineMs = startedMs + (request.timeoutMs === 0 ? state.args.requestTimeoutMs : request.timeoutMs)
-  const leftMs = deadlineMs - context.now()
+  const leftMs = deadlineMs - context.recently()
   if (leftMs <= 0)
     return fault('timeout', 'the request timed out before the door could handle it: retry it', { outcome: 'refused' })
   const trace = state.args.traces?.begin(request.traceparent, request.tracestate, true)
   const read = state.routes === undefined ? undefined : sessionReadOf(request, state.routes.view)
-  const first: Pending = { correlation: 0, request, reply, endpoint, startedMs, deadlineMs, to, attempts: 1, trace, read, take }
-  attempt(state, first, leftMs, context)
+  attempt(state, { correlation: 0, to, attempts: 1, request, incoming, deadlineMs, trace, read, take }, leftMs, context)
   return undefined
-}
-
-/** Checks the deadlines of the requests in flight from now on. */
-function watchDeadlines(state: State, context: DoorContext): void {
-  if (state.isTicking) return
-  state.isTicking = true
-  context.after(tickMs, { kind: 'tick' })
 }
 
 /** Subjects without a user need no check: a nats-server admits only those that their sender's grants cover. */
@@ -102,34 +93,44 @@ export function userRefusal(
   return why
 }
 
+export function nextCorrelation(state: State): number {
+  state.correlation = state.correlation >= 0xffff_ffff ? 1 : state.correlation + 1
+  return state.correlation
+}
+
 /** Each attempt gets a new number. A coordinator would treat a write with a known number as a duplicate. */
-function attempt(state: State, request: Pending, leftMs: number, context: DoorContext): void {
-  const correlation = state.correlation >= 0xffff_ffff ? 1 : state.correlation + 1
-  state.correlation = correlation
-  state.pending.set(correlation, { ...request, correlation })
-  const { action } = request.request
-  const options = optionsOf(request)
-  const timeoutMs = Math.round(request.deadlineMs - request.startedMs)
-  const message = { options, hops: 0, timeoutMs, replyTo: context.replyRef(correlation), ...action } as StoreRequest
-  context.send(request.to as Ref<StoreRequest>, message, leftMs, request.trace?.traceparent)
-  watchDeadlines(state, context)
+function attempt(state: State, pending: Pending, leftMs: number, context: DoorContext): void {
+  if (pending.correlation !== 0) state.pending.delete(pending.correlation)
+  pending.correlation = nextCorrelation(state)
+  state.pending.set(pending.correlation, pending)
+  context.send(pending.to as Ref<StoreRequest>, requestOf(pending, context), leftMs, pending.trace?.traceparent)
+  if (!state.isTicking) context.after(tickMs, { kind: 'tick' })
+  state.isTicking = true
+}
+
+/** The members are listed, since a spread takes several times as long. */
+function requestOf(pending: Pending, context: DoorContext): StoreRequest {
+  const { action } = pending.request
+  const { key } = action
+  const options = optionsOf(pending)
+  const timeoutMs = Math.round(pending.deadlineMs - pending.incoming.startedMs)
+  const replyTo = context.replyRef<StoreReply>(pending.correlation)
+  if (action.kind === 'get') return { kind: 'get', key, options, hops: 0, timeoutMs, replyTo }
+  if (action.kind === 'delete') return { options, hops: 0, timeoutMs, replyTo, ...action }
+  const { value, contentType, context: seen, mode, ifMatch, ttlSeconds } = action
+  return { kind: 'put', key, value, contentType, context: seen, mode, ifMatch, ttlSeconds, options, hops: 0, timeoutMs, replyTo }
 }
 
 /** The request was definitely not handled, so another coordinator is asked while there is one and time remains. */
-export function missed(
-  state: State,
-  correlation: number,
-  pending: Pending,
-  reason: UndeliveredReason,
-  context: DoorContext
-): void {
+export function missed(state: State, pending: Pending, reason: UndeliveredReason, context: DoorContext): void {
   const leftMs = pending.deadlineMs - context.now()
   const most = reason === 'overloaded' ? attemptsOverloadedMax : attemptsMax
   if (reason !== 'expired' && pending.attempts < most && leftMs > 0 && state.routes !== undefined) {
     const to = state.routes.pick(partitionIn(state.routes.view, pending.request), pending.request, hostOf(pending.to.address))
     if (to !== undefined) {
-      state.pending.delete(correlation)
-      return attempt(state, { ...pending, to, attempts: pending.attempts + 1 }, leftMs, context)
+      pending.to = to
+      pending.attempts++
+      return attempt(state, pending, leftMs, context)
     }
   }
   const where = threadOf(pending.to.address)
@@ -139,7 +140,7 @@ export function missed(
       : reason === 'expired'
         ? fault('timeout', `the request reached ${where} after its deadline`, { outcome: 'refused' })
         : fault('unavailable', `there is no coordinator on ${where} (${reason})`, { outcome: 'refused' })
-  end(state, correlation, pending, why, context)
+  end(state, pending, why, context)
 }
 
 export function replied(state: State, message: StoreReply, context: DoorContext): void {
@@ -147,11 +148,11 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
   const pending = state.pending.get(correlation)
   if (pending === undefined) return
   if (message.kind === 'refused') {
-    if (pending.read?.isFinal(message.fault) === false) return pauseRead(state, correlation, pending, pending.read, context)
-    return end(state, correlation, pending, message.fault, context)
+    if (pending.read?.isFinal(message.fault) === false) return pauseRead(state, pending, pending.read, context)
+    return end(state, pending, message.fault, context)
   }
   const noted = noteInSession(state, pending, message)
-  if (noted === undefined) return pauseRead(state, correlation, pending, pending.read!, context)
+  if (noted === undefined) return pauseRead(state, pending, pending.read!, context)
   if (pending.take !== undefined) {
     state.pending.delete(correlation)
     pending.trace?.end(outcomeOf(pending, undefined))
@@ -168,32 +169,27 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
         },
         'a stored value cannot be read'
       )
-    return end(state, correlation, pending, reply, context)
+    return end(state, pending, reply, context)
   }
   state.pending.delete(correlation)
-  pending.endpoint.count(context.now() - pending.startedMs, '')
-  if (reply.payload.length > 0) clientOf(state, pending.reply).bytes += reply.payload.length
-  pending.trace?.end(outcomeOf(pending, undefined))
-  if (pending.trace !== undefined) reply.headers.set(requestIdHeader, pending.trace.id)
-  tellSession(state, pending.request.session, reply.headers)
-  publish(state, pending.reply, reply, context)
+  const { trace, request, incoming } = pending
+  trace?.end(outcomeOf(pending, undefined))
+  const headers = reply.headers + header(requestIdHeader, trace?.id) + sessionHeader(state, request.session)
+  succeed(state, incoming, { payload: reply.payload, headers }, context)
 }
 
 /** The reply did not cover what the session has seen: read again, at once or after a pause. */
-function pauseRead(state: State, correlation: number, pending: Pending, read: SessionRead, context: DoorContext): void {
+function pauseRead(state: State, pending: Pending, read: SessionRead, context: DoorContext): void {
   const waitMs = read.next()
-  if (waitMs === undefined || context.now() + waitMs >= pending.deadlineMs)
-    return end(state, correlation, pending, read.failure, context)
-  if (waitMs === 0) readAgain(state, correlation, context)
-  else context.after(waitMs, { kind: 'read-again', pending: correlation })
+  if (waitMs === undefined || context.now() + waitMs >= pending.deadlineMs) return end(state, pending, read.failure, context)
+  if (waitMs === 0) readAgain(state, pending.correlation, context)
+  else context.after(waitMs, { kind: 'read-again', pending: pending.correlation })
 }
 
 /** @param correlation number of the read whose reply did not cover the session */
 export function readAgain(state: State, correlation: number, context: DoorContext): void {
   const pending = state.pending.get(correlation)
-  if (pending === undefined) return
-  state.pending.delete(correlation)
-  attempt(state, pending, pending.deadlineMs - context.now(), context)
+  if (pending !== undefined) attempt(state, pending, pending.deadlineMs - context.now(), context)
 }
 
 /** Id of the request, the same as its coordinator uses. */
@@ -201,15 +197,16 @@ function idOf({ correlation, trace }: Pending, context: DoorContext): string {
   return requestIdOf(context.replyRef(correlation), trace?.traceparent)
 }
 
-function end(state: State, correlation: number, pending: Pending, why: Fault, context: DoorContext): void {
-  state.pending.delete(correlation)
-  clientOf(state, pending.reply).errors++
+function end(state: State, pending: Pending, why: Fault, context: DoorContext): void {
+  const { incoming } = pending
+  state.pending.delete(pending.correlation)
+  clientOf(state, incoming.reply).errors++
   pending.trace?.end(outcomeOf(pending, why))
   const isKnown = isTrouble(why.code) || pending.trace !== undefined
   const told = isKnown ? { ...why, requestId: idOf(pending, context) } : why
   if (pending.take !== undefined) return pending.take({ kind: 'refused', fault: told, epoch: '' }, context)
-  pending.endpoint.count(context.now() - pending.startedMs, why.detail)
-  publish(state, pending.reply, faultReply(told), context)
+  endpointOf(state, incoming).count(context.now() - incoming.startedMs, why.detail)
+  publish(state, incoming.reply, faultReply(told), context)
 }
 
 /** For the door's span. The subject contains the key, so it is left out. */
@@ -226,10 +223,16 @@ function outcomeOf({ request: { action } }: Pending, why: Fault | undefined): Do
     : { name: `nats ${action.kind} ${bucket}`, attributes: { ...attributes, 'error.type': why.code }, trouble: why.detail }
 }
 
-export function refuse(state: State, endpoint: EndpointFigures, reply: string, why: Fault, context: DoorContext): void {
-  endpoint.count(0, why.detail)
-  clientOf(state, reply).errors++
-  publish(state, reply, faultReply(why), context)
+export function succeed(state: State, incoming: Incoming, reply: KvReply, context: DoorContext): void {
+  endpointOf(state, incoming).count(context.recently() - incoming.startedMs, '')
+  if (reply.payload.length > 0) clientOf(state, incoming.reply).bytes += reply.payload.length
+  publish(state, incoming.reply, reply, context)
+}
+
+export function refuse(state: State, incoming: Incoming, why: Fault, context: DoorContext): void {
+  endpointOf(state, incoming).count(0, why.detail)
+  clientOf(state, incoming.reply).errors++
+  publish(state, incoming.reply, faultReply(why), context)
 }
 
 /** The load of the client to whose inbox this reply goes. */
@@ -250,32 +253,19 @@ export function tick(state: State, context: DoorContext): void {
     if (pending.deadlineMs > latestMs) continue
     const isWrite = pending.request.action.kind !== 'get'
     const detail = `${threadOf(pending.to.address)} did not answer in time${isWrite ? ': a replica may hold the write' : ''}`
-    end(
-      state,
-      pending.correlation,
-      pending,
-      fault('timeout', detail, isWrite ? { outcome: 'indeterminate' } : undefined),
-      context
-    )
+    end(state, pending, fault('timeout', detail, isWrite ? { outcome: 'indeterminate' } : undefined), context)
   }
   state.isTicking = state.pending.size > 0
   if (state.isTicking) context.after(tickMs, { kind: 'tick' })
 }
 
-export function publish(state: State, reply: string, { payload, headers }: Partial<KvReply>, context: DoorContext): void {
-  state.args.limits.end(reply, payload?.length ?? 0)
-  if (reply === '') return
-  try {
-    state.args.connection.publish(reply, payload, headers === undefined ? undefined : { headers })
-  } catch (error) {
-    // The connection is closed, or the reply subject is invalid. The requester has its own timeout.
-    context.log.debug({ error: String(error) }, 'a reply could not be sent')
-  }
+export function publish({ args }: State, subject: string, reply: KvReply, context: DoorContext): void {
+  args.limits.end(subject, reply.payload.length)
+  sendReply(args.connection, subject, reply, context.log)
 }
 
-export function endpointOf(state: State, subject: string): EndpointFigures {
-  const asked = parseKvSubject(state.args.cluster, subject)
-  return state.endpoints[asked?.operation ?? 'get']!
+function endpointOf({ endpoints }: State, { about }: Incoming): EndpointFigures {
+  return endpoints[about?.operation ?? 'get']!
 }
 
 function partitionIn(view: RingView, request: KvRequest): number {
@@ -292,7 +282,7 @@ function gone(thread: ThreadAddress): Fault {
 export function lost(state: State, thread: ThreadAddress, context: DoorContext): void {
   for (const pending of [...state.pending.values()]) {
     if (threadOf(pending.to.address) !== thread) continue
-    if (pending.request.action.kind === 'get') missed(state, pending.correlation, pending, 'no-such-actor', context)
-    else end(state, pending.correlation, pending, gone(thread), context)
+    if (pending.request.action.kind === 'get') missed(state, pending, 'no-such-actor', context)
+    else end(state, pending, gone(thread), context)
   }
 }

@@ -1,11 +1,12 @@
-import { headers } from 'nats'
 import type { Accepted } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { Interest } from '../../bus/interest.ts'
+import { withHeaders } from '../../bus/nats-wire.ts'
 import { eventSubject, keyHeader } from '../../bus/subject.ts'
 import { encodeContext } from '../../model/causal-context.ts'
 import { keyBytesOf } from '../../model/key.ts'
 import { textOfKey } from '../key-text.ts'
 import type { DoorConnection } from './connection.ts'
+import { header } from './kv-reply.ts'
 
 const ascii = /^[\x20-\x7e]*$/
 /** ASCII that needs no escaping in JSON. */
@@ -44,13 +45,7 @@ export function publishEvent(
   const payload = Buffer.from(
     `{"bucket":"${bucket}",${shownKey},"op":"${operation}"${type},"context":"${encodeContext(context)}",${publisher},"number":${number}}`
   )
-  if (hasKey) {
-    connection.publish(subject, payload)
-    return
-  }
-  const head = headers()
-  head.set(keyHeader, keyBytesOf(key).toString('base64url'))
-  connection.publish(subject, payload, { headers: head })
+  connection.publish(subject, payload, withHeaders(hasKey ? '' : header(keyHeader, keyBytesOf(key).toString('base64url'))))
 }
 
 /** Text as JSON. Most texts only need quotes, which is faster. */

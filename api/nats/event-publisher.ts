@@ -9,7 +9,7 @@ import { limits } from '../../model/limits.ts'
 import type { ActorSpec, Behaviour, Context } from '../../runtime/actor.ts'
 import { publishEvent } from './event-message.ts'
 import { EventNumbers } from './event-numbers.ts'
-import { faultReply } from './kv-reply.ts'
+import { faultReply, type KvReply, sendReply, textReply } from './kv-reply.ts'
 
 /** Most buckets in one request. */
 const bucketsAskedMax = 64
@@ -19,7 +19,6 @@ const watchersMax = 4_096
 const watcherMsMax = 10_000
 /** Most requests that wait. Further ones are dropped, so that they never displace events. Watchers ask again. */
 const questionsMax = 1_024
-const textEncoder = new TextEncoder()
 
 export interface EventPublisherArguments {
   /** Connection in the application account, with the door's own credentials. Its owner closes it. */
@@ -114,9 +113,9 @@ export const eventPublisher: Behaviour<State, EventPublisherMessage, EventPublis
     // The reply follows the events that it counts.
     publish(state, context)
     const buckets = bucketsOf(message.data)
-    if (isFault(buckets)) return answer(state, message.reply, faultReply(buckets), context)
+    if (isFault(buckets)) return sendReply(state.args.connection, message.reply, faultReply(buckets), context.log)
     remember(state, message.reply, { buckets, askedMs: context.now() })
-    answer(state, message.reply, { payload: countsOf(state, buckets, false, context) }, context)
+    sendReply(state.args.connection, message.reply, countsOf(state, buckets, false, context), context.log)
   },
 
   stop(state, reason, context) {
@@ -126,7 +125,7 @@ export const eventPublisher: Behaviour<State, EventPublisherMessage, EventPublis
     if (reason !== 'drained') return
     const sinceMs = context.now() - watcherMsMax
     for (const [reply, { buckets, askedMs }] of state.watchers)
-      if (askedMs > sinceMs) answer(state, reply, { payload: countsOf(state, buckets, true, context) }, context)
+      if (askedMs > sinceMs) sendReply(state.args.connection, reply, countsOf(state, buckets, true, context), context.log)
   },
 
   summary: state => ({ id: state.id, events: state.numbers.total, lost: state.lost, watchers: state.watchers.size })
@@ -190,7 +189,7 @@ function remember({ watchers }: State, reply: string, watcher: Watcher): void {
  * `{"publisher","host","interruptions":1,"interrupted_ms_ago":250,"buckets":{"users":17},"ended":true}`. Buckets with an unknown
  * count are omitted.
  */
-function countsOf(state: State, buckets: readonly string[], hasEnded: boolean, context: PublisherContext): Uint8Array {
+function countsOf(state: State, buckets: readonly string[], hasEnded: boolean, context: PublisherContext): KvReply {
   const counts = Object.fromEntries(buckets.map(bucket => [bucket, state.numbers.lastOf(bucket)]))
   const { id, interruptions, interruptedMs } = state
   const report = {
@@ -201,20 +200,7 @@ function countsOf(state: State, buckets: readonly string[], hasEnded: boolean, c
     buckets: counts,
     ...(hasEnded ? { ended: true } : {})
   }
-  return textEncoder.encode(JSON.stringify(report))
-}
-
-function answer(
-  { args }: State,
-  reply: string,
-  { payload, headers }: Partial<ReturnType<typeof faultReply>>,
-  context: PublisherContext
-): void {
-  try {
-    args.connection.publish(reply, payload, headers === undefined ? undefined : { headers })
-  } catch (error) {
-    context.log.debug({ error: String(error) }, 'a watcher could not be answered')
-  }
+  return textReply(JSON.stringify(report))
 }
 
 function bucketsOf(data: Uint8Array): readonly string[] | Fault {

@@ -1,9 +1,9 @@
 import type { DeleteOf, PutOf } from '../client/store-core.ts'
 import type { QuorumOptions } from '../../actors/coordinator/coordinator-protocol.ts'
-import { keyHeader, type KvOperation, parseKvSubject } from '../../bus/subject.ts'
+import { keyHeader, type KvOperation, type KvRequestSubject } from '../../bus/subject.ts'
 import { type CausalContext, decodeContext } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { bucketFault, type Key, keyLengthOf, keyOf } from '../../model/key.ts'
+import { bucketFault, type Key, keyFault, keyLengthOf, keyOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import type { Session } from '../../model/session/session.ts'
@@ -55,7 +55,7 @@ const spellings: ReadonlyMap<string, string> = new Map([
   ['nats-expected-last-subject-sequence', 'use Carillon-If-Match, or the subject kv.create'],
   ['kv-operation', 'use the subject kv.delete']
 ])
-const contentTypePattern = /^[\x20-\x7e]+$/
+const ascii = /^[\x20-\x7e]+$/
 
 /**
  * Parses a message of the key-value door. Header names are case-insensitive. Unknown `Carillon-` headers are refused, so that a
@@ -63,12 +63,11 @@ const contentTypePattern = /^[\x20-\x7e]+$/
  */
 export function kvRequestOf(
   cluster: string,
-  subject: string,
+  asked: KvRequestSubject | undefined,
   headers: HeaderEntries | undefined,
   payload: Uint8Array,
   pairBytesMax: number
 ): KvRequest | Fault {
-  const asked = parseKvSubject(cluster, subject)
   if (asked === undefined || asked.operation === 'batch') {
     return fault(
       'bad_request',
@@ -185,7 +184,7 @@ export function givenBy(headers: HeaderEntries, operation: KvOperation): Given |
     }
   }
   const max = limits.contentTypeCharactersMax
-  if (contentType.length > max || !contentTypePattern.test(contentType))
+  if (contentType.length > max || !ascii.test(contentType))
     return badParameter('Content-Type', contentType, `1 to ${max} printable ASCII characters`)
   return { options, key, context, ifMatch, isCreate, contentType, shows, encoding, session, traceparent, tracestate }
 }
@@ -229,6 +228,8 @@ function keyGiven(bucket: string, inSubject: string | undefined, inHeader: strin
   }
   if (inSubject === undefined)
     return fault('bad_request', `the key is missing: append it to the subject, or send it as base64url in ${keyHeader}`)
+  // ASCII is its own binary string.
+  if (ascii.test(inSubject)) return keyFault(inSubject.length) ?? (`${bucket}\0${inSubject}` as Key)
   // Invalid UTF-8 was replaced on the way here, so the intended key is unknown.
   if (inSubject.includes('\ufffd'))
     return fault('bad_request', `the key in the subject is not UTF-8: send it as base64url in ${keyHeader}`)

@@ -44,7 +44,8 @@ export type NatsDoorMessage =
   | StoreReply
   | ChangesPulled
   | RingNews
-  | { readonly kind: 'asked'; readonly incoming: Incoming; readonly cameMs: number }
+  /** Requests have arrived. One message stands for all that arrive before it is handled. */
+  | { readonly kind: 'asked' }
   | { readonly kind: 'ring-asked'; readonly reply: string }
   | { readonly kind: 'service-asked'; readonly verb: ServiceVerb; readonly reply: string }
   /** Retries a session's read, since the owners may have caught up with the session. */
@@ -56,14 +57,13 @@ export type DoorContext = Context<NatsDoorMessage>
 
 /** One request in flight. */
 export interface Pending {
-  readonly correlation: number
+  /** The number, coordinator and count of attempts change with each attempt. */
+  correlation: number
+  to: Ref
+  attempts: number
   readonly request: KvRequest
-  readonly reply: string
-  readonly endpoint: EndpointFigures
-  readonly startedMs: number
+  readonly incoming: Incoming
   readonly deadlineMs: number
-  readonly to: Ref
-  readonly attempts: number
   /** Set if the request belongs to a trace. */
   readonly trace: DoorTrace | undefined
   /** For a get of a session: decides whether a reply covers what the session has seen. */
@@ -82,12 +82,12 @@ export interface State {
   readonly pending: IdTable<Pending>
   /** Requests for changes that wait, by correlation number. */
   readonly pulls: Map<number, { readonly reply: string; readonly untilMs: number }>
-  /** Admits requests by how long they have waited in the door's mailbox. */
+  /** Admits requests by how long they have waited at the door. */
   readonly admission: Admission
   routes: DoorRoutes | undefined
   ringBytes: Uint8Array | undefined
   /** Requests received from the connection but not handled yet. */
-  queued: number
+  readonly arrived: Incoming[]
   correlation: number
   isTicking: boolean
   /** Whether the subscriptions are being ended, which happens while the door drains. */
@@ -120,7 +120,7 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     admission: new Admission(admissionTerms),
     routes: undefined,
     ringBytes: undefined,
-    queued: 0,
+    arrived: [],
     correlation: 0,
     isTicking: false,
     leaving: 'no'

@@ -1,28 +1,29 @@
-import { headers, type Msg } from 'nats'
+import type { Msg } from 'nats'
 import { subscribeToRing } from '../../actors/membership/ring-keeper-protocol.ts'
 import { isOutdated } from '../../actors/ring/ring-news.ts'
 import { isReachable } from '../../actors/ring/ring-view.ts'
-import { processInbox, serviceSubjects, timeHeader } from '../../bus/subject.ts'
+import { parseKvSubject, processInbox, serviceSubjects, timeHeader } from '../../bus/subject.ts'
 import { isGuestInbox, replySubject } from '../../bus/user-subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
-import { isBatch, serveBatch } from './batch-requests.ts'
-import { headersOf } from './connection.ts'
+import { serveBatch } from './batch-requests.ts'
+import { headersOf, type Incoming } from './connection.ts'
 import { pullMissed, pullReplied, takePull } from './change-requests.ts'
-import { clientOf, endpointOf, lost, missed, publish, readAgain, replied, serve, tick, userBehind } from './door-requests.ts'
+import { clientOf, lost, missed, publish, readAgain, refuse, replied, serve, tick, userBehind } from './door-requests.ts'
 import { DoorRoutes } from './door-routes.ts'
-import { faultReply } from './kv-reply.ts'
+import { faultReply, header, textReply } from './kv-reply.ts'
 import { RequestQueue } from './request-queue.ts'
 import { type DoorContext, type NatsDoorArguments, type NatsDoorMessage, type State, stateOf } from './nats-door-state.ts'
 import { serviceReply, serviceVerbs } from './service.ts'
 
 /** Most requests waiting or in flight at one door; further ones are refused at once. */
 const requestsMax = 8192
+/** Most requests that are started together. Other actors of the thread have their turn before the rest. */
+const listMax = 256
 /** The view of the ring is renewed at this interval, and more often while there is none. */
 const renewMs = 2_000
 const renewFirstMs = 100
-const textEncoder = new TextEncoder()
 
 /**
  * The door for all NATS clients, one on each data thread. It turns messages into requests to the coordinator of a replica,
@@ -38,7 +39,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
     context.metrics.observe(
       'nats_requests_in_flight',
       'Requests of NATS clients in flight',
-      () => state.pending.size + state.queued
+      () => state.pending.size + state.arrived.length
     )
     renew(state, context)
     return state
@@ -47,11 +48,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
   receive(state, message, context) {
     switch (message.kind) {
       case 'asked':
-        state.queued--
-        if (takePull(state, message.incoming, context)) return
-        return isBatch(state, message.incoming)
-          ? serveBatch(state, message.incoming, message.cameMs, context)
-          : serve(state, message.incoming, message.cameMs, context)
+        return serveArrived(state, context)
       case 'got':
       case 'written':
         return replied(state, message, context)
@@ -68,7 +65,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
         return publish(
           state,
           message.reply,
-          { payload: textEncoder.encode(serviceReply(message.verb, state.identity, Object.values(state.endpoints))) },
+          textReply(serviceReply(message.verb, state.identity, Object.values(state.endpoints))),
           context
         )
       case 'ring':
@@ -80,6 +77,8 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
       case 'tick':
         return tick(state, context)
       case 'renew':
+        // In case the mailbox was full when they arrived.
+        serveArrived(state, context)
         return renew(state, context)
     }
   },
@@ -87,7 +86,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
   undelivered(state, reason, context) {
     if (pullMissed(state, context.correlation, context)) return
     const pending = state.pending.get(context.correlation)
-    if (pending !== undefined) missed(state, context.correlation, pending, reason, context)
+    if (pending !== undefined) missed(state, pending, reason, context)
   },
 
   unreachable: (state, thread, context) => lost(state, thread, context),
@@ -95,7 +94,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
   // Only called while the door drains: first it stops receiving requests, then it completes those in flight.
   idle(state) {
     if (state.leaving === 'no') leave(state)
-    return state.leaving === 'done' && state.pending.size === 0 && state.queued === 0
+    return state.leaving === 'done' && state.pending.size === 0 && state.arrived.length === 0
   },
 
   stop(state) {
@@ -105,7 +104,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
 
   summary: state => ({
     pending: state.pending.size,
-    queued: state.queued,
+    queued: state.arrived.length,
     epoch: state.routes?.view.epoch ?? null
   })
 }
@@ -124,21 +123,15 @@ function subscribe(state: State, context: DoorContext): void {
   const kv = (error: Error | null, subject: string, message: Msg): void => {
     if (error !== null) return context.log.warn({ error: error.message }, 'a subscription of the NATS door failed')
     const { data } = message
-    const headers = headersOf(message)
+    const sent = headersOf(message)
+    const isMalformed = sent !== undefined && isFault(sent)
     const reply = replySubject(cluster, message.reply)
-    const cameMs = context.now()
-    const client = clientOf(state, reply)
-    client.add(1, data.length)
-    const refuse = (why: Fault): void => {
-      client.errors++
-      endpointOf(state, subject).count(0, why.detail)
-      publish(state, reply, faultReply(why), context)
-    }
-    const why = excess(state, subject, reply, data.length, cameMs)
-    if (why !== undefined) return refuse(why)
-    if (isFault(headers)) return refuse(headers)
-    state.queued++
-    context.send(context.self, { kind: 'asked', incoming: { subject, headers, data, reply }, cameMs })
+    const about = parseKvSubject(cluster, subject)
+    const incoming = { subject, about, headers: isMalformed ? undefined : sent, data, reply, startedMs: context.now() }
+    clientOf(state, reply).add(1, data.length)
+    const why = excess(state, incoming) ?? (isMalformed ? sent : undefined)
+    if (why !== undefined) refuse(state, incoming, why, context)
+    else if (state.arrived.push(incoming) === 1) context.send(context.self, { kind: 'asked' })
   }
   const told =
     (message: (reply: string) => NatsDoorMessage) =>
@@ -161,15 +154,23 @@ function subscribe(state: State, context: DoorContext): void {
   }
 }
 
+function serveArrived(state: State, context: DoorContext): void {
+  for (const incoming of state.arrived.splice(0, listMax)) {
+    if (incoming.about?.operation === 'batch') serveBatch(state, incoming, context)
+    else if (incoming.about !== undefined || !takePull(state, incoming, context)) serve(state, incoming, context)
+  }
+  if (state.arrived.length > 0) context.send(context.self, { kind: 'asked' })
+}
+
 /** Checked before any work on a request. @returns the reason for a refusal; undefined to continue */
-function excess(state: State, subject: string, reply: string, bytes: number, nowMs: number): Fault | undefined {
+function excess(state: State, { subject, reply, data, startedMs: nowMs }: Incoming): Fault | undefined {
   const { limits: ofClients } = state.args
   if (ofClients.isAny) {
-    const request = { id: reply, bytes, deadlineMs: nowMs + limits.requestTimeoutMsMax }
+    const request = { id: reply, bytes: data.length, deadlineMs: nowMs + limits.requestTimeoutMsMax }
     const why = ofClients.excess(userBehind(state, subject, reply), processInbox(reply), request, nowMs)
     if (why !== undefined) return why
   }
-  if (state.queued + state.pending.size < requestsMax) return undefined
+  if (state.arrived.length + state.pending.size < requestsMax) return undefined
   return fault('overloaded', `${requestsMax} requests are in flight at this door, which is the limit: try again in a moment`, {
     limit: requestsMax,
     retryAfterMs: limits.overloadRetryMs,
@@ -188,12 +189,10 @@ function answerRing(state: State, reply: string, context: DoorContext): void {
   const { view } = state.routes
   if (isGuestInbox(reply)) {
     const http = view.hosts.filter(isReachable).map(each => each.http)
-    return publish(state, reply, { payload: textEncoder.encode(JSON.stringify({ http })) }, context)
+    return publish(state, reply, textReply(JSON.stringify({ http })), context)
   }
-  state.ringBytes ??= textEncoder.encode(JSON.stringify(view))
-  const head = headers()
-  head.set(timeHeader, String(context.wallMs()))
-  publish(state, reply, { payload: state.ringBytes, headers: head }, context)
+  state.ringBytes ??= Buffer.from(JSON.stringify(view))
+  publish(state, reply, { payload: state.ringBytes, headers: header(timeHeader, context.wallMs()) }, context)
 }
 
 /** Other members of the queue group take over. Requests already on their way to this door are still served. */

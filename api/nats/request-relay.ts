@@ -14,7 +14,7 @@ import { isFault } from '../../model/fault.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Counter, Metrics } from '../../runtime/metrics.ts'
 import { headersOf } from './connection.ts'
-import { faultReply, type KvReply } from './kv-reply.ts'
+import { faultReply, sendReply } from './kv-reply.ts'
 import { standInShares } from './request-queue.ts'
 
 export interface RequestRelayOptions {
@@ -140,31 +140,21 @@ export class RequestRelay {
   /** @param request the subject without its first tokens */
   #forward(request: string, message: Msg): void {
     this.#forwarded.add()
-    const { data, reply } = message
+    const { connection, cluster, host, log } = this.#options
+    const { data, reply = '' } = message
     const headers = headersOf(message)
     // Another host could not read these headers either.
-    if (isFault(headers)) return this.#publish(replySubject(this.#options.cluster, reply), faultReply(headers))
+    if (isFault(headers)) return sendReply(connection, replySubject(cluster, reply), faultReply(headers), log)
     const prefix =
       headers?.has(forwardedHeader) === true
         ? undefined
         : this.#targetPrefixes[Math.floor(Math.random() * this.#targetPrefixes.length)]
     const marked = headers ?? emptyHeaders()
-    marked.set(forwardedHeader, this.#options.host)
-    this.#publish((prefix ?? this.#anyHost) + request, { payload: data, headers: marked, reply })
-  }
-
-  #publish(
-    subject: string,
-    { payload, headers, reply }: { [P in keyof KvReply]: KvReply[P] | undefined } & { readonly reply?: string | undefined }
-  ): void {
-    if (subject === '') return
+    marked.set(forwardedHeader, host)
     try {
-      this.#options.connection.publish(subject, payload, {
-        ...(reply === undefined ? {} : { reply }),
-        ...(headers === undefined ? {} : { headers })
-      })
+      connection.publish((prefix ?? this.#anyHost) + request, data, { reply, headers: marked })
     } catch (error) {
-      this.#options.log.debug({ error: String(error) }, 'a request could not be forwarded')
+      log.debug({ error: String(error) }, 'a request could not be forwarded')
     }
   }
 

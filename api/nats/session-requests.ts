@@ -1,9 +1,9 @@
-import type { MsgHdrs } from 'nats'
 import type { Got, QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { Session } from '../../model/session/session.ts'
 import { tokenOf } from '../../model/session/session-token.ts'
 import { datacenterOf, noteWrite, SessionRead, withReceipt } from '../session/session-read.ts'
+import { header } from './kv-reply.ts'
 import type { KvRequest } from './kv-request.ts'
 import type { Pending, State } from './nats-door-state.ts'
 
@@ -31,6 +31,8 @@ export function noteInSession({ routes }: State, { read, request }: Pending, rep
 }
 
 /** Gives the client its new token. */
-export function tellSession({ routes }: State, session: Session | undefined, head: MsgHdrs): void {
-  if (session !== undefined && routes !== undefined) head.set('Carillon-Session', tokenOf(session, datacenterOf(routes.view)))
+export function sessionHeader({ routes }: State, session: Session | undefined): string {
+  return session === undefined || routes === undefined
+    ? ''
+    : header('Carillon-Session', tokenOf(session, datacenterOf(routes.view)))
 }

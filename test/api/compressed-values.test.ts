@@ -108,7 +108,7 @@ t.test('NATS door: a compressed value → returned plain, with its type; a damag
   const reply = gotReply(gotValue(deflated(json)!), 0, 0)
   if (isFault(reply)) throw new Error(reply.detail)
   t.same(Buffer.from(reply.payload), json.value)
-  t.equal(reply.headers.get('Content-Type'), 'application/json')
+  t.match(reply.headers, /^Content-Type: application\/json\r$/m)
   const all = gotReply(gotValue(deflated(json)!), 'siblings', 0)
   if (isFault(all)) throw new Error(all.detail)
   t.same(JSON.parse(Buffer.from(all.payload).toString()), [{ value: document }])

@@ -76,7 +76,9 @@ function requestOf(about: string, bytes: Buffer, headerBytes: number): unknown {
   const block = headerBytes > 0 ? bytes.subarray(0, headerBytes) : undefined
   const message = new WireMessage(1, about, '', bytes.subarray(block?.length), block, { publish() {} })
   const headers = headersOf(message)
-  return isFault(headers) ? headers : kvRequestOf('carillon', message.subject, headers, message.data, limits.pairBytesDefault)
+  return isFault(headers)
+    ? headers
+    : kvRequestOf('carillon', parseKvSubject('carillon', about), headers, message.data, limits.pairBytesDefault)
 }
 
 function subject(draw: Draw): string {
