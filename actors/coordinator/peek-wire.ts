@@ -6,6 +6,7 @@ import type { PeekAsked, PeekListRequest, PeekRequest } from './coordinator-prot
 import { at, noReplyTo, readOptions, strengths, writeOptions } from './options-wire.ts'
 
 const flagDigest = 1
+const noBytes = Buffer.alloc(0)
 
 function writeAsked({ isDigest, slot }: Pick<PeekRequest, 'isDigest' | 'slot'>, writer: Writer): void {
   writer.u8((isDigest ? flagDigest : 0) | (slot << 1))
@@ -68,7 +69,8 @@ function readPeeked(reader: Reader, isAlone: boolean): Peeked {
   const strength = at(strengths, flags & 3, reader)
   const needed = reader.u8()
   const digest = reader.f64()
-  const siblings = reader.bytes()
+  const length = reader.varint()
+  const siblings = length === 0 ? noBytes : reader.raw(length)
   const takesLists = isAlone && reader.remaining > 0 && reader.u8() === 1
   return { kind: 'peeked', slot: flags >> 2, strength, needed, digest, siblings, takesLists }
 }

@@ -4,7 +4,7 @@ import { stringifyWithBigints } from '../json-numbers.ts'
 import type { BucketPorts } from './bucket-ports.ts'
 import { badRequest, StoreError } from './errors.ts'
 import { type Stored, storedOf } from './found.ts'
-import { optionNames, timeoutOf, ttlOf, type WriteOptions, writeQuorum } from './operation-options.ts'
+import { optionNames, timeoutOf, traceparentOf, ttlOf, type WriteOptions, writeQuorum } from './operation-options.ts'
 
 /** A change to a counter, set, map, register or flag. In a map, each argument names the fields. */
 export interface ValueOperation {
@@ -56,7 +56,7 @@ export async function applyOperation(
   } as const
   for (let attempt = 1; ; attempt++) {
     try {
-      const written = await ports.core.put(put, quorum, timeoutMs, options?.traceparent)
+      const written = await ports.core.put(put, quorum, timeoutMs, traceparentOf(options))
       const value = JSON.parse(Buffer.from(written.value ?? []).toString('utf8') || 'null') as unknown
       return { value, stored: storedOf(written) }
     } catch (error) {

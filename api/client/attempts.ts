@@ -246,7 +246,7 @@ export class Attempts {
   #read(request: Request, nowMs: number): void {
     if (request.followers !== undefined) for (const each of request.followers) this.#enter(each, 'following', each.deadlineMs)
     const get = request.message as GetRequest
-    const read = this.#isVoted(request) ? undefined : this.#direct.begin(get, this.routes!, request.partition, nowMs, this.#flush)
+    const read = this.#isVoted(request) ? undefined : this.#direct.begin(get, this.routes!, request.partition, nowMs)
     if (read === undefined) return this.#askCoordinator(request, nowMs)
     request.direct = read
     this.#enter(request, 'peeking', nowMs + this.#direct.hedgeMs)
@@ -557,6 +557,8 @@ export class Attempts {
       if (!this.#bus.send({ to: list.owner.to, lane: 'data', budgetMs: list.timeoutMs, traceparent: undefined, message }))
         this.#listLost(number)
     }
-    this.#bus.flush(this.#flush++)
+    this.#flush += 1
+    if (this.#options.asksOwners === true) this.#direct.flushed(this.#flush, this.inFlight.size)
+    this.#bus.flush(this.#flush - 1)
   }
 }

@@ -1,4 +1,4 @@
-import type { Got, QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { decodeContext, join, type CausalContext } from '../../model/causal-context.ts'
 import { fault, isFault } from '../../model/fault.ts'
@@ -72,13 +72,8 @@ export class Bucket<T = unknown> {
 
   /** The value's bytes as stored, regardless of the bucket's codec. @throws {StoreError} */
   async getBytes(key: StoreKey, options?: ReadOptions): Promise<Found<Uint8Array> | undefined> {
-    const { got, reading } = await this.#read(
-      keyIn(this.name, key),
-      readQuorum(options),
-      timeoutOf(options?.timeoutMs, this.#ports.timeoutMs),
-      traceparentOf(options)
-    )
-    return foundOf(got, reading, rawBytes)
+    const got = await this.#ask(keyIn(this.name, key), options)
+    return foundOf(got, readingOf(got, this.#ports.wallMs()), rawBytes)
   }
 
   /**
@@ -87,14 +82,8 @@ export class Bucket<T = unknown> {
    */
   async put(key: StoreKey, value: T, options?: PutOptions): Promise<Stored> {
     const name = keyIn(this.name, key)
-    const written = await this.#write(
-      name,
-      this.#encoded(name, value, options),
-      options,
-      optionNames.put,
-      options?.create === true
-    )
-    return storedOf(written)
+    const encoded = this.#encoded(name, value, options)
+    return storedOf(await this.#write(name, encoded, options, optionNames.put, options?.create === true))
   }
 
   /** Stores the value only if the key has none. @throws {KeyExists} */
@@ -115,14 +104,8 @@ export class Bucket<T = unknown> {
     ) {
       throw badRequest(`contentType has to be printable ASCII of at most ${limits.contentTypeCharactersMax} characters`)
     }
-    const written = await this.#write(
-      keyIn(this.name, key),
-      { bytes, contentType },
-      options,
-      optionNames.putBytes,
-      options?.create === true
-    )
-    return storedOf(written)
+    const name = keyIn(this.name, key)
+    return storedOf(await this.#write(name, { bytes, contentType }, options, optionNames.putBytes, options?.create === true))
   }
 
   /**
@@ -276,12 +259,12 @@ export class Bucket<T = unknown> {
   }
 
   /** @throws {BadRequest} the read that this write is based on rounded a number, so the write would change that number */
-  #encoded(key: Key, value: T, { context, ifMatch }: PutOptions = {}): EncodedValue {
+  #encoded(key: Key, value: T, options: PutOptions | undefined): EncodedValue {
     const encoded = this.#codec.encode(value)
     const { doubtful } = this.#ports
-    if (this.#codec instanceof JsonCodec) {
-      doubtful.check(key, context, encoded)
-      doubtful.check(key, ifMatchOf(ifMatch), encoded)
+    if (options !== undefined && this.#codec instanceof JsonCodec) {
+      doubtful.check(key, options.context, encoded)
+      doubtful.check(key, ifMatchOf(options.ifMatch), encoded)
     }
     return encoded
   }
@@ -306,12 +289,7 @@ export class Bucket<T = unknown> {
     return this.#ports.resolvers.merge({ bucket: this.name, key, write, read }, found)
   }
 
-  async #read(key: Key, quorum: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<{ got: Got; reading: Reading }> {
-    const got = await this.#ports.core.get(key, quorum, timeoutMs, traceparent)
-    return { got, reading: readingOf(got, this.#ports.wallMs()) }
-  }
-
-  async #write(
+  #write(
     key: Key,
     { bytes, contentType }: EncodedValue,
     options: PutOptions | undefined,
@@ -328,17 +306,13 @@ export class Bucket<T = unknown> {
     const traceparent = traceparentOf(options)
     if (create && ifMatch !== '') throw badRequest('create and ifMatch exclude each other: give only one')
     const session = this.#session
-    const send = (context: CausalContext | undefined) =>
-      this.#ports.core.put(
-        { key, value: bytes, contentType, context, mode: create ? 'create' : 'put', ifMatch, ttlSeconds },
-        quorum,
-        timeoutMs,
-        traceparent
-      )
-    if (session === undefined) return send(given)
+    const { core } = this.#ports
+    const put = { key, value: bytes, contentType, context: given, mode: create ? 'create' : 'put', ifMatch, ttlSeconds } as const
+    if (session === undefined) return core.put(put, quorum, timeoutMs, traceparent)
     return session.queue.run(key, async () => {
       const own = session.recall(key)
-      const written = await send(own === undefined ? given : given === undefined ? own : join(given, own))
+      const context = own === undefined ? given : given === undefined ? own : join(given, own)
+      const written = await core.put({ ...put, context }, quorum, timeoutMs, traceparent)
       session.remember(key, written.context)
       return written
     })
@@ -347,12 +321,12 @@ export class Bucket<T = unknown> {
   #updated(key: Key, timeoutMs: number, ttlSeconds: number): UpdatedKey<T> {
     const { core, pause, random, nowMs, resolvers } = this.#ports
     const codec = this.#codec
-    const read = (options: QuorumOptions) => this.#read(key, options, timeoutMs)
     let doubtful: string[] = []
     return {
-      read(options) {
+      read: async options => {
         doubtful = []
-        return read(options)
+        const got = await core.get(key, options, timeoutMs)
+        return { got, reading: readingOf(got, this.#ports.wallMs()) }
       },
       merge: async () => {
         const resolver = await resolvers.of(this.name)

@@ -18,6 +18,12 @@ const bucketsMax = 1024
 /** How long to wait for owners before asking one more, until their usual times are known. */
 const usualMsAtFirst = 25
 const ownersMax = 8
+/**
+ * With this many requests in flight, gets stay with the same owners for `stayFlushes` flushes. Their lists then arrive at threads
+ * that are awake. With fewer in flight, an idle owner answers sooner.
+ */
+const busyMin = 16
+const stayFlushes = 64
 
 /**
  * Result so far: more answers are needed; all agree; they differ, so a coordinator must merge and repair; or too few owners were
@@ -76,9 +82,11 @@ export class DirectReads {
   readonly #times = new ReplyTimes(usualMsAtFirst)
   /** R by bucket, for gets that do not set it. */
   readonly #needed = new Map<string, number>()
-  /** The latest flush, and whether its gets go to a coordinator. */
-  #flush = 0
+  /** The next flush, and whether its gets go to a coordinator. */
+  #flush = 1
   #isCoordinated = false
+  /** The flush since which gets have stayed with the same owners. */
+  #sinceFlush = 1
 
   constructor(random: () => number) {
     this.#random = random
@@ -89,17 +97,22 @@ export class DirectReads {
     return this.#times.hedgeMs
   }
 
+  /** A flush has left. @param next number of the next one @param inFlight number of the client's requests */
+  flushed(next: number, inFlight: number): void {
+    this.#flush = next
+    this.#isCoordinated = this.#random() < coordinatedShare
+    if (inFlight < busyMin || next - this.#sinceFlush >= stayFlushes) this.#sinceFlush = next
+  }
+
   /** @returns undefined if the get has to go to a coordinator */
-  begin({ key, options }: GetRequest, routes: Routes, partition: number, nowMs: number, flush: number): DirectRead | undefined {
+  begin({ key, options }: GetRequest, routes: Routes, partition: number, nowMs: number): DirectRead | undefined {
     if (!isServable(options)) return undefined
     const { level } = options
     if (level !== undefined && level !== 'one') return undefined
-    if (flush !== this.#flush) this.#isCoordinated = this.#random() < coordinatedShare
-    this.#flush = flush
     const learnt = this.#needed.size === 0 ? undefined : this.#needed.get(bucketOf(key))
     const needed = options.replicas ?? (level === 'one' ? 1 : (learnt ?? quorumOf(routes.view.replicas)))
     if (needed < 1 || needed > ownersMax || this.#isCoordinated) return undefined
-    const owners = routes.owners(partition, needed, flush)
+    const owners = routes.owners(partition, needed, this.#flush, this.#sinceFlush)
     return owners === undefined ? undefined : new DirectRead(owners, routes.view.epoch, nowMs)
   }
 

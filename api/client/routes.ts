@@ -64,9 +64,9 @@ export class Coordinator {
     this.#together += requests
   }
 
-  /** Whether that flush has a batch for it that takes one more request. */
-  hasRoom(flush: number | undefined): boolean {
-    return this.lastFlush === flush && this.#together < togetherMax
+  /** Whether that flush, or a later one, has a batch for it that is not full. */
+  hasRoom(flush: number): boolean {
+    return this.lastFlush >= flush && this.#together < togetherMax
   }
 
   /** Avoid it for a while, since it did not answer. Requests that fail together count once. */
@@ -171,7 +171,7 @@ export class Routes {
     nowMs: number,
     inOrder: boolean,
     failed: Coordinator | undefined,
-    flush?: number
+    flush = Number.POSITIVE_INFINITY
   ): Coordinator | undefined {
     const owners = this.#byPartition[partition] ?? this.#learn(partition)
     const count = owners.length
@@ -193,23 +193,23 @@ export class Routes {
   }
 
   /**
-   * Owners for a get that the client coordinates itself, taking turns; see `pick` for `flush`.
+   * Owners for a get that the client coordinates itself. Those that are asked anyway come first; the others take turns.
+   * @param flush number of the next flush
+   * @param sinceFlush owners that got a batch with this flush or later are preferred next
    * @returns `count` owners; undefined if fewer are in good standing, or one has only just come back
    */
-  owners(partition: number, count: number, flush: number): Coordinator[] | undefined {
+  owners(partition: number, count: number, flush: number, sinceFlush: number): Coordinator[] | undefined {
     const owners = this.#byPartition[partition] ?? this.#learn(partition)
+    for (const owner of owners) if (!owner.isSettled) return undefined
     this.#turn = (this.#turn + 1) & 0xffff
     const chosen: Coordinator[] = []
-    for (let step = 0; step < owners.length; step += 1) {
-      const owner = owners[(this.#turn + step) % owners.length]!
-      if (!owner.isSettled) return undefined
-      if (chosen.length < count && owner.isInGoodStanding && owner.hasRoom(flush)) chosen.push(owner)
-    }
-    for (let step = 0; step < owners.length && chosen.length < count; step += 1) {
-      const owner = owners[(this.#turn + step) % owners.length]!
-      if (owner.isInGoodStanding && !chosen.includes(owner)) chosen.push(owner)
-    }
-    return chosen.length === count ? chosen : undefined
+    for (let rank = 0; rank < 3; rank += 1)
+      for (let step = 0; step < owners.length; step += 1) {
+        const owner = owners[(this.#turn + step) % owners.length]!
+        const ownRank = owner.hasRoom(flush) ? 0 : owner.hasRoom(sinceFlush) ? 1 : 2
+        if (ownRank === rank && owner.isInGoodStanding && chosen.push(owner) === count) return chosen
+      }
+    return undefined
   }
 
   /** One more owner in good standing; undefined: there is none. */

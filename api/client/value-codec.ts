@@ -42,6 +42,7 @@ export class JsonCodec implements ValueCodec<unknown> {
 
   encode(value: unknown): EncodedValue {
     if (typeof value === 'object' && value !== null) {
+      if (value instanceof Uint8Array) return { bytes: value, contentType: bytesType }
       if (ArrayBuffer.isView(value))
         return { bytes: new Uint8Array(value.buffer, value.byteOffset, value.byteLength), contentType: bytesType }
       if (value instanceof ArrayBuffer) return { bytes: new Uint8Array(value), contentType: bytesType }
@@ -55,6 +56,7 @@ export class JsonCodec implements ValueCodec<unknown> {
 
   /** @param doubtful collects the text if a number in it may have been rounded */
   decode(bytes: Uint8Array, contentType: string, doubtful?: string[]): unknown {
+    if (contentType === bytesType) return new Uint8Array(bytes)
     if (contentType === jsonType || jsonTypes.test(contentType)) {
       const text = markedText(bytes) ?? textOf(bytes)
       try {

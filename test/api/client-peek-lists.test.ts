@@ -94,3 +94,24 @@ t.test('peek lists: gets in one turn with different R → separate lists', async
   for (const { options, asked } of lists) t.ok(options.replicas === 1 ? asked.every(each => !each.isDigest) : asked.length <= 15)
   t.same(Object.keys(takeCounts()), ['peek-list'])
 })
+
+t.test('peek lists: many gets in each turn → the same two owners for 64 turns, then others', async t => {
+  const { cluster, getAll, learnOwners } = rigFor(true)
+  await learnOwners()
+  const ownersAsked = async (turns: number): Promise<number> => {
+    for (let turn = 0; turn < turns; turn++) await getAll()
+    return new Set(cluster.requests.splice(0).map(({ at }) => at)).size
+  }
+  t.equal(await ownersAsked(60), 2)
+  t.equal(await ownersAsked(200), 3)
+})
+
+t.test('peek lists: a turn is drawn for read repair → all its gets go to one coordinator, and no owner is asked', async t => {
+  const { cluster, takeCounts } = rigFor(true)
+  const core = cluster.core({ view: ringOf(hosts), asksOwners: true, random: () => 0 })
+  await cluster.settle(core.get(first, {}, 2_000))
+  takeCounts()
+  await cluster.settle(Promise.all(keys.map(key => core.get(key, {}, 2_000))))
+  t.equal(new Set(cluster.requests.map(({ at }) => at)).size, 1)
+  t.same(takeCounts(), { get: keys.length })
+})
