@@ -1,9 +1,10 @@
 import type { Got, Receipt, Strength, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { encodeContext, type CausalContext } from '../../model/causal-context.ts'
+import { hexOf } from '../../model/hex-word.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
 import { newestFirst, type Sibling } from '../../model/siblings.ts'
-import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
-import { asWritten } from '../reading.ts'
+import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { asWritten, etagOf } from '../reading.ts'
 import { JsonCodec, type ValueCodec } from './value-codec.ts'
 
 /** One of the concurrent values of a key. */
@@ -66,10 +67,6 @@ export function readingOf(got: Got, nowMs: number): Reading {
   return { versions: shown.length > 1 ? shown.slice().sort(newestFirst) : shown, context: siblings.context }
 }
 
-export function etagOf(got: Got): string {
-  return hexOf(digestOf(got.siblings))
-}
-
 /**
  * @param doubtful collects the JSON of each value in which a number may have been rounded
  * @returns undefined if there is no visible value
@@ -81,7 +78,7 @@ export function foundOf<T>(got: Got, reading: Reading, codec: ValueCodec<T>, dou
     value: siblings[0]!.value,
     siblings,
     context: encodeContext(reading.context),
-    etag: etagOf(got),
+    etag: etagOf(got.siblings),
     consistency: got.strength,
     receipt: got.receipt
   }

@@ -189,7 +189,9 @@ export class Routes {
       if (owner !== failed && owner.takes(nowMs)) return owner
     }
     for (const owner of owners) if (owner !== failed && owner.reachable) return owner
-    return this.#anyOther(partition, owners, failed) ?? (failed?.reachable === true ? failed : undefined)
+    const last = this.#anyOther(partition, owners, failed) ?? (failed?.reachable === true ? failed : undefined)
+    // A host that stops shows as down, but still serves its own doors.
+    return last ?? owners.find(owner => owner.host === this.#preferredHost)
   }
 
   /**

@@ -2,7 +2,8 @@ import type { Got, QuorumOptions, Written } from '../../actors/coordinator/coord
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { fault } from '../../model/fault.ts'
 import { errorOf, KeyExists, PreconditionFailed, type StoreError } from './errors.ts'
-import { etagOf, storedOf, type Reading, type Stored } from './found.ts'
+import { etagOf } from '../reading.ts'
+import { storedOf, type Reading, type Stored } from './found.ts'
 
 export interface UpdateOptions<T> {
   /**
@@ -71,7 +72,7 @@ export async function update<T>(
     const value = await change(isNew ? undefined : await oneOf(key, reading, merge))
     if (value === undefined) return undefined
     try {
-      const written = await key.write(value, reading, isNew ? '' : etagOf(got))
+      const written = await key.write(value, reading, isNew ? '' : etagOf(got.siblings))
       return Object.assign(storedOf(written), { value, attempts })
     } catch (error) {
       if (!hasChanged(error) || attempts >= attemptsMax) throw error

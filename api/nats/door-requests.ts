@@ -1,14 +1,15 @@
 import type { StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { KeyUse } from '../../model/access/access.ts'
 import { requestIdOf } from '../../actors/coordinator/request-id.ts'
-import type { RingView } from '../../actors/ring/ring-view.ts'
-import { hostOf, type Ref, type ThreadAddress, threadOf, type UndeliveredReason } from '../../bus/bus.ts'
+import { type Ref, type ThreadAddress, type UndeliveredReason } from '../../bus/bus.ts'
 import { connectionInbox, subscribedInbox } from '../../bus/subject.ts'
 import { nameInInbox, userAt } from '../../bus/user-subject.ts'
 import type { LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault, isTrouble } from '../../model/fault.ts'
 import { bucketOf, keyBytesOf, partitionOf, positionOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { pauseMsAfter, type Setback, setbackOfRefusal, setbackOfUndelivered } from '../client/retry-policy.ts'
+import { type Coordinator, isConditional } from '../client/routes.ts'
 import type { DoorOutcome } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { Incoming } from './connection.ts'
@@ -26,15 +27,12 @@ import { noteInSession, optionsOf, sessionHeader, sessionReadOf } from './sessio
 const tickMs = 50
 /** Extra time in which the coordinator's own reply can arrive after the deadline. */
 const graceMs = 200
-const attemptsMax = 3
 export const waitedTooLong = Object.freeze(
   fault('overloaded', 'the door is overloaded, and refused this request because it would wait too long: retry later', {
     outcome: 'refused',
     retryAfterMs: limits.overloadRetryMs
   })
 )
-/** Allows one retry at another host. If all hosts are overloaded, more attempts would add to the load. */
-const attemptsOverloadedMax = 2
 
 export function serve(state: State, incoming: Incoming, context: DoorContext): void {
   const { about, headers, data, startedMs } = incoming
@@ -56,18 +54,16 @@ export function begin(
   const { reply, startedMs } = incoming
   const forbidden = request.user === undefined ? undefined : refusalOfUser(state, request.user, request, reply)
   if (forbidden !== undefined) return forbidden
-  const to = state.routes?.pick(partitionIn(state.routes.view, request), request, undefined)
-  if (to === undefined) {
-    const why = state.routes === undefined ? 'this host does not know the ring yet' : 'no host of the ring can be reached'
-    return fault('unavailable', `${why}: try again in a moment`, { outcome: 'refused' })
-  }
+  const coordinator = pick(state, request, context.recently(), undefined)
+  if (coordinator === undefined) return noRoute(state)
   const deadlineMs = startedMs + (request.timeoutMs === 0 ? state.args.requestTimeoutMs : request.timeoutMs)
   const leftMs = deadlineMs - context.recently()
   if (leftMs <= 0)
     return fault('timeout', 'the request timed out before the door could handle it: retry it', { outcome: 'refused' })
   const trace = state.args.traces?.begin(request.traceparent, request.tracestate, true)
   const read = state.routes === undefined ? undefined : sessionReadOf(request, state.routes.view)
-  attempt(state, { correlation: 0, to, attempts: 1, request, incoming, deadlineMs, trace, read, take }, leftMs, context)
+  const pending = { correlation: 0, coordinator, retries: 0, request, incoming, deadlineMs, trace, read, take }
+  attempt(state, pending, coordinator, leftMs, context)
   return undefined
 }
 
@@ -99,11 +95,12 @@ export function nextCorrelation(state: State): number {
 }
 
 /** Each attempt gets a new number. A coordinator would treat a write with a known number as a duplicate. */
-function attempt(state: State, pending: Pending, leftMs: number, context: DoorContext): void {
+function attempt(state: State, pending: Pending, coordinator: Coordinator, leftMs: number, context: DoorContext): void {
+  pending.coordinator = coordinator
   if (pending.correlation !== 0) state.pending.delete(pending.correlation)
   pending.correlation = nextCorrelation(state)
   state.pending.set(pending.correlation, pending)
-  context.send(pending.to as Ref<StoreRequest>, requestOf(pending, context), leftMs, pending.trace?.traceparent)
+  context.send(coordinator.to as Ref<StoreRequest>, requestOf(pending, context), leftMs, pending.trace?.traceparent)
   if (!state.isTicking) context.after(tickMs, { kind: 'tick' })
   state.isTicking = true
 }
@@ -121,35 +118,54 @@ function requestOf(pending: Pending, context: DoorContext): StoreRequest {
   return { kind: 'put', key, value, contentType, context: seen, mode, ifMatch, ttlSeconds, options, hops: 0, timeoutMs, replyTo }
 }
 
-/** The request was definitely not handled, so another coordinator is asked while there is one and time remains. */
+/** The request did not reach its coordinator, or it is a get whose reply is lost. */
 export function missed(state: State, pending: Pending, reason: UndeliveredReason, context: DoorContext): void {
-  const leftMs = pending.deadlineMs - context.now()
-  const most = reason === 'overloaded' ? attemptsOverloadedMax : attemptsMax
-  if (reason !== 'expired' && pending.attempts < most && leftMs > 0 && state.routes !== undefined) {
-    const to = state.routes.pick(partitionIn(state.routes.view, pending.request), pending.request, hostOf(pending.to.address))
-    if (to !== undefined) {
-      pending.to = to
-      pending.attempts++
-      return attempt(state, pending, leftMs, context)
-    }
-  }
-  const where = threadOf(pending.to.address)
+  const where = pending.coordinator?.thread
+  if (where === undefined) return
   const why =
     reason === 'overloaded'
       ? fault('overloaded', `the coordinator on ${where} is overloaded: try again in a moment`, { outcome: 'refused' })
       : reason === 'expired'
         ? fault('timeout', `the request reached ${where} after its deadline`, { outcome: 'refused' })
         : fault('unavailable', `there is no coordinator on ${where} (${reason})`, { outcome: 'refused' })
-  end(state, pending, why, context)
+  retry(state, pending, setbackOfUndelivered(reason), why, context)
+}
+
+/** An attempt had no effect. @param why the reply if there is no further attempt */
+function retry(state: State, pending: Pending, setback: Setback | undefined, why: Fault, context: DoorContext): void {
+  // If the coordinator named a pause, the caller gets it with the refusal. Waiting here would fill an overloaded host's door.
+  if (setback === undefined || setback.retryAfterMs !== undefined) return end(state, pending, why, context)
+  const nowMs = context.now()
+  if (setback.isOfHost === true) pending.coordinator?.penalise(nowMs)
+  const pauseMs = pauseMsAfter(setback, pending.retries++, pending.deadlineMs - nowMs, context.random())
+  if (pauseMs === undefined) end(state, pending, why, context)
+  else if (pauseMs === 0) resume(state, pending.correlation, context, pending.coordinator)
+  else pause(pending, pauseMs, context)
+}
+
+function pause(pending: Pending, pauseMs: number, context: DoorContext): void {
+  pending.coordinator = undefined
+  context.after(pauseMs, { kind: 'retry', pending: pending.correlation })
+}
+
+/** Makes the next attempt. @param correlation number of the previous one @param failed is asked only if there is no other */
+export function resume(state: State, correlation: number, context: DoorContext, failed?: Coordinator): void {
+  const pending = state.pending.get(correlation)
+  if (pending === undefined) return
+  const nowMs = context.now()
+  const coordinator = pick(state, pending.request, nowMs, failed)
+  if (coordinator === undefined) end(state, pending, noRoute(state), context)
+  else attempt(state, pending, coordinator, Math.max(1, pending.deadlineMs - nowMs), context)
 }
 
 export function replied(state: State, message: StoreReply, context: DoorContext): void {
   const { correlation } = context
   const pending = state.pending.get(correlation)
-  if (pending === undefined) return
+  if (pending?.coordinator === undefined) return
+  pending.coordinator.answered()
   if (message.kind === 'refused') {
     if (pending.read?.isFinal(message.fault) === false) return pauseRead(state, pending, pending.read, context)
-    return end(state, pending, message.fault, context)
+    return retry(state, pending, setbackOfRefusal(message), message.fault, context)
   }
   const noted = noteInSession(state, pending, message)
   if (noted === undefined) return pauseRead(state, pending, pending.read!, context)
@@ -180,16 +196,10 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
 
 /** The reply did not cover what the session has seen: read again, at once or after a pause. */
 function pauseRead(state: State, pending: Pending, read: SessionRead, context: DoorContext): void {
-  const waitMs = read.next()
-  if (waitMs === undefined || context.now() + waitMs >= pending.deadlineMs) return end(state, pending, read.failure, context)
-  if (waitMs === 0) readAgain(state, pending.correlation, context)
-  else context.after(waitMs, { kind: 'read-again', pending: pending.correlation })
-}
-
-/** @param correlation number of the read whose reply did not cover the session */
-export function readAgain(state: State, correlation: number, context: DoorContext): void {
-  const pending = state.pending.get(correlation)
-  if (pending !== undefined) attempt(state, pending, pending.deadlineMs - context.now(), context)
+  const pauseMs = read.next(pending.deadlineMs - context.now())
+  if (pauseMs === undefined) end(state, pending, read.failure, context)
+  else if (pauseMs === 0) resume(state, pending.correlation, context)
+  else pause(pending, pauseMs, context)
 }
 
 /** Id of the request, the same as its coordinator uses. */
@@ -250,9 +260,11 @@ export function userBehind({ args }: State, subject: string, reply: string): str
 export function tick(state: State, context: DoorContext): void {
   const latestMs = context.now() - graceMs
   for (const pending of state.pending.values()) {
-    if (pending.deadlineMs > latestMs) continue
+    const { coordinator } = pending
+    if (pending.deadlineMs > latestMs || coordinator === undefined) continue
+    coordinator.penalise(context.now())
     const isWrite = pending.request.action.kind !== 'get'
-    const detail = `${threadOf(pending.to.address)} did not answer in time${isWrite ? ': a replica may hold the write' : ''}`
+    const detail = `${coordinator.thread} did not answer in time${isWrite ? ': a replica may hold the write' : ''}`
     end(state, pending, fault('timeout', detail, isWrite ? { outcome: 'indeterminate' } : undefined), context)
   }
   state.isTicking = state.pending.size > 0
@@ -268,8 +280,13 @@ function endpointOf({ endpoints }: State, { about }: Incoming): EndpointFigures 
   return endpoints[about?.operation ?? 'get']!
 }
 
-function partitionIn(view: RingView, request: KvRequest): number {
-  return partitionOf(positionOf(request.action.key), view.partitions)
+function pick({ routes }: State, { action }: KvRequest, nowMs: number, failed: Coordinator | undefined): Coordinator | undefined {
+  return routes?.pick(partitionOf(positionOf(action.key), routes.view.partitions), nowMs, isConditional(action), failed)
+}
+
+function noRoute({ routes }: State): Fault {
+  const why = routes === undefined ? 'this host does not know the ring yet' : 'no host of the ring can be reached'
+  return fault('unavailable', `${why}: try again in a moment`, { outcome: 'refused' })
 }
 
 function gone(thread: ThreadAddress): Fault {
@@ -280,8 +297,9 @@ function gone(thread: ThreadAddress): Fault {
 
 /** Nothing listens at `thread`. A read can be retried; a write may already have arrived there. */
 export function lost(state: State, thread: ThreadAddress, context: DoorContext): void {
-  for (const pending of [...state.pending.values()]) {
-    if (threadOf(pending.to.address) !== thread) continue
+  state.routes?.coordinator(thread)?.penalise(context.now())
+  for (const pending of state.pending.values()) {
+    if (pending.coordinator?.thread !== thread) continue
     if (pending.request.action.kind === 'get') missed(state, pending, 'no-such-actor', context)
     else end(state, pending, gone(thread), context)
   }

@@ -2,7 +2,6 @@ import type { Subscription } from 'nats'
 import type { StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
-import type { Ref } from '../../bus/bus.ts'
 import { kvOperations, kvOperationWildcard, queueGroup } from '../../bus/subject.ts'
 import type { Access } from '../../model/access/access.ts'
 import { Admission, admissionTerms } from '../../model/admission.ts'
@@ -10,10 +9,10 @@ import type { LoadCounts } from '../../model/busiest/load-counts.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import type { ClientLimits } from '../client-limits.ts'
+import type { Coordinator, Routes } from '../client/routes.ts'
 import type { DoorTrace, DoorTraces } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { DoorConnection, Incoming } from './connection.ts'
-import type { DoorRoutes } from './door-routes.ts'
 import type { KvRequest } from './kv-request.ts'
 import type { RequestQueue } from './request-queue.ts'
 import { EndpointFigures, type ServiceIdentity, type ServiceVerb } from './service.ts'
@@ -48,8 +47,8 @@ export type NatsDoorMessage =
   | { readonly kind: 'asked' }
   | { readonly kind: 'ring-asked'; readonly reply: string }
   | { readonly kind: 'service-asked'; readonly verb: ServiceVerb; readonly reply: string }
-  /** Retries a session's read, since the owners may have caught up with the session. */
-  | { readonly kind: 'read-again'; readonly pending: number }
+  /** The pause before a request's next attempt is over. */
+  | { readonly kind: 'retry'; readonly pending: number }
   | { readonly kind: 'tick' }
   | { readonly kind: 'renew' }
 
@@ -57,10 +56,11 @@ export type DoorContext = Context<NatsDoorMessage>
 
 /** One request in flight. */
 export interface Pending {
-  /** The number, coordinator and count of attempts change with each attempt. */
+  /** Changes with each attempt. */
   correlation: number
-  to: Ref
-  attempts: number
+  /** Undefined between attempts. */
+  coordinator: Coordinator | undefined
+  retries: number
   readonly request: KvRequest
   readonly incoming: Incoming
   readonly deadlineMs: number
@@ -84,7 +84,7 @@ export interface State {
   readonly pulls: Map<number, { readonly reply: string; readonly untilMs: number }>
   /** Admits requests by how long they have waited at the door. */
   readonly admission: Admission
-  routes: DoorRoutes | undefined
+  routes: Routes | undefined
   ringBytes: Uint8Array | undefined
   /** Requests received from the connection but not handled yet. */
   readonly arrived: Incoming[]

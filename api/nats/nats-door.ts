@@ -10,8 +10,8 @@ import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
 import { serveBatch } from './batch-requests.ts'
 import { headersOf, type Incoming } from './connection.ts'
 import { pullMissed, pullReplied, takePull } from './change-requests.ts'
-import { clientOf, lost, missed, publish, readAgain, refuse, replied, serve, tick, userBehind } from './door-requests.ts'
-import { DoorRoutes } from './door-routes.ts'
+import { clientOf, lost, missed, publish, resume, refuse, replied, serve, tick, userBehind } from './door-requests.ts'
+import { Routes } from '../client/routes.ts'
 import { faultReply, header, textReply } from './kv-reply.ts'
 import { RequestQueue } from './request-queue.ts'
 import { type DoorContext, type NatsDoorArguments, type NatsDoorMessage, type State, stateOf } from './nats-door-state.ts'
@@ -57,8 +57,8 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
       case 'refused':
         if (pullReplied(state, context.correlation, message, context)) return
         return replied(state, message, context)
-      case 'read-again':
-        return readAgain(state, message.pending, context)
+      case 'retry':
+        return resume(state, message.pending, context)
       case 'ring-asked':
         return answerRing(state, message.reply, context)
       case 'service-asked':
@@ -70,7 +70,7 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
         )
       case 'ring':
         if (isOutdated(message.view, state.routes?.view)) return
-        state.routes = new DoorRoutes(message.view, context.host)
+        state.routes = new Routes(message.view, state.routes, context.host)
         state.ringBytes = undefined
         for (const queue of state.queues) queue.follow(message.view)
         return

@@ -85,11 +85,12 @@ export class SessionRead {
     return this.#clientOptions.receipt === true || got.receipt === undefined ? got : { ...got, receipt: undefined }
   }
 
-  /** @returns milliseconds to wait before the next read; undefined if there should be none */
-  next(): number | undefined {
+  /** @param leftMs time until the deadline @returns milliseconds to wait before the next read; undefined if there is none */
+  next(leftMs: number): number | undefined {
     this.#reads++
     if (this.#reads >= readsMax || this.#isOutOfReach) return undefined
-    return this.#reads > 2 && this.#reads % 2 === 1 ? pauseMsMin * 2 ** ((this.#reads - 3) / 2) : 0
+    const pauseMs = this.#reads > 2 && this.#reads % 2 === 1 ? pauseMsMin * 2 ** ((this.#reads - 3) / 2) : 0
+    return pauseMs < leftMs ? pauseMs : undefined
   }
 
   /** Whether a refusal ends the read. On a retry, a refusal may only mean that fewer owners can be reached. */

@@ -52,8 +52,8 @@ export class SessionStore implements KeyStore {
       } catch (error) {
         if (!(error instanceof StoreError) || read.isFinal(error.fault)) throw error
       }
-      const waitMs = read.next()
-      if (waitMs === undefined || nowMs() + waitMs >= endMs) throw errorOf(read.failure)
+      const waitMs = read.next(endMs - nowMs())
+      if (waitMs === undefined) throw errorOf(read.failure)
       if (waitMs > 0) await pause(waitMs)
     }
   }

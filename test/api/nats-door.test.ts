@@ -109,6 +109,31 @@ t.test('NATS door: a write is returned undelivered twice → each attempt has it
   t.equal(correlations.length, 3)
 })
 
+t.test('NATS door: its own host’s disk is full → another owner stores the write', async t => {
+  const { client, store } = await natsRig(t)
+  const coordinate = store.coordinate.bind(store)
+  const asked: string[] = []
+  let why = fault('storage_full', 'the disk is full', { outcome: 'refused' })
+  let isRefused = (host: string): boolean => host === asked[0]
+  store.coordinate = (host, request) => {
+    asked.push(host)
+    return isRefused(host) ? { kind: 'refused', fault: why, epoch: store.view.epoch } : coordinate(host, request)
+  }
+  const put = () => client.request('carillon.kv.put.b.k', { payload: '1' })
+  t.equal(code(await put()), '')
+  t.equal(new Set(asked).size, 2)
+  isRefused = () => true
+  for (const final of [
+    fault('storage_full', 'the disk is full', { outcome: 'indeterminate' }),
+    fault('rate_limited', 'too many', { outcome: 'refused', retryAfterMs: 5 })
+  ]) {
+    why = final
+    asked.length = 0
+    t.equal(header(await put(), 'Carillon-Code'), final.code)
+    t.equal(asked.length, 1, 'a write that may be stored, or a refusal that names a pause, goes back to the caller')
+  }
+})
+
 t.test('NATS door: the coordinator does not answer → 504, and for a write the outcome is indeterminate', async t => {
   const { client, store } = await natsRig(t)
   store.coordinate = () => undefined as never
