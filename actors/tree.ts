@@ -20,6 +20,8 @@ import { scrubAgent } from './repair/scrub-agent.ts'
 import { userKeeper } from './membership/user-keeper.ts'
 import { userKeeperName } from './membership/user-keeper-protocol.ts'
 import { transferAgent } from './moves/transfer-agent.ts'
+import { listServerName } from './vnode/list-protocol.ts'
+import { listServer } from './vnode/list-server.ts'
 import { vnode } from './vnode/vnode.ts'
 import { type WorkBehaviours, workKeeper, type WorkKeeperArguments } from './repair/work-keeper.ts'
 
@@ -29,13 +31,14 @@ import { type WorkBehaviours, workKeeper, type WorkKeeperArguments } from './rep
  *     data-K (rest-for-one)          system (rest-for-one)
  *     ├─ vnodes (one-for-one)        ├─ ring-keeper
  *     │  └─ vnode-P …                ├─ gossip-agent
- *     ├─ event-publisher             ├─ transfer-agent
- *     ├─ coordinator                 ├─ exchange-responder
- *     ├─ doors …                     ├─ floor-agent
- *     ├─ record-repairer             ├─ work-keeper
- *     ├─ change-lister               ├─ work (one-for-one)
- *     ├─ feed-server                 │  └─ handoff-HOST, exchange-HOST, scrub-THREAD, clear-HOST, replicate-DC, bridge-HOST …
- *     └─ eraser                      └─ user-keeper
+ *     ├─ list-server                 ├─ transfer-agent
+ *     ├─ event-publisher             ├─ exchange-responder
+ *     ├─ coordinator                 ├─ floor-agent
+ *     ├─ doors …                     ├─ work-keeper
+ *     ├─ record-repairer             ├─ work (one-for-one)
+ *     ├─ change-lister               │  └─ handoff-HOST, exchange-HOST, scrub-THREAD, clear-HOST, replicate-DC, bridge-HOST …
+ *     ├─ feed-server                 └─ user-keeper
+ *     └─ eraser
  *
  * A vnode that fails is restarted alone, up to ten times in ten seconds. After that, all vnodes restart together with the
  * coordinator, which starts them. Each actor may depend on those before it in the list.
@@ -57,6 +60,15 @@ export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): Su
         periodMs: 10_000,
         backoff: { baseMs: 1, maxMs: 1_000 },
         children: []
+      },
+      {
+        type: 'actor',
+        name: listServerName,
+        behaviour: listServer,
+        mailboxMax: limits.coordinatorMailboxMax,
+        repliesMax: limits.coordinatorRepliesMax,
+        shutdownMs: 1_000,
+        suspension: { effect: 'other hosts wait for the replicas of its thread until others stand in for them' }
       },
       // Stops after the coordinator, once all events are published.
       ...(publisher === undefined ? [] : [publisher]),

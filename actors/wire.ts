@@ -1,4 +1,3 @@
-import type { Address } from '../bus/bus.ts'
 import type { MessageCodec, Reader, Writer } from '../bus/codec.ts'
 import { dotsLength, readDots, writeDots } from '../model/dot-codec.ts'
 import type { Key } from '../model/key.ts'
@@ -6,13 +5,13 @@ import { at, durabilities, noReplyTo } from './coordinator/options-wire.ts'
 import { clientCodecs } from './coordinator/request-wire.ts'
 import { feedCodecs } from './feed/feed-wire.ts'
 import { gossipCodecs } from './membership/gossip-wire.ts'
-import type { DirectAck, StoredList } from './vnode/ack-protocol.ts'
+import type { Compared, CompareList, ListReply, Replicated, ReplicateList } from './vnode/list-protocol.ts'
 import { voteCodecs } from './coordinator/vote-wire.ts'
 import type { Resolver, VnodeMessage, VnodeReply } from './vnode/vnode-protocol.ts'
 
 /**
  * Hand-written binary codecs for the most frequent messages between hosts; all others are sent as msgpack. A tag must never
- * change. Later versions add fields at the end, where earlier ones do not look.
+ * change or be reused: 25 to 27 are retired. Later versions add fields at the end, where earlier ones do not look.
  */
 const resolvers: readonly Resolver[] = ['siblings', 'last-write-wins']
 
@@ -35,9 +34,7 @@ const replicate: MessageCodec<Extract<VnodeMessage, { kind: 'replicate' }>> = {
     writer.latin1(message.key)
     writer.u8(resolvers.indexOf(message.resolver) | (durabilities.indexOf(message.durability) << 4))
     writer.bytes(message.siblings)
-    // An earlier version expects a floor here. An empty one means the same as none.
-    if (message.floor !== undefined || message.direct !== undefined) writeDotsTo(message.floor ?? [], writer)
-    if (message.direct !== undefined) writeDirect(message.direct, writer)
+    if (message.floor !== undefined) writeDotsTo(message.floor, writer)
   },
   read(reader) {
     const key = reader.latin1() as Key
@@ -47,36 +44,7 @@ const replicate: MessageCodec<Extract<VnodeMessage, { kind: 'replicate' }>> = {
     const siblings = reader.bytes()
     const dots = reader.remaining > 0 ? readDotsFrom(reader) : undefined
     const floor = dots === undefined || dots.length === 0 ? undefined : dots
-    const direct = reader.remaining > 0 ? readDirect(reader) : undefined
-    return { kind: 'replicate', key, resolver, durability, siblings, floor, direct, replyTo: noReplyTo }
-  }
-}
-
-function writeDirect({ client, slot, epoch }: DirectAck, writer: Writer): void {
-  writer.u8(slot)
-  writer.latin1(epoch)
-  writer.latin1(client.address)
-  writer.varint(client.correlation)
-  writer.varint(client.incarnation)
-}
-
-function readDirect(reader: Reader): DirectAck {
-  const slot = reader.u8()
-  const epoch = reader.latin1()
-  const address = reader.latin1() as Address
-  return { client: { address, correlation: reader.varint(), incarnation: reader.varint() }, slot, epoch }
-}
-
-const storedList: MessageCodec<StoredList> = {
-  tag: 27,
-  kind: 'stored-list',
-  write(message, writer) {
-    for (const number of message.acks) writer.varint(number)
-  },
-  read(reader) {
-    const acks: number[] = []
-    while (reader.remaining > 0) acks.push(reader.varint(), reader.varint())
-    return { kind: 'stored-list', acks }
+    return { kind: 'replicate', key, resolver, durability, siblings, floor, replyTo: noReplyTo }
   }
 }
 
@@ -158,9 +126,61 @@ const hint: MessageCodec<Extract<VnodeMessage, { kind: 'hint' }>> = {
   }
 }
 
+const compareList: MessageCodec<CompareList> = {
+  tag: 30,
+  kind: 'compare-list',
+  write({ items }, writer) {
+    writer.u8(items.length)
+    for (const { place, partition, key, digest } of items) {
+      writer.u8(place)
+      writer.varint(partition)
+      writer.latin1(key)
+      writer.f64(digest)
+    }
+  },
+  read(reader) {
+    const items: Compared[] = []
+    for (let left = reader.u8(); left > 0; left--)
+      items.push({ place: reader.u8(), partition: reader.varint(), key: reader.latin1() as Key, digest: reader.f64() })
+    return { kind: 'compare-list', items, replyTo: noReplyTo }
+  }
+}
+
+const replicateList: MessageCodec<ReplicateList> = {
+  tag: 31,
+  kind: 'replicate-list',
+  write({ items, resolver, durability }, writer) {
+    writer.u8(resolvers.indexOf(resolver))
+    writer.u8(durabilities.indexOf(durability))
+    writer.u8(items.length)
+    for (const { place, partition, key, siblings } of items) {
+      writer.u8(place)
+      writer.varint(partition)
+      writer.latin1(key)
+      writer.bytes(siblings)
+    }
+  },
+  read(reader) {
+    const resolver = at(resolvers, reader.u8(), reader)
+    const durability = at(durabilities, reader.u8(), reader)
+    const items: Replicated[] = []
+    for (let left = reader.u8(); left > 0; left--)
+      items.push({ place: reader.u8(), partition: reader.varint(), key: reader.latin1() as Key, siblings: reader.bytes() })
+    return { kind: 'replicate-list', items, resolver, durability, replyTo: noReplyTo }
+  }
+}
+
+const listDone: MessageCodec<Extract<ListReply, { kind: 'list-done' }>> = {
+  tag: 32,
+  kind: 'list-done',
+  write: ({ done }, writer) => writer.varint(done),
+  read: reader => ({ kind: 'list-done', done: reader.varint() })
+}
+
 /** Passed to `codecRegistry`, for messages between hosts. */
 export const wireCodecs: readonly MessageCodec<never>[] = [
-  ...([...clientCodecs, replicate, stored, storedList, compare, same, record, hint] as unknown as readonly MessageCodec<never>[]),
+  ...([...clientCodecs, replicate, stored, compare, same, record, hint] as unknown as readonly MessageCodec<never>[]),
+  ...([compareList, replicateList, listDone] as unknown as readonly MessageCodec<never>[]),
   ...voteCodecs,
   ...gossipCodecs,
   ...feedCodecs

@@ -164,18 +164,14 @@ export const limits = Object.freeze({
   decidedTogetherMax: 256,
   /** Keys of consistent buckets whose last write one coordinator remembers as unsettled. */
   unsettledKeysMax: 65_536,
-  /** How long a replica batches acknowledgements that the client has already received, in milliseconds. */
-  lateAcksMs: 10,
-  /** Acknowledgements in one such batch. */
-  lateAcksMax: 256,
-  /** Writes that one coordinator remembers for retries when their clients count the acknowledgements themselves. */
-  countedPutsKept: 16_384,
-  /** If less time than this is left, the coordinator counts the acknowledgements itself. */
-  countedPutMsMin: 200,
-  /** Keys that one coordinator treats as hot. Reads of a hot key may be queued and share one read of the replicas. */
+  /** Requests in one list of a coordinator, and other threads that it asks. Each is a bit of a small integer. */
+  listRequestsMax: 30,
+  /** Bytes of values after which a list takes no more writes. */
+  listBytesMax: 64 * 1024,
+  /** How long a host holds back acknowledgements for the other writes of their list. */
+  listWaitMs: 10,
+  /** Keys that one coordinator shows as hot. */
   hotKeysMax: 128,
-  /** Kinds of reads of a hot key (R, PR, strict or not) that share separately. */
-  hotQueuesMax: 4,
   /** Reads of one kind that wait for the next shared read of a key. Further ones are sent alone. */
   hotReadersMax: 1_024,
   /** Rate below which no key is hot, in reads a second. */

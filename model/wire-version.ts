@@ -14,8 +14,8 @@ export interface WireRange {
  * Versions that this build supports. 1: before ranges were announced. 2: rows announce ranges and joining hosts are checked; ring
  * changes are planned, and data taken over is compared with its source. 3: a seat may have several rows. 4: a joining
  * host that was suspected starts its join over. 5: buckets have types. 6: owners vote on the keys of consistent buckets. 7: there
- * are users. 8: listings over NATS are in key order. 9: a bucket's n changes in steps, expired values are erased, and operations
- * take any id.
+ * are users. 8: listings over NATS are in key order. 9: a bucket's n changes in steps, expired values are erased, operations
+ * take any id, and requests travel in lists.
  */
 export const wireRange: WireRange = Object.freeze({ least: 1, most: 9 })
 
@@ -54,6 +54,9 @@ export const wireOfAnyIds = 9
 
 /** First version in which the reply to a write has its ETag. Earlier hosts would take it for a value. */
 export const wireOfWrittenEtags = 9
+
+/** First version in which coordinators send lists of requests to other hosts. */
+export const wireOfLists = 9
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })

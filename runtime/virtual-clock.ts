@@ -44,7 +44,8 @@ export class HostClock implements Clock {
   }
 
   defer(run: () => void): void {
-    this.#clock.schedule(0, this, run)
+    const turnMs = this.#clock.turnMsOf?.(this.name) ?? 0
+    this.#clock.schedule(turnMs === 0 ? 0 : turnMs - (this.now() % turnMs), this, run)
   }
 
   get paused(): boolean {
@@ -93,6 +94,8 @@ export class VirtualClock implements Clock {
   #events = 0
   readonly #wallStartMs: number
   readonly #own: HostClock
+  /** Makes hosts busy: their turns begin only at multiples of this time, so that messages gather. */
+  turnMsOf: ((host: string) => number) | undefined = undefined
 
   /** @param wallStartMs the wall-clock time at `now() = 0`; default 2025-01-01 */
   constructor(wallStartMs = 1_735_689_600_000) {

@@ -59,6 +59,9 @@ export interface RunObserver {
   readonly onCluster?: (cluster: SimulatedCluster) => void
 }
 
+/** Time between turns in a run with bursts. */
+const hostTurnMs = 2
+const clientTurnMs = 32
 const settleMs = 5_000
 const pollMs = 1_000
 const silenceMs = 10_000
@@ -114,6 +117,7 @@ class Run {
         this.#expiry.wrote(write)
       }
     })
+    if (scenario.hasBursts === true) this.#cluster.clock.turnMsOf = name => (/^h\d/.test(name) ? hostTurnMs : clientTurnMs)
     this.#consistent = new ConsistentCrew(this.#cluster)
     this.#expiry = new ExpiryCrew(this.#cluster, this.#check)
     this.#injector = new FaultInjector(this.#cluster, text => observer.onFault?.(this.#cluster.clock.now(), text))

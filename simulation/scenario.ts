@@ -40,6 +40,8 @@ export interface Scenario {
   readonly hasExpiry?: boolean
   /** Whether hosts store the same versions in different forms; omitted: no. */
   readonly mixesForms?: boolean
+  /** Whether requests arrive in bursts at busy hosts, and so travel in longer lists; omitted: no. */
+  readonly hasBursts?: boolean
   readonly faults: readonly PlannedFault[]
   /** Planned changes of the cluster, in addition to the faults. */
   readonly course?: ResizeCourse
@@ -81,6 +83,8 @@ const pauseMsDefault = 60
 const encodingShare = 4
 /** One run in this many stores versions in different forms. */
 const mixingShare = 3
+/** Of seven runs, this many have bursts. */
+const burstingOfSeven = 3
 /** One run in this many has clients that change counters and sets. */
 const tallyingShare = 5
 /** One run in this many has clients of a consistent bucket. */
@@ -129,6 +133,7 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     weather: drawWeather(drawnCourse?.isCalm === true ? [] : options.faults, dice),
     encodes: seed % encodingShare === 0,
     ...(seed % mixingShare === 0 ? { mixesForms: true } : {}),
+    ...(seed % 7 < burstingOfSeven ? { hasBursts: true } : {}),
     ...(seed % tallyingShare === 0 ? { hasTallies: true } : {}),
     ...((options.isConsistent ?? seed % consistentShare === 1) ? { isConsistent: true } : {}),
     ...(seed % feedingShare === 0 ? { hasFeeds: true } : {}),

@@ -1,19 +1,24 @@
 import { type CausalContext, emptyContext } from '../../model/causal-context.ts'
-import { type Fault, fault } from '../../model/fault.ts'
+import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { logOfDeleted } from '../../model/mergeable/apply.ts'
+import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
+import { assignmentOf, isRemoval, type Mutation, mutationOf, mutationType } from '../../model/mergeable/mutation.ts'
 import { strength } from '../../model/quorum.ts'
+import { emptySiblings, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
+import { wireOfAnyIds } from '../../model/wire-version.ts'
+import { emptyValueOf } from '../vnode/value-update.ts'
 import type { WriteCondition } from '../vnode/write-condition.ts'
-import { startRead, termsOf } from './client-read.ts'
+import { startRead } from './client-read.ts'
 import type { DeleteRequest, PutRequest } from './coordinator-protocol.ts'
-import { answer, type CoordinatorContext, type CoordinatorState, receiptOf } from './coordinator-state.ts'
-import { beginCourse, refuseRequest } from './ended-request.ts'
-import type { RequestCourse } from './kept-request.ts'
+import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type Route, type Taken } from './coordinator-state.ts'
+import { refuseRequest, withPart } from './ended-request.ts'
 import type { GetConsumer } from './get-operation.ts'
-import { put } from './put-service.ts'
-import type { ReplicaSlots } from './replica-slots.ts'
-import { type Route, routeOf } from './request-route.ts'
+import { put } from './put-operation.ts'
+import type { TakenWrite, WriteBasis } from './put-terms.ts'
+import { askedOf, needsOf } from './request-needs.ts'
+import { isConditional, takeAgain } from './request-route.ts'
 
 /** How many times to recheck a condition if the key was written between the check and the write. */
 const conditionTriesMax = 8
@@ -25,49 +30,82 @@ const conditionTriesMax = 8
  */
 export function writeAfterRead(
   state: CoordinatorState,
-  request: PutRequest | DeleteRequest,
-  route: Route,
-  deadlineMs: number,
+  taken: TakenWrite,
   context: CoordinatorContext,
-  triesLeft = conditionTriesMax,
-  before = beginCourse(request, state, context)
+  triesLeft = conditionTriesMax
 ): void {
-  const courseWith = (slots: ReplicaSlots | undefined): RequestCourse =>
-    slots === undefined ? before : { ...before, parts: [...before.parts, { step: 'read', slots }] }
+  const { request } = taken
+  readFirst(state, taken, context, known => {
+    if (request.kind === 'delete' && known === emptySiblings) return answerUnchanged(state, taken, context)
+    const seen = request.context ?? known.context
+    return {
+      seen,
+      log: request.kind === 'delete' ? logOfDeleted(known, seen) : undefined,
+      condition: conditionOf(request, known.context),
+      changed: again => {
+        if (triesLeft > 0) writeAfterRead(state, again, context, triesLeft - 1)
+        else refuseRequest(request, keepsChanging, state, context, again)
+      }
+    }
+  })
+}
+
+/**
+ * Changes a mergeable value. Reads from a quorum first, so that the reply has the whole value, and a removal finds what other
+ * replicas hold. The vnode then applies the mutation to its own record (`applied`), so changes to one key don't wait for each
+ * other. A put of plain JSON replaces the value, and a create sets it if there is none.
+ */
+export function changeValue(state: CoordinatorState, taken: Taken<PutRequest>, context: CoordinatorContext): Fault | undefined {
+  const mutation = mutationIn(taken.request, taken.route)
+  if (isFault(mutation)) return { ...mutation, outcome: 'refused' }
+  readFirst(state, taken, context, (known, exists) => {
+    if (!exists && mutation.id === undefined && isRemoval(mutation))
+      return answerUnchanged(state, taken, context, emptyValueOf(mutation))
+    const update = { mutation, known, hasEarlierHosts: state.ring!.wire < wireOfAnyIds }
+    return { update, condition: taken.request.mode === 'create' ? { kind: 'absent' } : undefined }
+  })
+  return undefined
+}
+
+/** Reads from a quorum, checks the condition, and writes. @param basisOf returns undefined if it has answered the request */
+function readFirst(
+  state: CoordinatorState,
+  taken: TakenWrite,
+  context: CoordinatorContext,
+  basisOf: (known: Siblings, exists: boolean) => WriteBasis | undefined
+): void {
+  const { request } = taken
   const consumer: GetConsumer = {
-    got({ siblings: bytes, slots }, state, context) {
-      const course = courseWith(slots)
-      const siblings = bytes.length === 0 ? undefined : decodeSiblings(bytes)
-      const exists = siblings !== undefined && hasValue(siblings, context.wallMs())
-      const unmet = unmetCondition(request, exists, bytes)
-      if (unmet !== undefined) return refuseRequest(request, unmet, state, context, course)
-      if (request.kind === 'delete' && siblings === undefined) return answerUnchanged(state, request, route, context)
-      const next = state.ring?.view === route.view ? route : routeOf(state, request, context, deadlineMs)
-      if (next === undefined) return
-      const known = siblings?.context ?? emptyContext
-      const seen = request.context ?? known
-      put(
-        state,
-        request,
-        {
-          seen,
-          log: request.kind === 'delete' && siblings !== undefined ? logOfDeleted(siblings, seen) : undefined,
-          deadlineMs,
-          condition: conditionOf(request, known),
-          course,
-          changed: (state, context, course) => {
-            if (triesLeft > 0) writeAfterRead(state, request, next, deadlineMs, context, triesLeft - 1, course)
-            else refuseRequest(request, keepsChanging, state, context, course)
-          }
-        },
-        next,
-        context
-      )
+    got({ siblings, slots }) {
+      const read = withPart(taken, 'read', slots)
+      const known = siblings.length === 0 ? emptySiblings : decodeSiblings(siblings)
+      const exists = hasValue(known, context.wallMs())
+      const unmet = unmetCondition(request, exists, siblings)
+      if (unmet !== undefined) return refuseRequest(request, unmet, state, context, read)
+      const basis = basisOf(known, exists)
+      const next = basis && takeAgain(read, state, context)
+      if (next !== undefined) put(state, next, basis!, context)
     },
-    refused: (why, state, context, slots) =>
-      refuseRequest(request, { ...why, outcome: 'refused' }, state, context, courseWith(slots))
+    refused: (why, slots) =>
+      refuseRequest(request, { ...why, outcome: 'refused' }, state, context, withPart(taken, 'read', slots))
   }
-  startRead(state, request, route, termsOf(context.now(), deadlineMs, before.trace), consumer, context)
+  const needs = needsOf(askedOf(request, 'read'), taken.route, 'read')
+  if ('code' in needs) refuseRequest(request, { ...needs, outcome: 'refused' }, state, context, taken)
+  else startRead(state, { ...taken, needs }, consumer, context)
+}
+
+function mutationIn(request: PutRequest, { bucket, properties }: Route): Mutation | Fault {
+  const { type } = properties
+  const isMutation = request.contentType === mutationType
+  if (!isMergeable(type)) {
+    const detail = `the bucket ${bucket} holds plain values, which have no operations: put the whole value, or use a bucket of another type`
+    return fault('bad_request', detail)
+  }
+  if (request.ifMatch !== '' || (isMutation && isConditional(request))) {
+    const detail = `the bucket ${bucket} holds values of type ${type}, which merge: leave out the condition`
+    return fault('bad_request', detail)
+  }
+  return isMutation ? mutationOf(request.value, type) : assignmentOf(request.value, type)
 }
 
 const keepsChanging = fault(
@@ -95,13 +133,12 @@ export function unmetCondition(request: PutRequest | DeleteRequest, exists: bool
 }
 
 /** Answers a write that has nothing to do. @param value what an operation on a mergeable value returns */
-export function answerUnchanged(
+function answerUnchanged(
   state: CoordinatorState,
-  request: PutRequest | DeleteRequest,
-  route: Route,
+  { request, route }: TakenWrite,
   context: CoordinatorContext,
   value?: Uint8Array
-): void {
+): undefined {
   const epoch = state.ring?.view.epoch ?? ''
   const grade = strength(1, route.set.present, route.set.present, false)
   const receipt = request.options.receipt === true ? receiptOf(grade, 0, [], context, epoch) : undefined

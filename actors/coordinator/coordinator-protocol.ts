@@ -6,7 +6,7 @@ import type { Durability } from '../../storage/record-store.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { HintFigures } from '../vnode/hint-ledger.ts'
 import type { AdoptMessage, AdoptReply } from './adopt-protocol.ts'
-import type { StoredList } from '../vnode/ack-protocol.ts'
+import type { ListReply } from '../vnode/list-protocol.ts'
 import type { PeekedList, PeekReply } from '../vnode/peek-protocol.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { OptionValues } from './option-table.ts'
@@ -50,12 +50,6 @@ export interface PutRequest {
   /** Time to live, in seconds. 0: the bucket's setting; `limits.ttlSecondsMax`: never expires. */
   readonly ttlSeconds: number
   readonly options: QuorumOptions
-  /**
-   * The client counts acknowledgements itself. Owners may then acknowledge to it directly (`acked`, `coordinated`), and the
-   * coordinator replies only if that is not enough.
-   * @see DeCandia et al., Dynamo (SOSP 2007), section 6.4: client-driven coordination
-   */
-  readonly countsAcks?: boolean | undefined
   readonly hops: number
   readonly timeoutMs?: number | undefined
   readonly replyTo: Ref<PutReply>
@@ -126,9 +120,8 @@ export interface PeekAsked extends Pick<PeekRequest, 'key' | 'slot' | 'isDigest'
 }
 
 /**
- * Handled by the coordinator: asks for the outcome of a put whose client counts acknowledgements and has received too few. Once
- * the outcome is known, the put's reply is sent under the put's correlation id. There is no reply if this coordinator does not
- * know the put.
+ * Ignored by the coordinator. A client sends it to the host of a slow write, because the bus reports a missing host only in reply
+ * to a message.
  */
 export interface RecallRequest {
   readonly kind: 'recall'
@@ -227,7 +220,7 @@ export type CoordinatorMessage =
   | PeekListRequest
   | RecallRequest
   | EraseRequest
-  | StoredList
+  | ListReply
   | VnodeReply
   | AdoptMessage
   | AdoptReply
@@ -246,5 +239,7 @@ export type CoordinatorMessage =
   | { readonly kind: 'tick' }
   /** Sent by the coordinator to itself through the data lane, to measure how long requests wait there. */
   | { readonly kind: 'mark'; readonly putAtMs: number }
+  /** Sent by the coordinator to itself, behind the messages that may still join a list. */
+  | { readonly kind: 'depart' }
   /** Timer of the coordinator: renew the subscription to the ring. */
   | { readonly kind: 'renew' }

@@ -1,5 +1,6 @@
 import type { Message, Ref, UndeliveredReason } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
+import type { QuorumNeeds } from '../../model/quorum.ts'
 import type { ActorSpec, Context } from '../../runtime/actor.ts'
 import type { IdTable } from '../../runtime/id-table.ts'
 import type { Counter, Histogram } from '../../runtime/metrics.ts'
@@ -8,19 +9,23 @@ import type { BucketRequests } from './bucket-requests.ts'
 import type { BucketTable, ServedProperties } from '../ring/bucket-table.ts'
 import type { Shipments } from './shipments.ts'
 import type {
+  Accepted,
   Acknowledgement,
   CoordinatorMessage,
   GetReply,
   Got,
   Receipt,
   StoreReply,
+  StoreRequest,
   Strength,
   Written
 } from './coordinator-protocol.ts'
-import type { ClientCountedPuts } from './client-counted-put.ts'
 import type { DeadlineWheel } from './deadline-wheel.ts'
 import type { DecisionQueue } from './decision-queue.ts'
 import type { FullHosts } from './full-hosts.ts'
+import type { RequestCourse } from './kept-request.ts'
+import type { RingView } from '../ring/ring-view.ts'
+import type { ListReply } from '../vnode/list-protocol.ts'
 import type { HotReads } from './hot-reads.ts'
 import type { RecentWrites } from './recent-writes.ts'
 import { slotsMax } from './replica-slots.ts'
@@ -44,7 +49,14 @@ export interface CoordinatorState {
   /** See `defaultsIn`. */
   defaults: ServedProperties
   readonly operations: IdTable<RequestInFlight>
-  /** Number of operations whose client has no answer yet. */
+  /** The lists that requests join: first that of gets, then one of writes for each resolver and durability. */
+  readonly lists: (RequestInFlight | undefined)[]
+  getLists: number
+  /** The bucket of the latest request under this ring. */
+  lastBucket: KeysBucket | undefined
+  /** Number of requests in operations and lists. */
+  inFlight: number
+  /** Number of requests whose client has no answer yet. */
   unanswered: number
   /** Size of the values in all operations, in bytes. */
   bytes: number
@@ -59,7 +71,6 @@ export interface CoordinatorState {
   readonly recent: RecentWrites
   readonly silent: SilentThreads
   readonly fullHosts: FullHosts
-  readonly directPuts: ClientCountedPuts
   /** Records in transit to other datacenters. */
   readonly shipments: Shipments
   /** How long reads take, which decides when a further replica is asked. */
@@ -73,7 +84,7 @@ export interface CoordinatorState {
   readonly compression: ValueCompression
   isTicking: boolean
   /** The actor that publishes accepted writes; undefined if events are off. */
-  readonly door: Ref | undefined
+  readonly door: Ref<Accepted> | undefined
   /** How to start the vnode of a partition. */
   readonly vnodeSpec: (partition: number) => ActorSpec
   readonly figures: CoordinatorFigures
@@ -90,22 +101,55 @@ export interface CoordinatorFigures {
   readonly repaired: Counter
   readonly hedged: Counter
   readonly coalesced: Counter
-  readonly direct: Counter
-  readonly recalled: Counter
+  readonly lists: Counter
   readonly refused: (code: string) => Counter
   /** Counts the refused requests that were probes, which hosts send to test each other. */
   readonly probeRefused: (code: string) => Counter
 }
 
+/** What the ring and the bucket determine for a key. */
+export interface Route {
+  /** Hash of the key: its place on the ring. */
+  readonly position: number
+  readonly partition: number
+  readonly bucket: string
+  readonly set: ReplicaSet
+  readonly properties: ServedProperties
+  readonly view: RingView
+}
+
+/** A request that this coordinator serves, and what it has done so far. */
+export interface Taken<R extends StoreRequest = StoreRequest> extends RequestCourse {
+  readonly request: R
+  readonly route: Route
+  readonly needs: QuorumNeeds
+  /** When the coordinator took it. */
+  readonly startedMs: number
+  readonly deadlineMs: number
+}
+
+/** A bucket as its keys name it. */
+export interface KeysBucket {
+  /** The name and its NUL. */
+  readonly prefix: string
+  readonly name: string
+  readonly fault: Fault | undefined
+  readonly properties: ServedProperties
+}
+
 /** A request in flight, from its first message to its last reply. */
 export interface RequestInFlight {
   readonly id: number
+  /** If it continues an earlier one under the same ring: the id of that one. */
+  readonly since?: number | undefined
   readonly deadlineMs: number
   /** Size of its value, in bytes. */
   readonly bytes: number
   replied(slot: number, reply: VnodeReply, state: CoordinatorState, context: CoordinatorContext): void
-  /** The replica in that slot stored the write and told the client, `agoMs` ago. */
-  told?(slot: number, agoMs: number, state: CoordinatorState, context: CoordinatorContext): void
+  /** For a list: the list server in that slot answers. */
+  listed?(slot: number, reply: ListReply, state: CoordinatorState, context: CoordinatorContext): void
+  /** For a list: no more requests will join it. */
+  depart?(state: CoordinatorState, context: CoordinatorContext): void
   /** A coordinator of another datacenter answers. */
   heard?(slot: number, reply: GetReply, state: CoordinatorState, context: CoordinatorContext): void
   /** The replica in that slot was not reached, or did not take the message. */
@@ -122,17 +166,21 @@ export function correlationOf(operation: number, slot: number): number {
 }
 
 export function begin(operation: RequestInFlight, state: CoordinatorState, context: CoordinatorContext): void {
-  state.operations.set(operation.id, operation)
+  track(operation, state, context)
+  state.inFlight++
   state.unanswered++
   state.bytes += operation.bytes
-  const nowMs = context.now()
-  if (!state.isTicking) {
-    state.isTicking = true
-    // Nothing left in the wheel is still in flight; this call only advances its clock.
-    state.wheel.due(nowMs)
-    context.after(state.wheel.slotMs, tick)
-  }
-  state.wheel.add(operation.id, operation.deadlineMs, nowMs)
+  state.wheel.add(operation.id, operation.deadlineMs, context.now())
+}
+
+/** From now on the operation or list gets its replies, and the wheel turns. */
+export function track(operation: RequestInFlight, state: CoordinatorState, context: CoordinatorContext): void {
+  state.operations.set(operation.id, operation)
+  if (state.isTicking) return
+  state.isTicking = true
+  // Nothing left in the wheel is still in flight; this call only advances its clock.
+  state.wheel.due(context.now())
+  context.after(state.wheel.slotMs, tick)
 }
 
 const tick: CoordinatorMessage = Object.freeze({ kind: 'tick' })
@@ -143,11 +191,13 @@ export function noteAnswer(state: CoordinatorState): void {
 }
 
 export function end(operation: RequestInFlight, state: CoordinatorState): void {
-  if (state.operations.delete(operation.id)) state.bytes -= operation.bytes
+  if (!state.operations.delete(operation.id)) return
+  state.inFlight--
+  state.bytes -= operation.bytes
 }
 
 /** Time left for messages of this operation, at least 1 ms: 0 would mean no deadline. */
-export function budgetOf(operation: RequestInFlight, context: CoordinatorContext): number {
+export function budgetOf(operation: Pick<RequestInFlight, 'deadlineMs'>, context: CoordinatorContext): number {
   return Math.max(1, operation.deadlineMs - context.recently())
 }
 

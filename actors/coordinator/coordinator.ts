@@ -4,13 +4,11 @@ import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { type Counter, durationBounds, type Metrics } from '../../runtime/metrics.ts'
 import type { CoordinatorMessage } from './coordinator-protocol.ts'
-import type { CoordinatorContext, CoordinatorState } from './coordinator-state.ts'
+import type { CoordinatorContext, CoordinatorState, RequestInFlight } from './coordinator-state.ts'
 import { BucketLimits } from './bucket-limits.ts'
 import { BucketRequests } from './bucket-requests.ts'
-import { ClientCountedPuts } from './client-counted-put.ts'
 import { DeadlineWheel } from './deadline-wheel.ts'
 import { DecisionQueue } from './decision-queue.ts'
-import { erase } from './decision-service.ts'
 import { RecentWrites } from './recent-writes.ts'
 import { adopt } from './adopt-operation.ts'
 import { listOwed } from './owed-list.ts'
@@ -23,8 +21,7 @@ import { ReplyTimes } from './reply-times.ts'
 import { tellOfFullDisk } from './room-check.ts'
 import { RequestAdmission } from './request-admission.ts'
 import { servePeek, servePeekList } from './peek-service.ts'
-import { serve } from './request-service.ts'
-import { watchHotReads } from './shared-read.ts'
+import { erase, serve } from './request-service.ts'
 import { SilentThreads } from './silent-threads.ts'
 import { SlowRequests } from './slow-requests.ts'
 import { TracedRequests } from './traced-requests.ts'
@@ -66,6 +63,10 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       buckets: {},
       defaults: context.resources.settings.defaults,
       operations: new IdTable(),
+      lists: [],
+      getLists: 0,
+      lastBucket: undefined,
+      inFlight: 0,
       unanswered: 0,
       bytes: 0,
       admission: new RequestAdmission(),
@@ -77,10 +78,9 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       recent: new RecentWrites(recentWritesMax),
       silent: new SilentThreads(),
       fullHosts: new FullHosts(),
-      directPuts: new ClientCountedPuts(),
       shipments: new Shipments(metrics, slotsMax),
       replyTimes: new ReplyTimes(context.resources.settings.hedgeMs),
-      hotReads: new HotReads(context.resources.settings.hedgeMs),
+      hotReads: new HotReads(),
       decisions: new DecisionQueue(),
       slow: new SlowRequests(context.resources.settings.slowRequestMs, metrics),
       traced: new TracedRequests(context.resources.spans),
@@ -99,12 +99,8 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         forwarded: metrics.counter('requests_forwarded_total', 'Requests passed on to the coordinator of another thread or host'),
         repaired: metrics.counter('read_repairs_total', 'Replicas that a read found stale and repaired'),
         hedged: metrics.counter('reads_hedged_total', 'Replicas asked because others were slow'),
-        direct: metrics.counter('puts_direct_total', 'Puts whose clients count the acknowledgements themselves'),
-        recalled: metrics.counter(
-          'puts_recalled_total',
-          'Times that such a client received too few acknowledgements and asked for the outcome'
-        ),
         coalesced: metrics.counter('reads_coalesced_total', 'Gets of hot keys that were answered by a shared read'),
+        lists: metrics.counter('request_lists_total', 'Lists in which requests went to the replicas together'),
         refused: countersByCode(metrics, 'requests_refused_total', 'Requests that were refused, by code'),
         probeRefused: countersByCode(
           metrics,
@@ -113,10 +109,9 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         )
       }
     }
-    metrics.observe('requests_in_flight', 'Requests in flight at coordinators', () => state.operations.size)
+    metrics.observe('requests_in_flight', 'Requests in flight at coordinators', () => state.inFlight)
     metrics.observe('request_bytes_in_flight', 'Bytes of values in writes in flight at coordinators', () => state.bytes)
-    metrics.observe('hot_keys', 'Keys read so often that their reads are shared', () => state.hotReads.keys)
-    metrics.observe('reads_waiting', 'Gets of hot keys waiting for the next shared read', () => state.hotReads.waiting)
+    metrics.observe('hot_keys', 'Keys that are read very often', () => state.hotReads.keys)
     metrics.observe(
       'request_wait_seconds',
       'How long messages wait in the mailboxes of coordinators',
@@ -140,11 +135,13 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         return servePeek(state, message, context)
       case 'peek-list':
         return servePeekList(state, message, context)
-      case 'stored-list':
-        return takeAcks(state, message.acks, context)
+      case 'list-done':
+      case 'list-trouble':
+        return operationOf(state, context)?.listed?.(slotOf(context), message, state, context)
+      case 'depart':
+        return operationOf(state, context)?.depart?.(state, context)
       case 'recall':
-        state.figures.recalled.add()
-        return state.directPuts.of(message.replyTo, message.put)?.asked(context)
+        return
       case 'mark':
         return state.admission.marked(message.putAtMs)
       case 'tick':
@@ -178,21 +175,16 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'list-owed':
         return listOwed(message.replyTo, context)
       case 'got':
-      case 'refused': {
-        const operation = state.operations.get(Math.floor(context.correlation / slotsMax))
-        return operation?.heard?.(context.correlation % slotsMax, message, state, context)
-      }
-      default: {
-        const operation = state.operations.get(Math.floor(context.correlation / slotsMax))
-        operation?.replied(context.correlation % slotsMax, message, state, context)
-      }
+      case 'refused':
+        return operationOf(state, context)?.heard?.(slotOf(context), message, state, context)
+      default:
+        return operationOf(state, context)?.replied(slotOf(context), message, state, context)
     }
   },
 
   undelivered(state, reason, context) {
     if (state.shipments.undelivered(context.correlation, `it was not reached (${reason})`)) return
-    const operation = state.operations.get(Math.floor(context.correlation / slotsMax))
-    operation?.missed(context.correlation % slotsMax, reason, state, context)
+    operationOf(state, context)?.missed(slotOf(context), reason, state, context)
   },
 
   unreachable(state, thread, context) {
@@ -204,7 +196,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
 
   summary: state => ({
     epoch: state.ring?.view.epoch ?? null,
-    requests: state.operations.size,
+    requests: state.inFlight,
     unanswered: state.unanswered,
     hot_keys: state.hotReads.summary()
   })
@@ -219,13 +211,13 @@ function countersByCode(metrics: Metrics, name: string, help: string): (code: st
   }
 }
 
-/** Handles acknowledgements that the replicas have already sent directly to clients. */
-function takeAcks(state: CoordinatorState, acks: readonly number[], context: CoordinatorContext): void {
-  for (let at = 0; at < acks.length; at += 2) {
-    const correlation = acks[at]!
-    const operation = state.operations.get(Math.floor(correlation / slotsMax))
-    operation?.told?.(correlation % slotsMax, acks[at + 1]! / 1000, state, context)
-  }
+/** The operation or list that the current message is for. */
+function operationOf(state: CoordinatorState, { correlation }: CoordinatorContext): RequestInFlight | undefined {
+  return state.operations.get(Math.floor(correlation / slotsMax))
+}
+
+function slotOf({ correlation }: CoordinatorContext): number {
+  return correlation & (slotsMax - 1)
 }
 
 function tick(state: CoordinatorState, context: CoordinatorContext): void {
@@ -237,12 +229,12 @@ function tick(state: CoordinatorState, context: CoordinatorContext): void {
     if (now < operation.deadlineMs) operation.overdue(state, context)
     else operation.expired(state, context)
   }
-  watchHotReads(state, now, context)
+  state.hotReads.age(now)
   state.shipments.expire(context)
   state.slow.settle(now)
   state.traced.settle(now)
   settle(state, context)
-  if (state.operations.size >= measuredRequestsMin || state.admission.isMeasuring) state.admission.measure(now, context)
+  if (state.inFlight >= measuredRequestsMin || state.admission.isMeasuring) state.admission.measure(now, context)
   state.isTicking = state.operations.size > 0 || state.admission.isMeasuring || state.traced.isFollowing
   if (state.isTicking) context.after(state.wheel.slotMs, { kind: 'tick' })
 }
@@ -257,6 +249,7 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   state.ring = new RingIndex(view, context.host)
   const self = view.hosts.find(host => host.name === context.host)
   state.defaults = defaultsIn(view.replicas, context.resources.settings.defaults)
+  state.lastBucket = undefined
   state.shipments.takeRing(view)
   state.threads = self?.threads ?? 1
   // Set before vnodes start: a host that is joining, or has lost its disk, serves no reads until it has its data. A host that has
@@ -283,7 +276,7 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
 /** Once all requests of the previous ring have ended, every write of this thread goes to the present and the future owners. */
 function settle(state: CoordinatorState, context: CoordinatorContext): void {
   if (state.settling === undefined) return
-  for (const { id } of state.operations.values()) if (id < state.settling) return
+  for (const { id, since = id } of state.operations.values()) if (since < state.settling) return
   state.settling = undefined
   reportSettled(state, context)
 }

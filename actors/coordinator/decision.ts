@@ -9,12 +9,12 @@ import { emptySiblings, type Sibling, type Siblings } from '../../model/siblings
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
-import type { CoordinatorContext, CoordinatorState } from './coordinator-state.ts'
+import type { CoordinatorContext, CoordinatorState, Route } from './coordinator-state.ts'
 import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
 import { contentionTimeout, damaged, noOwner, overtaken, ringChangeTimeout, tooFewVotes, tooLate } from './decision-faults.ts'
 import { DecisionPause } from './decision-pause.ts'
 import { answerEffect, refuseDecided, release } from './decision-reply.ts'
-import { type Route, routeBy, routeOf } from './request-route.ts'
+import { routeBy, routeOf } from './request-route.ts'
 import type { RequestPart } from './request-spans.ts'
 import { SentValues } from './sent-values.ts'
 import { VoteRound } from './vote-round.ts'
@@ -111,7 +111,14 @@ export class Decision {
       release(decided, state)
       // Another coordinator will answer, and counts the request against its own limits.
       state.limits.answered(request.replyTo, undefined)
-    } else refuseDecided(decided, { ...noOwner(route.set), outcome: 'refused' }, this.#parts, state, context)
+    } else
+      refuseDecided(
+        decided,
+        { ...('code' in route ? route : noOwner(route.set)), outcome: 'refused' },
+        this.#parts,
+        state,
+        context
+      )
   }
 
   /** Nothing changes: a majority only has to confirm that the value is still the latest. */

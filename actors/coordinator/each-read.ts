@@ -2,7 +2,7 @@ import type { UndeliveredReason } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
 import { merge } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
-import { gotOf, type ReadTerms, startRead } from './client-read.ts'
+import { gotFrom, startRead } from './client-read.ts'
 import type { Acknowledgement, CoordinatorMessage, GetReply, GetRequest } from './coordinator-protocol.ts'
 import {
   answer,
@@ -14,10 +14,10 @@ import {
   end,
   noteAnswer,
   type RequestInFlight,
-  refuse
+  refuse,
+  type Taken
 } from './coordinator-state.ts'
 import type { GetConsumer, GetResult } from './get-operation.ts'
-import type { Route } from './request-route.ts'
 import { type DatacenterView, isReachable } from '../ring/ring-view.ts'
 import { coordinatorOfHost } from '../ring/datacenter-route.ts'
 import { endedRequest, noteEnded, noteRefused } from './ended-request.ts'
@@ -25,39 +25,23 @@ import type { EndedRequest, RequestCourse } from './kept-request.ts'
 import { datacenterSpan, missingDatacenter, missingFault } from './other-datacenters.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
-/**
- * Serves a get at `each_quorum`: reads from a quorum of every datacenter and merges the results.
- * @returns false if there is no other datacenter; an ordinary read is then enough
- */
-export function readEach(
-  state: CoordinatorState,
-  request: GetRequest,
-  route: Route,
-  terms: ReadTerms,
-  context: CoordinatorContext
-): boolean {
-  const { others } = state.shipments
-  if (others.length === 0) return false
-  const missing = missingDatacenter(state, request.options)
-  if (missing !== undefined) {
-    refuse(request.replyTo, missing, state, context)
-    return true
-  }
-  const read = new EachRead(state.nextOperation++, request, route, terms.deadlineMs, others, context.now())
+/** Serves a get at `each_quorum`: reads from a quorum of every datacenter and merges the results. */
+export function readEach(state: CoordinatorState, taken: Taken<GetRequest>, context: CoordinatorContext): Fault | undefined {
+  const missing = missingDatacenter(state, taken.request.options)
+  if (missing !== undefined) return missing
+  const read = new EachRead(state.nextOperation++, taken, state.shipments.others)
   begin(read, state, context)
   read.start(context)
-  startRead(state, request, route, terms, read, context)
-  return true
+  startRead(state, taken, read, context)
+  return undefined
 }
 
 class EachRead implements RequestInFlight, GetConsumer {
   readonly id: number
   readonly deadlineMs: number
   readonly bytes = 0
-  readonly #request: GetRequest
-  readonly #route: Route
+  readonly #taken: Taken<GetRequest>
   readonly #others: readonly DatacenterView[]
-  readonly #startedMs: number
   /** Replies by datacenter; undefined if it has not replied yet. */
   readonly #theirs: (Extract<GetReply, { kind: 'got' }> | undefined)[]
   readonly #asked: string[] = []
@@ -66,27 +50,18 @@ class EachRead implements RequestInFlight, GetConsumer {
   #ours: GetResult | undefined
   #isAnswered = false
 
-  constructor(
-    id: number,
-    request: GetRequest,
-    route: Route,
-    deadlineMs: number,
-    others: readonly DatacenterView[],
-    startedMs: number
-  ) {
+  constructor(id: number, taken: Taken<GetRequest>, others: readonly DatacenterView[]) {
     this.id = id
-    this.#request = request
-    this.#route = route
-    this.deadlineMs = deadlineMs
+    this.#taken = taken
+    this.deadlineMs = taken.deadlineMs
     this.#others = others
-    this.#startedMs = startedMs
     this.#theirs = others.map(() => undefined)
   }
 
   start(context: CoordinatorContext): void {
-    const { key, options } = this.#request
+    const { key, options } = this.#taken.request
     for (const [slot, { hosts, owners }] of this.#others.entries()) {
-      const own = (owners[this.#route.partition] ?? []).flatMap(index => hosts[index] ?? [])
+      const own = (owners[this.#taken.route.partition] ?? []).flatMap(index => hosts[index] ?? [])
       const host = own.find(each => isReachable(each) && each.isDirect) ?? hosts.find(isReachable)
       if (host === undefined) continue
       this.#asked[slot] = host.name
@@ -98,7 +73,7 @@ class EachRead implements RequestInFlight, GetConsumer {
         hops: 0,
         replyTo
       }
-      context.send(coordinatorOfHost(host, this.#route.partition), asked, budgetOf(this, context))
+      context.send(coordinatorOfHost(host, this.#taken.route.partition), asked, budgetOf(this, context))
     }
   }
 
@@ -107,7 +82,7 @@ class EachRead implements RequestInFlight, GetConsumer {
     this.#proceed(state, context)
   }
 
-  refused(why: Fault, state: CoordinatorState, context: CoordinatorContext, slots?: ReplicaSlots): void {
+  refused(why: Fault, slots: ReplicaSlots, state: CoordinatorState, context: CoordinatorContext): void {
     this.#refuse(why, state, context, slots)
   }
 
@@ -134,7 +109,7 @@ class EachRead implements RequestInFlight, GetConsumer {
     // If all others have replied, the missing quorum is this datacenter's own. Its read times out now as well.
     if (late >= 0) this.#refuse(missingFault(this.#others[late]!.dc, 'it did not answer in time'), state, context)
     else if (!this.#isAnswered)
-      this.#refuse(missingFault(this.#route.set.replicas[0]?.host.dc ?? '', 'it did not answer in time'), state, context)
+      this.#refuse(missingFault(this.#taken.route.set.replicas[0]?.host.dc ?? '', 'it did not answer in time'), state, context)
   }
 
   waitsFor(place: string): readonly number[] {
@@ -153,13 +128,12 @@ class EachRead implements RequestInFlight, GetConsumer {
       siblings =
         siblings.length === 0 ? their.siblings : encodeSiblings(merge(decodeSiblings(siblings), decodeSiblings(their.siblings)))
     }
-    const { options, replyTo } = this.#request
     const differed = ours.differed || !Buffer.from(siblings).equals(ours.siblings)
-    const got = gotOf({ ...ours, siblings, differed }, this.#route, options.receipt === true, context)
+    const got = gotFrom(this.#taken, { ...ours, siblings, differed }, context)
     const acks: Acknowledgement[] = this.#theirs.flatMap(their => their?.receipt?.acks ?? [])
     const receipt = got.receipt === undefined ? undefined : { ...got.receipt, acks: [...got.receipt.acks, ...acks] }
-    answer(replyTo, { ...got, receipt, answered: got.answered + acks.length }, state, context)
-    const ms = context.now() - this.#startedMs
+    answer(this.#taken.request.replyTo, { ...got, receipt, answered: got.answered + acks.length }, state, context)
+    const ms = context.now() - this.#taken.startedMs
     state.figures.get.record(ms / 1000)
     if (ms >= state.slow.fromMs || ours.slots.trace !== undefined) noteEnded(this.#ended(ours.slots), ms, state, context)
   }
@@ -168,17 +142,17 @@ class EachRead implements RequestInFlight, GetConsumer {
     if (this.#isAnswered) return
     this.#end(state)
     noteRefused({ ...this.#ended(slots), fault: why }, state, context)
-    refuse(this.#request.replyTo, why, state, context)
+    refuse(this.#taken.request.replyTo, why, state, context)
   }
 
   #ended(slots: ReplicaSlots | undefined): EndedRequest {
-    const begunMs = this.#startedMs
+    const begunMs = this.#taken.startedMs
     const others = this.#others.map(({ dc }, slot) => {
       const heardMs = this.#heardMs[slot]
       return datacenterSpan(dc, 0, heardMs === undefined ? undefined : heardMs - begunMs, '')
     })
     const parts: RequestCourse['parts'] = slots === undefined ? [] : [{ step: 'read', slots }]
-    return { ...endedRequest(this.#request, { begunMs, parts, trace: slots?.trace }), others }
+    return { ...endedRequest(this.#taken.request, { begunMs, parts, trace: slots?.trace }), others }
   }
 
   #end(state: CoordinatorState): void {

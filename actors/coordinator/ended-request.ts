@@ -3,6 +3,7 @@ import { isProbeKey } from '../../model/probe-key.ts'
 import type { StoreRequest } from './coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState, refuse } from './coordinator-state.ts'
 import type { EndedRequest, RequestCourse } from './kept-request.ts'
+import type { RequestPart } from './request-spans.ts'
 import { traceOf } from './request-trace.ts'
 
 /** Records a request that succeeded. Called only for requests that were slow or are traced. */
@@ -24,12 +25,20 @@ export function noteRefused(
 }
 
 /** Describes a request that succeeded. */
-export function endedRequest({ kind, key, replyTo }: StoreRequest, course: RequestCourse): EndedRequest {
-  return { operation: kind, key, replyTo, fault: undefined, ...course }
+export function endedRequest(
+  { kind, key, replyTo }: StoreRequest,
+  { begunMs, queuedMs = 0, parts, trace }: RequestCourse
+): EndedRequest {
+  return { operation: kind, key, replyTo, fault: undefined, begunMs, queuedMs, parts, trace }
+}
+
+/** The course of a request after one more read or write. */
+export function withPart<C extends RequestCourse>(course: C, step: RequestPart['step'], slots: RequestPart['slots']): C {
+  return { ...course, parts: [...course.parts, { step, slots }] }
 }
 
 /** Starts tracking a request. It must be the current message, and no work may have been done for it yet. */
-export function beginCourse(request: StoreRequest, state: CoordinatorState, context: CoordinatorContext): RequestCourse {
+function beginCourse(request: StoreRequest, state: CoordinatorState, context: CoordinatorContext): RequestCourse {
   return {
     begunMs: context.recently() - state.admission.ageMs(request, context),
     queuedMs: state.admission.queuedMs,

@@ -1,39 +1,34 @@
 import type { UndeliveredReason } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
 import { type Floor, type FloorAnswer, withoutPurged } from '../../model/floor.ts'
-import type { Key } from '../../model/key.ts'
 import { merge, relation, resolveLastWriteWins, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import {
   type CoordinatorContext,
   type CoordinatorState,
+  begin,
   budgetOf,
   correlationOf,
   end,
   noteAnswer,
   type RequestInFlight,
   quorumFault,
-  timeoutFault
+  timeoutFault,
+  type Taken
 } from './coordinator-state.ts'
-import { type GroupNeeds, ReplicaSlots } from './replica-slots.ts'
-import type { RequestTrace } from './request-trace.ts'
-import type { Replica, ReplicaSet } from '../ring/ring-index.ts'
-import { futureDigest, type Resolver, type VnodeMessage, type VnodeReply } from '../vnode/vnode-protocol.ts'
+import type { ReplicaSlots } from './replica-slots.ts'
+import { fallbackAtOf, slotsOf } from './request-needs.ts'
+import { futureDigest, type VnodeMessage, type VnodeReply } from '../vnode/vnode-protocol.ts'
 
 /** Receives the result of a quorum read: a client's reply, or a write that depends on it. */
 export interface GetConsumer {
   got(result: GetResult, state: CoordinatorState, context: CoordinatorContext): void
-  /** @param slots undefined if no replica was asked */
-  refused(why: Fault, state: CoordinatorState, context: CoordinatorContext, slots?: ReplicaSlots): void
+  refused(why: Fault, slots: ReplicaSlots, state: CoordinatorState, context: CoordinatorContext): void
 }
 
 export interface GetResult {
   /** Canonical bytes; empty if no replica that answered knows the key. */
   readonly siblings: Uint8Array
-  readonly answered: readonly Replica[]
-  readonly needed: number
-  /** Whether owners alone have met every quorum. */
-  readonly isStrict: boolean
   /** Whether the replicas that answered had different records. */
   readonly differed: boolean
   /** When the deciding answer arrived. */
@@ -42,25 +37,6 @@ export interface GetResult {
   readonly replyMs: number
   /** What each replica did. */
   readonly slots: ReplicaSlots
-}
-
-export interface GetTerms {
-  readonly id: number
-  readonly key: Key
-  readonly set: ReplicaSet
-  readonly needed: number
-  readonly primariesNeeded: number
-  readonly groups: readonly GroupNeeds[]
-  readonly resolver: Resolver
-  readonly startedMs: number
-  readonly deadlineMs: number
-  /** Ask every replica, so that a stale one is found and repaired. */
-  readonly asksAll: boolean
-  /** Whether fallbacks may answer for owners that are away. */
-  readonly isSloppy: boolean
-  /** From this time on, fallbacks may answer for owners that are merely slow. */
-  readonly fallbackAtMs: number
-  readonly trace: RequestTrace | undefined
 }
 
 const nothing = new Uint8Array(0)
@@ -78,7 +54,12 @@ export class GetOperation implements RequestInFlight {
   readonly id: number
   readonly deadlineMs: number
   readonly bytes = 0
-  readonly #terms: GetTerms
+  readonly #taken: Taken
+  /** Ask every replica, so that a stale one is found and repaired. */
+  readonly #asksAll: boolean
+  /** From this time on, fallbacks may answer for owners that are merely slow. */
+  readonly #fallbackAtMs: number
+  readonly #isUrgent: boolean
   readonly #consumer: GetConsumer
   readonly #slots: ReplicaSlots
   #digest = anyDigest
@@ -90,30 +71,30 @@ export class GetOperation implements RequestInFlight {
   #floors: Map<number, Floor> | undefined
   #isAnswered = false
 
-  constructor(terms: GetTerms, consumer: GetConsumer) {
-    this.id = terms.id
-    this.deadlineMs = terms.deadlineMs
-    this.#terms = terms
+  /** @param isUrgent see `startRead` */
+  constructor(id: number, taken: Taken, consumer: GetConsumer, isUrgent: boolean, context: CoordinatorContext) {
+    const { set } = taken.route
+    const nowMs = context.now()
+    this.id = id
+    this.deadlineMs = taken.deadlineMs
+    this.#taken = taken
     this.#consumer = consumer
-    const { id, set, needed, groups, primariesNeeded, isSloppy, startedMs, trace } = terms
-    this.#slots = new ReplicaSlots(set, {
-      id,
-      needed,
-      groups,
-      primariesNeeded,
-      durableNeeded: 0,
-      isSloppy,
-      startedMs,
-      trace
-    })
+    this.#isUrgent = isUrgent
+    this.#asksAll =
+      isUrgent || context.random() < context.resources.settings.readRepairChance || set.replicas.some(({ host }) => host.isBack)
+    this.#fallbackAtMs = fallbackAtOf(isUrgent ? taken.startedMs : nowMs, taken.deadlineMs)
+    this.#slots = slotsOf(id, taken, 'read', nowMs)
     if (this.#slots.verdict !== 'unmet') return
     // One fallback per missing owner: whichever host stood in for that owner is among them.
     for (let slot = 0; slot < set.present; slot++) if (this.#slots.is(slot, 'failed')) this.#addFallback(slot)
   }
 
   start(state: CoordinatorState, context: CoordinatorContext): void {
+    const { startedMs } = this.#slots
+    begin(this, state, context)
+    state.wheel.add(this.id, startedMs + state.replyTimes.hedgeMs, startedMs)
     if (this.#slots.verdict === 'unmet') return this.#conclude(state, context)
-    const { selfSlot, present } = this.#terms.set
+    const { selfSlot, present } = this.#slots.set
     if (selfSlot >= 0 && selfSlot < present) this.#ask(selfSlot, { kind: 'read' }, context)
     else this.#askOthers(context)
   }
@@ -127,7 +108,7 @@ export class GetOperation implements RequestInFlight {
       this.#compare(slot, reply.siblings)
     }
     this.#slots.answered(slot, false, context.recently())
-    if (slot === this.#terms.set.selfSlot) this.#askOthers(context)
+    if (slot === this.#slots.set.selfSlot) this.#askOthers(context)
     this.#proceed(state, context, slot)
   }
 
@@ -138,7 +119,7 @@ export class GetOperation implements RequestInFlight {
   #lost(slot: number, why: string, state: CoordinatorState, context: CoordinatorContext): void {
     this.#slots.failed(slot, context.recently(), why)
     // This replica will not answer, so ask another one at once.
-    if (slot === this.#terms.set.selfSlot) this.#askOthers(context)
+    if (slot === this.#slots.set.selfSlot) this.#askOthers(context)
     else this.#askMore(1, context)
     if (!this.#isAnswered && this.#slots.verdict === 'unmet' && this.#addFallback(this.#slots.ownerSlotOf(slot)))
       this.#askMore(1, context)
@@ -147,7 +128,8 @@ export class GetOperation implements RequestInFlight {
 
   overdue(state: CoordinatorState, context: CoordinatorContext): void {
     if (this.#isAnswered) return
-    const { fallbackAtMs, set } = this.#terms
+    const fallbackAtMs = this.#fallbackAtMs
+    const { set } = this.#slots
     const nowMs = context.now()
     if (nowMs >= fallbackAtMs) {
       this.#addFallbacks()
@@ -161,17 +143,9 @@ export class GetOperation implements RequestInFlight {
     if (!this.#isAnswered) {
       this.#isAnswered = true
       noteAnswer(state)
-      this.#consumer.refused(timeoutFault('read', this.#terms.needed, this.answers, undefined), state, context, this.#slots)
+      this.#consumer.refused(timeoutFault('read', this.#taken.needs.needed, this.answers, undefined), this.#slots, state, context)
     }
     this.#finish(state, context)
-  }
-
-  get slots(): ReplicaSlots {
-    return this.#slots
-  }
-
-  get needed(): number {
-    return this.#terms.needed
   }
 
   /** Replicas that have answered. */
@@ -185,13 +159,13 @@ export class GetOperation implements RequestInFlight {
 
   /** Adds a fallback for the owner in `target`. @returns false if there is none left, or none may answer */
   #addFallback(target: number): boolean {
-    return this.#terms.isSloppy && this.#slots.standIn(target) >= 0
+    return this.#taken.request.options.sloppy !== false && this.#slots.standIn(target) >= 0
   }
 
   /** Adds one fallback for each missing answer. */
   #addFallbacks(): void {
-    const { needed, set } = this.#terms
-    let missing = needed - this.answers
+    const { set } = this.#slots
+    let missing = this.#taken.needs.needed - this.answers
     for (let slot = 0; slot < set.present && missing > 0; slot++) {
       if (this.#slots.is(slot, 'answered') || this.#slots.hasStandIn(slot)) continue
       if (!this.#addFallback(slot)) return
@@ -218,31 +192,32 @@ export class GetOperation implements RequestInFlight {
   ): void {
     const replica = this.#slots.replicaAt(slot)
     if (replica === undefined) return
-    this.#slots.asked(slot, context.recently(), isHedge)
+    this.#slots.asked(slot, context.recently(), isHedge || (this.#isUrgent && !replica.isSelf))
     const replyTo = context.replyRef<VnodeReply>(correlationOf(this.id, slot))
     const message: VnodeMessage =
       what.kind === 'read'
-        ? { kind: 'read', key: this.#terms.key, replyTo }
-        : { kind: 'compare', key: this.#terms.key, digest: what.digest, replyTo }
+        ? { kind: 'read', key: this.#taken.request.key, replyTo }
+        : { kind: 'compare', key: this.#taken.request.key, digest: what.digest, replyTo }
     context.send(replica.vnode, message, budgetOf(this, context), this.#slots.traceparentOf(slot))
   }
 
   #askOthers(context: CoordinatorContext): void {
-    const { asksAll, needed, set, groups } = this.#terms
+    const { set } = this.#slots
     const hasFallbacks = this.#slots.count > set.replicas.length
     const answered = this.#slots.is(set.selfSlot, 'answered') ? 1 : 0
-    this.#askMore(asksAll || hasFallbacks || groups.length > 0 ? this.#slots.count : needed - answered, context)
+    const asksAll = this.#asksAll || hasFallbacks || set.groups.length > 0
+    this.#askMore(asksAll ? this.#slots.count : this.#taken.needs.needed - answered, context)
   }
 
   /** Whether some quorum cannot be met without a host that is not an owner yet. Such a host is busy, and lacks most keys. */
   #needsFutureOwners(): boolean {
-    const mayAnswer = (slot: number): boolean => slot < this.#terms.set.present && !this.#slots.is(slot, 'failed')
-    return this.#terms.groups.some(({ slots, needed }) => slots.filter(mayAnswer).length < needed)
+    const mayAnswer = (slot: number): boolean => slot < this.#slots.set.present && !this.#slots.is(slot, 'failed')
+    return this.#slots.groups.some(({ slots, needed }) => slots.filter(mayAnswer).length < needed)
   }
 
   /** Asks up to `count` further replicas, starting at a different one for each operation. @returns how many were asked */
   #askMore(count: number, context: CoordinatorContext, isHedge = false): number {
-    const { present, replicas } = this.#terms.set
+    const { present, replicas } = this.#slots.set
     let asked = 0
     const ask = (slot: number): void => {
       if (asked >= count || !this.#slots.is(slot, 'idle')) return
@@ -267,18 +242,19 @@ export class GetOperation implements RequestInFlight {
   #conclude(state: CoordinatorState, context: CoordinatorContext, last = -1): void {
     this.#isAnswered = true
     noteAnswer(state)
-    const { needed, set } = this.#terms
-    const answered = this.#slots.counted()
-    if (this.#slots.verdict === 'unmet') {
-      this.#consumer.refused(quorumFault('read', needed, answered.length, set, undefined), state, context, this.#slots)
+    const slots = this.#slots
+    if (slots.verdict === 'unmet') {
+      const why = quorumFault('read', this.#taken.needs.needed, slots.counted().length, slots.set, undefined)
+      this.#consumer.refused(why, slots, state, context)
       return this.#finish(state, context)
     }
-    const { isStrict } = this.#slots
     const atMs = context.now()
-    const replyMs = atMs - this.#terms.startedMs - (this.#slots.isHedge(last) ? this.#slots.askedMsOf(last) : 0)
-    const differed = this.#theirs !== undefined
-    const result = { siblings: this.#mergedBytes(), answered, needed, isStrict, differed, atMs, replyMs, slots: this.#slots }
-    this.#consumer.got(result, state, context)
+    const replyMs = atMs - slots.startedMs - (slots.isHedge(last) ? slots.askedMsOf(last) : 0)
+    this.#consumer.got(
+      { siblings: this.#mergedBytes(), differed: this.#theirs !== undefined, atMs, replyMs, slots },
+      state,
+      context
+    )
   }
 
   #mergedBytes(): Uint8Array {
@@ -306,7 +282,7 @@ export class GetOperation implements RequestInFlight {
   #merge(): Siblings {
     let merged = decodeSiblingsOrEmpty(this.#first)
     for (const bytes of this.#theirs?.values() ?? []) merged = merge(merged, decodeSiblingsOrEmpty(bytes))
-    return this.#terms.resolver === 'last-write-wins' ? resolveLastWriteWins(merged) : merged
+    return this.#taken.route.properties.resolver === 'last-write-wins' ? resolveLastWriteWins(merged) : merged
   }
 
   /** Runs when all replies are in or the read has timed out. Sends stale replicas what they lack (read repair). */
@@ -317,14 +293,14 @@ export class GetOperation implements RequestInFlight {
     // If a replica has purged some of these versions, leave the repair to an exchange, which compares the floors of both sides.
     if (this.#withoutPurged(merged) !== merged) return
     const bytes = encodeSiblings(merged)
-    for (const [slot, replica] of this.#terms.set.replicas.entries()) {
+    for (const [slot, replica] of this.#slots.set.replicas.entries()) {
       if (!this.#slots.is(slot, 'answered') || relation(decodeSiblingsOrEmpty(this.#heldBy(slot)), merged) === 'equal') continue
       state.figures.repaired.add()
       context.send(replica.vnode, {
         kind: 'replicate',
-        key: this.#terms.key,
+        key: this.#taken.request.key,
         siblings: bytes,
-        resolver: this.#terms.resolver,
+        resolver: this.#taken.route.properties.resolver,
         durability: 'committed',
         replyTo: context.replyRef<VnodeReply>(0)
       })

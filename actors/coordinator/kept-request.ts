@@ -14,8 +14,6 @@ export interface RequestCourse {
   readonly queuedMs?: number
   readonly parts: readonly RequestPart[]
   readonly trace?: RequestTrace | undefined
-  /** Whether the request waited for a read that it shares with other requests. */
-  readonly isShared?: boolean
 }
 
 /** A request that was answered. */
@@ -93,11 +91,10 @@ export class KeptRequest {
   }
 
   /** What happened before the first replica was asked. */
-  #waits({ begunMs, queuedMs = 0, isShared = false, parts, replyTo }: EndedRequest): RequestSpan[] {
+  #waits({ begunMs, queuedMs = 0, parts, replyTo }: EndedRequest): RequestSpan[] {
     const waitedMs = parts.length === 0 ? this.ms : parts[0]!.slots.startedMs - begunMs
     const span = (step: RequestSpan['step'], host: string, startMs: number, ms: number): RequestSpan[] =>
       ms < waitMsMin ? [] : [{ step, host, role: null, startMs, ms, isHedge: false, trouble: '' }]
-    if (isShared) return span('turn', this.#host, 0, waitedMs)
     const doorMs = Math.max(0, waitedMs - queuedMs)
     return [...span('door', hostOf(replyTo.address), 0, doorMs), ...span('queue', this.#host, doorMs, waitedMs - doorMs)]
   }

@@ -69,7 +69,7 @@ export function servePeekList(state: CoordinatorState, message: PeekListRequest,
 /** @returns undefined if the vnode answers */
 function answerOf(state: CoordinatorState, request: PeekRequest, context: CoordinatorContext): Peeked | Fault | undefined {
   const { key, slot, isDigest, replyTo } = request
-  const refusal = requestFault(request, context)
+  const refusal = requestFault(request, state, context)
   if (refusal !== undefined) return refusal
   const view = state.ring?.view
   if (state.ring === undefined || view === undefined) return ringChanged

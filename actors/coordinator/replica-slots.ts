@@ -94,6 +94,10 @@ export class ReplicaSlots {
     for (let slot = 0; slot < set.replicas.length; slot++) if (set.replicas[slot]?.isReachable === false) this.failed(slot)
   }
 
+  get groups(): readonly GroupNeeds[] {
+    return this.#groups.map(({ needs }) => needs)
+  }
+
   get count(): number {
     return this.#marks.length / 2
   }

@@ -30,7 +30,7 @@ type AdmissionContext = Context<CoordinatorMessage>
 
 /** What the coordinator has in flight. */
 interface Load {
-  readonly operations: { readonly size: number }
+  readonly inFlight: number
   readonly unanswered: number
   readonly bytes: number
 }
@@ -95,8 +95,7 @@ export class RequestAdmission {
    * @returns why the request is refused; undefined if it is accepted
    */
   excess(request: StoreRequest | PeekRequest, load: Load): Fault | undefined {
-    if (load.unanswered >= limits.coordinatorRequestsMax || load.operations.size >= limits.coordinatorOperationsMax)
-      return tooMany
+    if (load.unanswered >= limits.coordinatorRequestsMax || load.inFlight >= limits.coordinatorOperationsMax) return tooMany
     return load.bytes >= limits.coordinatorBytesMax && request.kind === 'put' ? tooManyBytes : undefined
   }
 }

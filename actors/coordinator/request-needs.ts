@@ -1,16 +1,14 @@
 import { fault, type Fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { type QuorumAsked, type QuorumNeeds, resolveQuorum } from '../../model/quorum.ts'
+import { type QuorumAsked, type QuorumNeeds, quorumOf, resolveQuorum } from '../../model/quorum.ts'
 import type { RingView } from '../ring/ring-view.ts'
-import { type CoordinatorContext, quorumFault } from './coordinator-state.ts'
-import type { GroupNeeds } from './replica-slots.ts'
-import type { Route } from './request-route.ts'
+import { type CoordinatorContext, quorumFault, type Route, type Taken } from './coordinator-state.ts'
+import { type GroupNeeds, ReplicaSlots } from './replica-slots.ts'
 
 /** Deadline of the current request, on the clock of `now`. */
-export function deadlineOf(context: CoordinatorContext): number {
-  const longest = context.now() + limits.requestTimeoutMsMax
-  if (context.deadlineMs < longest) return context.deadlineMs
-  return context.deadlineMs === Number.POSITIVE_INFINITY ? context.now() + context.resources.settings.requestTimeoutMs : longest
+export function deadlineOf({ deadlineMs, resources }: CoordinatorContext, nowMs: number): number {
+  if (deadlineMs === Number.POSITIVE_INFINITY) return nowMs + resources.settings.requestTimeoutMs
+  return Math.min(deadlineMs, nowMs + limits.requestTimeoutMsMax)
 }
 
 /** When a fallback replaces an owner that has not answered: after a quarter of the remaining time, within 50 to 500 ms. */
@@ -21,9 +19,13 @@ export function fallbackAtOf(nowMs: number, deadlineMs: number): number {
 const fallbackMsMin = 50
 const fallbackMsMax = 500
 
+const plainNeeds = Array.from({ length: limits.replicasMax + 1 }, (_, needed) => ({ needed, primaries: 0, durable: 0 }))
+
 /** Number of replies that the request needs from the present owners. */
 export function needsOf(asked: QuorumAsked, { set, properties, view }: Route, kind: 'read' | 'write'): QuorumNeeds | Fault {
   const usual = kind === 'read' ? properties.r : properties.w
+  const isPlain = asked.level === undefined && !asked.replicas && !asked.primaries && !asked.durable
+  if (isPlain && set.present === properties.n && usual <= set.present) return plainNeeds[usual || quorumOf(set.present)]!
   const needs = resolveQuorum(asked, properties.n, kind, usual)
   if ('code' in needs) return needs
   const { foundingHosts = 0 } = view
@@ -41,11 +43,29 @@ function foundingFault(kind: string, needed: number, { hosts, foundingHosts = 0 
   return fault('quorum_unavailable', detail, { needed, answered: 0, outcome: 'refused' })
 }
 
+/** What a read or write of the request asks for. A read before a write follows only its level. */
+export function askedOf({ kind, options }: Taken['request'], step: 'read' | 'write'): QuorumAsked {
+  return step === 'read' && kind !== 'get' ? { level: options.level } : options
+}
+
+/** The slots for one read or write of a request. @param id of the operation */
+export function slotsOf(
+  id: number,
+  { request, route, needs, trace }: Taken,
+  step: 'read' | 'write',
+  startedMs: number
+): ReplicaSlots {
+  const isSloppy = request.options.sloppy !== false
+  const groups = groupNeedsOf(askedOf(request, step), isSloppy, route, step)
+  const { needed, primaries: primariesNeeded, durable: durableNeeded } = needs
+  return new ReplicaSlots(route.set, { id, needed, groups, primariesNeeded, durableNeeded, isSloppy, startedMs, trace })
+}
+
 /**
  * What the request needs from the other lists of owners. A sloppy request stays available without them, except that a write has to
  * reach the future owners: a leaving host takes its copy with it.
  */
-export function groupNeedsOf(
+function groupNeedsOf(
   asked: QuorumAsked,
   isSloppy: boolean,
   { set, properties }: Route,

@@ -5,60 +5,54 @@ import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
 import { isDeflated } from '../../model/value-coding.ts'
-import { propertiesOf, type ServedProperties } from '../ring/bucket-table.ts'
+import { propertiesOf } from '../ring/bucket-table.ts'
 import type { PeekRequest, StoreRequest } from './coordinator-protocol.ts'
-import { type CoordinatorContext, type CoordinatorState } from './coordinator-state.ts'
+import type { CoordinatorContext, CoordinatorState, KeysBucket, Route, Taken } from './coordinator-state.ts'
 import { refuseRequest } from './ended-request.ts'
-import { probeRouteOf } from './probe-route.ts'
-import type { Replica, ReplicaSet, RingIndex } from '../ring/ring-index.ts'
-import { dataThreadOf, isDataThreadOf, type RingView } from '../ring/ring-view.ts'
-
-/** What the ring and the bucket determine for a key. */
-export interface Route {
-  /** Hash of the key: its place on the ring. */
-  readonly position: number
-  readonly partition: number
-  readonly bucket: string
-  readonly set: ReplicaSet
-  readonly properties: ServedProperties
-  readonly view: RingView
-}
+import { needsOf } from './request-needs.ts'
+import type { Replica, RingIndex } from '../ring/ring-index.ts'
+import { dataThreadOf, isDataThreadOf } from '../ring/ring-view.ts'
 
 export const hopsMax = 2
 
+const noRing = fault('unavailable', 'this host does not know the ring yet: try again', { outcome: 'refused' })
+
 /**
- * Decides where a request is served, and forwards or refuses it if that is not here.
+ * Decides where a request is served, and forwards it if that is not here.
  * @param deadlineMs deadline of the request; needed if it is not the message being handled
- * @returns undefined if the request was refused or forwarded
+ * @returns undefined if the request was forwarded
  */
 export function routeOf(
   state: CoordinatorState,
   request: StoreRequest,
   context: CoordinatorContext,
   deadlineMs = context.deadlineMs
-): Route | undefined {
-  const { ring } = state
-  const refusal = requestFault(request, context)
-  if (refusal !== undefined) {
-    refuseRequest(request, refusal, state, context)
-    return undefined
-  }
-  if (ring === undefined) {
-    refuseRequest(
-      request,
-      fault('unavailable', 'this host does not know the ring yet: try again', { outcome: 'refused' }),
-      state,
-      context
-    )
-    return undefined
-  }
-  const route = routeBy(ring, state, request.key)
-  const { partition } = route
+): Route | Fault | undefined {
+  const refusal = requestFault(request, state, context)
+  if (refusal !== undefined || state.ring === undefined) return refusal ?? noRing
+  const route = routeBy(state.ring, state, request.key)
   const place = placeOf(state, request, route, context)
   // If no host can take the request, the operation refuses it, with figures.
-  const isMine = place === undefined || (place.isSelf && isDataThreadOf(place.host, partition, context.thread))
-  if (isMine) return route
-  passOn(state, request, partition, place, deadlineMs, context)
+  const isMine = place === undefined || (place.isSelf && isDataThreadOf(place.host, route.partition, context.thread))
+  return isMine ? route : passOn(state, request, route.partition, place, deadlineMs, context)
+}
+
+/**
+ * Routes a request for its next step, since the ring may have changed.
+ * @returns undefined if the request was forwarded or refused
+ */
+export function takeAgain<R extends StoreRequest>(
+  taken: Taken<R>,
+  state: CoordinatorState,
+  context: CoordinatorContext
+): Taken<R> | undefined {
+  const { request } = taken
+  if (state.ring?.view === taken.route.view) return taken
+  const route = routeOf(state, request, context, taken.deadlineMs)
+  if (route === undefined) return undefined
+  const needs = 'code' in route ? route : needsOf(request.options, route, request.kind === 'get' ? 'read' : 'write')
+  if (!('code' in needs)) return { ...taken, route: route as Route, needs }
+  refuseRequest(request, needs, state, context, taken)
   return undefined
 }
 
@@ -66,15 +60,39 @@ export function routeOf(
 export function routeBy(ring: RingIndex, state: CoordinatorState, key: Key): Route {
   const position = positionOf(key)
   const partition = partitionOf(position, ring.view.partitions)
-  const bucket = bucketOf(key)
-  const properties = propertiesOf(state.buckets, bucket, state.defaults)
+  const { name: bucket, properties } = bucketIn(state, key)
   const route = { position, partition, bucket, set: ring.replicasOf(partition, properties), properties, view: ring.view }
   return isProbeKey(key) ? probeRouteOf(route) : route
 }
 
-export function requestFault(request: StoreRequest | PeekRequest, context: CoordinatorContext): Fault | undefined {
+/** Most requests are for the same bucket as the one before. */
+function bucketIn(state: CoordinatorState, key: Key): KeysBucket {
+  if (state.lastBucket !== undefined && key.startsWith(state.lastBucket.prefix)) return state.lastBucket
+  const name = bucketOf(key)
+  const properties = propertiesOf(state.buckets, name, state.defaults)
+  return (state.lastBucket = { prefix: `${name}\0`, name, fault: bucketFault(name), properties })
+}
+
+/**
+ * A probe asks only the owners of its key. A fallback would keep a hint for each missing owner, and so hide that the owners have
+ * no quorum. Hosts of an earlier release merge siblings, so the bucket of probes uses last-write-wins.
+ */
+function probeRouteOf(route: Route): Route {
+  const { replicas, present, groups, selfSlot } = route.set
+  return {
+    ...route,
+    set: { replicas, present, groups, selfSlot, mayFallBack: false, fallbacks: [] },
+    properties: { ...route.properties, resolver: 'last-write-wins', ttl: 0, durability: 'flushed', rate: 0, compression: 'none' }
+  }
+}
+
+export function requestFault(
+  request: StoreRequest | PeekRequest,
+  state: CoordinatorState,
+  context: CoordinatorContext
+): Fault | undefined {
   // Only hosts send probes: HTTP, NATS and the client accept no key without a bucket.
-  const refusal = isProbeKey(request.key) ? undefined : (bucketFault(bucketOf(request.key)) ?? keyFault(keyLengthOf(request.key)))
+  const refusal = isProbeKey(request.key) ? undefined : (bucketIn(state, request.key).fault ?? keyFault(keyLengthOf(request.key)))
   if (refusal !== undefined || request.kind !== 'put') return refusal
   const limit = context.resources.settings.pairBytesMax
   const size = keyLengthOf(request.key) + request.value.length
@@ -135,19 +153,17 @@ export function isLedHere(state: CoordinatorState, request: StoreRequest, route:
 }
 
 /** Forwards a write for which `isLedHere` is false. */
-export function passToFirst(
-  state: CoordinatorState,
-  request: StoreRequest,
-  route: Route,
-  deadlineMs: number,
-  context: CoordinatorContext
-): void {
+export function passToFirst(taken: Taken, state: CoordinatorState, context: CoordinatorContext): void {
+  const { request, route, deadlineMs } = taken
   const first = firstOwnerOf(state, route, context)
-  if (first !== undefined) return passOn(state, request, route.partition, first, deadlineMs, context)
-  const detail = 'no owner of the key can be reached: try again'
-  refuseRequest(request, fault('unavailable', detail, { outcome: 'refused' }), state, context)
+  const why =
+    first === undefined
+      ? fault('unavailable', 'no owner of the key can be reached: try again', { outcome: 'refused' })
+      : passOn(state, request, route.partition, first, deadlineMs, context)
+  if (why !== undefined) refuseRequest(request, why, state, context, taken)
 }
 
+/** @returns a fault if the request may not be forwarded again */
 function passOn(
   state: CoordinatorState,
   request: StoreRequest,
@@ -155,13 +171,13 @@ function passOn(
   place: Replica,
   deadlineMs: number,
   context: CoordinatorContext
-): void {
-  if (state.ring === undefined) return
+): Fault | undefined {
   if (request.hops >= hopsMax) {
     const detail = 'hosts disagree on the owners of the key because the ring is changing: try again'
-    return refuseRequest(request, fault('unavailable', detail, { outcome: 'refused' }), state, context)
+    return fault('unavailable', detail, { outcome: 'refused' })
   }
   state.figures.forwarded.add()
   const budgetMs = deadlineMs === Number.POSITIVE_INFINITY ? 0 : Math.max(1, deadlineMs - context.now())
-  context.send(state.ring.coordinatorOf(place.host, partition), { ...request, hops: request.hops + 1 }, budgetMs)
+  context.send(state.ring!.coordinatorOf(place.host, partition), { ...request, hops: request.hops + 1 }, budgetMs)
+  return undefined
 }

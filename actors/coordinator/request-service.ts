@@ -1,54 +1,96 @@
-import { ClientRead, startRead, termsOf } from './client-read.ts'
-import { writeAfterRead } from './conditional-write.ts'
-import type { GetRequest, StoreRequest } from './coordinator-protocol.ts'
-import { type CoordinatorContext, type CoordinatorState, refuse } from './coordinator-state.ts'
-import { decide } from './decision-service.ts'
-import { readEach } from './each-read.ts'
-import { put } from './put-service.ts'
+import type { Fault } from '../../model/fault.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
-import { changeValue } from './value-service.ts'
-import { deadlineOf } from './request-needs.ts'
-import { isConditional, type Route, routeOf } from './request-route.ts'
+import { ClientRead, startRead } from './client-read.ts'
+import { changeValue, writeAfterRead } from './conditional-write.ts'
+import type { DeleteRequest, EraseRequest, GetRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
+import { type CoordinatorContext, type CoordinatorState, refuse, type Route, type Taken } from './coordinator-state.ts'
+import { decide } from './decision-service.ts'
+import { readEach } from './each-read.ts'
+import { refuseRequest } from './ended-request.ts'
+import { listGet } from './get-list.ts'
+import { listPut } from './put-list.ts'
+import { put } from './put-operation.ts'
+import { plainBasis, type TakenWrite } from './put-terms.ts'
+import { deadlineOf, needsOf } from './request-needs.ts'
+import { hopsMax, isConditional, routeOf } from './request-route.ts'
 import { traceOf } from './request-trace.ts'
 import { roomFault } from './room-check.ts'
-import { shareRead } from './shared-read.ts'
 
-/** Refuses a request, forwards it, or starts the operation that answers it. */
+const noParts: Taken['parts'] = Object.freeze([])
+
+/** Starts the list or operation that answers a request, forwards the request, or refuses it. */
 export function serve(state: CoordinatorState, request: StoreRequest, context: CoordinatorContext): void {
   // Remember every write, even if it is refused: the reply must stay true if the same message arrives again.
   if (request.kind !== 'get' && !state.recent.begin(request.replyTo, request.hops)) return
-  const late = state.admission.late(context)
-  if (late !== undefined) return refuse(request.replyTo, late, state, context)
+  const why = state.admission.late(context) ?? start(state, request, context)
+  if (why === undefined) return
+  // Shedding load has to be cheap, so it is only counted.
+  if (why.code === 'overloaded' || why.code === 'rate_limited') refuse(request.replyTo, why, state, context)
+  else refuseRequest(request, why, state, context)
+}
+
+/** Decides an erasure like a delete. It is never forwarded, since another host would take it for a client's delete. */
+export function erase(state: CoordinatorState, { key, byMs, replyTo }: EraseRequest, context: CoordinatorContext): void {
+  const request: DeleteRequest = { kind: 'delete', key, context: undefined, ifMatch: '', options: {}, hops: hopsMax, replyTo }
+  const route = routeOf(state, request, context)!
+  const taken = 'code' in route ? route : take(state, request, route, context)
+  const why = 'code' in taken ? taken : decide(state, taken, context, byMs)
+  if (why !== undefined) refuseRequest(request, why, state, context)
+}
+
+/** @returns why the request is refused; nothing has been done for it then */
+function start(state: CoordinatorState, request: StoreRequest, context: CoordinatorContext): Fault | undefined {
   const route = routeOf(state, request, context)
-  if (route === undefined) return
+  if (route === undefined || 'code' in route) return route
   const excess =
     state.limits.excess(request, route.properties, state.threads, context) ??
     state.admission.excess(request, state) ??
     roomFault(request, route, state, context)
-  if (excess !== undefined) return refuse(request.replyTo, excess, state, context)
+  if (excess !== undefined) return excess
   if (!isProbeKey(request.key)) {
     state.figures.buckets.count(route.bucket)
     context.resources.shared.loads.note(route.bucket, request.key)
   }
-  if (route.properties.type === 'consistent') return decide(state, request, route, context)
-  if (request.kind === 'get') return get(state, request, route, context)
-  const deadlineMs = deadlineOf(context)
-  const merges = isMergeable(route.properties.type)
-  if (request.kind === 'put' && (merges || request.contentType === mutationType))
-    return changeValue(state, request, route, deadlineMs, context)
-  if (isConditional(request) || (request.kind === 'delete' && (merges || request.context === undefined)))
-    return writeAfterRead(state, request, route, deadlineMs, context)
-  put(state, request, { seen: request.context, deadlineMs }, route, context)
+  const taken = take(state, request, route, context)
+  if ('code' in taken) return taken
+  if (route.properties.type === 'consistent') return decide(state, taken, context)
+  return request.kind === 'get' ? get(state, taken as Taken<GetRequest>, context) : write(state, taken as TakenWrite, context)
 }
 
-function get(state: CoordinatorState, request: GetRequest, route: Route, context: CoordinatorContext): void {
-  const nowMs = context.now()
-  const deadlineMs = deadlineOf(context)
-  const terms = termsOf(nowMs, deadlineMs, traceOf(request, state.nextOperation, context))
-  if (request.options.level === 'each_quorum' && readEach(state, request, route, terms, context)) return
-  if (terms.trace === undefined && shareRead(state, request, route, context)) return
-  const consumer = new ClientRead(request, route, nowMs, state.admission.ageMs(request, context), state.admission.queuedMs)
-  startRead(state, request, route, terms, consumer, context)
+function take(state: CoordinatorState, request: StoreRequest, route: Route, context: CoordinatorContext): Taken | Fault {
+  const needs = needsOf(request.options, route, request.kind === 'get' ? 'read' : 'write')
+  if ('code' in needs) return needs
+  const startedMs = context.recently()
+  return {
+    request,
+    route,
+    needs,
+    startedMs,
+    deadlineMs: deadlineOf(context, startedMs),
+    begunMs: startedMs - state.admission.ageMs(request, context),
+    queuedMs: state.admission.queuedMs,
+    parts: noParts,
+    trace: traceOf(request, state.nextOperation, context)
+  }
+}
+
+function get(state: CoordinatorState, taken: Taken<GetRequest>, context: CoordinatorContext): Fault | undefined {
+  const { key, options } = taken.request
+  if (options.level === 'each_quorum' && state.shipments.others.length > 0) return readEach(state, taken, context)
+  const isHot = state.hotReads.note(key, taken.route.position)
+  if (!listGet(taken, isHot, state, context)) startRead(state, taken, new ClientRead(taken), context)
+  return undefined
+}
+
+function write(state: CoordinatorState, taken: TakenWrite, context: CoordinatorContext): Fault | undefined {
+  const { request } = taken
+  const merges = isMergeable(taken.route.properties.type)
+  if (request.kind === 'put' && (merges || request.contentType === mutationType))
+    return changeValue(state, taken as Taken<PutRequest>, context)
+  if (isConditional(request) || (request.kind === 'delete' && (merges || request.context === undefined)))
+    writeAfterRead(state, taken, context)
+  else if (!listPut(taken, state, context)) put(state, taken, plainBasis, context)
+  return undefined
 }

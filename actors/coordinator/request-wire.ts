@@ -17,7 +17,6 @@ import type {
   Strength,
   Written
 } from './coordinator-protocol.ts'
-import type { Acked, Coordinated } from '../vnode/ack-protocol.ts'
 import { at, noReplyTo, readOptions, strengths, writeOptions } from './options-wire.ts'
 import { peek, peeked, peekedList, peekList } from './peek-wire.ts'
 
@@ -29,7 +28,7 @@ import { peek, peeked, peekedList, peekList } from './peek-wire.ts'
 const flagContext = 1
 const flagCreate = 2
 const flagConditions = 4
-const flagCounts = 8
+// Earlier clients may set the flag 8, which has no effect.
 /** Earlier releases do not set it. Their sessions add contexts by themselves, and always ask for a receipt. */
 const flagGivenContext = 16
 const noValue = new Uint8Array(0)
@@ -103,8 +102,7 @@ const put: MessageCodec<PutRequest> = {
     writer.u8(
       (message.context === undefined ? 0 : message.isContextImplied === true ? flagContext : flagContext | flagGivenContext) |
         (message.mode === 'create' ? flagCreate : 0) |
-        (hasConditions ? flagConditions : 0) |
-        (message.countsAcks === true ? flagCounts : 0)
+        (hasConditions ? flagConditions : 0)
     )
     if (message.context !== undefined) writeContext(message.context, writer)
     if (hasConditions) {
@@ -134,7 +132,6 @@ const put: MessageCodec<PutRequest> = {
       ttlSeconds: hasConditions ? reader.varint() : 0,
       contentType: reader.utf8(),
       value: reader.bytes(),
-      countsAcks: (flags & flagCounts) !== 0,
       timeoutMs: readLastNumber(reader),
       replyTo: noReplyTo
     }
@@ -221,48 +218,6 @@ const recall: MessageCodec<RecallRequest> = {
   }
 }
 
-const acked: MessageCodec<Acked> = {
-  tag: 25,
-  kind: 'acked',
-  write(message, writer) {
-    writer.u8(message.slot)
-  },
-  read(reader) {
-    return { kind: 'acked', slot: reader.u8() }
-  }
-}
-
-const coordinated: MessageCodec<Coordinated> = {
-  tag: 26,
-  kind: 'coordinated',
-  write(message, writer) {
-    writer.u8(message.slot)
-    writer.u8(message.needed)
-    writer.u8(message.asked)
-    writer.u8(strengths.indexOf(message.strength))
-    writer.latin1(message.epoch)
-    writeContext(message.context, writer)
-    if (message.digest !== undefined) writer.varint(message.digest)
-  },
-  read(reader) {
-    const slot = reader.u8()
-    const needed = reader.u8()
-    const asked = reader.u8()
-    const strength = at(strengths, reader.u8(), reader)
-    const epoch = reader.latin1()
-    return {
-      kind: 'coordinated',
-      slot,
-      needed,
-      asked,
-      strength,
-      epoch,
-      context: readContextFrom(reader),
-      digest: readLastNumber(reader)
-    }
-  }
-}
-
 const undelivered: MessageCodec<UndeliveredMessage> = {
   tag: 12,
   kind: undeliveredKind,
@@ -290,7 +245,5 @@ export const clientCodecs = [
   peekedList,
   refused,
   recall,
-  acked,
-  coordinated,
   undelivered
 ] as unknown as readonly MessageCodec<never>[]

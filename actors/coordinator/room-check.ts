@@ -5,8 +5,7 @@ import { quorumOf } from '../../model/quorum.ts'
 import { highestN } from '../ring/bucket-table.ts'
 import { isDataThreadOf } from '../ring/ring-view.ts'
 import type { CoordinatorMessage, StoreRequest } from './coordinator-protocol.ts'
-import type { CoordinatorContext, CoordinatorState } from './coordinator-state.ts'
-import type { Route } from './request-route.ts'
+import type { CoordinatorContext, CoordinatorState, Route } from './coordinator-state.ts'
 
 /**
  * Checks the disks of the key's owners. A new value needs a quorum of owners below the high-water mark. The other owners store it

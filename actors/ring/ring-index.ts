@@ -3,14 +3,17 @@ import { quorumOf } from '../../model/quorum.ts'
 import { wireSpoken } from '../../model/wire-version.ts'
 import type { ServedProperties } from './bucket-table.ts'
 import type { Replication } from './resize.ts'
-import { type HostView, isReachable, preferenceOf, type RingView, vnodeAddressOf } from './ring-view.ts'
+import { dataThreadOf, type HostView, isReachable, preferenceOf, type RingView, vnodeAddressOf } from './ring-view.ts'
 import type { CoordinatorMessage } from '../coordinator/coordinator-protocol.ts'
+import { type CompareList, listServerName, type ReplicateList } from '../vnode/list-protocol.ts'
 import type { VnodeMessage } from '../vnode/vnode-protocol.ts'
 
 /** A host that should hold a key. */
 export interface Replica {
   readonly host: HostView
   readonly vnode: Ref<VnodeMessage>
+  /** The list server of the vnode's thread. Its replicas share the object, so that addresses are quick to compare. */
+  readonly lists: Ref<CompareList | ReplicateList>
   readonly isSelf: boolean
   readonly isReachable: boolean
   /** Whether it owns the partition now. Reads and W count such replicas. */
@@ -56,6 +59,7 @@ export class RingIndex {
   readonly wire: number
   readonly #sets: (ReplicaSet | undefined)[] = []
   readonly #setsOfOtherN = new Map<string, ReplicaSet>()
+  readonly #listServers = new Map<string, Replica['lists']>()
 
   constructor(view: RingView, self: string) {
     this.view = view
@@ -89,9 +93,13 @@ export class RingIndex {
 
   #replicaOf(host: HostView, partition: number, isPresent: boolean, isFallback: boolean): Replica {
     const isSelf = host === this.self
+    const thread = threadAddressOf(host.name, dataThreadOf(host, partition))
+    const lists = this.#listServers.get(thread) ?? refTo(addressOf(thread, listServerName))
+    this.#listServers.set(thread, lists)
     return {
       host,
       vnode: refTo(vnodeAddressOf(host, partition)),
+      lists,
       isSelf,
       // A host that only others can reach is treated as away.
       isReachable: isSelf || (isReachable(host) && host.isDirect),

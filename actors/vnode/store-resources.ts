@@ -4,7 +4,6 @@ import type { Key } from '../../model/key.ts'
 import type { DotClock, RecordStore } from '../../storage/record-store.ts'
 import type { SpanSink } from '../../runtime/finished-span.ts'
 import type { BucketProperties } from '../ring/bucket-table.ts'
-import { AckLedger } from './ack-ledger.ts'
 import { ChangeList } from './change-list.ts'
 import { ErasureLists } from './expiries.ts'
 import { HintLedger } from './hint-ledger.ts'
@@ -31,7 +30,6 @@ export interface SharedState {
   readonly reader: ReplicaReader
   readonly hints: HintLedger
   readonly owed: OwedLedger
-  readonly acks: AckLedger
   readonly writeFaults: WriteFaults
   readonly loads: RequestLoads
   readonly changes: ChangeList
@@ -53,7 +51,7 @@ export function storeResources(store: RecordStore, dots: DotClock, settings: Sto
   const ring: ServedRing = { epoch: '', voting: '', resizes: '', hasAllData: true }
   const hints = new HintLedger(dots.isFresh)
   const reader = new ReplicaReader(store, hints, ring)
-  const ledgers = { owed: new OwedLedger(), acks: new AckLedger(), writeFaults: new WriteFaults(), loads: new RequestLoads() }
+  const ledgers = { owed: new OwedLedger(), writeFaults: new WriteFaults(), loads: new RequestLoads() }
   return {
     store,
     dots,

@@ -10,7 +10,6 @@ import type { BucketChoice } from '../ring/key-classes.ts'
 import type { FloorMessage, FloorReply } from './floor-protocol.ts'
 import type { OwedMessage, OwedReply } from './owed-protocol.ts'
 import type { RepairMessage, RepairReply } from './damage-protocol.ts'
-import type { DirectAck } from './ack-protocol.ts'
 import type { PeekMessage } from './peek-protocol.ts'
 import type { RestoreMessage } from './restore-protocol.ts'
 import type { TreeMessage, TreeReply } from './merkle-protocol.ts'
@@ -78,12 +77,8 @@ export type VnodeMessage =
       readonly durability: Durability
       /** Set by an exchange: the floor that the sending vnode keeps for the key's class. */
       readonly floor?: VersionVector | undefined
-      /** Set if the client counts acknowledgements itself. The client is told first, the coordinator later by `stored-list`. */
-      readonly direct?: DirectAck | undefined
       readonly replyTo: Ref<VnodeReply>
     }
-  /** Timer of the vnode: report acknowledgements sent to clients to their coordinators. */
-  | { readonly kind: 'tell-acks' }
   /** Asks for the record of a key. The reply is `record`. */
   | { readonly kind: 'read'; readonly key: Key; readonly replyTo: Ref<VnodeReply> }
   /**

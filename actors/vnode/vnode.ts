@@ -119,8 +119,6 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
         case 'vote':
         case 'confirm':
           return state.voter.receive(message, context)
-        case 'tell-acks':
-          return context.resources.shared.acks.tell(context)
         case 'scan':
           return scan(state, message, context)
         case 'count':
@@ -145,10 +143,6 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
   },
 
   idle: ({ unsettled, voter }) => unsettled === 0 && voter.isIdle,
-
-  stop(_state, _reason, context) {
-    context.resources.shared.acks.tell(context)
-  },
 
   summary: ({ partition, writes, reader, hints }) => ({
     partition,
@@ -317,8 +311,10 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   state.writes++
   // Write even if nothing is new: the acknowledgement promises durability, and the current record may not be flushed yet.
   const newerMs = newerStampOf(merged, incoming, message.resolver)
-  const done = new Acknowledgement(message, state, context, { purged, newerMs })
-  if (!store.write(state.partition, message.key, merged, message.durability, done)) return
+  const { durability } = message
+  const isWhole = purged === undefined && newerMs === undefined
+  const done = new Acknowledgement(message, state, context, isWhole ? undefined : { kind: 'stored', durability, purged, newerMs })
+  if (!store.write(state.partition, message.key, merged, durability, done)) return
   state.tree.changed(message.key, before, merged)
   if (outline.expiresMs !== 0 && (before === undefined || !haveEqualHeaders(before, merged)))
     noteExpiry(shared, state.partition, message.key, outline.expiresMs)

@@ -10,7 +10,6 @@ const short: Readonly<Record<string, readonly string[]>> = {
   'compression.js': ['--records', '40', '--kinds', '2'],
   'envelope.js': [],
   'hot-cache.js': ['--keys', '500'],
-  'hot-keys.js': ['--keys', '500'],
   'mailbox.js': [],
   'merkle.js': ['--keys', '300'],
   'repair.js': ['--keys', '100'],

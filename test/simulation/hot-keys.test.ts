@@ -121,6 +121,7 @@ const storm: Partial<LinkWeather> = { loss: 0.02, duplication: 0.05, reordering:
 function run(seed: number, isStormy: boolean): Outcome {
   const { cluster } = servingCluster({ seed, hosts: 3, partitions, threads, encode: false })
   const { clock, network } = cluster
+  clock.turnMsOf = () => 1
   const ledger: Ledger = { acknowledged: 0, writes: 0, reads: 0, stale: [], untilMs: clock.now() + 800 }
   const children = Array.from({ length: 25 }, (_, index) => ({
     type: 'actor' as const,
@@ -156,7 +157,7 @@ for (const isStormy of [false, true]) {
         )
         t.same(outcome.stale, [], `seed ${seed}`)
         t.same(outcome.crashes, [], `seed ${seed}`)
-        t.ok(acknowledged > 10 && coalesced > reads / 10, `seed ${seed}: there were enough writes and shared reads`)
+        t.ok(acknowledged > 10 && coalesced > reads / 20, `seed ${seed}: there were enough writes and shared reads`)
       }
     }
   )

@@ -35,7 +35,7 @@ t.test('bucket bandwidth: a large value was read → the next request waits for 
   const rig = limited({ bandwidth: 1_000 })
   const record = recordBy('h2', 1, 'x'.repeat(5_000))
   rig.get()
-  rig.answer('h2', { kind: 'record', siblings: record })
+  for (let round = 0; round < 2; round++) rig.answerAll({ kind: 'record', siblings: record })
   t.match(rig.replies, [{ kind: 'got' }])
   rig.get()
   t.match(rig.replies[1], { kind: 'refused', fault: { code: 'rate_limited', limit: 1_000 } })

@@ -12,6 +12,7 @@ import type { BucketTable } from '../../../actors/ring/bucket-table.ts'
 import type { HostView, RingView } from '../../../actors/ring/ring-view.ts'
 import { type StoreResources, storeResources } from '../../../actors/vnode/store-resources.ts'
 import { dataTree } from '../../../actors/tree.ts'
+import { type CompareList, listServerName, type ReplicateList } from '../../../actors/vnode/list-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import {
   refTo,
@@ -30,6 +31,7 @@ import type { HostState } from '../../../model/membership.ts'
 import type { Siblings } from '../../../model/siblings.ts'
 import { decodeSiblings } from '../../../model/siblings-codec.ts'
 import { vnodeIdOf } from '../../../model/version-vector.ts'
+import { versionWithRange } from '../../../model/wire-version.ts'
 import { ActorSystem } from '../../../runtime/actor-system.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { silentMetrics } from '../../../runtime/metrics.ts'
@@ -49,6 +51,8 @@ export interface VnodeRequest {
   readonly message: VnodeMessage
   readonly budgetMs: number
   readonly traceparent: string | undefined
+  /** Set if it came in a list. */
+  readonly listed?: { readonly list: CompareList | ReplicateList; readonly place: number }
 }
 
 export interface RigOptions {
@@ -62,6 +66,8 @@ export interface RigOptions {
   readonly slowRequestMs?: number
   readonly traceShare?: number
   readonly spans?: SpanSink
+  /** The hosts are of a release without lists, so each request has an operation of its own. */
+  readonly hasNoLists?: boolean
 }
 
 const partitions = 4
@@ -87,11 +93,15 @@ export class CoordinatorRig {
   readonly disk = new VirtualDisk()
   /** Messages to vnodes on other hosts that the test has not answered yet. */
   readonly vnodeRequests: VnodeRequest[] = []
+  /** All lists that were sent. Their items are in `vnodeRequests`. */
+  readonly lists: { readonly host: string; readonly list: CompareList | ReplicateList }[] = []
   readonly replies: StoreReply[] = []
   /** Requests that were passed on to coordinators on other hosts. */
   readonly passedOn: StoreRequest[] = []
   /** The hosts that they were passed on to. */
   readonly passedTo: string[] = []
+  /** Epochs of the rings under which the thread has reported that all earlier requests have ended. */
+  readonly settled: string[] = []
   readonly #options: RigOptions
   readonly #system: ActorSystem<StoreResources>
   #revision = 0
@@ -152,9 +162,10 @@ export class CoordinatorRig {
     restarted: readonly string[] = [],
     future: readonly string[] = []
   ): void {
+    const version = this.#options.hasNoLists === true ? '0' : versionWithRange('0')
     const hosts = ['h1', 'h2', 'h3', 'h4', 'h5']
       .filter(name => this.#order.includes(name))
-      .map(name => hostOfName(name, states, { incarnation: restarted.includes(name) ? 2 : 1 }))
+      .map(name => hostOfName(name, states, { incarnation: restarted.includes(name) ? 2 : 1, version }))
     const ownersOf = (names: readonly string[]): number[][] => {
       const indices = names.map(name => hosts.findIndex(host => host.name === name))
       return [indices.slice(0, 3), indices.slice(3), indices.slice(0, 3), indices.slice(0, 3)]
@@ -162,6 +173,7 @@ export class CoordinatorRig {
     this.#view = ringViewOf(hosts, ownersOf(order), {
       cluster: 'rig',
       revision: String(++this.#revision),
+      ...(future.length === 0 ? {} : { epoch: 'moving' }),
       future: future.length === 0 ? [] : ownersOf(future)
     })
     this.#tellRing()
@@ -205,6 +217,36 @@ export class CoordinatorRig {
 
   send(request: GetRequest | PutRequest | DeleteRequest): void {
     this.#request(request)
+  }
+
+  /** Sends puts of the key at the same moment. */
+  puts(count: number, options: PutRequest['options'] = {}, bytes = 3): void {
+    const put = {
+      kind: 'put',
+      key,
+      contentType: '',
+      context: undefined,
+      mode: 'put',
+      ifMatch: '',
+      ttlSeconds: 0,
+      hops: 0
+    } as const
+    for (let left = count; left > 0; left--)
+      this.#system.send(this.#coordinator, { ...put, value: Buffer.alloc(bytes), options, replyTo: this.#client() }, 2_000)
+    this.run()
+  }
+
+  /** Holds the messages of an actor of this thread. @returns a function that lets it go on */
+  suspend(name: string): () => void {
+    this.#system.cell(name)!.suspend()
+    return () => this.#system.cell(name)!.resume()
+  }
+
+  /** Sends a list to this host's list server, which answers to `replies`. */
+  sendList(list: Omit<CompareList, 'replyTo'> | Omit<ReplicateList, 'replyTo'>): void {
+    const to = refTo<CompareList | ReplicateList>(addressOf(threadAddressOf(self, 'data-0'), listServerName))
+    this.#system.send(to, { ...list, replyTo: this.#client() }, 2_000)
+    this.run()
   }
 
   /** Sends `count` gets at the same moment. */
@@ -272,15 +314,27 @@ export class CoordinatorRig {
   /** Answers all waiting requests at the same moment. @returns their number */
   answerAll(reply: VnodeReply): number {
     const requests = this.vnodeRequests.splice(0)
-    for (const { message } of requests) this.#system.send((message as { readonly replyTo: Ref<VnodeReply> }).replyTo, reply)
+    for (const request of requests) this.#reply(request, reply)
     this.run()
     return requests.length
   }
 
   /** Answers a request that was taken earlier. */
-  reply({ message }: VnodeRequest, reply: VnodeReply): void {
-    this.#system.send((message as { readonly replyTo: Ref<VnodeReply> }).replyTo, reply)
+  reply(request: VnodeRequest, reply: VnodeReply): void {
+    this.#reply(request, reply)
     this.run()
+  }
+
+  /** Answers as the vnode or the list server would. A list of gets is answered as a whole. */
+  #reply({ message, listed }: VnodeRequest, reply: VnodeReply): void {
+    if (listed === undefined) return this.#system.send((message as { readonly replyTo: Ref<VnodeReply> }).replyTo, reply)
+    const { list, place } = listed
+    if (list.kind === 'compare-list') {
+      const all = list.items.reduce((mask, item) => mask | (1 << item.place), 0)
+      this.#system.send(list.replyTo, { kind: 'list-done', done: reply.kind === 'same' ? all : all & ~(1 << place) })
+    } else if (reply.kind === 'stored' && reply.newerMs === undefined)
+      this.#system.send(list.replyTo, { kind: 'list-done', done: 1 << place })
+    else this.#system.send(list.replyTo, { kind: 'list-trouble', place, outcome: reply })
   }
 
   stores(host: string): VnodeMessage {
@@ -348,11 +402,20 @@ export class CoordinatorRig {
   #sent({ to, message, budgetMs, traceparent }: Envelope): void {
     const host = hostOf(to.address)
     if (host === 'client') this.replies.push(message as StoreReply)
+    else if (message.kind === 'settled') this.settled.push((message as unknown as { epoch: string }).epoch)
     else if (actorOf(to.address) === 'coordinator') {
       this.passedOn.push(message as StoreRequest)
       this.passedTo.push(host)
     } else if (actorOf(to.address).startsWith('vnode-')) {
       this.vnodeRequests.push({ host, message: message as VnodeMessage, budgetMs, traceparent })
+    } else if (actorOf(to.address) === listServerName) {
+      const list = message as CompareList | ReplicateList
+      const { items, kind, ...terms } = list
+      this.lists.push({ host, list })
+      for (const { place, partition: _, ...item } of items) {
+        const each = { kind: kind === 'compare-list' ? 'compare' : 'replicate', ...terms, ...item } as unknown as VnodeMessage
+        this.vnodeRequests.push({ host, message: each, budgetMs, traceparent, listed: { list, place } })
+      }
     }
   }
 }

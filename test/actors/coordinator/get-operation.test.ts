@@ -3,7 +3,9 @@ import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-proto
 import { fault } from '../../../model/fault.ts'
 import { live } from '../../../model/siblings.ts'
 import { decodeSiblings } from '../../../model/siblings-codec.ts'
-import { CoordinatorRig, key, recordBy } from './coordinator-rig.ts'
+import { CoordinatorRig, key, recordBy, type RigOptions } from './coordinator-rig.ts'
+
+const rigOf = (options: RigOptions = {}): CoordinatorRig => new CoordinatorRig({ ...options, hasNoLists: true })
 
 const sameRecord: VnodeReply = { kind: 'same' }
 const record = (siblings: Uint8Array): VnodeReply => ({ kind: 'record', siblings })
@@ -20,7 +22,7 @@ function values(reply: unknown): string[] {
 }
 
 t.test('get: N=3 R=2, all owners up → one other owner is asked to compare, and its answer completes the quorum', async t => {
-  const rig = new CoordinatorRig()
+  const rig = rigOf()
   rig.get()
   t.equal(rig.vnodeRequests.length, 1)
   const [first] = otherOwners(rig)
@@ -32,7 +34,7 @@ t.test('get: N=3 R=2, all owners up → one other owner is asked to compare, and
 })
 
 t.test('get: N=3 R=2, the other owner has a different record → they are merged, and this host’s replica is repaired', async t => {
-  const rig = new CoordinatorRig()
+  const rig = rigOf()
   rig.get()
   const [first] = otherOwners(rig)
   rig.answer(first, record(recordBy('h2', 1, 'theirs')))
@@ -44,7 +46,7 @@ t.test('get: N=3 R=2, the other owner has a different record → they are merged
 })
 
 t.test('get: N=3 R=2, one owner down → the other two make a quorum, and no fallback is asked', async t => {
-  const rig = new CoordinatorRig({ states: { h3: 'down' } })
+  const rig = rigOf({ states: { h3: 'down' } })
   rig.get()
   t.same(rig.waiting, ['h2 compare'])
   rig.answer('h2', sameRecord)
@@ -52,7 +54,7 @@ t.test('get: N=3 R=2, one owner down → the other two make a quorum, and no fal
 })
 
 t.test('get: N=3 R=2, two owners down → two fallbacks are asked at once, and the first answer gives a sloppy quorum', async t => {
-  const rig = new CoordinatorRig({ states: { h2: 'down', h3: 'down' } })
+  const rig = rigOf({ states: { h2: 'down', h3: 'down' } })
   rig.get()
   t.same(rig.waiting, ['h4 compare', 'h5 compare'])
   rig.answer('h5', record(recordBy('h2', 1, 'hinted')))
@@ -67,7 +69,7 @@ t.test('get: N=3 R=2, two owners down → two fallbacks are asked at once, and t
 })
 
 t.test('get: N=3 R=2 strict, two owners down → refused at once with needed and answered', async t => {
-  const rig = new CoordinatorRig({ states: { h2: 'down', h3: 'down' } })
+  const rig = rigOf({ states: { h2: 'down', h3: 'down' } })
   rig.get({ sloppy: false })
   t.match(rig.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2, answered: 0 } }])
   t.same(rig.waiting, [])
@@ -75,18 +77,18 @@ t.test('get: N=3 R=2 strict, two owners down → refused at once with needed and
 })
 
 t.test('get: N=3 pr=2 → answered with one owner down, refused with two, even if fallbacks are up', async t => {
-  const one = new CoordinatorRig({ states: { h3: 'down' } })
+  const one = rigOf({ states: { h3: 'down' } })
   one.get({ primaries: 2 })
   one.answer('h2', sameRecord)
   t.match(one.replies, [{ kind: 'got', strength: 'strong' }])
-  const two = new CoordinatorRig({ states: { h2: 'down', h3: 'down' } })
+  const two = rigOf({ states: { h2: 'down', h3: 'down' } })
   two.get({ primaries: 2 })
   t.match(two.replies, [{ kind: 'refused', fault: { code: 'quorum_unavailable', needed: 2 } }])
   t.same(two.waiting, [])
 })
 
 t.test('get: N=3 R=3 pr=1, one owner down → a fallback replaces it, since another primary answers', async t => {
-  const rig = new CoordinatorRig({ states: { h3: 'down' } })
+  const rig = rigOf({ states: { h3: 'down' } })
   rig.get({ replicas: 3, primaries: 1 })
   t.same(rig.waiting, ['h2 compare', 'h4 compare'])
   rig.answer('h2', sameRecord)
@@ -105,7 +107,7 @@ for (const [failure, fail] of [
   t.test(
     `get: N=3 R=2, each host that is asked ${failure} → the third owner and both fallbacks are asked in turn, then it is unmet`,
     async t => {
-      const rig = new CoordinatorRig()
+      const rig = rigOf()
       rig.get()
       const [first, second] = otherOwners(rig)
       fail(rig, first)
@@ -126,7 +128,7 @@ for (const [failure, fail] of [
 t.test(
   'get: N=3 R=2, the owner asked is slow → the third owner is asked after the hedge delay, and the late answer still repairs',
   async t => {
-    const rig = new CoordinatorRig({ hedgeMs: 40 })
+    const rig = rigOf({ hedgeMs: 40 })
     rig.get()
     const [first, second] = otherOwners(rig)
     rig.run(20)
@@ -144,7 +146,7 @@ t.test(
 )
 
 t.test('get: 1,200 quick reads → the hedge delay falls below 25 ms', async t => {
-  const rig = new CoordinatorRig({ hedgeMs: 100 })
+  const rig = rigOf({ hedgeMs: 100 })
   for (let read = 0; read < 1_200; read++) {
     rig.get()
     rig.answer(otherOwners(rig)[0], sameRecord)
@@ -155,7 +157,7 @@ t.test('get: 1,200 quick reads → the hedge delay falls below 25 ms', async t =
 })
 
 t.test('get: N=3 R=2, owners that count as up are silent → a fallback is asked after a quarter of the timeout', async t => {
-  const rig = new CoordinatorRig()
+  const rig = rigOf()
   rig.get()
   rig.run(400)
   t.same(rig.waiting, ['h2 compare', 'h3 compare'])
@@ -168,7 +170,7 @@ t.test('get: N=3 R=2, owners that count as up are silent → a fallback is asked
 })
 
 t.test('get: N=3 R=2 strict, owners are silent → no fallback is asked, and it times out with needed and answered', async t => {
-  const rig = new CoordinatorRig()
+  const rig = rigOf()
   rig.get({ sloppy: false })
   rig.run(1_000)
   t.same(rig.waiting, ['h2 compare', 'h3 compare'])
@@ -178,7 +180,7 @@ t.test('get: N=3 R=2 strict, owners are silent → no fallback is asked, and it 
 })
 
 t.test('get: all owners down, this host is a fallback → it merges its own hints with those of the next fallback', async t => {
-  const rig = new CoordinatorRig({ order: ['h2', 'h3', 'h4', 'h5', 'h1'], states: { h2: 'down', h3: 'down', h4: 'down' } })
+  const rig = rigOf({ order: ['h2', 'h3', 'h4', 'h5', 'h1'], states: { h2: 'down', h3: 'down', h4: 'down' } })
   rig.put()
   rig.stores('h5')
   rig.get()
@@ -193,7 +195,7 @@ t.test('get: all owners down, this host is a fallback → it merges its own hint
 })
 
 t.test('get: this host is joining → its vnode refuses reads, even after a crash, until the host is up', async t => {
-  const rig = new CoordinatorRig({ states: { h1: 'joining' } })
+  const rig = rigOf({ states: { h1: 'joining' } })
   const readHere = (): unknown => {
     rig.replies.length = 0
     rig.sendToVnode(replyTo => ({ kind: 'read', key, replyTo }))
@@ -214,7 +216,7 @@ const undecodable = Buffer.concat([recordBy('h2', 1), Buffer.from([0])])
 t.test('get: all owners agree → their record is returned byte for byte, without being decoded', async t => {
   t.throws(() => decodeSiblings(undecodable))
   // This host has no data yet, so the record comes from the other two.
-  const rig = new CoordinatorRig({ states: { h1: 'joining' } })
+  const rig = rigOf({ states: { h1: 'joining' } })
   rig.get()
   t.same(rig.waiting, ['h2 compare', 'h3 compare'])
   rig.answer('h2', record(undecodable))
@@ -223,7 +225,7 @@ t.test('get: all owners agree → their record is returned byte for byte, withou
   t.same(rig.waiting, [])
   t.same(rig.crashes, [])
 
-  const own = new CoordinatorRig()
+  const own = rigOf()
   own.sendToVnode(replyTo => ({
     kind: 'replicate',
     key,
@@ -241,7 +243,7 @@ t.test('get: all owners agree → their record is returned byte for byte, withou
 t.test(
   'get: this host is joining, the other two owners differ → the stale one is repaired, even if it answered last',
   async t => {
-    const rig = new CoordinatorRig({ states: { h1: 'joining' } })
+    const rig = rigOf({ states: { h1: 'joining' } })
     rig.get()
     rig.answer('h2', record(recordBy('h2', 1, 'old')))
     rig.answer('h3', record(noRecord))
@@ -251,7 +253,7 @@ t.test(
 )
 
 t.test('get: one owner is frozen for 150 reads → hedged reads stay quick, and the hedge delay does not grow', async t => {
-  const rig = new CoordinatorRig({ hedgeMs: 40 })
+  const rig = rigOf({ hedgeMs: 40 })
   let waitedMs = 0
   for (let read = 0; read < 150; read++) {
     rig.vnodeRequests.length = 0

@@ -9,6 +9,7 @@ function replicaOf(name: string, is: Partial<Replica> = {}): Replica {
   return {
     host: { name } as Replica['host'],
     vnode: refTo(addressOf(threadAddressOf(name, 'data-0'), 'vnode-1')),
+    lists: refTo(addressOf(threadAddressOf(name, 'data-0'), 'list-server')),
     isSelf: false,
     isReachable: true,
     isPresent: false,

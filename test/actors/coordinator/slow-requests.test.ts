@@ -82,7 +82,9 @@ t.test('slow requests: one owner down, another slow → the steps name the hedge
   t.match(stepsOf(reads.slow()[0]!), [
     /^read h1 \d$/,
     `read ${silent} no answer`,
-    new RegExp(`^read ${hedge} 2\\d\\d \\(hedge\\)$`)
+    /^read h1 \d$/,
+    new RegExp(`^read ${hedge} 2\\d\\d \\(hedge\\)$`),
+    `read ${silent} no answer (hedge)`
   ])
 })
 
@@ -120,27 +122,6 @@ t.test('slow requests: 300 of its 2,300 ms passed before the coordinator had it 
   t.same(others, [])
   t.ok(request!.ms >= 300 && request!.ms < 310, String(request!.ms))
   t.match(stepsOf(request!).slice(0, 2), [/^door client (299|30\d)$/, 'write h1 0'])
-})
-
-t.test('slow requests: many gets of a hot key wait for one read → the one that waited longest is kept', async t => {
-  const rig = new CoordinatorRig()
-  for (let round = 0; round < 40; round++) {
-    rig.gets(8)
-    rig.answerAll({ kind: 'same' })
-  }
-  t.same(rig.slow(), [])
-  rig.gets(1)
-  rig.gets(5)
-  rig.run(300)
-  rig.answerAll({ kind: 'same' })
-  rig.run(20)
-  rig.answerAll({ kind: 'same' })
-  const steps = rig.slow().map(stepsOf)
-  t.ok(steps.length <= 3, JSON.stringify(steps))
-  t.ok(
-    steps.some(([first]) => first?.startsWith('turn h1 ')),
-    JSON.stringify(steps)
-  )
 })
 
 t.test('slow requests: 200 slow ones → the latest and the slowest stay', async t => {

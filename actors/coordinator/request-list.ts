@@ -1,0 +1,162 @@
+import { limits } from '../../model/limits.ts'
+import { wireOfLists } from '../../model/wire-version.ts'
+import type { Replica, ReplicaSet } from '../ring/ring-index.ts'
+import type { StoreRequest } from './coordinator-protocol.ts'
+import { type CoordinatorContext, type CoordinatorState, type RequestInFlight, track, type Taken } from './coordinator-state.ts'
+import type { ReplicaSlots } from './replica-slots.ts'
+
+/** A request in a list. Its masks have one bit for each slot of its replica set. */
+export interface Listed<R extends StoreRequest> {
+  readonly taken: Taken<R>
+  asked: number
+  answered: number
+}
+
+/** Another thread that a list asks. */
+export interface Peer<Item> {
+  readonly to: Replica['lists']
+  readonly items: Item[]
+  /** Mask of the places that it has not answered. */
+  owed: number
+  repliedMs: number
+}
+
+/** Slots of a list's correlation ids: the places of its requests, for this thread's vnodes, and from here on its peers. */
+export const firstPeerSlot = 32
+
+export const depart = Object.freeze({ kind: 'depart' })
+
+/** Whether a request may join a list: it is neither traced nor a probe, this host owns the key, and the owners are not changing. */
+export function mayBeListed({ route: { set, bucket }, trace }: Taken, { ring }: CoordinatorState): boolean {
+  return trace === undefined && bucket !== '' && set.selfSlot >= 0 && set.groups.length === 0 && ring!.wire >= wireOfLists
+}
+
+/** Mask of the slots whose replicas can be reached. */
+export function reachableOf({ replicas }: ReplicaSet): number {
+  let mask = 0
+  for (let slot = 0; slot < replicas.length; slot++) if (replicas[slot]!.isReachable) mask |= 1 << slot
+  return mask
+}
+
+export function countOf(mask: number): number {
+  let count = 0
+  for (let rest = mask; rest !== 0; rest &= rest - 1) count++
+  return count
+}
+
+/** Position of the lowest bit of a mask. */
+export function firstOf(mask: number): number {
+  return 31 - Math.clz32(mask & -mask)
+}
+
+export function replicasIn(mask: number, { replicas }: ReplicaSet): Replica[] {
+  return replicas.filter((_, slot) => (mask & (1 << slot)) !== 0)
+}
+
+/**
+ * Requests that arrived in one turn and go to the replicas together: one message for each peer, one timer. A list knows only the
+ * course in which all goes well. A request that meets anything else leaves it for an operation of its own.
+ * @see docs/decisions/0038-lists.md
+ */
+export abstract class RequestList<Entry extends Listed<StoreRequest>, Item extends { readonly place: number }> {
+  readonly id: number
+  readonly bytes = 0
+  /** The latest deadline of its requests. */
+  deadlineMs = 0
+  hasDeparted = false
+  protected readonly entries: Entry[] = []
+  protected readonly peers: Peer<Item>[] = []
+  protected departedMs = 0
+  /** Mask of the places whose clients wait for this list. */
+  protected unanswered = 0
+  #dueMs = Number.POSITIVE_INFINITY
+  #hasEnded = false
+
+  constructor(state: CoordinatorState) {
+    this.id = state.nextOperation++
+    state.figures.lists.add()
+  }
+
+  waitsFor(place: string): readonly number[] {
+    return this.peers.flatMap(({ to, owed }, at) =>
+      owed !== 0 && to.address.startsWith(`${place}.`) ? [firstPeerSlot + at] : []
+    )
+  }
+
+  /** @param dueMs when the request is overdue @returns its place */
+  protected enter(entry: Entry, dueMs: number, state: CoordinatorState, context: CoordinatorContext): number {
+    const { startedMs, deadlineMs } = entry.taken
+    const place = this.entries.push(entry) - 1
+    if (place === 0) track(this as this & RequestInFlight, state, context)
+    if (deadlineMs > this.deadlineMs) this.deadlineMs = deadlineMs
+    const atMs = Math.min(dueMs, deadlineMs)
+    if (atMs < this.#dueMs - state.wheel.slotMs) state.wheel.add(this.id, (this.#dueMs = atMs), startedMs)
+    this.unanswered |= 1 << place
+    state.unanswered++
+    state.inFlight++
+    return place
+  }
+
+  protected get isFull(): boolean {
+    return this.entries.length >= limits.listRequestsMax
+  }
+
+  /** The client gets its answer now, or from another operation. @returns false if it has one already */
+  protected release(place: number, state: CoordinatorState): boolean {
+    if ((this.unanswered & (1 << place)) === 0) return false
+    this.unanswered &= ~(1 << place)
+    state.unanswered--
+    return true
+  }
+
+  /** Whether the list can ask all replicas of one more key. */
+  protected mayAsk({ present }: ReplicaSet): boolean {
+    return this.peers.length + present <= limits.listRequestsMax
+  }
+
+  /** Adds a request to the message for the thread of the replica in `slot`. */
+  protected ask(entry: Entry, slot: number, item: Item): void {
+    const peer = this.peerFor(entry.taken.route.set.replicas[slot]!.lists)
+    peer.items.push(item)
+    peer.owed |= 1 << item.place
+    entry.asked |= 1 << slot
+  }
+
+  protected peerFor(to: Replica['lists']): Peer<Item> {
+    return this.peerAt(to) ?? this.peers[this.peers.push({ to, items: [], owed: 0, repliedMs: 0 }) - 1]!
+  }
+
+  protected peerAt(to: Replica['lists']): Peer<Item> | undefined {
+    for (const peer of this.peers) if (peer.to.address === to.address) return peer
+    return undefined
+  }
+
+  /** The slot that a peer has in the replica set of a request. */
+  protected slotOf({ taken }: Entry, { to }: Peer<Item>): number {
+    const { replicas } = taken.route.set
+    let slot = 0
+    while (replicas[slot]!.lists.address !== to.address) slot++
+    return slot
+  }
+
+  /** Enters what the other hosts have done for a request so far. */
+  protected replay(entry: Entry, slots: ReplicaSlots, isDurable: boolean): void {
+    for (const [slot, { lists, isSelf }] of slots.set.replicas.entries()) {
+      if (isSelf || (entry.asked & (1 << slot)) === 0) continue
+      slots.asked(slot, this.departedMs)
+      if ((entry.answered & (1 << slot)) !== 0) slots.answered(slot, isDurable, this.peerAt(lists)!.repliedMs)
+    }
+  }
+
+  protected get waitsForPeers(): boolean {
+    for (const { owed } of this.peers) if (owed !== 0) return true
+    return false
+  }
+
+  protected end(state: CoordinatorState): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = this.hasDeparted = true
+    state.inFlight -= this.entries.length
+    state.operations.delete(this.id)
+  }
+}

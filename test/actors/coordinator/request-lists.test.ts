@@ -1,0 +1,211 @@
+import t from 'tap'
+import type { Got } from '../../../actors/coordinator/coordinator-protocol.ts'
+import type { VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
+import { type Key, keyOfText } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
+import { decodeSiblings, digestOf } from '../../../model/siblings-codec.ts'
+import { CoordinatorRig, key, recordBy } from './coordinator-rig.ts'
+
+const same: VnodeReply = { kind: 'same' }
+const stored: VnodeReply = { kind: 'stored', durability: 'flushed' }
+
+const listsOf = ({ lists }: CoordinatorRig): string[] => lists.map(({ host, list }) => `${host} ${list.items.length}`)
+const outcomesOf = ({ replies }: CoordinatorRig): string[] =>
+  replies.map(reply => (reply.kind === 'refused' ? reply.fault.code : reply.kind))
+
+function isIdle(rig: CoordinatorRig): void {
+  t.match(rig.summary, { requests: 0, unanswered: 0 })
+  t.same(rig.crashes, [])
+}
+
+t.test('lists: gets of one turn → one message to one other owner for each full list, and the owners take turns', async t => {
+  const rig = new CoordinatorRig()
+  rig.gets(limits.listRequestsMax + 2)
+  t.same(listsOf(rig), [`h3 ${limits.listRequestsMax}`, 'h2 2'])
+  t.match(rig.summary, { requests: limits.listRequestsMax + 2, unanswered: limits.listRequestsMax + 2 })
+  rig.answer('h2', same)
+  t.same(outcomesOf(rig), ['got', 'got'])
+  rig.answer('h3', same)
+  t.equal(rig.replies.length, limits.listRequestsMax + 2)
+  isIdle(rig)
+})
+
+t.test('lists: gets with r = 1 and r = 3 → no message, and the answer of both other owners', async t => {
+  const rig = new CoordinatorRig()
+  rig.get({ replicas: 1 })
+  t.same([listsOf(rig), outcomesOf(rig)], [[], ['got']])
+  rig.get({ replicas: 3 })
+  rig.answer('h2', same)
+  t.equal(rig.replies.length, 1)
+  rig.answer('h3', same)
+  t.match(rig.replies[1], { answered: 3, receipt: { needed: 3, acks: [{ host: 'h1' }, { host: 'h2' }, { host: 'h3' }] } })
+  isIdle(rig)
+})
+
+t.test('lists: one get of a list differs → the others are answered; it asks all owners, and repairs this host', async t => {
+  const rig = new CoordinatorRig()
+  const newer: VnodeReply = { kind: 'record', siblings: recordBy('h3', 1) }
+  rig.gets(3)
+  rig.answer('h3', newer)
+  t.equal(rig.replies.length, 2)
+  rig.vnodeRequests.splice(0, 2)
+  t.same(rig.waiting, ['h2 compare', 'h3 compare'])
+  rig.answer('h3', newer)
+  rig.answer('h2', newer)
+  t.match(rig.replies[2], { kind: 'got', differed: true, siblings: recordBy('h3', 1) })
+  t.ok(rig.disk.pairs(0)?.has(key))
+  isIdle(rig)
+})
+
+t.test(
+  'lists: a list that asks all owners finds a stale one after the answer → a read repairs it, and no second reply',
+  async t => {
+    const rig = new CoordinatorRig({ readRepairChance: 1 })
+    rig.puts(1, { replicas: 1 })
+    rig.answerAll(stored)
+    rig.get()
+    rig.answer('h2', same)
+    t.same(outcomesOf(rig), ['written', 'got'])
+    const empty: VnodeReply = { kind: 'record', siblings: new Uint8Array(0) }
+    rig.answer('h3', empty)
+    rig.answer('h2', same)
+    rig.answer('h3', empty)
+    t.same(rig.waiting, ['h3 replicate'])
+    t.equal(rig.replies.length, 2)
+    isIdle(rig)
+  }
+)
+
+for (const [what, happen] of Object.entries({
+  'is slow': (rig: CoordinatorRig) => rig.run(70),
+  'has no list server': (rig: CoordinatorRig) => rig.undelivered('h3', 'no-such-actor'),
+  'is gone': (rig: CoordinatorRig) => rig.unreachable('h3')
+})) {
+  t.test(`lists: the owner of a get ${what} → the other one answers it, once`, async t => {
+    const rig = new CoordinatorRig()
+    rig.get()
+    happen(rig)
+    rig.answer('h2', same)
+    rig.answerAll(same)
+    t.match(rig.replies, [{ kind: 'got', strength: 'strong' }])
+    t.equal(rig.replies.length, 1)
+    isIdle(rig)
+  })
+}
+
+t.test('I10: gets of a hot key share a question only within a list, and are named in the summary while it is hot', async t => {
+  const rig = new CoordinatorRig({ hedgeMs: 400 })
+  for (let turn = 0; turn < 60; turn++) {
+    rig.gets(10)
+    rig.answerAll(same)
+  }
+  t.equal(rig.replies.splice(0).length, 600)
+  t.ok((rig.summary.hot_keys as Record<string, number>)[key.replace('\0', '/')]! >= 500)
+  rig.lists.length = 0
+  rig.gets(10)
+  rig.puts(1, { replicas: 1 })
+  rig.gets(10)
+  t.same(
+    rig.lists.map(({ list }) => `${list.kind} ${list.items.length}`),
+    ['compare-list 1', 'replicate-list 1', 'replicate-list 1', 'compare-list 1']
+  )
+  for (const request of rig.vnodeRequests.splice(0)) rig.reply(request, request.message.kind === 'compare' ? same : stored)
+  const sizes = (rig.replies.slice(1) as Got[]).map(({ siblings }) => Math.sign(siblings.length))
+  t.same(sizes, [...Array(10).fill(0), ...Array(10).fill(1)])
+  for (let second = 0; second < 8; second++) {
+    rig.gets(1, { replicas: 1 })
+    rig.run(1_000)
+  }
+  t.same(rig.summary.hot_keys, {})
+  isIdle(rig)
+})
+
+t.test('lists: puts of one turn → one message to each owner; each put is answered when W owners have it', async t => {
+  const rig = new CoordinatorRig()
+  rig.puts(4)
+  t.same(listsOf(rig), ['h2 4', 'h3 4'])
+  t.equal(rig.replies.length, 0)
+  rig.stores('h3')
+  t.same(outcomesOf(rig), ['written'])
+  rig.answerAll(stored)
+  t.equal(rig.replies.length, 4)
+  isIdle(rig)
+})
+
+t.test('lists: large values → several lists', async t => {
+  const rig = new CoordinatorRig({ pairBytesMax: limits.listBytesMax })
+  rig.puts(3, {}, limits.listBytesMax / 2)
+  t.same(listsOf(rig), ['h2 2', 'h3 2', 'h2 1', 'h3 1'])
+})
+
+t.test('lists: an owner refuses one put of a list → a fallback gets a hint for that put alone', async t => {
+  const rig = new CoordinatorRig()
+  rig.puts(3, { replicas: 3 })
+  rig.answer('h2', { kind: 'failed', fault: { code: 'storage_full', detail: 'full' } })
+  t.same(
+    rig.waiting.filter(each => !each.endsWith('replicate')),
+    ['h4 hint for h2']
+  )
+  rig.answerAll(stored)
+  t.same(rig.replies.map(reply => (reply.kind === 'written' ? reply.strength : reply.kind)).sort(), [
+    'sloppy',
+    'strong',
+    'strong'
+  ])
+  isIdle(rig)
+})
+
+t.test('lists: the vnode mints after the list is overdue → the write still reaches all owners, with one dot', async t => {
+  const rig = new CoordinatorRig({ order: ['h1', 'h2', 'h3'] })
+  const resume = rig.suspend('vnode-0')
+  rig.puts(1)
+  rig.run(600)
+  resume()
+  rig.run()
+  t.same(rig.waiting, ['h2 replicate', 'h3 replicate'])
+  rig.answerAll(stored)
+  t.same(outcomesOf(rig), ['written'])
+  t.equal(decodeSiblings(rig.disk.pairs(0)!.get(key)!).versions.length, 1)
+  isIdle(rig)
+})
+
+t.test('lists: a write leaves its list after the ring has changed → the thread is not settled until it has ended', async t => {
+  const rig = new CoordinatorRig()
+  rig.puts(1)
+  rig.setRing({ h4: 'joining' }, undefined, [], ['h1', 'h4', 'h2', 'h3', 'h5'])
+  rig.run()
+  rig.undelivered('h2', 'overloaded')
+  rig.undelivered('h3', 'overloaded')
+  rig.run(100)
+  t.notOk(rig.settled.includes('moving'))
+  rig.answerAll(stored)
+  rig.run(100)
+  t.ok(rig.settled.includes('moving'))
+})
+
+t.test('list server: a list of writes → one reply when all are stored; a slow vnode does not hold up the others', async t => {
+  const rig = new CoordinatorRig()
+  const keyOf = (partition: number): Key => keyOfText('b', `of ${partition}`)
+  const items = [0, 2, 3].map(place => ({ place, partition: place, key: keyOf(place), siblings: recordBy('h2', 1) }))
+  const list = { kind: 'replicate-list', items, resolver: 'siblings', durability: 'flushed' } as const
+  rig.sendList(list)
+  t.same(rig.replies.splice(0), [{ kind: 'list-done', done: 0b1101 }])
+  const resume = rig.suspend('vnode-2')
+  rig.sendList(list)
+  rig.run(100)
+  t.same(rig.replies.splice(0), [{ kind: 'list-done', done: 0b1001 }])
+  resume()
+  rig.run()
+  t.same(rig.replies.splice(0), [{ kind: 'list-done', done: 0b0100 }])
+  rig.sendList({ ...list, items: [{ ...items[0]!, partition: 9 }] })
+  t.same(rig.replies.splice(0), [{ kind: 'list-trouble', place: 0, outcome: 'no-such-actor' }])
+
+  const digest = digestOf(recordBy('h2', 1))
+  const compared = [
+    { ...items[0]!, digest },
+    { ...items[1]!, digest: 0 },
+    { ...items[2]!, key, digest: 0 }
+  ]
+  rig.sendList({ kind: 'compare-list', items: compared })
+  t.same(rig.replies, [{ kind: 'list-done', done: 0b1001 }], 'the same record, another one, and none on both sides')
+})
