@@ -36,12 +36,8 @@ export class LinkOutput {
    */
   message(verb: 'PUB' | 'MSG', words: string, headers: HeaderBlock | undefined, payload: Uint8Array): void {
     const writer = this.#writer ?? this.#begin()
-    const headerBytes = headers === undefined ? 0 : Buffer.byteLength(headers)
-    if (headerBytes === 0) append(writer, `${verb} ${words} ${payload.length}\r\n`)
-    else {
-      append(writer, `H${verb} ${words} ${headerBytes} ${headerBytes + payload.length}\r\n`)
-      append(writer, headers!)
-    }
+    if (headers === undefined || headers.length === 0) append(writer, `${verb} ${words} ${payload.length}\r\n`)
+    else appendWithHeaders(writer, `H${verb} ${words}`, headers, payload.length)
     writer.raw(payload)
     writer.u8(13)
     writer.u8(10)
@@ -64,6 +60,20 @@ export class LinkOutput {
     this.#writer = spare.take()
     return this.#writer
   }
+}
+
+/** Headers as text are nearly always ASCII. Then their size is their length, and one call writes them with their line. */
+function appendWithHeaders(writer: Writer, words: string, headers: HeaderBlock, payloadBytes: number): void {
+  const start = writer.position
+  if (typeof headers === 'string') {
+    const text = `${words} ${headers.length} ${headers.length + payloadBytes}\r\n${headers}`
+    append(writer, text)
+    if (writer.position - start === text.length) return
+    writer.position = start
+  }
+  const bytes = Buffer.byteLength(headers)
+  append(writer, `${words} ${bytes} ${bytes + payloadBytes}\r\n`)
+  append(writer, headers)
 }
 
 function append(writer: Writer, part: string | Uint8Array): void {

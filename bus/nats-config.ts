@@ -84,7 +84,8 @@ const tlsTimeout = 5
 /**
  * The configuration of a host's nats-server. It uses accounts only: with `authorization {}` beside a system account, servers
  * before 2.10.2 admit clients without credentials (CVE-2023-47090). JetStream is off, since no durable data depends on it. The
- * monitor does not check credentials, so it is off if applications need them.
+ * monitor does not check credentials, so it is off if applications need them. The cache of subjects is off, since
+ * nearly every request and reply has a new one.
  * @throws {RangeError} if a value cannot be written safely
  */
 export function natsConfigText(config: NatsConfig): string {
@@ -105,6 +106,7 @@ max_payload: 1048576
 max_pending: 67108864
 max_control_line: 4096
 max_connections: 65536
+disable_sublist_cache: true
 ping_interval: "5s"
 ping_max: 2
 write_deadline: "2s"

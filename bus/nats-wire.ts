@@ -11,7 +11,7 @@ import {
   State
 } from 'nats'
 import { LinkOutput } from './link-output.ts'
-import { type ServerCommands, ServerParser } from './link-parser.ts'
+import { readChunks, type ServerCommands, ServerParser } from './link-parser.ts'
 
 /*
  * The `nats` library connects, logs in, pings, subscribes and reconnects. Its way of reading and writing messages costs more than
@@ -158,12 +158,12 @@ class NatsWire implements ServerCommands {
   #readSoon(socket: Socket): void {
     setImmediate(() => {
       if (socket !== openSocket(this.#protocol)) return
-      if (this.#protocol.parser.state !== State.OP_START) {
+      if (this.#protocol.parser.state !== State.OP_START || socket.readableLength > 0) {
         socket.once('data', () => this.#readSoon(socket))
         return
       }
       const parser = new ServerParser(this)
-      socket.removeAllListeners('data').on('data', (chunk: Buffer) => {
+      readChunks(socket, chunk => {
         try {
           parser.take(chunk)
         } catch (error) {

@@ -1,6 +1,8 @@
 import t from 'tap'
 import xxhash from 'xxhash-wasm'
 import { hash32, hash53, loadQuickHash } from '../../model/hash.ts'
+import { hexOf } from '../../model/hex-word.ts'
+import { keyOf, positionOf } from '../../model/key.ts'
 import fc from '../properties.ts'
 
 const { h32Raw } = await xxhash()
@@ -56,4 +58,25 @@ t.test('hash53: 100,000 similar inputs → distinct integers below 2^53', async 
     seen.add(digest)
   }
   t.equal(seen.size, 100_000)
+})
+
+t.test('hash32: a range of bytes, or a key of any length → the hash of a copy of those bytes', async t => {
+  const bytes = fc.uint8Array({ maxLength: 1500, size: 'max' })
+  fc.assert(
+    fc.property(bytes, fc.nat(40), fc.nat(1500), (all, before, length) => {
+      const start = Math.min(before, all.length)
+      const part = all.slice(start, start + length)
+      const key = all.slice(0, length % 200)
+      return (
+        hash32(all, 7, start, start + part.length) === h32Raw(part, 7) &&
+        positionOf(keyOf('b', key)) === h32Raw(Buffer.concat([text('b\0'), key]), 0)
+      )
+    })
+  )
+  t.pass()
+})
+
+t.test('hexOf: any digest → the digits of toString(16)', async t => {
+  fc.assert(fc.property(fc.oneof(fc.maxSafeNat(), fc.nat()), digest => hexOf(digest) === digest.toString(16)))
+  t.equal(hexOf(2 ** 32 + 5), '100000005')
 })
