@@ -12,6 +12,7 @@ import { type DevProgress, tellProgress } from './dev-progress.ts'
 import { pathSettings } from './configuration/configuration-security.ts'
 import { settings } from './configuration/configuration-schema.ts'
 import { askHost } from './host-question.ts'
+import { dataThreadsOf, linkPortsOf } from './host-room.ts'
 import { watchLauncher } from './launcher-watch.ts'
 import { portProblem, type WantedPort } from './port-check.ts'
 import { isScaleRequest, type ScaleRequest } from './scale/local-actuator.ts'
@@ -27,6 +28,8 @@ export interface DevOptions {
    * base + 850 + n.
    */
   readonly basePort: number
+  /** Port of the first host's first data thread; all other data threads follow. Default 0: any free ports. */
+  readonly linksPort?: number
   /** Data threads of each host; 0: as many as suit this machine. */
   readonly threads: number
   /** Token that every client has to send; '' for none. */
@@ -116,6 +119,12 @@ export class DevCluster {
     return this.hosts.map(host => `nats://127.0.0.1:${host.natsPort}`)
   }
 
+  /** Port of the host's first data thread; 0 if it is not fixed. */
+  linksPortOf(host: DevHost): number {
+    const { linksPort = 0 } = this.#options
+    return linksPort === 0 ? 0 : linksPort + this.#places.indexOf(host) * dataThreadsOf(this.#options)
+  }
+
   /** The process that currently runs the host. */
   processOf(name: string): ChildProcess | undefined {
     return this.#processes.get(name)
@@ -129,6 +138,7 @@ export class DevCluster {
   async start(launched: () => void = () => {}): Promise<void> {
     const taken = await portProblem(this.hosts.flatMap(portsOf))
     if (taken !== undefined) throw new Error(`${taken}: stop what listens there, or choose other ports with --base-port`)
+    await this.#checkLinkPorts()
     const full = this.hosts.filter(({ data }) => prepareData(data))
     if (full.length > 0) this.#options.say(`the disk of ${full[0]!.data} is full: free some space, or writes will be refused`)
     if (this.#isStopping) return
@@ -147,6 +157,16 @@ export class DevCluster {
       }
     }
     this.#isReady = true
+  }
+
+  async #checkLinkPorts(): Promise<void> {
+    const { threads } = this.#options
+    const links = this.#places.flatMap(host =>
+      linkPortsOf({ linksPort: this.linksPortOf(host), threads }, thread => `data thread ${thread} of ${host.name}`)
+    )
+    const shared = this.#places.flatMap(portsOf).find(({ port }) => links.some(link => link.port === port))
+    const problem = shared === undefined ? await portProblem(links) : `port ${shared.port} is needed for ${shared.use}`
+    if (problem !== undefined) throw new Error(`${problem}: choose other ports with --links-port`)
   }
 
   /** Sends SIGTERM to all hosts, and kills those that do not end in time. */
@@ -187,6 +207,8 @@ export class DevCluster {
       'nats-port': host.natsPort,
       'route-port': host.routePort,
       'monitor-port': host.monitorPort,
+      // Without this flag, all hosts would read the same port from the environment or the configuration file.
+      ...(this.linksPortOf(host) === 0 ? {} : { 'links-port': this.linksPortOf(host) }),
       threads,
       'founding-hosts': this.#options.hosts,
       'log-level': logLevel,
@@ -351,14 +373,16 @@ export async function runDev(given: DevGiven): Promise<void> {
   }
 }
 
-function printWelcome({ hosts }: DevCluster, { say, data, token }: DevOptions, tookMs: number): void {
+function printWelcome(cluster: DevCluster, { say, data, token, linksPort = 0 }: DevOptions, tookMs: number): void {
+  const { hosts } = cluster
+  const threadOf = (host: DevHost) => (linksPort === 0 ? '' : `  data thread nats://127.0.0.1:${cluster.linksPortOf(host)}`)
   const [first] = hosts
   if (first === undefined) return
   const what = hosts.length === 1 ? '1 host' : `${hosts.length} hosts`
   say(`Carillon runs: ${what}, ready after ${(tookMs / 1000).toFixed(1)} s, data in ${resolve(data)}`)
   for (const host of hosts)
     say(
-      `  ${host.name}${host.gatewayPort === 0 ? '' : `  ${host.dc}`}  API http://127.0.0.1:${host.httpPort}/docs  NATS nats://127.0.0.1:${host.natsPort}`
+      `  ${host.name}${host.gatewayPort === 0 ? '' : `  ${host.dc}`}  API http://127.0.0.1:${host.httpPort}/docs  NATS nats://127.0.0.1:${host.natsPort}${threadOf(host)}`
     )
   say(`Look: http://127.0.0.1:${first.httpPort}/console`)
   const credentials = token === '' ? '' : " -H 'Authorization: Bearer '$CARILLON_DEV_TOKEN"

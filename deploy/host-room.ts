@@ -62,7 +62,19 @@ export async function takenPorts(host: HostSettings, spelled: (name: SettingName
     const problem = await portProblem([port], bind)
     if (problem !== undefined) problems.push(problem)
   }
+  for (const link of linkPortsOf(host, thread => `data thread ${thread}, ${spelled('linksPort')}`)) {
+    const other = wanted.find(({ port }) => port.port === link.port)?.port
+    const problem =
+      other === undefined ? await portProblem([link], host.bind) : `port ${link.port} (${link.use}) is also that of ${other.use}`
+    if (problem !== undefined) problems.push(problem)
+  }
   return problems
+}
+
+/** The ports of the data threads, if they are fixed. Clients rely on those, so a host does not start without them. */
+export function linkPortsOf(host: Pick<HostSettings, 'linksPort' | 'threads'>, useOf: (thread: number) => string): WantedPort[] {
+  const length = host.linksPort === 0 ? 0 : dataThreadsOf(host)
+  return Array.from({ length }, (_, thread) => ({ port: host.linksPort + thread, use: useOf(thread) }))
 }
 
 function portsOf(

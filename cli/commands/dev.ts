@@ -3,7 +3,7 @@ import { wholeOption } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 import { configurationOf } from './configuration.ts'
 import { natsServerFor } from './setup.ts'
-import { hostSettingsSchema, settings } from '../../deploy/configuration/configuration-schema.ts'
+import { type HostSettings, hostSettingsSchema, settings } from '../../deploy/configuration/configuration-schema.ts'
 import { allows } from '../../deploy/configuration/setting-check.ts'
 
 interface Flags {
@@ -11,6 +11,7 @@ interface Flags {
   readonly datacenters: number
   readonly data: string
   readonly basePort: number
+  readonly linksPort?: number
   readonly autoscale?: readonly [number, number]
 }
 
@@ -46,34 +47,40 @@ export function define(command: Command, terminal: Terminal): void {
       ).default(basePortDefault)
     )
     .addOption(
+      wholeOption(
+        '--links-port <PORT>',
+        'the data thread of host n accepts NATS clients at PORT + n - 1 (default: the setting links.port, or any free ports)',
+        1,
+        65_535 - 64 - hostsMax * datacentersMax
+      )
+    )
+    .addOption(
       new Option('--autoscale <MIN..MAX>', 'add and remove hosts as traffic changes; --hosts is the initial number').argParser(
         rangeOf
       )
     )
-    .action(async ({ hosts, datacenters, data, basePort, autoscale }: Flags) => {
+    .action(async ({ hosts, datacenters, data, basePort, linksPort: given, autoscale }: Flags) => {
       const token = devToken(process.env)
       const { runDev } = await import('../../deploy/dev.ts')
       if (autoscale !== undefined && datacenters > 1)
         throw new CommandFailure('--autoscale supports a single datacenter: remove --datacenters')
       const range = autoscale === undefined ? undefined : { min: autoscale[0], max: autoscale[1] }
       const first = Math.max(hosts, range?.min ?? 0)
-      if (needsNatsServer()) await natsServerFor(terminal)
-      await runDev({ hosts: first, datacenters, data, basePort, token, autoscale: range }).catch(error => {
+      const configured = configuredSettings()
+      if (configured?.natsServer === '' && configured.busServers.length === 0) await natsServerFor(terminal)
+      const linksPort = given ?? configured?.linksPort ?? 0
+      await runDev({ hosts: first, datacenters, data, basePort, linksPort, token, autoscale: range }).catch(error => {
         throw new CommandFailure(`the local cluster could not start: ${error instanceof Error ? error.message : String(error)}`)
       })
     })
 }
 
-/**
- * False if the hosts are configured to use a certain nats-server, or servers that run already. The hosts report any fault in that
- * configuration.
- */
-function needsNatsServer(): boolean {
+/** What the environment and the configuration file give the hosts. Undefined if that is not valid, which the hosts report. */
+function configuredSettings(): HostSettings | undefined {
   try {
-    const { natsServer, busServers } = configurationOf({}).settings
-    return natsServer === '' && busServers.length === 0
+    return configurationOf({}).settings
   } catch {
-    return false
+    return undefined
   }
 }
 

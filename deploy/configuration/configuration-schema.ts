@@ -81,7 +81,7 @@ export const hostSettingsSchema = Type.Object(
       maximum: 65_535 - 64,
       allowed: 'a port from 1 to 65471, or 0',
       description:
-        'First port for direct links from other hosts’ threads and from TypeScript clients. Data thread 0 listens on it, thread 1 on the next port, and so on. 0: any free ports if `bind` is on loopback, otherwise 7520 and up. If they cannot be reached, requests go through the NATS ports.'
+        'First port of the data threads, for other hosts’ threads, TypeScript clients and NATS clients. Data thread 0 listens on it, thread 1 on the next port, and so on. If one of them is taken, the host does not start. 0: any free ports if `bind` is on loopback, otherwise 7520 and up. If they cannot be reached, requests go through the NATS ports.'
     }),
     gatewayPort: Type.Integer({
       key: 'gateway.port',

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { type Host, type HostLogger, type HostOptions, startHost } from '../../index.ts'
 import type { LogFields } from '../../runtime/log.ts'
-import { temporaryDirectory } from './cluster-rig.ts'
+import { freeBasePort, temporaryDirectory } from './cluster-rig.ts'
 import { securedFiles } from './secured-rig.ts'
 
 interface Line {
@@ -69,11 +69,18 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
   await t.test('another host on the same directory or port, or without what it needs → one sentence and a code', async t => {
     const other = { ...anyPorts, name: 'other', logLevel: 'silent' } as const
     const port = Number(new URL(one.http).port)
+    const free = (await freeBasePort()) + 1
     const file = join(data, 'file')
     writeFileSync(file, '')
     const cases: readonly (readonly [HostOptions, string, RegExp])[] = [
       [{ ...other, data: join(data, 'one') }, 'data_in_use', /is in use by this very process: stop that host first/],
       [{ ...other, data: join(data, 'x'), httpPort: port }, 'port_taken', /^port \d+ \(HTTP, httpPort\) is taken/],
+      [{ ...other, data: join(data, 'x'), linksPort: port }, 'port_taken', /^port \d+ \(data thread 0, linksPort\) is taken/],
+      [
+        { ...other, data: join(data, 'x'), threads: 2, linksPort: free, natsPort: free + 1 },
+        'port_taken',
+        /\(data thread 1, linksPort\) is also that of NATS, natsPort$/
+      ],
       [{ ...other, data: join(file, 'x') }, 'data_unusable', /is not a directory: choose another one with data$/],
       [{ ...other, data: join(data, 'x'), natsServer: '/nowhere' }, 'nats_unusable', /\/nowhere does not run as nats-server/],
       // The failed start has released its directory.

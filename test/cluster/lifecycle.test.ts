@@ -1,4 +1,5 @@
 // test: alone, seconds 150
+import { connect as connectNats } from 'nats'
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { portProblem } from '../../deploy/port-check.ts'
@@ -28,8 +29,19 @@ t.test('carillon dev: started, stopped, killed and started again', async t => {
   const [first, second] = devHosts({ hosts: 2, data, basePort })
   if (first === undefined || second === undefined) throw new Error('expected two hosts')
   const ports = portsFrom(basePort, 2)
+  const linksPort = basePort + 5
   const dev = (): CarillonProcess =>
-    new CarillonProcess(t, ['dev', '--hosts', '2', '--data', data, '--base-port', String(basePort)])
+    new CarillonProcess(t, [
+      'dev',
+      '--hosts',
+      '2',
+      '--data',
+      data,
+      '--base-port',
+      String(basePort),
+      '--links-port',
+      String(linksPort)
+    ])
   t.teardown(() => {
     for (const { pid } of hasProc ? processesWith(data) : []) process.kill(pid, 'SIGKILL')
   })
@@ -66,6 +78,12 @@ t.test('carillon dev: started, stopped, killed and started again', async t => {
       t.match(cluster.out, new RegExp(`Try: +curl .*:${first.httpPort}/api/v1/store`))
       await store()
       t.equal(acknowledged.size, 200)
+      for (const port of [linksPort, linksPort + 1]) {
+        t.ok(cluster.out.includes(`data thread nats://127.0.0.1:${port}`))
+        const atThread = await connectNats({ port, reconnect: false })
+        t.equal((await atThread.request('carillon.kv.get.default.k7', '', { timeout: 10_000 })).string(), '7', 'at a fixed port')
+        await atThread.close()
+      }
       t.same(await cluster.signal('SIGINT'), { status: 0, signal: null })
       t.equal(await leftBehind(data, ports), undefined)
       t.equal(cluster.err, '')
