@@ -3,7 +3,8 @@ import { limits } from '../../model/limits.ts'
 import type { Asked, TlsOptions } from '../../api/client/client-options.ts'
 import { badRequest } from '../../api/client/errors.ts'
 import { bad } from '../../api/client/operation-options.ts'
-import type { OpenTarget } from './target.ts'
+import { doorNames } from './peer-names.ts'
+import type { Door, OpenTarget } from './target.ts'
 import { keysOf, zipfMax } from './workload.ts'
 
 export type BenchOperation = 'put' | 'get' | 'mixed'
@@ -22,6 +23,8 @@ export interface BenchOptions {
   readonly cluster?: string | undefined
   readonly connectTimeoutMs?: number | undefined
   readonly startCluster?: (() => Promise<StartedCluster>) | undefined
+  /** The doors of this store to measure. Default: the client. */
+  readonly doors?: readonly Door[] | undefined
   /** Other systems to measure, by name. With peers, the report also has more modes of this store, and a NATS yardstick. */
   readonly peers?: Readonly<Record<string, OpenTarget>> | undefined
   /** Finish within two minutes, peers included, with fewer loads and as many short rounds as fit. */
@@ -34,6 +37,8 @@ export interface BenchOptions {
   readonly inFlight?: readonly number[] | undefined
   /** Start this many operations per second, however many are in flight (open loop). Default: 0, a closed loop. */
   readonly rate?: number | undefined
+  /** After the other loads, also measure at this rate. Default: 0, none. */
+  readonly alsoRate?: number | undefined
   /** Size of the values, in bytes. Default: 100. */
   readonly valueBytes?: number | undefined
   /** Number of keys, all stored first. Default: 10,000; for a sustained load, more than a memory table holds. */
@@ -46,7 +51,7 @@ export interface BenchOptions {
   readonly seconds?: number | undefined
   /** Number of rounds; the one with the median throughput is reported. Default: 3. */
   readonly rounds?: number | undefined
-  /** Length of the warm-up before the first round of each row. Default: a fifth of `seconds`, at most 2. */
+  /** Length of the warm-up before the first round of each row. Default: a fifth of `seconds`, or half with other doors; at most 2. */
   readonly warmUpSeconds?: number | undefined
   /** Replicas that a get waits for. Default: the bucket's setting. */
   readonly r?: number | undefined
@@ -70,11 +75,12 @@ export interface BenchOptions {
 /** Kind of run. The figures of a `quick` one are only a first look. */
 export type BenchRun = 'full' | 'quick' | 'sustained'
 
-type NumericOption = 'rate' | 'valueBytes' | 'keys' | 'zipf' | 'readShare' | 'seconds' | 'rounds' | 'warmUpSeconds'
+type NumericOption = 'rate' | 'alsoRate' | 'valueBytes' | 'keys' | 'zipf' | 'readShare' | 'seconds' | 'rounds' | 'warmUpSeconds'
 
 /** The options that shape the measurement, checked, with defaults filled in. */
 export type BenchPlan = Readonly<Record<NumericOption, number>> & {
   readonly run: BenchRun
+  readonly doors: readonly Door[]
   readonly ops: readonly BenchOperation[]
   readonly inFlight: readonly number[]
 }
@@ -99,6 +105,8 @@ export function benchPlan(options: BenchOptions): BenchPlan {
   const ops = options.ops ?? runDefaults.ops
   if (ops.length === 0) throw badRequest('ops is empty: expected put, get, mixed')
   for (const op of ops) if (!operations.includes(op)) throw bad('op', op, operations.join(', '))
+  const doors = options.doors ?? ['client']
+  if (doors.length === 0 || doors.some(door => !doorNames.includes(door))) throw bad('doors', doors, doorNames.join(', '))
   const inFlight = options.inFlight ?? runDefaults.inFlight
   if (inFlight.length === 0) throw badRequest('inFlight is empty: give at least one number')
   for (const number of inFlight) checkedNumber('inFlight', number, 1, limits.clientRequestsMax, true)
@@ -108,11 +116,15 @@ export function benchPlan(options: BenchOptions): BenchPlan {
     : checkedNumber('seconds', options.seconds ?? runDefaults.seconds, 0.05, 3_600, false)
   const valueBytes = checkedNumber('valueBytes', options.valueBytes ?? 100, 0, limits.pairBytesCeiling, true)
   const keys = options.keys ?? (isSustained ? keysBeyondMemoryTable(valueBytes) : keysDefault)
+  // The client stores the initial values, so only its code has been compiled by then.
+  const warmUpDivisor = doors.every(door => door === 'client') ? 5 : 2
   return {
     run,
+    doors,
     ops,
     inFlight,
     rate: checkedNumber('rate', options.rate ?? 0, 0, 10_000_000, false),
+    alsoRate: checkedNumber('alsoRate', options.alsoRate ?? 0, 0, 10_000_000, false),
     valueBytes,
     keys: checkedNumber('keys', keys, 1, keysMax, true),
     zipf: options.zipf === undefined || options.zipf === 0 ? 0 : checkedNumber('zipf', options.zipf, 0.01, zipfMax, false),
@@ -121,7 +133,7 @@ export function benchPlan(options: BenchOptions): BenchPlan {
     rounds: checkedNumber('rounds', options.rounds ?? runDefaults.rounds, 1, 100, true),
     warmUpSeconds: isSustained
       ? 0
-      : checkedNumber('warmUpSeconds', options.warmUpSeconds ?? Math.min(seconds / 5, 2), 0, 600, false)
+      : checkedNumber('warmUpSeconds', options.warmUpSeconds ?? Math.min(seconds / warmUpDivisor, 2), 0, 600, false)
   }
 }
 

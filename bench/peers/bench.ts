@@ -34,7 +34,12 @@ export async function runBench(options: BenchOptions): Promise<BenchReport> {
   let skipped: readonly SkippedPeer[] = []
   try {
     await openOwn(options, plan, opened)
-    skipped = await openPeers(peers, { keys: plan.keys, valueBytes: plan.valueBytes, signal }, opened, onProgress)
+    skipped = await openPeers(
+      peers,
+      { keys: plan.keys, valueBytes: plan.valueBytes, doors: plan.doors, signal },
+      opened,
+      onProgress
+    )
     const refusing = await measure(opened.targets, plan, options, rows, endMs)
     skipped = [...skipped, ...refusing]
   } finally {
@@ -45,7 +50,7 @@ export async function runBench(options: BenchOptions): Promise<BenchReport> {
   const hasPeers = Object.keys(peers).length > 0
   const ordered = sortedByOperation(rows, plan)
   // The targets apply only to rounds.
-  const judged = plan.run === 'sustained' ? [] : judgedTargets(ordered, plan.valueBytes, skipped)
+  const judged = plan.run === 'sustained' ? [] : judgedTargets(ordered, plan.valueBytes, skipped, plan.doors)
   return {
     run: plan.run,
     machine: machineOf(),
@@ -88,22 +93,22 @@ async function measure(
     return { put, get, mixed, request }[op]
   }
   const isSustained = plan.run === 'sustained'
-  const loads = plan.rate > 0 ? [undefined] : plan.inFlight
-  for (const [loadIndex, inFlight] of loads.entries()) {
+  const loads = loadsOf(plan)
+  for (const [loadIndex, { in_flight: inFlight, rate }] of loads.entries()) {
     if (stopped()) break
     const ops: readonly RowOperation[] = inFlight === 1 ? [...plan.ops, 'request'] : plan.ops
     const contenders: Contender[] = []
     for (const op of ops) {
       for (const target of targets) {
-        for (const mode of isSustained ? target.modes.slice(0, 1) : target.modes) {
+        for (const mode of isSustained ? firstOfEachDoor(target.modes) : target.modes) {
           const work = workOf(mode, op)
           if (work !== undefined) contenders.push({ target, mode, op, work })
         }
       }
     }
-    const { rate, rounds, seconds, warmUpSeconds } = plan
-    const load = { inFlight: inFlight ?? 1, rate, seconds }
-    const loadName = inFlight === undefined ? `${rate} per second` : `${inFlight} in flight`
+    const { rounds, seconds, warmUpSeconds } = plan
+    const load = { inFlight: inFlight ?? 1, rate: rate ?? 0, seconds }
+    const loadName = inFlight === null ? `${rate} per second` : `${inFlight} in flight`
     const measured = isSustained
       ? await measureSustained(contenders, { load, loadName }, onProgress, stopped)
       : await measureInTurns(
@@ -115,12 +120,20 @@ async function measure(
     for (const [index, { target, mode, op }] of contenders.entries()) {
       const roundsOfRow = measured[index]!
       if (roundsOfRow.length === 0) continue
-      const shape = { in_flight: inFlight ?? null, rate: inFlight === undefined ? rate : null }
-      const { name, promise, promised } = mode
-      rows.push(rowOf({ system: target.name, mode: name, promise, promised, op, ...shape }, roundsOfRow))
+      const { name, door, promise, promised } = mode
+      rows.push(rowOf({ system: target.name, door, mode: name, promise, promised, op, in_flight: inFlight, rate }, roundsOfRow))
     }
   }
   return skipped
+}
+
+function loadsOf({ inFlight, rate, alsoRate }: BenchPlan): readonly Pick<BenchRow, 'in_flight' | 'rate'>[] {
+  const closed = rate > 0 ? [] : inFlight.map(number => ({ in_flight: number, rate: null }))
+  return [...closed, ...[rate, alsoRate].filter(each => each > 0).map(each => ({ in_flight: null, rate: each }))]
+}
+
+function firstOfEachDoor(modes: readonly TargetMode[]): readonly TargetMode[] {
+  return modes.filter(mode => mode === modes.find(({ door }) => door === mode.door))
 }
 
 /** Divides the remaining time of a quick run evenly among the remaining loads. */

@@ -1,9 +1,10 @@
-import { connect } from '../../api/client/client.ts'
-import type { Asked, TlsOptions } from '../../api/client/client-options.ts'
+import { connect, loggedIn } from '../../api/client/client.ts'
+import { type Asked, clientSettings, type TlsOptions } from '../../api/client/client-options.ts'
 import type { PutOptions, ReadOptions } from '../../api/client/operation-options.ts'
 import type { Store } from '../../api/client/store.ts'
+import { Contexts, type OpenDoor, openDoor } from './carillon-doors.ts'
 import { allProcesses, withDescendants } from './process-cpu.ts'
-import type { Guarantees, Target, TargetMode, TargetProcess } from './target.ts'
+import type { Door, Guarantees, Target, TargetMode, TargetProcess } from './target.ts'
 
 export interface CarillonTargetOptions {
   readonly servers: readonly string[]
@@ -11,6 +12,8 @@ export interface CarillonTargetOptions {
   readonly tls?: TlsOptions | undefined
   readonly cluster?: string | undefined
   readonly connectTimeoutMs?: number | undefined
+  /** Default: the client. */
+  readonly doors?: readonly Door[] | undefined
   readonly bucket: string
   readonly keys: number
   readonly valueBytes: number
@@ -29,59 +32,94 @@ export interface CarillonTargetOptions {
 const pairOverheadBytes = 64
 const pairBytesMin = 10 * 1024
 
-/**
- * Connect to this store with its TypeScript client, as an application does.
- * The client uses a session, so that each put replaces the previous value of its key.
- */
+/** Connect to this store as applications do. Each put replaces the previous value of its key. */
 export async function openCarillon(options: CarillonTargetOptions): Promise<Target> {
-  const store = await connect({
-    servers: options.servers,
-    token: options.token,
-    tls: options.tls,
-    cluster: options.cluster,
-    connectTimeoutMs: options.connectTimeoutMs,
-    readsFrom: options.readsFrom,
-    acksFrom: options.acksFrom,
-    // High enough to leave the decision to the cluster's own limit.
-    pairBytesMax: Math.max(pairBytesMin, options.valueBytes + pairOverheadBytes)
-  })
+  const { servers, token, tls, cluster, connectTimeoutMs, readsFrom, acksFrom, doors = ['client'] } = options
+  // High enough to leave the decision to the cluster's own limit.
+  const pairBytesMax = Math.max(pairBytesMin, options.valueBytes + pairOverheadBytes)
+  const store = await connect({ servers, token, tls, cluster, connectTimeoutMs, readsFrom, acksFrom, pairBytesMax })
+  const opened: OpenDoor[] = []
+  const close = async (): Promise<void> => {
+    for (const door of opened) await door.close()
+    await store.close()
+  }
+  try {
+    const use = doors.every(door => door === 'client') ? await inSession(store, options) : await atDoors(store, options, opened)
+    const processes = async () => hostProcesses(store.ring?.hosts ?? [])
+    return { name: 'carillon', version: options.version, less: '', ...use, processes, close }
+  } catch (error) {
+    await close()
+    throw error
+  }
+}
+
+type Use = Required<Pick<Target, 'modes' | 'prepare'>>
+
+/** The TypeScript client alone. Its session knows which value each put replaces. */
+async function inSession(store: Store, options: CarillonTargetOptions): Promise<Use> {
   const bucket = store.session({ keysMax: options.keys }).bucket<Uint8Array>(options.bucket)
-  const bucketDefaults = await guaranteesOfBucket(store, options.bucket)
-  const { r, w, durability } = options
-  const modes: TargetMode[] = []
-  const addMode = (name: string, op: 'put' | 'get' | undefined, settings: OperationSettings) => {
-    const reads: ReadOptions | undefined = settings.r === undefined ? undefined : { r: settings.r }
-    const writes: PutOptions | undefined =
-      settings.w === undefined && settings.durability === undefined
-        ? undefined
-        : { w: settings.w, durability: settings.durability }
-    const promised = bucketDefaults === undefined ? undefined : guaranteesWith(bucketDefaults, settings)
-    modes.push({
+  const properties = await propertiesOf(store, options.bucket)
+  const modeOf = (name: string, op: 'put' | 'get' | undefined, settings: OperationSettings): TargetMode => {
+    const { reads, writes } = requestOptionsOf(settings)
+    return {
       name,
-      promise: promiseText(promised, settings),
-      promised,
+      door: 'client',
+      ...promiseOf(properties, settings),
       ...(op === 'get' ? {} : { put: (key: string, value: Uint8Array) => bucket.put(key, value, writes) }),
       ...(op === 'put' ? {} : { get: (key: string) => bucket.get(key, reads) })
-    })
+    }
   }
-  addMode('', undefined, { r, w, durability })
+  const { r, w, durability } = options
+  const modes = [modeOf('', undefined, options)]
   if (options.hasVariants) {
-    const otherDurability = (durability ?? bucketDefaults?.durability ?? 'flushed') === 'flushed' ? 'committed' : 'flushed'
-    addMode(otherDurability, 'put', { w, durability: otherDurability })
-    if ((r ?? bucketDefaults?.r) !== 1) addMode('R=1', 'get', { r: 1 })
+    const otherDurability = (durability ?? properties?.durability ?? 'flushed') === 'flushed' ? 'committed' : 'flushed'
+    modes.push(modeOf(otherDurability, 'put', { w, durability: otherDurability }))
+    if ((r ?? modes[0]!.promised?.r) !== 1) modes.push(modeOf('R=1', 'get', { r: 1 }))
   }
   return {
-    name: 'carillon',
-    version: options.version,
-    less: '',
     modes,
     async prepare(key, value) {
       const existing = options.isEmpty === true ? undefined : await bucket.get(key)
       await bucket.put(key, value, existing === undefined ? undefined : { context: existing.context })
-    },
-    processes: async () => hostProcesses(store.ring?.hosts ?? []),
-    close: () => store.close()
+    }
   }
+}
+
+/**
+ * Any doors, all with the same requests. In a temporary cluster the last write wins, as at the peers, so puts need no context. The
+ * bucket of a running cluster is left as it is.
+ * @param opened receives the connections
+ */
+async function atDoors(store: Store, options: CarillonTargetOptions, opened: OpenDoor[]): Promise<Use> {
+  const { servers, token, tls, cluster, connectTimeoutMs, doors = [], isEmpty = false } = options
+  if (isEmpty) await store.admin('bucket-set', { bucket: options.bucket, properties: { resolver: 'last-write-wins' } })
+  const bucket = store.bucket<Uint8Array>(options.bucket)
+  const properties = await propertiesOf(store, options.bucket)
+  const contexts = properties?.resolver === 'last-write-wins' || properties?.type === 'consistent' ? undefined : new Contexts()
+  const { reads, writes } = requestOptionsOf(options)
+  const put = async (key: string, value: Uint8Array, context = contexts?.of(key)): Promise<void> => {
+    const stored = await bucket.put(key, value, context === undefined ? writes : { context, ...writes })
+    contexts?.note(key, context, stored.context)
+  }
+  const login = await loggedIn(clientSettings({ servers, token, tls, cluster, connectTimeoutMs }))
+  const hosts = (store.ring?.hosts ?? []).filter(({ state }) => state === 'up')
+  const host = hosts.find(({ nats }) => nats === login.servers[0]) ?? hosts[0] ?? { name: 'any host', http: '' }
+  const { promise, promised } = promiseOf(properties, options)
+  const modes: TargetMode[] = []
+  for (const door of doors) {
+    if (door !== 'client') opened.push(await openDoor(door, { login, host, bucket: options.bucket, reads, writes, contexts }))
+    const operations = door === 'client' ? { put, get: (key: string) => bucket.get(key, reads) } : opened.at(-1)!
+    const how = contexts === undefined ? 'puts without a context' : 'puts with a context'
+    modes.push({ name: '', door, promise: `${promise}, ${how}`, promised, put: operations.put, get: operations.get })
+  }
+  return { modes, prepare: async (key, value) => put(key, value, isEmpty ? undefined : (await bucket.get(key))?.context) }
+}
+
+function requestOptionsOf({ r, w, durability }: OperationSettings): {
+  reads: ReadOptions | undefined
+  writes: PutOptions | undefined
+} {
+  return { reads: r === undefined ? undefined : { r }, writes: (w ?? durability) === undefined ? undefined : { w, durability } }
 }
 
 /** Settings of an operation; the bucket's apply to those that are absent. */
@@ -96,32 +134,24 @@ interface BucketProperties {
   readonly r: number
   readonly w: number
   readonly durability: 'flushed' | 'committed'
+  readonly resolver: string
+  readonly type?: string
 }
 
 /** @returns undefined if the settings of the bucket cannot be read, for example without permission */
-async function guaranteesOfBucket(store: Store, bucket: string): Promise<Guarantees | undefined> {
-  try {
-    const { n, r, w, durability } = (await store.admin('bucket-get', { bucket })) as BucketProperties
-    const quorum = Math.floor(n / 2) + 1
-    return { replicas: n, r: r === 0 ? quorum : r, w: w === 0 ? quorum : w, durability }
-  } catch {
-    return undefined
-  }
+function propertiesOf(store: Store, bucket: string): Promise<BucketProperties | undefined> {
+  return (store.admin('bucket-get', { bucket }) as Promise<BucketProperties>).catch(() => undefined)
 }
 
-function guaranteesWith(bucketDefaults: Guarantees, settings: OperationSettings): Guarantees {
-  return {
-    replicas: bucketDefaults.replicas,
-    r: settings.r ?? bucketDefaults.r,
-    w: settings.w ?? bucketDefaults.w,
-    durability: settings.durability ?? bucketDefaults.durability
+function promiseOf(bucket: BucketProperties | undefined, settings: OperationSettings): Pick<TargetMode, 'promise' | 'promised'> {
+  if (bucket === undefined) {
+    const { r = "the bucket's", w = "the bucket's", durability = "the bucket's durability" } = settings
+    return { promise: `W=${w}, R=${r}, ${durability}` }
   }
-}
-
-function promiseText(promised: Guarantees | undefined, settings: OperationSettings): string {
-  if (promised !== undefined) return `N=${promised.replicas}, W=${promised.w}, R=${promised.r}, ${promised.durability}`
-  const { r = "the bucket's", w = "the bucket's", durability = "the bucket's durability" } = settings
-  return `W=${w}, R=${r}, ${durability}`
+  const quorum = Math.floor(bucket.n / 2) + 1
+  const { r = bucket.r || quorum, w = bucket.w || quorum, durability = bucket.durability } = settings
+  const promised: Guarantees = { replicas: bucket.n, r, w, durability }
+  return { promise: `N=${bucket.n}, W=${w}, R=${r}, ${durability}`, promised }
 }
 
 /** Processes of the hosts on this machine. The pid of a host elsewhere may belong to another process here. */

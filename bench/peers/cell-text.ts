@@ -1,14 +1,15 @@
 import type { BenchRatio, RatioFigure, Spread } from './ratios.ts'
 import type { BenchReport } from './report.ts'
 import type { BenchRow } from './row.ts'
+import { atDoor } from './target.ts'
 
 export function figureText(figure: RatioFigure): string {
   if (figure === 'servers_cpu') return 'CPU of servers'
   return figure === 'cpu' ? 'CPU' : figure
 }
 
-export function systemText(system: string, mode: string): string {
-  return mode === '' ? system : `${system}, ${mode}`
+export function systemText({ system, door, mode }: Pick<BenchRow, 'system' | 'door' | 'mode'>): string {
+  return atDoor(system, door) + (mode === '' ? '' : `, ${mode}`)
 }
 
 export function loadText({ in_flight, rate }: Pick<BenchRow, 'in_flight' | 'rate'>): string {
@@ -21,10 +22,14 @@ export function timesText(ratio: number | null, spread: Spread | null): string {
   return spread === null || spread[0] === spread[1] ? `${ratio} ×` : `${ratio} × (${spread[0]} … ${spread[1]})`
 }
 
-/** The row of a table that compares Carillon with a peer. */
-export function ratioCells({ peer, peer_mode, op, in_flight, spread, ...ratio }: BenchRatio): string[] {
-  const figures = (['throughput', 'p50', 'p99', 'cpu'] as const).map(figure => timesText(ratio[figure], spread[figure]))
-  return [systemText(peer, peer_mode), op, loadText({ in_flight, rate: null }), ...figures]
+/** The rows of a table that compares Carillon with peers. They name the door, unless only the client was measured. */
+export function ratioRows(ratios: readonly BenchRatio[]): string[][] {
+  const hasDoors = ratios.some(({ door }) => door !== 'client')
+  return ratios.map(({ door, peer, peer_door, peer_mode, op, spread, ...ratio }) => {
+    const figures = (['throughput', 'p50', 'p99', 'cpu'] as const).map(figure => timesText(ratio[figure], spread[figure]))
+    const other = systemText({ system: peer, door: peer_door, mode: peer_mode })
+    return [hasDoors ? `${atDoor('carillon', door)} ÷ ${other}` : other, op, loadText(ratio), ...figures]
+  })
 }
 
 export function countText(number: number): string {

@@ -11,13 +11,19 @@ const quotaBytes = 8 * 1024 ** 3
 export const etcdProgram = debianProgram('etcd', 'etcd-server')
 
 /** Start three members with etcd's default settings, except for the quota. */
-export const startEtcd: OpenTarget = async ({ signal }) => {
+export const startEtcd: OpenTarget = async ({ signal, doors = ['client'] }) => {
   const path = programPath(etcdProgram)
   const version = await programVersion(path)
   return startPeer(
     etcdRecipe(path, async (ports, running) => {
-      const { connection } = await running.wait('an etcd leader', () => etcdLeader(ports))
-      return etcdTarget(connection, { version, processes: () => running.processes(), stop: () => running.stop() })
+      const { index, connection } = await running.wait('an etcd leader', () => etcdLeader(ports))
+      return etcdTarget(connection, {
+        version,
+        doors,
+        url: urlOf(ports[index]!),
+        processes: () => running.processes(),
+        stop: () => running.stop()
+      })
     }),
     signal
   )

@@ -26,6 +26,11 @@ export const loadClock: LoadClock = {
   turn: () => new Promise(resolve => setImmediate(resolve))
 }
 
+/** An open loop sleeps between its turns, since a busy loop would take a core away from the systems that it measures. */
+const tickClock: LoadClock = { now: loadClock.now, turn: () => new Promise(resolve => setTimeout(resolve, 1)) }
+/** Timers have a resolution of a millisecond. An operation that starts no later than this counts as on time. */
+const latenessMsMax = 2
+
 /** Maximum number of operations in flight in an open loop. At the limit, new ones start late. */
 const openInFlightMax = 65_536
 
@@ -33,7 +38,7 @@ const openInFlightMax = 65_536
 export function drive(
   work: Work,
   load: Load,
-  clock: LoadClock = loadClock,
+  clock: LoadClock = load.rate > 0 ? tickClock : loadClock,
   stopped: () => boolean = () => false
 ): Promise<LoadResult> {
   return load.rate > 0 ? openLoop(work, load, clock, stopped) : closedLoop(work, load, clock, stopped)
@@ -68,7 +73,7 @@ async function closedLoop(
 }
 
 /**
- * Latencies count from when an operation should have started, so that a stall shows in all operations that it delayed.
+ * If an operation starts late, its latency counts from when it should have started, so that a stall shows in all that it delayed.
  * @see Tene: How NOT to Measure Latency (coordinated omission)
  */
 async function openLoop(
@@ -84,19 +89,20 @@ async function openLoop(
   const total = Math.floor(rate * seconds)
   let started = 0
   const flight = { count: 0 }
-  const ended = (intendedMs: number) => {
+  const ended = (fromMs: number) => {
     flight.count -= 1
     const nowMs = clock.now()
-    if (nowMs <= endMs) recorder.succeeded(nowMs - intendedMs, nowMs - startMs)
+    if (nowMs <= endMs) recorder.succeeded(nowMs - fromMs, nowMs - startMs)
   }
   while (clock.now() < endMs && !stopped()) {
     const nowMs = clock.now()
     while (started < total && flight.count < openInFlightMax && startMs + started * gapMs <= nowMs) {
-      const intendedMs = startMs + started * gapMs
+      const dueMs = startMs + started * gapMs
+      const fromMs = nowMs - dueMs > latenessMsMax ? dueMs : nowMs
       started += 1
       flight.count += 1
       work().then(
-        () => ended(intendedMs),
+        () => ended(fromMs),
         error => {
           flight.count -= 1
           recorder.failed(error, clock.now() - startMs)

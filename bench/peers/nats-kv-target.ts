@@ -72,9 +72,9 @@ export function natsKvTarget(requester: NatsRequester, options: NatsKvOptions): 
         async get(key) {
           const message = await requester.request(`$JS.API.DIRECT.GET.${stream}.$KV.${kvBucket}.${key}`, noPayload)
           if (message.data.length > 0) return message.data
-          const status = message.headers?.code ?? 0
+          const status = Number(/^NATS\/1.0 (\d+)/.exec(message.head)?.[1] ?? 0)
           if (status === notFound) return undefined
-          if (status !== 0) throw new OperationFailure(`jetstream_${status}`, message.headers?.description ?? '')
+          if (status !== 0) throw new OperationFailure(`jetstream_${status}`, message.head.trim())
           return message.data
         }
       }

@@ -38,7 +38,7 @@ export async function openNatsRequest({ servers, token }: NatsRequestOptions): P
   }
   return {
     name: 'nats',
-    version: requester.nc.info?.version ?? '',
+    version: requester.version,
     less: '',
     modes: [
       {

@@ -54,11 +54,12 @@ export async function openOwn(options: BenchOptions, plan: BenchPlan, opened: Op
     servers = started.servers
   }
   if (options.signal?.aborted === true) return
-  // A sustained load takes minutes for each mode, so only the usual one is measured.
-  const hasVariants = Object.keys(options.peers ?? {}).length > 0 && plan.run !== 'sustained'
+  const { doors } = plan
+  // A sustained load takes minutes for each mode, and several doors are modes enough.
+  const hasVariants = Object.keys(options.peers ?? {}).length > 0 && plan.run !== 'sustained' && doors.join() === 'client'
   const isEmpty = options.servers === undefined || options.servers.length === 0
   const shared = { servers, token, tls, cluster, r, w, durability, readsFrom, acksFrom, bucket, keys, valueBytes, version }
-  opened.add(await openCarillon({ ...shared, hasVariants, isEmpty, connectTimeoutMs: options.connectTimeoutMs }))
+  opened.add(await openCarillon({ ...shared, doors, hasVariants, isEmpty, connectTimeoutMs: options.connectTimeoutMs }))
   // The yardstick runs without TLS, so a cluster with TLS cannot be compared with it.
   if (hasVariants && tls === undefined && plan.rate === 0 && plan.inFlight.includes(1))
     opened.add(await openNatsRequest({ servers, token }))

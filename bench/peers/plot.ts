@@ -98,7 +98,7 @@ function valueText(value: number): string {
 }
 
 function nameOf(row: BenchRow): string {
-  return systemText(row.system, row.mode)
+  return systemText(row)
 }
 
 function loadOf(row: BenchRow): string {

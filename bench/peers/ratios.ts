@@ -1,6 +1,6 @@
 import type { RoundFigures } from './figures.ts'
 import type { BenchRow } from './row.ts'
-import type { RowOperation } from './target.ts'
+import type { Door, RowOperation } from './target.ts'
 
 /** Median and range of the ratios between rounds of the same number. */
 export interface PairedRatio {
@@ -14,10 +14,15 @@ export type Spread = readonly [min: number, max: number]
 
 /** This store's figure divided by the peer's, in the same run. */
 export interface BenchRatio {
+  /** The door of this store. */
+  readonly door: Door
   readonly peer: string
+  /** `http` if the peer was asked over HTTP; otherwise absent. */
+  readonly peer_door?: Door | undefined
   readonly peer_mode: string
   readonly op: RowOperation
   readonly in_flight: number | null
+  readonly rate: number | null
   readonly throughput: number
   readonly p50: number
   readonly p99: number
@@ -71,23 +76,33 @@ export function pairedRatio(
   return { median: rounded(median), min: rounded(ratios[0]!), max: rounded(ratios.at(-1)!) }
 }
 
-/** Compare the usual mode of `system` with each mode of each other system, for the same operation and load. */
+/** HTTP is compared with a peer's HTTP, if it has that. All other doors are compared with a peer's own protocol. */
+function isComparable(door: Door | undefined, other: BenchRow, rows: readonly BenchRow[]): boolean {
+  if (other.door === 'http') return door === 'http'
+  return door !== 'http' || !rows.some(row => row.system === other.system && row.door === 'http')
+}
+
+/** Compare the usual mode of each door of `system` with the modes of each other system, for the same operation and load. */
 export function ratiosOf(rows: readonly BenchRow[], system = 'carillon'): BenchRatio[] {
   const ratios: BenchRatio[] = []
   for (const own of rows) {
     if (own.system !== system || own.mode !== '') continue
     for (const other of rows) {
       if (other.system === system || other.op !== own.op || other.in_flight !== own.in_flight) continue
+      if (other.rate !== own.rate || !isComparable(own.door, other, rows)) continue
       const throughput = pairedRatio(own, other, 'throughput')
       const p50 = pairedRatio(own, other, 'p50')
       const p99 = pairedRatio(own, other, 'p99')
       const cpu = pairedRatio(own, other, 'cpu')
       if (throughput === undefined || p50 === undefined || p99 === undefined) continue
       ratios.push({
+        door: own.door ?? 'client',
         peer: other.system,
+        ...(other.door === undefined ? {} : { peer_door: other.door }),
         peer_mode: other.mode,
         op: own.op,
         in_flight: own.in_flight,
+        rate: own.rate,
         throughput: throughput.median,
         p50: p50.median,
         p99: p99.median,

@@ -7,7 +7,7 @@ import {
   loadText,
   millisecondsText,
   quickText,
-  ratioCells,
+  ratioRows,
   runText,
   systemText,
   timesText
@@ -24,7 +24,7 @@ export function markdownBench(report: BenchReport): string {
       ['system', 'promise', 'operation', 'load', 'per second', 'p50 ms', 'p99 ms', 'CPU µs/op'],
       4,
       report.rows.map(row => [
-        systemText(row.system, row.mode),
+        systemText(row),
         row.promise,
         row.op,
         loadText(row),
@@ -40,7 +40,7 @@ export function markdownBench(report: BenchReport): string {
     parts.push(`${title}:`, table(head, textColumns, rows))
   if (ratios.length > 0) {
     const head = ['Carillon ÷ peer', 'operation', 'load', 'throughput', 'p50', 'p99', 'CPU']
-    parts.push(table(head, 3, ratios.map(ratioCells)))
+    parts.push(table(head, 3, ratioRows(ratios)))
   }
   if (targets.length > 0) {
     parts.push(

@@ -5,7 +5,7 @@ import {
   loadText,
   millisecondsText,
   quickText,
-  ratioCells,
+  ratioRows,
   runText,
   systemText,
   timesText
@@ -38,7 +38,7 @@ function rowTable(rows: readonly BenchRow[], hasPeers: boolean): string {
   return table(
     [...head, ...(hasPeers ? ['peer'] : []), 'errors'],
     rows.map(row => [
-      systemText(row.system, row.mode),
+      systemText(row),
       row.op,
       loadText(row),
       countText(row.throughput),
@@ -59,7 +59,7 @@ function rowTable(rows: readonly BenchRow[], hasPeers: boolean): string {
 }
 
 function ratioTable(ratios: readonly BenchRatio[]): string {
-  return table(['peer', 'op', 'load', 'throughput', 'p50', 'p99', 'CPU'], ratios.map(ratioCells))
+  return table(['peer', 'op', 'load', 'throughput', 'p50', 'p99', 'CPU'], ratioRows(ratios))
 }
 
 function targetTable(targets: readonly JudgedTarget[]): string {

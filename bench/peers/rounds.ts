@@ -4,7 +4,7 @@ import { cpuOfServers, cpuPerOperation, cpuSum, readCpu, type CpuPerOperation } 
 import { untilIdle } from './idle-watch.ts'
 import type { LoadResult } from './recorder.ts'
 import type { SustainedFigures } from './sustained-figures.ts'
-import type { RowOperation, Target, TargetMode } from './target.ts'
+import { atDoor, type RowOperation, type Target, type TargetMode } from './target.ts'
 
 /** A system, mode and operation, measured side by side with others at one load. */
 export interface Contender {
@@ -76,7 +76,7 @@ export async function measureInTurns(
 
 /** Name of a contender in progress messages, such as 'redis (shared connection): put, 64 in flight'. */
 export function contenderText({ target, mode, op }: Contender, loadName: string): string {
-  return `${target.name}${mode.name === '' ? '' : ` (${mode.name})`}: ${op}, ${loadName}`
+  return `${atDoor(target.name, mode.door)}${mode.name === '' ? '' : ` (${mode.name})`}: ${op}, ${loadName}`
 }
 
 async function oneRound(target: Pick<Target, 'processes'>, work: Work, load: Load, stopped: () => boolean): Promise<Round> {

@@ -2,11 +2,13 @@ import { medianBy, percentileMs, type RoundFigures } from './figures.ts'
 import type { CpuPerOperation } from './process-cpu.ts'
 import type { Round } from './rounds.ts'
 import type { SustainedFigures } from './sustained-figures.ts'
-import type { Guarantees, RowOperation } from './target.ts'
+import type { Door, Guarantees, RowOperation } from './target.ts'
 
 /** Figures of one system, mode, operation and load, from the round of median throughput. */
 export interface BenchRow {
   readonly system: string
+  /** For this store, the door. For a peer, `http` if it was asked over HTTP; otherwise absent. */
+  readonly door?: Door | undefined
   /** How the system is used; '' for the usual way. */
   readonly mode: string
   /** Guarantees of its operations. */
@@ -36,7 +38,7 @@ export interface BenchRow {
   readonly sustained?: SustainedFigures
 }
 
-export type RowName = Pick<BenchRow, 'system' | 'mode' | 'promise' | 'op' | 'in_flight' | 'rate'> & {
+export type RowName = Pick<BenchRow, 'system' | 'door' | 'mode' | 'promise' | 'op' | 'in_flight' | 'rate'> & {
   readonly promised: Guarantees | undefined
 }
 

@@ -40,7 +40,7 @@ function summaryOf(rows: readonly SustainedRow[]): ReportTable {
     rows: rows.map(row => {
       const { median, slowest, rest, cpu_us_per_op_after_load } = row.sustained
       return [
-        systemText(row.system, row.mode),
+        systemText(row),
         row.op,
         loadText(row),
         countText(median.throughput),
@@ -58,7 +58,7 @@ function summaryOf(rows: readonly SustainedRow[]): ReportTable {
 function intervalsOf(row: SustainedRow): ReportTable {
   const { intervals, interval_seconds } = row.sustained
   return {
-    title: `${systemText(row.system, row.mode)}: ${row.op}, load ${loadText(row)}, intervals of ${interval_seconds} s`,
+    title: `${systemText(row)}: ${row.op}, load ${loadText(row)}, intervals of ${interval_seconds} s`,
     head: ['start s', 'per second', 'p50 ms', 'p99 ms', 'max ms', 'errors'],
     textColumns: 0,
     rows: intervals.map(each => [

@@ -1,3 +1,7 @@
+import type { doorNames } from './peer-names.ts'
+
+export type Door = (typeof doorNames)[number]
+
 /** Operation that a row of the report measures. `request` is a NATS request and its reply, the yardstick for latencies. */
 export type RowOperation = 'put' | 'get' | 'mixed' | 'request'
 
@@ -15,6 +19,8 @@ export interface Guarantees {
 export interface TargetMode {
   /** Name in the report, next to that of the system; '' for the usual mode. */
   readonly name: string
+  /** For this store, the door. For a peer, `http` if the mode uses HTTP, to be compared with that door; otherwise absent. */
+  readonly door?: Door | undefined
   /** Guarantees of its operations, as text for the report: 'W=2, flushed'. */
   readonly promise: string
   /** The guarantees in structured form. Only for this store; undefined if unknown. */
@@ -55,6 +61,8 @@ export interface TargetSetting {
   /** Number of keys that will be stored. */
   readonly keys: number
   readonly valueBytes: number
+  /** The doors at which this store is measured; a peer offers the comparable modes. Default: the client. */
+  readonly doors?: readonly Door[] | undefined
   /** Interrupts the start of the system, which then rejects. */
   readonly signal?: AbortSignal | undefined
 }
@@ -87,4 +95,26 @@ export class OperationFailure extends Error {
     this.name = 'OperationFailure'
     this.code = code
   }
+}
+
+/** How long the benchmark's own NATS and HTTP clients wait for a reply. */
+export const replyMsMax = 5_000
+
+/** A reply over NATS or HTTP. */
+export interface Reply {
+  /** The status line and the headers; '' if there are none. */
+  readonly head: string
+  readonly data: Buffer
+}
+
+/** The bytes as text, with one character for each. */
+export function textOf(bytes: Uint8Array): string {
+  return bytes.length === 0 ? '' : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
+}
+
+const doorTexts: Readonly<Record<Door, string>> = { client: '', nats: ' over NATS', thread: ' at a thread', http: ' over HTTP' }
+
+/** Name of a system at one of its doors, for people. */
+export function atDoor(system: string, door: Door = 'client'): string {
+  return system + doorTexts[door]
 }

@@ -1,10 +1,12 @@
 import { pairedRatio, type PairedRatio, type RatioFigure } from './ratios.ts'
 import type { BenchRow } from './row.ts'
-import type { SkippedPeer } from './target.ts'
+import type { Door, SkippedPeer } from './target.ts'
 
 /** Selects a row of the report. */
 interface RowSelector {
   readonly system: string
+  /** Default: the TypeScript client, or a peer's own protocol. */
+  readonly door?: Door
   /** If absent, the mode with the highest throughput is used. */
   readonly mode?: string
   readonly op: BenchRow['op']
@@ -113,6 +115,25 @@ function throughput(what: string, own: RowSelector, other: RowSelector, at64: Bo
   ]
 }
 
+/** Targets for the throughput of puts and gets at one door, with 64 in flight. */
+function doorTargets(
+  door: Door,
+  what: string,
+  other: Pick<RowSelector, 'system' | 'door'>,
+  puts: Bounds,
+  gets: Bounds
+): TargetRule[] {
+  return [flushedPut, get].map(own => ({
+    what: `${own.op} ${what}`,
+    own: { ...own, door },
+    other: { ...peer(other.system, own.op), ...other },
+    figure: 'throughput',
+    inFlight: 64,
+    bounds: own === get ? gets : puts
+  }))
+}
+
+const natsKv = { system: 'nats-kv' }
 const natsKvPut = peer('nats-kv', 'put')
 const natsKvGet = peer('nats-kv', 'get')
 const etcdPut = peer('etcd', 'put')
@@ -157,12 +178,27 @@ const rules: readonly TargetRule[] = [
   },
   { what: 'put, W=2, against NATS JetStream KV', own: put, other: natsKvPut, ...serversOfKv, bounds: atMost(2, 1) },
   { what: 'get, R=2, against NATS JetStream KV', own: get, other: natsKvGet, ...serversOfKv, bounds: atMost(1, 0.7) },
-  ...throughput('flushed puts against committed ones', flushedPut, committedPut, atLeast(0.9, 0.95), atLeast(0.9, 0.95))
+  ...throughput('flushed puts against committed ones', flushedPut, committedPut, atLeast(0.9, 0.95), atLeast(0.9, 0.95)),
+  ...doorTargets('nats', 'over NATS, against NATS JetStream KV', natsKv, atLeast(0.75, 1.3), atLeast(0.6, 1)),
+  ...doorTargets('thread', 'at a thread, against NATS JetStream KV', natsKv, atLeast(0.85, 1.5), atLeast(0.75, 1.5)),
+  ...doorTargets(
+    'http',
+    'over HTTP, against etcd over HTTP',
+    { system: 'etcd', door: 'http' },
+    atLeast(1.6, 2.5),
+    atLeast(2.2, 4)
+  )
 ]
 
 /** Compare the figures of a run with the targets that it can check. */
-export function judgedTargets(rows: readonly BenchRow[], valueBytes: number, skipped: readonly SkippedPeer[]): JudgedTarget[] {
-  return rules.map(rule => {
+export function judgedTargets(
+  rows: readonly BenchRow[],
+  valueBytes: number,
+  skipped: readonly SkippedPeer[],
+  doors: readonly Door[] = ['client']
+): JudgedTarget[] {
+  const ofDoors = rules.filter(({ own }) => doors.includes(own.door ?? 'client'))
+  return ofDoors.map(rule => {
     const { what, inFlight, figure, bounds } = rule
     const [must, goal] = [boundText(bounds, bounds.must), boundText(bounds, bounds.goal)]
     const named = { what, in_flight: inFlight, figure, wanted: goal, must, goal }
@@ -205,9 +241,18 @@ function ratioOf(
 }
 
 /** For this store, the first matching row: the usual mode if its guarantees suffice. For a peer, its fastest row. */
-function bestRow({ system, mode, op, matches }: RowSelector, rows: readonly BenchRow[], inFlight: number): BenchRow | undefined {
+function bestRow(
+  { system, door = 'client', mode, op, matches }: RowSelector,
+  rows: readonly BenchRow[],
+  inFlight: number
+): BenchRow | undefined {
   const found = rows.filter(
-    row => row.system === system && row.op === op && row.in_flight === inFlight && (mode === undefined || row.mode === mode)
+    row =>
+      row.system === system &&
+      (row.door ?? 'client') === door &&
+      row.op === op &&
+      row.in_flight === inFlight &&
+      (mode === undefined || row.mode === mode)
   )
   if (matches !== undefined) return found.find(matches)
   return found.toSorted((a, b) => b.throughput - a.throughput)[0]

@@ -3,7 +3,7 @@ import { dirname } from 'node:path'
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import type { BenchOperation, BenchOptions } from '../../bench/peers/bench-options.ts'
 import type { BenchReport } from '../../bench/peers/report.ts'
-import type { OpenTarget } from '../../bench/peers/target.ts'
+import type { Door, OpenTarget } from '../../bench/peers/target.ts'
 import { type Asked, askedNames } from '../../api/client/client-options.ts'
 import { interruptible } from '../interruption.ts'
 import {
@@ -16,7 +16,7 @@ import {
 } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 import { limits } from '../../model/limits.ts'
-import { peerNames, type PeerName } from '../../bench/peers/peer-names.ts'
+import { doorNames, peerNames, type PeerName } from '../../bench/peers/peer-names.ts'
 import { version } from '../../deploy/version.ts'
 import { counted } from '../quantity.ts'
 
@@ -24,6 +24,8 @@ interface Flags extends ConnectionFlags {
   readonly op: readonly BenchOperation[]
   readonly inFlight: readonly number[]
   readonly rate?: number
+  readonly alsoRate?: number
+  readonly door?: readonly Door[]
   readonly valueBytes: number
   readonly keys: number
   readonly zipf?: number
@@ -65,6 +67,8 @@ export function define(command: Command, terminal: Terminal): void {
     if (hasServers(terminal, flags)) refuseUnused(command, ['--hosts'], 'on a running cluster')
     else refuseUnused(command, connectionFlags, 'without --servers')
     if (flags.rate !== undefined) refuseUnused(command, ['--in-flight'], 'with --rate')
+    if (flags.door?.includes('client') === false)
+      refuseUnused(command, ['--reads-from', '--acks-from'], 'without the door client')
     if (!flags.op.includes('mixed')) refuseUnused(command, ['--read-share'], 'without --op mixed')
     const { runBench } = await import('../../bench/peers/bench.ts')
     const { formatBench } = await import('../../bench/peers/report-text.ts')
@@ -102,6 +106,14 @@ function addLoadOptions(command: Command): void {
         10_000_000
       )
     )
+    .addOption(
+      wholeOption(
+        '--also-rate <N>',
+        'after the numbers in flight, also measure at N operations per second',
+        1,
+        10_000_000
+      ).conflicts('rate')
+    )
     .addOption(wholeOption('--value-bytes <BYTES>', 'size of the values', 0, limits.pairBytesCeiling).default(100))
     .addOption(
       wholeOption('--keys <N>', 'number of keys, all stored before the first measurement', 1, 10_000_000).default(10_000)
@@ -128,6 +140,12 @@ function addLoadOptions(command: Command): void {
 
 function addStoreOptions(command: Command): void {
   command
+    .addOption(
+      new Option(
+        '--door <DOORS>',
+        'how to reach the store, separated by commas: client (TypeScript), nats, thread (NATS at the port of a data thread), http (default: client)'
+      ).argParser(text => namesOf(text, doorNames))
+    )
     .addOption(wholeOption('-r, --read <N>', 'replicas that a get waits for (default: the bucket’s)', 1, limits.replicasMax))
     .addOption(wholeOption('-w, --write <N>', 'replicas that a put waits for (default: the bucket’s)', 1, limits.replicasMax))
     .addOption(new Option('--durability <LEVEL>', 'what a replica does before it acknowledges').choices(['flushed', 'committed']))
@@ -148,7 +166,7 @@ function addStoreOptions(command: Command): void {
       new Option(
         '--peers <NAMES>',
         `also measure these stores, in alternating rounds, and check the targets: ${peerNames.join(', ')}, separated by commas. Each runs three replicas in a temporary directory, from the programs installed on this machine`
-      ).argParser(peersOf)
+      ).argParser(text => namesOf(text, peerNames))
     )
     .option('--plot <FILE>', 'plot throughput and CPU per operation in an SVG file')
     .option('--markdown <FILE>', 'write the tables to a Markdown file')
@@ -184,6 +202,8 @@ async function optionsOf(
     ...{
       connectTimeoutMs: isGiven('connectTimeout') ? flags.connectTimeout : undefined,
       peers,
+      doors: flags.door,
+      alsoRate: flags.alsoRate,
       quick,
       sustainedMinutes,
       ops: isGiven('op') ? flags.op : undefined,
@@ -233,13 +253,13 @@ async function writeFiles({ plot, markdown }: Flags, report: BenchReport): Promi
     await writeFile(markdown, (await import('../../bench/peers/report-markdown.ts')).markdownBench(report))
 }
 
-function peersOf(text: string): readonly PeerName[] {
+function namesOf<N extends string>(text: string, known: readonly N[]): readonly N[] {
   const names = text.split(',').map(word => word.trim())
   for (const [index, name] of names.entries()) {
-    if (!(peerNames as readonly string[]).includes(name) || names.indexOf(name) !== index)
-      throw new InvalidArgumentError(`Expected ${peerNames.join(', ')}, each at most once, separated by commas.`)
+    if (!(known as readonly string[]).includes(name) || names.indexOf(name) !== index)
+      throw new InvalidArgumentError(`Expected ${known.join(', ')}, each at most once, separated by commas.`)
   }
-  return names as PeerName[]
+  return names as N[]
 }
 
 function operationsOf(text: string): readonly BenchOperation[] {

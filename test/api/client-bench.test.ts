@@ -3,6 +3,7 @@ import { build } from 'hdr-histogram-js'
 import { benchPlan, type BenchOptions } from '../../bench/peers/bench-options.ts'
 import { runBench } from '../../bench/peers/bench.ts'
 import { isLoopback } from '../../bench/peers/carillon-target.ts'
+import { httpReplyIn } from '../../bench/peers/http-requester.ts'
 import { drive, type LoadClock } from '../../bench/peers/load.ts'
 import { medianBy, percentileMs } from '../../bench/peers/figures.ts'
 import { cpuPerOperation, cpuSum, readCpu, statOf, withDescendants } from '../../bench/peers/process-cpu.ts'
@@ -185,6 +186,8 @@ t.test('report: figures and latencies → median and percentiles', async t => {
 t.test('plan: no options → the defaults; a wrong option → refused by name', async t => {
   t.same(benchPlan({}), {
     run: 'full',
+    doors: ['client'],
+    alsoRate: 0,
     ops: ['put', 'get'],
     inFlight: [1, 64, 256],
     rate: 0,
@@ -199,6 +202,7 @@ t.test('plan: no options → the defaults; a wrong option → refused by name', 
   for (const [name, options] of Object.entries({
     op: { ops: ['scan'] },
     ops: { ops: [] },
+    doors: { doors: ['smtp'] },
     inFlight: { inFlight: [0] },
     valueBytes: { valueBytes: -1 },
     keys: { keys: 0.5 },
@@ -210,4 +214,19 @@ t.test('plan: no options → the defaults; a wrong option → refused by name', 
     t.throws(() => benchPlan(options as unknown as BenchOptions), { code: 'bad_request', message: name })
   }
   await t.rejects(runBench({}), { code: 'bad_request' })
+})
+
+t.test('HTTP reply: with a length, in chunks, or without a body → complete only with its last byte', async t => {
+  for (const [status, rest, body] of [
+    [200, 'Content-Length: 6\r\n\r\na\r\n\r\nb', 'a\r\n\r\nb'],
+    [300, 'Transfer-Encoding: chunked\r\n\r\n2\r\n\r\n\r\na\r\n0123456789\r\n0\r\nTrailer: x\r\n\r\n', '\r\n0123456789'],
+    [204, 'Date: today\r\n\r\n', '']
+  ] as const) {
+    const bytes = Buffer.from(`HTTP/1.1 ${status} Text\r\n${rest}`)
+    t.same(
+      [...bytes.keys()].filter(length => httpReplyIn(bytes.subarray(0, length)) !== undefined),
+      []
+    )
+    t.same([httpReplyIn(bytes)?.status, httpReplyIn(bytes)?.data.toString()], [status, body])
+  }
 })

@@ -1,11 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { headers } from 'nats'
+import { connect, headers } from 'nats'
 import t, { type Test } from 'tap'
 import { etcdProgram } from '../../bench/peers/etcd.ts'
 import { natsServerPath } from '../../bench/peers/nats-kv.ts'
-import { NatsRequester } from '../../bench/peers/nats-requester.ts'
 import { type PeerProgram, programPath } from '../../bench/peers/program.ts'
 import { redisProgram } from '../../bench/peers/redis.ts'
 import { type RunningPeer, startPeer } from '../../bench/peers/replicas.ts'
@@ -202,11 +201,11 @@ t.test('import of a stream backup of a NATS bucket → the last values, without 
     'nats',
     await natsServerPath(),
     ([port], folder) => ['-a', '127.0.0.1', '-p', String(port), '-js', '-sd', folder],
-    port => NatsRequester.connect({ servers: [`nats://127.0.0.1:${port}`] })
+    port => connect({ servers: [`nats://127.0.0.1:${port}`] })
   )
   t.teardown(() => nats.close())
   const ask = async (subject: string, body: object): Promise<Record<string, unknown>> => {
-    const { data } = await nats.request(subject, Buffer.from(JSON.stringify(body)))
+    const { data } = await nats.request(subject, Buffer.from(JSON.stringify(body)), { timeout: 5_000 })
     const reply = JSON.parse(Buffer.from(data).toString('utf8')) as Record<string, unknown>
     if (reply['error'] !== undefined) throw new Error(JSON.stringify(reply['error']))
     return reply
@@ -220,12 +219,12 @@ t.test('import of a stream backup of a NATS bucket → the last values, without 
       max_age: ageSeconds * 1e9,
       allow_rollup_hdrs: true
     })
-  const put = (key: string, value: string) => nats.request(`$KV.users.${key}`, Buffer.from(value))
+  const put = (key: string, value: string) => nats.request(`$KV.users.${key}`, Buffer.from(value), { timeout: 5_000 })
   const mark = async (key: string, operation: 'DEL' | 'PURGE') => {
     const head = headers()
     head.set('KV-Operation', operation)
     if (operation === 'PURGE') head.set('Nats-Rollup', 'sub')
-    await nats.nc.request(`$KV.users.${key}`, undefined, { headers: head, timeout: 5_000 })
+    await nats.request(`$KV.users.${key}`, undefined, { headers: head, timeout: 5_000 })
   }
   /** Writes the same two files as `nats stream backup`. */
   const backup = async (name: string): Promise<string> => {
@@ -233,7 +232,7 @@ t.test('import of a stream backup of a NATS bucket → the last values, without 
     const chunks: Uint8Array[] = []
     const inbox = `backup.${name}`
     const ended = new Promise<void>(resolve => {
-      nats.nc.subscribe(inbox, {
+      nats.subscribe(inbox, {
         callback: (_, message) => {
           if (message.data.length === 0) return resolve()
           chunks.push(Uint8Array.from(message.data))

@@ -9,6 +9,7 @@ import { freeBasePort, hostsUpIn, temporaryDirectory, until } from './cluster-ri
 import { type OpenPort, openPortsOf, ownChildren, saidTo } from './open-ports.ts'
 import { hasProc } from './processes.ts'
 import { askTls, securedFiles, startHosts } from './secured-rig.ts'
+import { benchAtEveryDoor } from './bench-doors.ts'
 import { certificateLogins } from './certificate-logins.ts'
 import { adminsChangeThemselves, removalWithoutRoom, usersAtEveryDoor } from './user-access.ts'
 
@@ -26,9 +27,11 @@ t.test(
     const secured = await securedFiles(t, addresses)
     const { ca, token } = secured
     const data = temporaryDirectory(t)
+    // The benchmark learns it from the ring.
+    const httpPort = (await freeBasePort()) + 1
     const hosts = await startHosts(
       t,
-      addresses.map(bind => ({ bind, data: `${data}/${bind}`, ...secured.optionsOf(bind) }))
+      addresses.map(bind => ({ bind, httpPort, data: `${data}/${bind}`, ...secured.optionsOf(bind) }))
     )
     const viewOf = async (http: string): Promise<Cluster> =>
       JSON.parse((await askTls(`${http}/api/v1/cluster`, { ca, token })).body) as Cluster
@@ -84,6 +87,7 @@ t.test(
     t.equal(found.string(), '42', 'any NATS client can use the port of a data thread, with TLS and the token')
 
     await t.test('users with roles and grants, at every door', t => usersAtEveryDoor(t, { hosts, ca, token }))
+    await t.test('the benchmark, as a user, at every door', t => benchAtEveryDoor(t, hosts[0]!, ca, token))
     await t.test('admins that change themselves', t => adminsChangeThemselves(t, { hosts, ca, token }))
     await t.test('a host cannot replace its files → it refuses a removed user at once, and saves that later', t =>
       removalWithoutRoom(t, { hosts, ca, token }, `${data}/${addresses[1]}`)

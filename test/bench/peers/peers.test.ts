@@ -40,7 +40,7 @@ for (const name of peerNames) {
     `${name}: starts three replicas, stores and reads in every mode, and leaves nothing behind`,
     { skip: missing(name) },
     async t => {
-      const target = await peers[name]({ keys: 10, valueBytes: 100 })
+      const target = await peers[name]({ keys: 10, valueBytes: 100, doors: ['client', 'http'] })
       t.teardown(() => target.close())
       t.equal(target.name, name)
       t.match(target.version, /^\d+\.\d+/)

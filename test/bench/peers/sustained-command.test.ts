@@ -11,6 +11,8 @@ t.test('bench --sustained: a temporary cluster → intervals, and the time until
     'mixed',
     '--in-flight',
     '8',
+    '--door',
+    'nats',
     '--keys',
     '50',
     '--hosts',
@@ -21,6 +23,7 @@ t.test('bench --sustained: a temporary cluster → intervals, and the time until
   t.match(report, { run: 'sustained', seconds: 3, keys: 50 })
   t.equal(report.rows.length, 1)
   const [{ sustained, op, in_flight }] = report.rows as [BenchReport['rows'][0]]
+  t.match(report.rows[0], { door: 'nats', promise: /puts without a context$/ })
   t.same([op, in_flight], ['mixed', 8])
   t.equal(sustained?.intervals.length, 6)
   t.ok(sustained!.rest!.seconds >= 0)

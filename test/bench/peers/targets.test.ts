@@ -60,9 +60,11 @@ t.test('ratios: the usual mode against each mode of each peer, for the same oper
   t.same(ratiosOf(rows), [
     {
       ...{
+        door: 'client',
         peer: 'redis',
         peer_mode: 'shared connection',
         op: 'put',
+        rate: null,
         in_flight: 64,
         throughput: 2.5,
         p50: 0.25,
@@ -73,9 +75,11 @@ t.test('ratios: the usual mode against each mode of each peer, for the same oper
     },
     {
       ...{
+        door: 'client',
         peer: 'redis',
         peer_mode: 'connection per client',
         op: 'put',
+        rate: null,
         in_flight: 64,
         throughput: 10,
         p50: 0.25,
@@ -175,3 +179,36 @@ t.test('targets: other guarantees, other sizes or skipped peers → not measured
   const skipped = [{ peer: 'etcd', reason: 'no program', is_failure: false }]
   t.equal(outcomes([puts(64, 9_000)], 100, skipped).get(name), 'not measured: etcd was skipped')
 })
+
+t.test(
+  'doors: HTTP is compared with a peer’s HTTP, the others with its own protocol, and each only at the same load',
+  async t => {
+    const own = (door: 'client' | 'nats' | 'http', throughput: number) =>
+      row('carillon', 'get', 64, [round(throughput)], { door, promised })
+    const paced = { in_flight: null, rate: 1_000 }
+    const rows = [
+      ...[own('client', 900), own('nats', 600), own('http', 300)],
+      { ...own('nats', 1_000), ...paced },
+      row('etcd', 'get', 64, [round(200)]),
+      row('etcd', 'get', 64, [round(100)], { door: 'http' }),
+      row('nats-kv', 'get', 64, [round(1_000)]),
+      row('nats-kv', 'get', 64, [round(500)], paced)
+    ]
+    t.same(
+      ratiosOf(rows).map(({ door, peer, rate, throughput }) => `${door} ${peer} ${rate} ${throughput}`),
+      [
+        'client etcd null 4.5',
+        'client nats-kv null 0.9',
+        'nats etcd null 3',
+        'nats nats-kv null 0.6',
+        'http etcd null 3',
+        'http nats-kv null 0.3',
+        'nats nats-kv 1000 2'
+      ]
+    )
+    t.same(
+      judgedTargets(rows, 100, [], ['nats', 'http']).map(({ ratio, outcome }) => `${ratio} ${outcome}`),
+      ['null not measured', '0.6 must met', 'null not measured', '3 must met']
+    )
+  }
+)
