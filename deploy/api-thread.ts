@@ -1,6 +1,4 @@
-import type { FastifyInstance } from 'fastify'
 import type { NatsConnection } from 'nats'
-import { threadAddressOf } from '../bus/bus.ts'
 import type { TlsMaterial } from '../bus/nats-tls.ts'
 import type { User } from '../model/access/user-table.ts'
 import { Gate } from '../api/access/gate.ts'
@@ -11,11 +9,8 @@ import { readinessOf } from '../api/admin/admin-readiness.ts'
 import { StoreCore, type StoreCoreFigures } from '../api/client/store-core.ts'
 import { HostProbe } from '../api/host-probe.ts'
 import { observeRing } from '../api/ring-metrics.ts'
-import { buildHttp, renewCertificate } from '../api/http/http-door.ts'
-import type { HttpSettings } from '../api/http/settings.ts'
+import { buildHttp } from '../api/http/http-door.ts'
 import { AdminDoor } from '../api/nats/admin-door.ts'
-import { ringKeeperOf, type RingKeeperMessage, ringLeaseMs } from '../actors/membership/ring-keeper-protocol.ts'
-import { isOutdated, type RingNews } from '../actors/ring/ring-news.ts'
 import type { ActorDescription } from '../runtime/actor.ts'
 import type { Log } from '../runtime/log.ts'
 import { LoadCounts } from '../model/busiest/load-counts.ts'
@@ -31,6 +26,7 @@ import { httpLoadOf } from './history/thread-load.ts'
 import { breakThread, type Fault } from './fault-injection.ts'
 import { requestPrefixOf } from './host-gateway.ts'
 import { certificateSecretOf } from './host-secrets.ts'
+import { followRing, httpSettings, renewDoor } from './http-port.ts'
 import { logOf } from './log/log-parts.ts'
 import { threadBus } from './thread-bus.ts'
 import { type ProfileOrder, profileThread } from './thread-profile.ts'
@@ -84,7 +80,10 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
       if (name === 'readiness') return readiness()
       if (name === 'links') return bus.connections()
       if (name === 'load') return httpLoadOf(clients)
-      if (name === 'tls') return renewDoor(settings, app, argument as TlsMaterial)
+      if (name === 'tls') {
+        renewTls(settings, argument as TlsMaterial)
+        return renewDoor(settings, app)
+      }
       if (name === 'users') return gate.renew(argument as readonly User[])
       if (name === 'profile') return profileThread(argument as ProfileOrder)
       if (name === 'fault' && settings.takesFaults) return breakThread(argument as Fault)
@@ -144,46 +143,5 @@ function describeDoor(
     mailbox: { length: waiting, limit: 0, handled: requests, refused },
     last_crash: null,
     children: []
-  }
-}
-
-function httpSettings(settings: ApiThreadSettings): Partial<HttpSettings> {
-  const { cluster, pairBytesMax, requestTimeoutMs, token, corsOrigins, httpConnections: connectionsMax } = settings.host
-  const { requestsPerSecond: rateLimitPerSecond, bytesPerSecond, requestsInFlight, watchers } = settings.host
-  const limits = { rateLimitPerSecond, bytesPerSecond, requestsInFlight, watchers, connectionsMax }
-  return { cluster, pairBytesMax, requestTimeoutMs, token, corsOrigins, ...limits, tls: doorTls(settings) }
-}
-
-function renewDoor(settings: ApiThreadSettings, app: FastifyInstance, renewed: TlsMaterial): void {
-  renewTls(settings, renewed)
-  const tls = doorTls(settings)
-  if (tls !== undefined) renewCertificate(app, tls)
-}
-
-function doorTls({ tls, asksClients }: ApiThreadSettings): HttpSettings['tls'] {
-  const { ca, cert, key } = tls ?? {}
-  if (ca === undefined || cert === undefined || key === undefined) return undefined
-  return { cert, key, minVersion: 'TLSv1.2', ...(asksClients ? { ca, requestCert: true, rejectUnauthorized: true } : {}) }
-}
-
-/** Keeps the core's view of the ring up to date, from this host's ring keeper. */
-function followRing(core: StoreCore, host: string, changed: (view: RingNews['view']) => void): { end(): void } {
-  const keeper = ringKeeperOf(threadAddressOf(host, 'system'))
-  const replyTo = core.listen<RingNews>(({ view }) => {
-    if (isOutdated(view, core.view)) return
-    core.setView(view)
-    changed(view)
-  })
-  let timer: NodeJS.Timeout
-  const subscribe = (): void => {
-    core.tell(keeper, { kind: 'subscribe', have: core.view?.revision ?? '', replyTo } as RingKeeperMessage)
-    timer = setTimeout(subscribe, core.view === undefined ? ringLeaseMs / 8 : ringLeaseMs)
-  }
-  subscribe()
-  return {
-    end() {
-      clearTimeout(timer)
-      core.unlisten(replyTo)
-    }
   }
 }

@@ -5,6 +5,7 @@ import { ClientDoor } from '../api/nats/client-door.ts'
 import { eventPublisherSpec } from '../api/nats/event-publisher.ts'
 import type { NatsDoorArguments } from '../api/nats/nats-door-state.ts'
 import { natsDoorSpec } from '../api/nats/nats-door.ts'
+import type { Bus } from '../bus/bus.ts'
 import { Interest } from '../bus/interest.ts'
 import type { NatsBus } from '../bus/nats-bus.ts'
 import type { TlsMaterial } from '../bus/nats-tls.ts'
@@ -33,8 +34,9 @@ import { observeThread } from './data-thread-metrics.ts'
 import { closeFlushed, doorConnection } from './door-connection.ts'
 import { auditOf } from './audit/thread-audit.ts'
 import { epochSource } from './epoch-port.ts'
-import { dataThreadLoad } from './history/thread-load.ts'
+import { dataThreadLoad, withHttpLoad } from './history/thread-load.ts'
 import { type Fault, FaultyBus, FaultyStore } from './fault-injection.ts'
+import type { KeyPort } from './http-port.ts'
 import { logOf, logOfActors } from './log/log-parts.ts'
 import { threadBus } from './thread-bus.ts'
 import { ThreadEncryption } from './thread-encryption.ts'
@@ -66,12 +68,13 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const clients = await threadBus(settings, seat.name, 'c', seat.log, endpoint)
   const door = clientDoor(settings, clients, metrics, logOf(seat.log, 'nats'), users)
   const resources = storeResources(store, dots, settings.store, traces.spans)
+  const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
   const system = new ActorSystem<StoreResources>({
     host: host.name,
     thread: seat.name,
     clock: systemClock,
     random: systemRandom(),
-    bus: faultyBus ?? bus,
+    bus: http?.bus ?? faultyBus ?? bus,
     gateways: new Map([[clientHost, door]]),
     resources,
     log: logOfActors(seat.log),
@@ -86,6 +89,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const shared = { clients: door.clients, traces: traces.doors, limits: door.limits }
   system.start(treeOf(settings, requests, connection, interest, users, shared))
   door.open(system)
+  await http?.listen()
 
   let closing: Promise<void> | undefined
   const close = () => (closing ??= closeInOrder())
@@ -97,18 +101,17 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     async command(name, argument) {
       if (name === 'fault' && faulty !== undefined && faultyBus !== undefined) return inject(argument as Fault, faulty, faultyBus)
       if (name === 'keys') return encryption?.use(argument as readonly Uint8Array[], opened, settings.threads)
-      if (applyHostChange(name, argument, { settings, users, room: resources.shared.room })) return undefined
+      if (applyHostChange(name, argument, { settings, users, http, room: resources.shared.room })) return undefined
       if (operations.knows(name)) return operations.command(name, argument)
-      if (name !== 'close') return answerOf(name, { bus, door, endpoint, loads: resources.shared.loads })
-      await close()
-      return dots.last
+      if (name !== 'close') return answerOf(name, { bus, door, endpoint, http, loads: resources.shared.loads })
+      return close().then(() => dots.last)
     }
   }
 
   /** Clients are moved to other hosts first, while the requests that they have already sent are still served. */
   async function drained(): Promise<void> {
     operations.close()
-    await endpoint?.announceEnd()
+    await Promise.all([endpoint?.announceEnd(), http?.close()])
     await system.stop()
   }
 
@@ -127,13 +130,16 @@ runThread<DataThreadSettings>(async (settings, seat) => {
 interface Told {
   readonly settings: DataThreadSettings
   readonly users: ThreadUsers
+  readonly http: KeyPort | undefined
   readonly room: HostRoom
 }
 
 /** Applies a change of the certificate, the users or the disk space. @returns false if the command is none of these */
-function applyHostChange(name: string, argument: unknown, { settings, users, room }: Told): boolean {
-  if (name === 'tls') renewTls(settings, argument as TlsMaterial)
-  else if (name === 'users') users.renew(argument as readonly User[])
+function applyHostChange(name: string, argument: unknown, { settings, users, http, room }: Told): boolean {
+  if (name === 'tls') {
+    renewTls(settings, argument as TlsMaterial)
+    http?.renew()
+  } else if (name === 'users') users.renew(argument as readonly User[])
   else if (name === 'room') room.fullShare = argument as number
   else return false
   return true
@@ -143,19 +149,35 @@ interface Answering {
   readonly bus: NatsBus
   readonly door: ClientDoor
   readonly endpoint: ThreadEndpoint | undefined
+  readonly http: KeyPort | undefined
   readonly loads: RequestLoads
 }
 
 /** Answers a query about the thread's links or load. */
-function answerOf(name: string, { bus, door, endpoint, loads }: Answering): unknown {
+function answerOf(name: string, { bus, door, endpoint, http, loads }: Answering): unknown {
   switch (name) {
     case 'links':
       return bus.connections()
     case 'load':
-      return dataThreadLoad(door.clients, loads, inbox => endpoint?.clientAt(inbox))
+      return withHttpLoad(
+        dataThreadLoad(door.clients, loads, inbox => endpoint?.clientAt(inbox)),
+        http?.clients
+      )
     default:
       throw new Error(`the data thread knows no command ${name}`)
   }
+}
+
+/** The module is loaded on demand, because Fastify takes much memory. */
+async function keyPortOf(
+  settings: DataThreadSettings,
+  bus: Bus,
+  log: Log,
+  { gate, audit }: ThreadUsers,
+  parts: { readonly metrics: Metrics; readonly traces: DoorTraces }
+): Promise<KeyPort | undefined> {
+  if (settings.host.httpThreadsPort === 0) return undefined
+  return (await import('./http-port.ts')).keyPort(settings, bus, log, { gate, audit, ...parts })
 }
 
 function interestOf({ host, leaf }: DataThreadSettings, thread: string): Interest | undefined {

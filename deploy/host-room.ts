@@ -58,6 +58,12 @@ export async function takenPorts(host: HostSettings, spelled: (name: SettingName
     ...loopbackPortsOf(host, spelled).map(port => ({ port, bind: '127.0.0.1' }))
   ]
   const problems: string[] = []
+  for (let thread = 0; host.httpThreadsPort > 0 && thread < dataThreadsOf(host); thread++) {
+    const own = { port: host.httpThreadsPort + thread, use: `HTTP of data thread ${thread}, ${spelled('httpThreadsPort')}` }
+    const other = wanted.find(({ port }) => port.port === own.port)?.port
+    if (other === undefined) wanted.push({ port: own, bind: host.bind })
+    else problems.push(`port ${own.port} (${own.use}) is also that of ${other.use}`)
+  }
   for (const { port, bind } of wanted) {
     const problem = await portProblem([port], bind)
     if (problem !== undefined) problems.push(problem)

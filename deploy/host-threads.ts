@@ -149,7 +149,7 @@ export class HostThreads {
           ...Array.from({ length: threads }, (_, index) =>
             thread(`data-${index}`, 'data-thread', () => this.#configureData(index), requestHeap)
           ),
-          thread('api', 'api-thread', () => this.#configureApi(), smallHeap)
+          thread('api', 'api-thread', () => this.#configureApi(), requestHeap)
         ]
       },
       {

@@ -25,7 +25,7 @@ export async function threadBus(
   const log = logOf(hostLog, 'bus')
   const credentials = door === 'a' ? settings.internal : settings.door
   // Only threads that send a lot are worth connections of their own.
-  const isDirect = door === 'a' && (thread.startsWith('data-') || thread === 'api')
+  const isDirect = door === 'a' && (thread.startsWith('data-') || thread.startsWith('api'))
   const bus = await NatsBus.connect({
     servers: settings.natsServers,
     ...credentials,

@@ -9,7 +9,7 @@ import { StoreError } from '../client/errors.ts'
 import type { KeyStore } from '../client/store-core.ts'
 import type { KvAction } from '../nats/kv-request.ts'
 import { describeBatch } from './bucket-schemas.ts'
-import type { Door } from './door.ts'
+import type { KeyDoor } from './door.ts'
 import { noteUnreadable } from './failures.ts'
 import { type OperationTerms, operationOf, storeFor, tellSession } from './operation.ts'
 import { sendFault } from './problem.ts'
@@ -19,7 +19,7 @@ import { bodyOf } from './store-routes.ts'
  * Many operations in one request. They are sent together, so that each host gets those for its keys at once. They succeed or fail
  * independently: a batch is not a transaction.
  */
-export function batchRoutes(app: FastifyInstance, door: Door): void {
+export function batchRoutes(app: FastifyInstance, door: KeyDoor): void {
   const { settings } = door
   app.post<{ Params: { bucket: string } }>(
     '/api/v1/buckets/:bucket/batch',
@@ -50,7 +50,7 @@ export function batchRoutes(app: FastifyInstance, door: Door): void {
 type Levels = Readonly<Record<KvAction['kind'], OperationTerms>>
 
 /** Options in the query apply to every operation of the batch. */
-function levelsOf(request: FastifyRequest<{ Params: { bucket: string } }>, door: Door): Levels | Fault {
+function levelsOf(request: FastifyRequest<{ Params: { bucket: string } }>, door: KeyDoor): Levels | Fault {
   const of = (kind: 'get' | 'put' | 'delete') =>
     operationOf(request, kind, door.settings.requestTimeoutMs, request.params.bucket, true)
   const get = of('get')
@@ -69,7 +69,7 @@ function levelsOf(request: FastifyRequest<{ Params: { bucket: string } }>, door:
 }
 
 interface Batch {
-  readonly door: Door
+  readonly door: KeyDoor
   readonly store: KeyStore
   readonly levels: Levels
   readonly terms: BatchTerms

@@ -5,14 +5,18 @@ import type { EventFeed } from '../admin/admin-events.ts'
 import type { StoreCore } from '../client/store-core.ts'
 import type { HttpSettings } from './settings.ts'
 
-/** Dependencies of the routes. */
-export interface Door {
+/** Dependencies of the routes for keys. */
+export interface KeyDoor {
   readonly core: StoreCore
-  readonly admin: Admin
   readonly settings: HttpSettings
   readonly log: Log
-  readonly feed: EventFeed
-  readiness(): HostReadiness
   /** Milliseconds since 1970, used to hide expired values. */
   wallMs(): number
+}
+
+/** Dependencies of all other routes. */
+export interface Door extends KeyDoor {
+  readonly admin: Admin
+  readonly feed: EventFeed
+  readiness(): HostReadiness
 }

@@ -8,16 +8,16 @@ import { sendFault } from './problem.ts'
 import type { HttpSettings } from './settings.ts'
 import { slashFault } from './slash-in-path.ts'
 
-/** Turns every error thrown during a request into a problem document. */
-export function answerFailures(app: FastifyInstance, log: Log): void {
+/**
+ * Turns every error thrown during a request into a problem document.
+ * @param remedy what to do about a path that does not exist
+ */
+export function answerFailures(app: FastifyInstance, log: Log, remedy: string): void {
   app.setErrorHandler((error: Error, _request, reply) => sendFailure(reply, error, log))
   app.setNotFoundHandler((request, reply) => {
     const { method, url } = request
     const why = slashFault(pathOf(url))
-    return sendFault(
-      reply,
-      why ?? fault('not_found', `there is nothing at ${method} ${shownPath(url)}: see /docs for the available routes`)
-    )
+    return sendFault(reply, why ?? fault('not_found', `there is nothing at ${method} ${shownPath(url)}: ${remedy}`))
   })
 }
 

@@ -31,7 +31,7 @@ import { ConnectionLimit } from './connection-limit.ts'
 import { consoleRoutes } from './console-routes.ts'
 import { permitOrigins } from './cross-origin.ts'
 import { describeApi, schemasUnused } from './description.ts'
-import type { Door } from './door.ts'
+import type { Door, KeyDoor } from './door.ts'
 import { eventRoutes } from './event-routes.ts'
 import type { Step } from './exchange.ts'
 import { answerFailures, faultOf } from './failures.ts'
@@ -66,7 +66,8 @@ import { refuseUnusedInput } from './unused-input.ts'
 export interface HttpOptions {
   /** Owned by the composition root, which updates its view of the ring and closes it. */
   readonly core: StoreCore
-  readonly admin: Admin
+  /** undefined: only the routes that read and write keys. */
+  readonly admin: Admin | undefined
   readonly settings?: Partial<HttpSettings> | undefined
   /** Knows the users; default: only the token in the settings. */
   readonly gate?: Gate | undefined
@@ -96,10 +97,7 @@ const timeoutsCheckedMs = 100
 export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> {
   const settings: HttpSettings = { ...httpSettingsDefault, ...options.settings }
   const { core, admin, log = silentLog, audit = noAudit } = options
-  const wallMs = options.wallMs ?? Date.now
-  const feed = options.feed ?? new EventFeed(wallMs)
-  const readiness = options.readiness ?? (() => readinessOf(core.view, admin.hostNamed()))
-  const door: Door = { core, admin, settings, log, feed, wallMs, readiness }
+  const door: KeyDoor = { core, settings, log, wallMs: options.wallMs ?? Date.now }
   const gate = options.gate ?? new Gate(settings.token)
   const forBrowsers = browserHeaders(settings.tls !== undefined)
   const broken = new BrokenRequests(forBrowsers)
@@ -124,13 +122,29 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   const steps = await addSteps(app, door, gate, forBrowsers, options)
   const answerOtherMethods = methodsOf(app)
   noteActs(app, audit, gate.isOpen ? 'none' : 'token')
-  describeApi(app, settings, options.version ?? '0')
+  if (admin !== undefined) describeApi(app, settings, options.version ?? '0')
 
   const routes = { jsonRoutes: storeRoutes(door), rawRoutes: rawRoutes(door) }
   const limit = new ConnectionLimit(settings.connectionsMax, log, options.metrics ?? silentMetrics)
   watchServers(app, limit, new PlainRequests({ settings, log, ...routes, ...steps }))
   for (const route of routes.jsonRoutes) app.route({ ...route })
   batchRoutes(app, door)
+  if (admin !== undefined) addOtherRoutes(app, door, admin, gate, options)
+  // A context of their own, whose parser accepts every content type.
+  await app.register(async raw => {
+    takeBodies(raw, '*', settings)
+    for (const route of routes.rawRoutes) raw.route({ ...route })
+  })
+  options.extend?.(app)
+  answerOtherMethods()
+  return app
+}
+
+function addOtherRoutes(app: FastifyInstance, keyDoor: KeyDoor, admin: Admin, gate: Gate, options: HttpOptions): void {
+  const { core, settings, wallMs } = keyDoor
+  const feed = options.feed ?? new EventFeed(wallMs)
+  const readiness = options.readiness ?? (() => readinessOf(core.view, admin.hostNamed()))
+  const door: Door = { admin, feed, readiness, ...keyDoor }
   bucketRoutes(app, door)
   changeRoutes(app, door)
   clusterRoutes(app, door)
@@ -146,20 +160,12 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   userRoutes(app, door)
   certificateRoutes(app, gate, settings.cluster)
   consoleRoutes(app)
-  // A context of their own, whose parser accepts every content type.
-  await app.register(async raw => {
-    takeBodies(raw, '*', settings)
-    for (const route of routes.rawRoutes) raw.route({ ...route })
-  })
-  options.extend?.(app)
-  answerOtherMethods()
-  return app
 }
 
 /** Adds the hooks that every request passes. @returns the same steps for plain requests */
 async function addSteps(
   app: FastifyInstance,
-  door: Door,
+  door: KeyDoor,
   gate: Gate,
   forBrowsers: Readonly<Record<string, string>>,
   options: HttpOptions
@@ -176,7 +182,8 @@ async function addSteps(
   }
   takeBodies(app, 'application/json', settings, withoutByteOrderMark)
   readRefusedBodies(app)
-  answerFailures(app, log)
+  const otherPaths = "this port only reads and writes keys, so use the host's http.port"
+  answerFailures(app, log, options.admin === undefined ? otherPaths : 'see /docs for the available routes')
   app.decorateRequest('operations', 1)
   app.decorateRequest('trace', undefined)
   app.addHook('onRequest', (request, reply, done) => {

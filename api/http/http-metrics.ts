@@ -9,23 +9,20 @@ const statusClassesMax = 5
  * one series per status class.
  */
 export function measureRequests(metrics: Metrics): Step {
-  const histograms = new Map<string, Histogram>()
-  return (request, reply) => {
-    const route = request.routeOptions.url ?? 'none'
-    const outcome = `${Math.floor(reply.statusCode / 100)}xx`
-    const id = `${request.method} ${route} ${outcome}`
-    let histogram = histograms.get(id)
-    if (histogram === undefined) {
-      const isFull = histograms.size >= metricSeriesMax - statusClassesMax
-      const labels = { operation: isFull ? 'other' : `${request.method} ${route}`, outcome }
-      histogram = metrics.histogram(
-        'http_request_seconds',
-        'Time of an HTTP request, by route and status',
-        durationBounds,
-        labels
-      )
-      histograms.set(id, histogram)
-    }
-    histogram.record(reply.elapsedTime / 1000)
+  /** By route, method and status class. A joined text as the key would have to be built and hashed for each request. */
+  const histograms = new Map<string, Record<string, Histogram[]>>()
+  let count = 0
+  return ({ method, routeOptions: { url: route = 'none' } }, { statusCode, elapsedTime }) => {
+    let byMethod = histograms.get(route)
+    if (byMethod === undefined) histograms.set(route, (byMethod = {}))
+    const byClass = (byMethod[method] ??= [])
+    const statusClass = Math.floor(statusCode / 100)
+    byClass[statusClass] ??= metrics.histogram(
+      'http_request_seconds',
+      'Time of an HTTP request, by route and status',
+      durationBounds,
+      { operation: count++ < metricSeriesMax - statusClassesMax ? `${method} ${route}` : 'other', outcome: `${statusClass}xx` }
+    )
+    byClass[statusClass].record(elapsedTime / 1000)
   }
 }

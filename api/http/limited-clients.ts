@@ -28,7 +28,7 @@ export function limitClients(app: FastifyInstance, settings: HttpSettings, metri
   const { rateLimitPerSecond: requestsPerSecond, bytesPerSecond, requestsInFlight, watchers } = settings
   const clients = new ClientLimits({
     allowance: { requestsPerSecond, bytesPerSecond, requestsInFlight },
-    threads: 1,
+    threads: settings.ports,
     place,
     metrics,
     log

@@ -18,6 +18,8 @@ const segment = "([\\w.~%!$&'()*+,=:@-]+)"
 const query = '(?:\\?(\\w+=[\\w.~-]+(?:&\\w+=[\\w.~-]+)*))?'
 const jsonType = /^application\/json(?:; ?charset=utf-8)?$/i
 const noQuery = Object.freeze({})
+/** Bodies up to this size are sent as text, which Node joins with the headers. That is much faster than a separate buffer. */
+const textBytesMax = 16 * 1024
 
 export interface PlainRequestsOptions {
   readonly settings: HttpSettings
@@ -196,7 +198,9 @@ class PlainReply implements HttpReply {
   send(body?: string | Buffer): this {
     const { statusCode } = this
     if (statusCode !== 204 && statusCode !== 304) this.header('content-length', String(Buffer.byteLength(body ?? '')))
-    this.raw.writeHead(statusCode, this.#headers).end(body)
+    const response = this.raw.writeHead(statusCode, this.#headers)
+    if (Buffer.isBuffer(body) && body.length <= textBytesMax) response.end(body.toString('latin1'), 'latin1')
+    else response.end(body)
     return this
   }
 

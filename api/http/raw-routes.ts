@@ -5,7 +5,7 @@ import { contentTypeFault, pairFault } from '../given-value.ts'
 import { isEmptyPayload } from '../json-text.ts'
 import { bufferOf, bytesType, jsonType } from '../json-value.ts'
 import { type Reading, readingOf, ttlSecondsOf } from '../reading.ts'
-import type { Door } from './door.ts'
+import type { KeyDoor } from './door.ts'
 import { type HttpReply, type HttpRequest, type KeyRoute, pathParameters } from './exchange.ts'
 import { multipartOf } from './multipart.ts'
 import {
@@ -31,14 +31,14 @@ const url = '/api/v1/buckets/:bucket/keys/:key'
 /** A type and a subtype. Other doors store any text as the content type. */
 const mediaType = /^\s*[\w!#$%&'*+.^`|~-]+\/[\w!#$%&'*+.^`|~-]+\s*(?:;|$)/
 
-function setWriteHeaders(reply: HttpReply, written: Written, operation: OperationTerms, { core }: Door): void {
+function setWriteHeaders(reply: HttpReply, written: Written, operation: OperationTerms, { core }: KeyDoor): void {
   tellWritten(reply, written)
   tellSession(reply, operation, core)
   tellReceipt(reply, written.receipt)
 }
 
 /** The raw door: a body is the value's bytes, of any content type. */
-export function rawRoutes(door: Door): readonly KeyRoute[] {
+export function rawRoutes(door: KeyDoor): readonly KeyRoute[] {
   const bodyLimit = door.settings.pairBytesMax
   return [
     { method: 'GET', url, schema: describeRaw.get, handler: (request, reply) => get(door, request, reply) },
@@ -48,7 +48,7 @@ export function rawRoutes(door: Door): readonly KeyRoute[] {
   ]
 }
 
-async function get(door: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+async function get(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
   const { core, settings } = door
   const { bucket, key: text = '' } = pathParameters(request)
   const operation = operationOf(request, 'get', settings.requestTimeoutMs, bucket)
@@ -56,7 +56,8 @@ async function get(door: Door, request: HttpRequest, reply: HttpReply): Promise<
   const key = keyIn(operation, text)
   if (isFault(key)) return sendFault(reply, key)
   const got = await storeFor(operation, core).get(key, operation.options, operation.timeoutMs, operation.traceparent)
-  const reading = readingOf(got, door.wallMs())
+  const nowMs = door.wallMs()
+  const reading = readingOf(got, nowMs)
   tellReading(reply, got, reading)
   tellSession(reply, operation, core)
   tellReceipt(reply, got.receipt)
@@ -64,10 +65,10 @@ async function get(door: Door, request: HttpRequest, reply: HttpReply): Promise<
   if (condition === 304) return reply.code(304).send()
   if (condition === 412)
     return sendFault(reply, fault('precondition_failed', 'the value has changed and does not match If-Match: read it again'))
-  return sendReading(request, reply, reading, door.wallMs())
+  return sendReading(request, reply, reading, nowMs)
 }
 
-async function put(door: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+async function put(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
   const { core, settings } = door
   const { bucket, key: text = '' } = pathParameters(request)
   const operation = operationOf(request, 'put', settings.requestTimeoutMs, bucket)
@@ -86,7 +87,7 @@ async function put(door: Door, request: HttpRequest, reply: HttpReply): Promise<
   return reply.code(201).send()
 }
 
-async function mutate(door: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+async function mutate(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
   const { core, settings } = door
   const { bucket, key: text = '' } = pathParameters(request)
   const operation = operationOf(request, 'put', settings.requestTimeoutMs, bucket)
@@ -107,7 +108,7 @@ async function mutate(door: Door, request: HttpRequest, reply: HttpReply): Promi
   return reply.header('content-type', jsonType).send(bufferOf(written.value ?? Buffer.from('null')))
 }
 
-async function del(door: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+async function del(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
   const { core, settings } = door
   const { bucket, key: text = '' } = pathParameters(request)
   const operation = operationOf(request, 'delete', settings.requestTimeoutMs, bucket)
@@ -128,9 +129,7 @@ function sendReading(request: HttpRequest, reply: HttpReply, reading: Reading, n
   const newest = versions[0]
   if (newest === undefined) return sendFault(reply, fault('not_found', 'there is no value under this key'))
   // Stored data must not run as a page of this origin, which also serves the console.
-  reply
-    .header('content-security-policy', "default-src 'none'; sandbox")
-    .header('last-modified', new Date(newest.modifiedMs).toUTCString())
+  reply.header('content-security-policy', "default-src 'none'; sandbox").header('last-modified', httpDate(newest.modifiedMs))
   if (versions.length === 1) {
     const ttlSeconds = ttlSecondsOf(newest, nowMs)
     if (ttlSeconds !== undefined) reply.header('carillon-ttl', String(ttlSeconds))
@@ -146,6 +145,23 @@ function sendReading(request: HttpRequest, reply: HttpReply, reading: Reading, n
   }
   const { boundary, body } = multipartOf(versions, nowMs)
   return reply.header('content-type', `multipart/mixed; boundary=${boundary}`).send(body)
+}
+
+const twoDigits = Array.from({ length: 60 }, (_, number) => String(number).padStart(2, '0'))
+const dayMs = 86_400_000
+/** The day that was formatted last, such as `Sun, 06 Nov 1994 `. */
+const lastDay = { number: Number.NaN, text: '' }
+
+/** The same as `toUTCString`, which is slow. */
+export function httpDate(ms: number): string {
+  const day = Math.floor(ms / dayMs)
+  if (day !== lastDay.number) {
+    lastDay.number = day
+    lastDay.text = new Date(ms).toUTCString().slice(0, -'00:00:00 GMT'.length)
+  }
+  const seconds = Math.floor((ms - day * dayMs) / 1000)
+  const minutes = Math.floor(seconds / 60)
+  return `${lastDay.text}${twoDigits[Math.floor(minutes / 60)]}:${twoDigits[minutes % 60]}:${twoDigits[seconds % 60]} GMT`
 }
 
 function wantsJson(request: HttpRequest): boolean {

@@ -20,6 +20,8 @@ export interface HttpSettings {
   readonly bytesPerSecond: number
   readonly requestsInFlight: number
   readonly watchers: number
+  /** Number of ports that share these limits. Each enforces its part. */
+  readonly ports: number
   /** TLS options for Node, with PEM texts; undefined: plain HTTP. */
   readonly tls: HttpTls | undefined
   /** Most event streams open at once. */
@@ -52,6 +54,7 @@ export const httpSettingsDefault: HttpSettings = Object.freeze({
   bytesPerSecond: 0,
   requestsInFlight: 0,
   watchers: 0,
+  ports: 1,
   tls: undefined,
   eventStreamsMax: 64,
   connectionsMax: limits.httpConnectionsDefault,

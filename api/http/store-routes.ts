@@ -2,7 +2,7 @@ import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { pairFault, valueOf } from '../given-value.ts'
 import { jsonTextOf, type JsonMembers, membersOf, textMember, unknownMember } from '../json-text.ts'
 import { readingOf } from '../reading.ts'
-import type { Door } from './door.ts'
+import type { KeyDoor } from './door.ts'
 import { type HttpReply, type HttpRequest, type KeyRoute, pathParameters } from './exchange.ts'
 import {
   keyIn,
@@ -25,7 +25,7 @@ const putMembers = ['key', 'value', 'context', 'encoding', 'content_type']
 const deleteMembers = ['key', 'context']
 
 /** `/api/v1/store`: values as JSON. */
-export function storeRoutes(door: Door): readonly KeyRoute[] {
+export function storeRoutes(door: KeyDoor): readonly KeyRoute[] {
   const url = '/api/v1/store'
   const keyUrl = `${url}/:key`
   return [
@@ -38,7 +38,7 @@ export function storeRoutes(door: Door): readonly KeyRoute[] {
   ]
 }
 
-async function get(door: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+async function get(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
   const { core, settings } = door
   const operation = operationOf(request, 'get', settings.requestTimeoutMs)
   if (isFault(operation)) return sendFault(reply, operation)
@@ -59,7 +59,12 @@ async function get(door: Door, request: HttpRequest, reply: HttpReply): Promise<
     .send(readBody(text, got, reading))
 }
 
-async function put({ core, settings }: Door, request: HttpRequest, reply: HttpReply, mode: 'put' | 'create'): Promise<HttpReply> {
+async function put(
+  { core, settings }: KeyDoor,
+  request: HttpRequest,
+  reply: HttpReply,
+  mode: 'put' | 'create'
+): Promise<HttpReply> {
   const operation = operationOf(request, 'put', settings.requestTimeoutMs)
   if (isFault(operation)) return sendFault(reply, operation)
   const members = bodyOf(request, putMembers)
@@ -85,7 +90,7 @@ async function put({ core, settings }: Door, request: HttpRequest, reply: HttpRe
     .send(storedBody(text, value.shown, written))
 }
 
-async function del({ core, settings }: Door, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+async function del({ core, settings }: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
   const operation = operationOf(request, 'delete', settings.requestTimeoutMs)
   if (isFault(operation)) return sendFault(reply, operation)
   const pathKey = pathParameters(request).key

@@ -49,6 +49,15 @@ export const hostSettingsSchema = Type.Object(
         'Address given to other hosts and clients, for which this host’s certificate is issued. Empty: `bind`. Required if `bind` is 0.0.0.0 or ::.'
     }),
     httpPort: Type.Integer({ key: 'http.port', default: 7070, ...port('HTTP door: API and metrics.') }),
+    httpThreadsPort: Type.Integer({
+      key: 'http.threadsPort',
+      default: 0,
+      minimum: 0,
+      maximum: 65_535 - 64,
+      allowed: 'a port from 1 to 65471, or 0 for none',
+      description:
+        'First HTTP port of the data threads, which only reads and writes keys. Data thread 0 listens on it, thread 1 on the next port, and so on. Set it if the one thread behind `http.port` limits throughput. Each data thread then takes about 15 MB more memory. 0: none.'
+    }),
     corsOrigins: Type.Array(
       Type.String({
         pattern: '^(\\*|[a-z][a-z0-9+.-]*://[^\\sA-Z/?#@,*]+)$',

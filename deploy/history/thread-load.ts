@@ -37,6 +37,18 @@ export function dataThreadLoad(
   }
 }
 
+/** Adds the clients of a data thread's HTTP port. */
+export function withHttpLoad(load: ThreadLoad, counts: LoadCounts | undefined): ThreadLoad {
+  if (counts === undefined) return load
+  const { clients, others } = httpLoadOf(counts)
+  const sum = (figure: keyof Load): number => load.others[figure] + others[figure]
+  return {
+    ...load,
+    clients: [...load.clients, ...clients],
+    others: { requests: sum('requests'), bytes: sum('bytes'), errors: sum('errors') }
+  }
+}
+
 /** HTTP clients are counted by name or, if they have none, by address. */
 export function httpLoadOf(counts: LoadCounts): ThreadLoad {
   const { named, others } = counts.take()

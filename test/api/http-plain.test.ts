@@ -7,13 +7,14 @@ import t, { type Test } from 'tap'
 import type { Refusal } from '../../api/audit/audit-trail.ts'
 import { DoorTraces } from '../../api/door-traces.ts'
 import type { HttpOptions } from '../../api/http/http-door.ts'
+import { httpDate } from '../../api/http/raw-routes.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { MetricRegistry } from '../../runtime/metrics.ts'
 import { systemRandom } from '../../runtime/random.ts'
 import fc from '../properties.ts'
-import { httpRig } from './http-rig.ts'
+import { httpRig, problemOf } from './http-rig.ts'
 import { clusterToken, gateFor, userWith } from './user-tokens.ts'
 
 type Headers = Readonly<Record<string, string>>
@@ -153,4 +154,21 @@ t.test('plain requests with tokens, grants and limits → admitted and refused a
   t.same(await same('PUT', `${raw}/us-1`, 'x'.repeat(9_000), user.headers), [403, true])
   t.same(await same('PUT', `${raw}/eu-1`, 'x', user.headers), [429, false])
   sameEffects()
+})
+
+t.test('Last-Modified: any times in turn → the text that Date gives', async t => {
+  const edges = [0, 999, 86_399_999, 86_400_000]
+  const times = [...edges, ...fc.sample(fc.integer({ min: 0, max: 2 ** 42 }), 200).flatMap(ms => [ms, ms + 3_599_000])]
+  t.same(
+    times.map(httpDate),
+    times.map(ms => new Date(ms).toUTCString())
+  )
+})
+
+t.test('a door for keys only, whose limits two ports share → half the limit, and other paths name the main port', async t => {
+  const { ask } = await httpRig(t, { admin: undefined, settings: { ports: 2, bytesPerSecond: 1_000 } })
+  t.match(problemOf(await ask('GET', '/api/v1/cluster')), { status: 404, detail: /use the host's http\.port$/ })
+  t.equal((await ask('PUT', `${raw}/k`, 'x'.repeat(9_000))).statusCode, 201)
+  const waitMs = problemOf(await ask('GET', `${raw}/k`))['retry_after_ms'] as number
+  t.ok(waitMs > 9_000, `9,000 bytes at 500 a second: ${waitMs} ms`)
 })

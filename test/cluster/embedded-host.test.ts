@@ -81,6 +81,16 @@ t.test('embedded hosts: two in one program, with TLS, a token and client certifi
         'port_taken',
         /\(data thread 1, linksPort\) is also that of NATS, natsPort$/
       ],
+      [
+        { ...other, data: join(data, 'x'), httpThreadsPort: port },
+        'port_taken',
+        /\(HTTP of data thread 0, httpThreadsPort\) is taken/
+      ],
+      [
+        { ...other, data: join(data, 'x'), threads: 2, httpThreadsPort: free, httpPort: free + 1 },
+        'port_taken',
+        /\(HTTP of data thread 1, httpThreadsPort\) is also that of HTTP, httpPort$/
+      ],
       [{ ...other, data: join(file, 'x') }, 'data_unusable', /is not a directory: choose another one with data$/],
       [{ ...other, data: join(data, 'x'), natsServer: '/nowhere' }, 'nats_unusable', /\/nowhere does not run as nats-server/],
       // The failed start has released its directory.

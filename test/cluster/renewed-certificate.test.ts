@@ -28,6 +28,7 @@ t.test(
     const files = before.map(each => new TlsFiles(t, each))
     const [token, clusterSecret] = [randomBytes(24).toString('hex'), randomBytes(24).toString('hex')]
     const gatewayPort = (await freeBasePort()) + 1
+    const httpThreadsPort = gatewayPort + 1
     const hosts = await startHosts(
       t,
       addresses.map((bind, index) => ({
@@ -35,6 +36,7 @@ t.test(
         token,
         clusterSecret,
         gatewayPort,
+        httpThreadsPort,
         tlsClients: 'certificate' as const,
         ...files[index]!.settings
       }))
@@ -43,6 +45,7 @@ t.test(
       const gateway = `${addresses[index]}:${gatewayPort}`
       return Promise.all([
         serialAt(host.http, false, caller),
+        serialAt(`${addresses[index]}:${httpThreadsPort}`, false, caller),
         serialAt(host.nats, true, caller),
         serialAt(host.route, false, caller),
         serialAt(gateway, false, caller)
@@ -76,7 +79,7 @@ t.test(
         new Set([serialOf(before[index]!.cert)]),
         `${host.name} with both authorities`
       )
-      t.equal((await shown(host, index, { ...fresh, ca: old.ca })).length, 4, 'callers of both authorities are accepted')
+      t.equal((await shown(host, index, { ...fresh, ca: old.ca })).length, 5, 'callers of both authorities are accepted')
     }
     await renew((each, index) => each.replace('cert', after[index]!.cert))
     t.equal((await shown(hosts[0]!, 0, old))[0], serialOf(old.cert), 'a certificate without its key is not used')

@@ -29,9 +29,10 @@ t.test(
     const data = temporaryDirectory(t)
     // The benchmark learns it from the ring.
     const httpPort = (await freeBasePort()) + 1
+    const httpThreadsPort = httpPort + 1
     const hosts = await startHosts(
       t,
-      addresses.map(bind => ({ bind, httpPort, data: `${data}/${bind}`, ...secured.optionsOf(bind) }))
+      addresses.map(bind => ({ bind, httpPort, httpThreadsPort, data: `${data}/${bind}`, ...secured.optionsOf(bind) }))
     )
     const viewOf = async (http: string): Promise<Cluster> =>
       JSON.parse((await askTls(`${http}/api/v1/cluster`, { ca, token })).body) as Cluster
@@ -86,6 +87,23 @@ t.test(
     const found = await atThread.request('carillon.kv.get.secured.k42', '', { timeout: timeoutMs })
     t.equal(found.string(), '42', 'any NATS client can use the port of a data thread, with TLS and the token')
 
+    await t.test('the HTTP port of a data thread → the same TLS, tokens and grants as the main one', async t => {
+      const url = (key: string) =>
+        `https://${addresses[0]}:${httpThreadsPort}/api/v1/buckets/secured/keys/${key}?timeout=${timeoutMs}`
+      const users = `${hosts[0]!.http}/api/v1/users`
+      const body = JSON.stringify({ user: 'thread', role: 'writer', grants: ['secured:k'] })
+      const user = { ca, token: JSON.parse((await askTls(users, { ca, token, method: 'POST', body })).body).token as string }
+      t.equal((await askTls(url('k42'), { ca })).status, 401)
+      t.match(await askTls(url('k42'), user), { status: 200, body: /^42$/ })
+      t.equal((await askTls(url('near-1'), user)).status, 403)
+      t.equal((await askTls(`${url('k-new')}&w=3`, { method: 'PUT', body: '5', ...user })).status, 201)
+      t.equal((await bucket.get('k-new'))?.value, 5)
+      await askTls(`${users}/thread`, { ca, token, method: 'DELETE' })
+      await until(
+        'the removed user is refused',
+        async () => (await askTls(url('k42'), user).catch(() => undefined))?.status === 401
+      )
+    })
     await t.test('users with roles and grants, at every door', t => usersAtEveryDoor(t, { hosts, ca, token }))
     await t.test('the benchmark, as a user, at every door', t => benchAtEveryDoor(t, hosts[0]!, ca, token))
     await t.test('admins that change themselves', t => adminsChangeThemselves(t, { hosts, ca, token }))

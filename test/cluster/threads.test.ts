@@ -2,7 +2,7 @@
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
-import { ask, inject, startCluster, until } from './cluster-rig.ts'
+import { ask, freeBasePort, inject, startCluster, until } from './cluster-rig.ts'
 import { allActors } from './door-shapes.ts'
 
 interface Tree {
@@ -10,7 +10,9 @@ interface Tree {
 }
 
 t.test('one host with two data threads: parts fail → they restart with their state from disk, others keep working', async t => {
-  const cluster = await startCluster(t, { hosts: 1, threads: 2 })
+  const basePort = await freeBasePort()
+  const threadPorts = [basePort + 2, basePort + 3]
+  const cluster = await startCluster(t, { hosts: 1, threads: 2, basePort, settings: { 'http-threads-port': threadPorts[0]! } })
   const [host] = cluster.hosts
   const actors = async (): Promise<ActorDescription[]> => allActors((await ask<Tree>(host!.httpPort, '/api/v1/actors')).tree)
   const store = await connect({ servers: cluster.servers })
@@ -23,6 +25,19 @@ t.test('one host with two data threads: parts fail → they restart with their s
     const found = await Promise.all(keys.map(key => bucket.get(key, { timeoutMs: 2_000 }).catch(() => undefined)))
     return found.every((each, index) => each?.value === index)
   }
+
+  /** Each port gets keys of both threads. */
+  const portsServe = async (): Promise<boolean> => {
+    const read = async (port: number, key: string) =>
+      (await fetch(`http://127.0.0.1:${port}/api/v1/buckets/b/keys/${key}`)).text()
+    const some = keys.slice(0, 20)
+    const texts = await Promise.all(threadPorts.flatMap(port => some.map(key => read(port, key).catch(() => ''))))
+    return texts.every((text, index) => text === String(index % some.length))
+  }
+
+  await t.test('the HTTP port of each data thread → serves the keys of both', async t => {
+    await t.resolves(until('both ports serve', portsServe))
+  })
 
   await t.test('a vnode throws → its supervisor restarts it, and no other actor is affected', async t => {
     inject(cluster, host!.name, 'data-0', { kind: 'throw', times: 1 })
@@ -75,6 +90,7 @@ t.test('one host with two data threads: parts fail → they restart with their s
       )
       await until('the thread was replaced', async () => (await restarts()) > before, 60_000)
       await until('all values are there', allThere, 60_000)
+      await until('the HTTP ports of both threads serve', portsServe)
       const crash = (await actors()).find(actor => actor.kind === 'thread' && actor.name === 'data-1')?.last_crash
       t.ok(crash?.error, `the actor tree shows the cause: ${crash?.error}`)
       // One by one: a thread that has just started may refuse many at once.
