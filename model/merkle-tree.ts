@@ -1,6 +1,6 @@
 import { mix32 } from './hash.ts'
 import type { Key } from './key.ts'
-import type { VersionVector, VnodeId } from './version-vector.ts'
+import type { VersionVector } from './version-vector.ts'
 
 /** Number of children of an inner node. */
 export const treeFanOut = 16
@@ -27,17 +27,17 @@ const entry = new Int32Array(2)
 export class MerkleTree {
   /** Levels below the root, 1 ≤ depth ≤ `treeDepthMax`. */
   readonly depth: number
-  readonly #high: Uint32Array
-  readonly #low: Uint32Array
+  /** Two words for each node, side by side. */
+  readonly #words: Uint32Array
   #keys = 0
-  #seen = new Map<VnodeId, number>()
+  /** Ascending, like a vector. There are few ids, so a search is quicker than a map with such large keys. */
+  #seen: number[] = []
 
   constructor(depth: number) {
     if (!Number.isInteger(depth) || depth < 1 || depth > treeDepthMax)
       throw new RangeError(`depth is ${depth}: use a whole number from 1 to ${treeDepthMax}`)
     this.depth = depth
-    this.#high = new Uint32Array(levelStarts[depth + 1]!)
-    this.#low = new Uint32Array(levelStarts[depth + 1]!)
+    this.#words = new Uint32Array(2 * levelStarts[depth + 1]!)
   }
 
   get keys(): number {
@@ -46,15 +46,15 @@ export class MerkleTree {
 
   /** The highest counter of each vnode id that was passed to `see`. Counters never fall. */
   get seen(): VersionVector {
-    return [...this.#seen].sort(([a], [b]) => a - b).flat()
+    return [...this.#seen]
   }
 
   high(node: number): number {
-    return this.#high[node]!
+    return this.#words[2 * node]!
   }
 
   low(node: number): number {
-    return this.#low[node]!
+    return this.#words[2 * node + 1]!
   }
 
   add(key: Key, digest: number): void {
@@ -87,34 +87,33 @@ export class MerkleTree {
 
   /** @param dots flat: the entries of a vector or a cloud */
   see(dots: readonly number[]): void {
+    const seen = this.#seen
     for (let at = 0; at < dots.length; at += 2) {
-      const counter = dots[at + 1]!
-      if (counter > (this.#seen.get(dots[at]!) ?? 0)) this.#seen.set(dots[at]!, counter)
+      const vnode = dots[at]!
+      let place = 0
+      while (place < seen.length && seen[place]! < vnode) place += 2
+      if (place < seen.length && seen[place] === vnode) seen[place + 1] = Math.max(seen[place + 1]!, dots[at + 1]!)
+      else seen.splice(place, 0, vnode, dots[at + 1]!)
     }
   }
 
   /** A copy with fewer levels. */
   cut(depth: number): MerkleTree {
     const tree = new MerkleTree(Math.min(depth, this.depth))
-    const nodes = levelStarts[tree.depth + 1]!
-    tree.#high.set(this.#high.subarray(0, nodes))
-    tree.#low.set(this.#low.subarray(0, nodes))
+    tree.#words.set(this.#words.subarray(0, tree.#words.length))
     tree.#keys = this.#keys
-    tree.#seen = new Map(this.#seen)
+    tree.#seen = [...this.#seen]
     return tree
   }
 
   /** Updates all nodes above the key whose hash is in `hash`. */
   #toggle(high: number, low: number): void {
     const prefix = hash[0]!
-    const highs = this.#high
-    const lows = this.#low
-    highs[0] = highs[0]! ^ high
-    lows[0] = lows[0]! ^ low
-    for (let level = 1; level <= this.depth; level++) {
-      const node = levelStarts[level]! + (prefix >>> (32 - 4 * level))
-      highs[node] = highs[node]! ^ high
-      lows[node] = lows[node]! ^ low
+    const words = this.#words
+    for (let level = 0; level <= this.depth; level++) {
+      const at = 2 * nodeAt(level, prefix)
+      words[at] = words[at]! ^ high
+      words[at + 1] = words[at + 1]! ^ low
     }
   }
 }

@@ -192,18 +192,18 @@ export class ActorCell implements Child, ContextOwner {
     let item: unknown
     try {
       while (handled < limits.actorTurnMessagesMax) {
-        const lane = mailbox.take()
+        const lane = mailbox.next
         if (lane === undefined) break
         item = lane.item
-        lane.item = undefined
-        if (lane.deadlineMs < host.recently()) {
+        context.correlation = lane.correlation
+        context.deadlineMs = lane.deadlineMs
+        context.traceparent = lane.traceparent
+        lane.shift()
+        if (context.deadlineMs < host.recently()) {
           this.#figures.expired.add()
           continue
         }
         handled += 1
-        context.correlation = lane.correlation
-        context.deadlineMs = lane.deadlineMs
-        context.traceparent = lane.traceparent
         if (lane === mailbox.control) this.#control(item, behaviour, state, context)
         else behaviour.receive(state, item, context)
         if (this.#exit !== undefined) break

@@ -7,15 +7,15 @@ const firstSlots = 8
 const none: never[] = []
 
 /**
- * One queue of a mailbox. It is a ring of parallel arrays, so that a message needs no object of its own. After `take`, the
- * message is in `item`, `correlation`, `deadlineMs` and `traceparent`.
+ * One queue of a mailbox. The oldest message is in `item`, `correlation`, `deadlineMs` and `traceparent`. Most queues never hold
+ * a second one, and so touch no other memory. Further messages are in a ring of parallel arrays, and need no object of their own.
  */
 export class MessageQueue {
   readonly limit: number
   length = 0
   item: unknown = undefined
   correlation = 0
-  deadlineMs = 0
+  deadlineMs = 0.5
   traceparent: string | undefined = undefined
   #head = 0
   #mask = -1
@@ -31,23 +31,32 @@ export class MessageQueue {
 
   /** @returns false if the queue is full */
   put(item: unknown, correlation: number, deadlineMs: number, traceparent: string | undefined): boolean {
-    if (this.length > this.#mask) {
-      if (this.length >= this.limit) return false
-      this.#grow()
-    } else if (this.length >= this.limit) return false
-    const index = (this.#head + this.length) & this.#mask
-    this.#items[index] = item
-    this.#correlations[index] = correlation
-    this.#deadlines[index] = deadlineMs
-    if (traceparent !== undefined) this.#traces ??= new Array<string | undefined>(this.#mask + 1).fill(undefined)
-    if (this.#traces !== undefined) this.#traces[index] = traceparent
+    if (this.length >= this.limit) return false
+    if (this.length === 0) {
+      this.item = item
+      this.correlation = correlation
+      this.deadlineMs = deadlineMs
+      this.traceparent = traceparent
+    } else {
+      if (this.length - 1 > this.#mask) this.#grow()
+      const index = (this.#head + this.length - 1) & this.#mask
+      this.#items[index] = item
+      this.#correlations[index] = correlation
+      this.#deadlines[index] = deadlineMs
+      if (traceparent !== undefined) this.#traces ??= new Array<string | undefined>(this.#mask + 1).fill(undefined)
+      if (this.#traces !== undefined) this.#traces[index] = traceparent
+    }
     this.length += 1
     return true
   }
 
-  /** @returns false if the queue is empty */
-  take(): boolean {
-    if (this.length === 0) return false
+  /** Removes the oldest message, which has to exist. */
+  shift(): void {
+    this.length -= 1
+    if (this.length === 0) {
+      this.item = undefined
+      return
+    }
     const index = this.#head
     this.item = this.#items[index]
     this.#items[index] = undefined
@@ -55,8 +64,6 @@ export class MessageQueue {
     this.deadlineMs = this.#deadlines[index]!
     this.traceparent = this.#traces === undefined ? undefined : this.#traces[index]
     this.#head = (index + 1) & this.#mask
-    this.length -= 1
-    return true
   }
 
   #grow(): void {
@@ -64,16 +71,14 @@ export class MessageQueue {
     const size = slots === 0 ? firstSlots : slots * 2
     const resized = <T>(from: readonly T[], empty: T): T[] => {
       const to = new Array<T>(size).fill(empty)
-      for (let i = 0; i < this.length; i += 1) to[i] = from[(this.#head + i) & this.#mask]!
+      for (let i = 0; i < slots; i += 1) to[i] = from[(this.#head + i) & this.#mask]!
       return to
     }
-    const { length } = this
     this.#items = resized<unknown>(this.#items, undefined)
     this.#correlations = resized(this.#correlations, 0)
     // A fraction makes the engine store unboxed doubles.
     this.#deadlines = resized(this.#deadlines, 0.5)
     if (this.#traces !== undefined) this.#traces = resized<string | undefined>(this.#traces, undefined)
-    this.length = length
     this.#head = 0
     this.#mask = size - 1
   }
@@ -103,18 +108,18 @@ export class Mailbox {
     return control.length + data.length + (replies === data ? 0 : replies.length)
   }
 
-  /** @returns the queue whose fields contain the message; undefined if there is none */
-  take(): MessageQueue | undefined {
-    if (this.control.take()) return this.control
-    if (this.replies.take()) return this.replies
-    return this.data.take() ? this.data : undefined
+  /** The queue whose oldest message is handled next; undefined if there is none. */
+  get next(): MessageQueue | undefined {
+    if (this.control.length > 0) return this.control
+    if (this.replies.length > 0) return this.replies
+    return this.data.length > 0 ? this.data : undefined
   }
 
   /** Empties all queues. @param each called with the `replyTo` of each dropped message */
   drop(each: (replyTo: Ref) => void): void {
-    for (let lane = this.take(); lane !== undefined; lane = this.take()) {
+    for (let lane = this.next; lane !== undefined; lane = this.next) {
       const item = lane.item as { readonly replyTo?: Ref }
-      lane.item = undefined
+      lane.shift()
       if (item.replyTo !== undefined) each(item.replyTo)
     }
   }

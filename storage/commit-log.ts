@@ -115,7 +115,8 @@ export class CommitLog {
   #wake(): void {
     if (this.#scheduled || this.#busy) return
     this.#scheduled = true
-    setImmediate(this.#woken)
+    // After the current turn, and so with all its writes; and after its output, since other hosts have further to go.
+    void Promise.resolve().then(ignore).then(this.#woken)
   }
 
   readonly #woken = (): void => {

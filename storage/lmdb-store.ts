@@ -1,6 +1,7 @@
 import { performance } from 'node:perf_hooks'
 import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Transaction } from 'lmdb'
 import { fault, type Fault } from '../model/fault.ts'
 import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
@@ -17,7 +18,7 @@ import { mergedPage } from './scan-page.ts'
 import type { Completion, Durability, RecordStore, StoreFigures, StorePage } from './record-store.ts'
 import { CorruptRecord } from './record-store.ts'
 import type { TableWriterPort } from './table-writer-protocol.ts'
-import { logDirectory, openTableForReading, tableRecord, type Table, type TableSync } from './table.ts'
+import { logDirectory, openTableForReading, tableMapOf, tableRecord, type Table, type TableSync } from './table.ts'
 
 export interface LmdbStoreOptions {
   /** The host's data directory, which contains `table/` and `log/`. */
@@ -49,6 +50,8 @@ export interface LmdbStoreOptions {
 const probeMs = 200
 const sealAfterMsDefault = 1_000
 const lazyFlushMsDefault = 100
+/** How long reads share one transaction. While it is open, LMDB cannot reuse pages. */
+const viewMs = 100
 const sparesMaxDefault = 3
 /** Log files kept for reuse while nothing is written. */
 const sparesIdle = 1
@@ -87,6 +90,10 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   #failing: Fault | undefined
   #probeAtMs = 0
   failures = 0
+  /** The transaction of reads. Left to itself, the library would begin one, and set a timer, in each turn. */
+  #view: { readonly transaction: Transaction; readonly timer: NodeJS.Timeout } | undefined
+  /** A table that is mapped in pieces keeps all pieces that a transaction has read. */
+  readonly #keepsViews: boolean
   #closed = false
   #released = false
   #writes = 0
@@ -110,6 +117,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 
   private constructor(options: LmdbStoreOptions, table: Table) {
     this.#table = table
+    this.#keepsViews = !tableMapOf(options.directory).inPieces
     this.#frames = options.frames ?? plainFrames
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
@@ -149,7 +157,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   }
 
   #readTable(partition: number, key: Key): Uint8Array | undefined {
-    const framed = tableRecord(this.#table, partition, key)
+    if (this.#view === undefined && this.#keepsViews)
+      this.#view = { transaction: this.#table.useReadTransaction(), timer: setTimeout(this.#endView, viewMs).unref() }
+    const framed = tableRecord(this.#table, partition, key, this.#view)
     if (framed === undefined) return undefined
     try {
       const record = this.#frames.read(framed, framed.length, partition, key, this.#allocate)
@@ -159,6 +169,12 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       if (error instanceof CorruptRecord) this.#corruptRecords++
       throw error
     }
+  }
+
+  readonly #endView = (): void => {
+    clearTimeout(this.#view?.timer)
+    this.#view?.transaction.done()
+    this.#view = undefined
   }
 
   write(partition: number, key: Key, record: Uint8Array, durability: Durability, completion: Completion): boolean {
@@ -177,9 +193,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       return false
     }
     if (this.#failing !== undefined) this.#probe(entry, completion)
-    // The memory table now has the pair until LMDB does; reads look there first.
-    this.#cache?.drop(entry.partition, entry.key)
     this.#log.append(entry)
+    // The memory table now has the pair until LMDB does; reads look there first. If it had the pair before, the cache has not.
+    if (entry.previous === undefined) this.#cache?.drop(entry.partition, entry.key)
     return true
   }
 
@@ -267,6 +283,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     // A stuck table writer must not delay the shutdown: the next start recovers the rest.
     if (this.#moving > 0 && this.#stalled === undefined) await new Promise<void>(resolve => (this.#moved = resolve))
     this.#released = true
+    this.#endView()
     await this.#table.close()
   }
 
@@ -305,6 +322,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#movingBytes -= segment.bytes
     if (spare !== undefined) this.#log.recycle(spare)
     // Renew the view of the table before dropping the memory table's part: no read may miss a pair in between.
+    this.#endView()
     this.#table.resetReadTxn()
     this.#memory.drop(segment.number)
     // No writes since: keep one file for the next, since reuse is quicker than appending, and free the others.

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { open, type RootDatabase } from 'lmdb'
+import { type GetOptions, open, type RootDatabase } from 'lmdb'
 import type { Key } from '../model/key.ts'
 import { addressSpaceLeft } from './address-space.ts'
 import { writeKey } from './record.ts'
@@ -97,10 +97,10 @@ function openTable(directory: string, readOnly: boolean, sync: TableSync): Table
 /**
  * The pair's framed record in LMDB's reused buffer, valid until the next call. The buffer may be larger than its `length` says.
  */
-export function tableRecord(table: Table, partition: number, key: Key): Buffer | undefined {
+export function tableRecord(table: Table, partition: number, key: Key, view?: GetOptions): Buffer | undefined {
   lookedUp = partition
   try {
-    return table.getBinaryFast(key)
+    return (table.getBinaryFast as (key: Key, view?: GetOptions) => Buffer | undefined)(key, view)
   } finally {
     lookedUp = -1
   }

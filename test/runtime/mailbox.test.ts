@@ -14,7 +14,6 @@ t.test('mailbox: any puts and takes → a lane is a first-in first-out queue tha
           if (taken) model.push(i)
         } else {
           const expected = model.shift()
-          if (lane.take() !== (expected !== undefined)) return false
           if (expected === undefined) continue
           const isExpected =
             (lane.item as { i: number }).i === expected &&
@@ -22,6 +21,7 @@ t.test('mailbox: any puts and takes → a lane is a first-in first-out queue tha
             lane.deadlineMs === expected + 0.5 &&
             lane.traceparent === (expected % 3 === 0 ? `trace ${expected}` : undefined)
           if (!isExpected) return false
+          lane.shift()
         }
         if (lane.length !== model.length) return false
       }
@@ -40,7 +40,7 @@ t.test('mailbox: a full data lane → control messages are still accepted, and t
   t.ok(mailbox.control.put('c2', 0, 0, undefined))
   t.equal(mailbox.length, 4)
   const order: unknown[] = []
-  for (let lane = mailbox.take(); lane !== undefined; lane = mailbox.take()) order.push(lane.item)
+  for (let lane = mailbox.next; lane !== undefined; lane.shift(), lane = mailbox.next) order.push(lane.item)
   t.same(order, ['c1', 'c2', 'd1', 'd2'])
   t.end()
 })
@@ -54,7 +54,7 @@ t.test('mailbox: a full data lane beside a lane for replies → replies are stil
   t.ok(mailbox.control.put('c1', 0, 0, undefined))
   t.equal(mailbox.length, 6)
   const order: unknown[] = []
-  for (let lane = mailbox.take(); lane !== undefined; lane = mailbox.take()) order.push(lane.item)
+  for (let lane = mailbox.next; lane !== undefined; lane.shift(), lane = mailbox.next) order.push(lane.item)
   t.same(order, ['c1', 'r1', 'r2', 'r3', 'd1', 'd2'])
   t.equal(mailbox.length, 0)
   t.end()
