@@ -153,8 +153,7 @@ const connectionToken = /^client\.[A-Za-z0-9_-]{16,59}_[A-Za-z0-9]{4}$/
 const anyConnection = 'each'
 
 /**
- * The shared address of a client that is connected to several hosts under different names. A message to it is delivered by the
- * connection nearest to the sender.
+ * One name for a client that is connected to several hosts under different addresses. Request ids are derived from it.
  * @param address the address of one connection, or of an actor on it
  * @returns `address` itself if the client has a single connection
  */

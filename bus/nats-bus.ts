@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Msg } from 'nats'
 import { limits } from '../model/limits.ts'
 import { Outbox } from './outbox.ts'
-import { type Bus, type BusFigures, type Envelope, hostOf, type Receiver, sharedAddressOf, type ThreadAddress } from './bus.ts'
+import { type Bus, type BusFigures, type Envelope, hostOf, type Receiver, type ThreadAddress } from './bus.ts'
 import type { Codec, Writer } from './codec.ts'
 import { connectionName } from './connection-name.ts'
 import { HomeConnection, type HomeStatus } from './home-connection.ts'
@@ -30,7 +30,6 @@ import { isUserInbox, senderOf, userLinkSubject } from './user-subject.ts'
 
 const closeMsMax = 2_000
 const locateMsMax = 1_000
-const sharedQueue = 'nearest'
 
 export interface NatsBusOptions {
   /** One or more `nats://host:port`. */
@@ -150,7 +149,6 @@ export class NatsBus implements Bus {
             if (error === null) this.#endpoint?.watch.show(message.subject, message.data)
             this.#arrive(error, message, false)
           })
-        this.#subscribeShared(link)
       }
     })
   }
@@ -201,7 +199,6 @@ export class NatsBus implements Bus {
 
   #listenOn(home: NatsLink): void {
     for (const subject of threadSubscriptions(this.#options.scheme, this.thread)) home.subscribe(subject, this.#onMessage)
-    this.#subscribeShared(home)
     const toEveryone = everyHostSubscription(this.#options.scheme, this.thread)
     if (toEveryone !== undefined) home.subscribe(toEveryone, (error, message) => this.#arrive(error, message, true))
     this.#announceAddress(home)
@@ -213,13 +210,6 @@ export class NatsBus implements Bus {
     if (this.#linkAddress === undefined) return
     home.answer(linkSubject(scheme, this.thread), this.#linkAddress)
     if (scheme.door === 'c') home.answer(userLinkSubject(scheme.cluster, this.thread), this.#linkAddress)
-  }
-
-  /** Messages to any connection of a client arrive on the nearest one. */
-  #subscribeShared(link: NatsLink): void {
-    const shared = sharedAddressOf(this.thread)
-    if (shared === this.thread) return
-    link.subscribe(inboxSubject(this.#options.scheme, shared), this.#onMessage, sharedQueue)
   }
 
   /** Waits until a server knows that this thread listens. @throws {Error} if the bus is closed meanwhile */

@@ -246,7 +246,7 @@ export class Attempts {
   #read(request: Request, nowMs: number): void {
     if (request.followers !== undefined) for (const each of request.followers) this.#enter(each, 'following', each.deadlineMs)
     const get = request.message as GetRequest
-    const read = this.#isVoted(request) ? undefined : this.#direct.begin(get, this.routes!, request.partition, nowMs)
+    const read = this.#isVoted(request) ? undefined : this.#direct.begin(get, this.routes!, request.position, nowMs)
     if (read === undefined) return this.#askCoordinator(request, nowMs)
     request.direct = read
     this.#enter(request, 'peeking', nowMs + this.#direct.hedgeMs)
@@ -309,7 +309,7 @@ export class Attempts {
     const slowMs = read.startedMs + this.#hedgeDelay.msFor(request.timeoutMs, 0)
     if (nowMs >= slowMs) return this.#askCoordinator(request, nowMs)
     this.#enter(request, 'peeking-more', slowMs)
-    const another = this.routes?.anotherOwner(request.partition, read.owners)
+    const another = this.routes?.anotherOwner(request.position, read.owners)
     if (another === undefined) return
     this.figures.hedges += 1
     this.#peek(request, read, read.owners.push(another) - 1, false)
@@ -329,7 +329,7 @@ export class Attempts {
   #askCoordinator(request: Request, nowMs: number, failed?: Coordinator): void {
     this.#stopPeeking(request)
     const isForFirst = isConditional(request.message as StoreRequest) || this.#isVoted(request)
-    const coordinator = this.routes?.pick(request.partition, nowMs, isForFirst, failed, this.#flush)
+    const coordinator = this.routes?.pick(request.position, nowMs, isForFirst, failed, this.#flush)
     if (coordinator === undefined) {
       this.#doubtRing(nowMs)
       return this.#retry(request, noRoute, 'no host of the ring can be reached', nowMs)

@@ -23,7 +23,8 @@ const ownersMax = 8
  * that are awake. With fewer in flight, an idle owner answers sooner.
  */
 const busyMin = 16
-const stayFlushes = 64
+/** A prime, so that other owners follow with any N. */
+const stayFlushes = 61
 
 /**
  * Result so far: more answers are needed; all agree; they differ, so a coordinator must merge and repair; or too few owners were
@@ -105,14 +106,14 @@ export class DirectReads {
   }
 
   /** @returns undefined if the get has to go to a coordinator */
-  begin({ key, options }: GetRequest, routes: Routes, partition: number, nowMs: number): DirectRead | undefined {
+  begin({ key, options }: GetRequest, routes: Routes, position: number, nowMs: number): DirectRead | undefined {
     if (!isServable(options)) return undefined
     const { level } = options
     if (level !== undefined && level !== 'one') return undefined
     const learnt = this.#needed.size === 0 ? undefined : this.#needed.get(bucketOf(key))
     const needed = options.replicas ?? (level === 'one' ? 1 : (learnt ?? quorumOf(routes.view.replicas)))
     if (needed < 1 || needed > ownersMax || this.#isCoordinated) return undefined
-    const owners = routes.owners(partition, needed, this.#flush, this.#sinceFlush)
+    const owners = routes.owners(position, needed, this.#flush, this.#sinceFlush)
     return owners === undefined ? undefined : new DirectRead(owners, routes.view.epoch, nowMs)
   }
 

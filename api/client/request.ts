@@ -50,8 +50,8 @@ export class Request extends Waiting {
   /** Correlation of the current attempt. */
   correlation: number
   message: Message
-  /** Partition of a get, put or delete; -1 if the request goes to the actor in `to`. */
-  readonly partition: number
+  /** Position of the key in the ring; 0 if the request goes to the actor in `to`. */
+  readonly position: number
   readonly deadlineMs: number
   readonly timeoutMs: number
   readonly promise: Promise<Answer>
@@ -79,11 +79,11 @@ export class Request extends Waiting {
   /** How many coordinators a get has asked because earlier ones were slow. */
   hedges = 0
 
-  constructor(correlation: number, message: Message, partition: number, deadlineMs: number, timeoutMs: number) {
+  constructor(correlation: number, message: Message, position: number, deadlineMs: number, timeoutMs: number) {
     super()
     this.correlation = correlation
     this.message = message
-    this.partition = partition
+    this.position = position
     this.deadlineMs = deadlineMs
     this.timeoutMs = timeoutMs
     this.promise = new Promise<Answer>(take)

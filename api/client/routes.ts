@@ -1,6 +1,7 @@
 import type { DeleteRequest, GetRequest, PutRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import { coordinatorAddressOf, dataThreadOf, isReachable, type HostView, type RingView } from '../../actors/ring/ring-view.ts'
 import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../bus/bus.ts'
+import { partitionOf } from '../../model/key.ts'
 import { isLost } from './retry-policy.ts'
 
 /** How long to avoid a coordinator that did not answer: at first, and at most. Doubled with each further failure. */
@@ -123,7 +124,7 @@ export function isConditional(
   return request.kind !== 'get' && (request.ifMatch !== '' || (request.kind === 'put' && request.mode === 'create'))
 }
 
-/** Chooses the coordinator for a partition, according to one view of the ring. Every door routes with it. */
+/** Chooses the coordinator for a key, according to one view of the ring. Every door routes with it. */
 export class Routes {
   readonly view: RingView
   readonly #coordinators: Map<ThreadAddress, Coordinator>
@@ -161,19 +162,20 @@ export class Routes {
   }
 
   /**
+   * @param position of the key in the ring
    * @param inOrder true: pick the first owner that can be asked; false: the owners take turns
    * @param failed the coordinator that failed this request: asked again only if there is no other
    * @param flush number of the next flush: hosts that get a batch with it are preferred
    * @returns an owner in good standing; else any reachable owner, then any reachable host; undefined if there is none
    */
   pick(
-    partition: number,
+    position: number,
     nowMs: number,
     inOrder: boolean,
     failed: Coordinator | undefined,
     flush = Number.POSITIVE_INFINITY
   ): Coordinator | undefined {
-    const owners = this.#byPartition[partition] ?? this.#learn(partition)
+    const owners = this.#ownersAt(position)
     const count = owners.length
     let turn = 0
     if (!inOrder) {
@@ -189,7 +191,9 @@ export class Routes {
       if (owner !== failed && owner.takes(nowMs)) return owner
     }
     for (const owner of owners) if (owner !== failed && owner.reachable) return owner
-    const last = this.#anyOther(partition, owners, failed) ?? (failed?.reachable === true ? failed : undefined)
+    const last =
+      this.#anyOther(partitionOf(position, this.view.partitions), owners, failed) ??
+      (failed?.reachable === true ? failed : undefined)
     // A host that stops shows as down, but still serves its own doors.
     return last ?? owners.find(owner => owner.host === this.#preferredHost)
   }
@@ -200,14 +204,13 @@ export class Routes {
    * @param sinceFlush owners that got a batch with this flush or later are preferred next
    * @returns `count` owners; undefined if fewer are in good standing, or one has only just come back
    */
-  owners(partition: number, count: number, flush: number, sinceFlush: number): Coordinator[] | undefined {
-    const owners = this.#byPartition[partition] ?? this.#learn(partition)
+  owners(position: number, count: number, flush: number, sinceFlush: number): Coordinator[] | undefined {
+    const owners = this.#ownersAt(position)
     for (const owner of owners) if (!owner.isSettled) return undefined
-    this.#turn = (this.#turn + 1) & 0xffff
     const chosen: Coordinator[] = []
     for (let rank = 0; rank < 3; rank += 1)
       for (let step = 0; step < owners.length; step += 1) {
-        const owner = owners[(this.#turn + step) % owners.length]!
+        const owner = owners[(sinceFlush + step) % owners.length]!
         const ownRank = owner.hasRoom(flush) ? 0 : owner.hasRoom(sinceFlush) ? 1 : 2
         if (ownRank === rank && owner.isInGoodStanding && chosen.push(owner) === count) return chosen
       }
@@ -215,8 +218,8 @@ export class Routes {
   }
 
   /** One more owner in good standing; undefined: there is none. */
-  anotherOwner(partition: number, asked: readonly Coordinator[]): Coordinator | undefined {
-    const owners = this.#byPartition[partition] ?? this.#learn(partition)
+  anotherOwner(position: number, asked: readonly Coordinator[]): Coordinator | undefined {
+    const owners = this.#ownersAt(position)
     return owners.find(owner => owner.isInGoodStanding && !asked.includes(owner))
   }
 
@@ -228,6 +231,11 @@ export class Routes {
       if (other !== failed && other.reachable && !owners.includes(other)) return other
     }
     return undefined
+  }
+
+  #ownersAt(position: number): readonly Coordinator[] {
+    const partition = partitionOf(position, this.view.partitions)
+    return this.#byPartition[partition] ?? this.#learn(partition)
   }
 
   #learn(partition: number): readonly Coordinator[] {

@@ -3,6 +3,7 @@ import { mayShareReply, noOptions } from '../../actors/coordinator/option-table.
 import type { Key } from '../../model/key.ts'
 import type { Message } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
+import { IdTable } from '../../runtime/id-table.ts'
 
 /** Maximum number of concurrent reads of one key; further ones wait. With a lower limit, waiting would cost more than it saves. */
 const runningMax = 3
@@ -12,6 +13,7 @@ const keysMax = 4_096
 /** The reads of one key. */
 export interface KeyReads<R> {
   readonly key: Key
+  readonly id: number
   running: number
   waiting: R[]
 }
@@ -19,6 +21,7 @@ export interface KeyReads<R> {
 /** A get, with its relation to others of the same key. */
 interface SharedRead<R> {
   readonly message: Message
+  readonly position: number
   readonly deadlineMs: number
   reads: KeyReads<R> | undefined
   followers: readonly R[] | undefined
@@ -30,17 +33,19 @@ interface SharedRead<R> {
  * that serves it. The argument is in docs/decisions/0015-hot-keys.md.
  */
 export class SharedReads<R extends SharedRead<R>> {
-  readonly #keys = new Map<Key, KeyReads<R>>()
+  /** By 30 bits of the key's position. If two keys have the same, the second is read alone. */
+  readonly #keys = new IdTable<KeyReads<R>>()
 
   /** @returns whether the read waits. If not, it starts now, and `ended` has to be called at its end */
   waits(request: R): boolean {
     const { key, options } = request.message as GetRequest
     if (!mayShareReply(options, noOptions)) return false
-    let reads = this.#keys.get(key)
+    const id = request.position >>> 2
+    let reads = this.#keys.get(id)
     if (reads === undefined) {
       if (this.#keys.size >= keysMax) return false
-      this.#keys.set(key, (reads = { key, running: 0, waiting: [] }))
-    }
+      this.#keys.set(id, (reads = { key, id, running: 0, waiting: [] }))
+    } else if (reads.key !== key) return false
     if (reads.running >= runningMax && reads.waiting.length >= limits.hotReadersMax) return false
     request.reads = reads
     if (reads.running < runningMax) {
@@ -57,7 +62,7 @@ export class SharedReads<R extends SharedRead<R>> {
    */
   next(reads: KeyReads<R>): R | undefined {
     const { waiting } = reads
-    let [reader] = waiting
+    let reader = waiting[0]
     if (reader === undefined) return undefined
     reads.waiting = []
     reads.running++
@@ -78,7 +83,7 @@ export class SharedReads<R extends SharedRead<R>> {
     }
     reads.running--
     const next = this.next(reads)
-    if (reads.running === 0) this.#keys.delete(reads.key)
+    if (reads.running === 0) this.#keys.delete(reads.id)
     return next
   }
 

@@ -19,7 +19,7 @@ import {
   type ThreadAddress
 } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { partitionOf, positionOf, type Key } from '../../model/key.ts'
+import { positionOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { type AttemptFigures, Attempts, type AttemptsOptions } from './attempts.ts'
@@ -174,7 +174,7 @@ export class StoreCore implements Receiver {
     if (refusal !== undefined) return Promise.reject(refusal)
     const correlation = this.#attempts.nextCorrelation()
     const nowMs = this.#clock.now()
-    const request = new Request(correlation, { ...message, replyTo: this.#ref(correlation) }, -1, nowMs + timeoutMs, timeoutMs)
+    const request = new Request(correlation, { ...message, replyTo: this.#ref(correlation) }, 0, nowMs + timeoutMs, timeoutMs)
     request.to = to
     this.#attempts.begin(request, nowMs)
     return request.promise as Promise<R>
@@ -253,13 +253,11 @@ export class StoreCore implements Receiver {
   ): Promise<Answer> {
     const refusal = this.#refusal()
     if (refusal !== undefined) return Promise.reject(refusal)
-    const { view } = this
-    if (view === undefined) {
+    if (this.view === undefined) {
       return Promise.reject(errorOf(fault('unavailable', 'the ring is not known yet: wait for ready()', { outcome: 'refused' })))
     }
     const nowMs = this.#clock.now()
-    const partition = partitionOf(positionOf(message.key), view.partitions)
-    const request = new Request(correlation, message, partition, nowMs + timeoutMs, timeoutMs)
+    const request = new Request(correlation, message, positionOf(message.key), nowMs + timeoutMs, timeoutMs)
     const span = this.#beginSpan?.(message, traceparent)
     request.traceparent = span === undefined ? traceparent : span.traceparent
     if (span !== undefined)

@@ -6,7 +6,7 @@ import { connectionInbox, subscribedInbox } from '../../bus/subject.ts'
 import { nameInInbox, userAt } from '../../bus/user-subject.ts'
 import type { LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault, isTrouble } from '../../model/fault.ts'
-import { bucketOf, keyBytesOf, partitionOf, positionOf } from '../../model/key.ts'
+import { bucketOf, keyBytesOf, positionOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { pauseMsAfter, type Setback, setbackOfRefusal, setbackOfUndelivered } from '../client/retry-policy.ts'
 import { type Coordinator, isConditional } from '../client/routes.ts'
@@ -281,7 +281,7 @@ function endpointOf({ endpoints }: State, { about }: Incoming): EndpointFigures 
 }
 
 function pick({ routes }: State, { action }: KvRequest, nowMs: number, failed: Coordinator | undefined): Coordinator | undefined {
-  return routes?.pick(partitionOf(positionOf(action.key), routes.view.partitions), nowMs, isConditional(action), failed)
+  return routes?.pick(positionOf(action.key), nowMs, isConditional(action), failed)
 }
 
 function noRoute({ routes }: State): Fault {

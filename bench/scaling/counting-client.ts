@@ -4,7 +4,7 @@ import type { RingNews } from '../../actors/ring/ring-news.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { Routes } from '../../api/client/routes.ts'
 import { addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
-import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { keyOfText, positionOf } from '../../model/key.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { plainPut } from '../../simulation/plain-put.ts'
 
@@ -89,11 +89,10 @@ function startNext(state: ClientState, context: ClientContext): void {
   const number = state.started++
   const key = keyOfText('scaling', `key-${number}`)
   const { view } = state.routes
-  const partition = partitionOf(positionOf(key), view.partitions)
   const host = view.hosts[Math.floor(context.random() * view.hosts.length)]!
   const to =
     work.routing === 'owner'
-      ? state.routes.pick(partition, context.now(), false, undefined)?.to
+      ? state.routes.pick(positionOf(key), context.now(), false, undefined)?.to
       : ({
           address: addressOf(threadAddressOf(host.name, `data-${Math.floor(context.random() * host.threads)}`), 'coordinator'),
           correlation: 0,

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Got, PeekRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { Message } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
-import { keyOfText } from '../../model/key.ts'
+import { type Key, keyOfText, positionOf } from '../../model/key.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { recordOf } from '../actors/records.ts'
 import { Coordinators, rejection, ringOf } from './client-coordinators.ts'
@@ -93,4 +93,14 @@ t.test('shared reads: the shared read fails → each get reads alone', async t =
   for (const why of await rig.settle(Promise.all(reads))) t.match(why, { code: 'quorum_unavailable' })
   t.equal(state.gets, 10)
   t.match(core.figures(), { waiting: 0, shared: 0 })
+})
+
+t.test('shared reads: two keys at nearly the same position in the ring → neither gets the other’s answer', async t => {
+  const seen = new Map<number, Key>()
+  let twin = key
+  for (let at = 0; !seen.has(positionOf(twin) >>> 2); twin = keyOfText('b', `k${at++}`)) seen.set(positionOf(twin) >>> 2, twin)
+  const first = seen.get(positionOf(twin) >>> 2)!
+  const { rig, core } = rigFor()
+  await rig.settle(Promise.all([first, first, first, first, twin, twin].map(each => core.get(each, {}, 2_000))))
+  t.match(core.figures(), { direct: 6, shared: 0 })
 })
