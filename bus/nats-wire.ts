@@ -50,7 +50,7 @@ export class WireMessage implements Msg {
 
   /** Undefined if there are none, although the library's type denies it. @throws {Error} if a name is not valid */
   get headers(): MsgHdrs {
-    if (this.#block !== undefined) this.#headers ??= MsgHdrsImpl.decode(this.#block)
+    if (this.#block !== undefined) this.#headers ??= headersIn(this.#block)
     return this.#headers as MsgHdrs
   }
 
@@ -66,6 +66,28 @@ export class WireMessage implements Msg {
   string(): string {
     return new TextDecoder().decode(this.data)
   }
+}
+
+/** A block without a status, in which all names are valid and all values are ASCII. */
+const plainBlock = /^NATS\/1\.0\r\n(?:[!-9;-~]+:[ -~]*\r\n)*\r\n$/
+const plainBlockBytesMax = 4096
+
+/** Gives the same result as the library's parser, which takes several times as long and handles all unusual blocks. */
+function headersIn(block: Uint8Array): MsgHdrs {
+  const text = block.length > plainBlockBytesMax ? '' : Buffer.prototype.latin1Slice.call(block)
+  if (!plainBlock.test(text)) return MsgHdrsImpl.decode(block)
+  const parsed = new MsgHdrsImpl()
+  for (let at = 'NATS/1.0\r\n'.length; at < text.length - 2; ) {
+    const colon = text.indexOf(':', at)
+    const end = text.indexOf('\r', colon)
+    const name = text.slice(at, colon)
+    const value = text.slice(colon + 1, end).trim()
+    const values = parsed.headers.get(name)
+    if (values === undefined) parsed.headers.set(name, [value])
+    else values.push(value)
+    at = end + 2
+  }
+  return parsed
 }
 
 /** Headers that are only published need no more than their text. */

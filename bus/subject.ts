@@ -168,6 +168,8 @@ export const kvUses: Readonly<Record<KvOperation, KeyUse>> = Object.freeze({
 })
 
 export const kvOperations: readonly KvOperation[] = Object.freeze(Object.keys(kvUses) as KvOperation[])
+/** Gives the constants, which are faster to compare and look up than slices of a subject. */
+const operationsByName: ReadonlyMap<string, KvOperation> = new Map(kvOperations.map(each => [each, each]))
 
 /** Header with the key in base64url, for keys that are not valid in a subject. */
 export const keyHeader = 'Carillon-Key'
@@ -222,9 +224,8 @@ export function parseKvSubject(cluster: string, subject: string): KvRequestSubje
   const user = userAt(subject, base)
   const start = user === undefined ? base : base + user.length + 2
   const operationEnd = subject.indexOf('.', start)
-  // The constant, which is faster to compare and look up than a slice of the subject.
-  const operation = kvOperations.find(each => each.length === operationEnd - start && subject.startsWith(each, start))
-  if (operation === undefined) return undefined
+  const operation = operationsByName.get(subject.slice(start, operationEnd))
+  if (operationEnd < 0 || operation === undefined) return undefined
   const bucketEnd = subject.indexOf('.', operationEnd + 1)
   const bucket = subject.slice(operationEnd + 1, bucketEnd < 0 ? undefined : bucketEnd)
   const key = bucketEnd < 0 ? undefined : subject.slice(bucketEnd + 1)

@@ -1,8 +1,10 @@
+import { deepStrictEqual } from 'node:assert/strict'
 import type { Socket } from 'node:net'
-import { headers } from 'nats'
+import { headers, MsgHdrsImpl } from 'nats'
 import t from 'tap'
 import { connectToNats } from '../../bus/nats-connect.ts'
 import { WireMessage } from '../../bus/nats-wire.ts'
+import fc from '../properties.ts'
 import { until } from '../runtime/until.ts'
 import { natsServerFor } from './nats-fixture.ts'
 import { type Treatment, unsteadyFront } from './unsteady-front.ts'
@@ -137,4 +139,28 @@ t.test('wire: the login ends within a message, and nonsense follows → the mess
   peer!.write('MSG a 1 6\r\nsecond\r\nNONSENSE\r\nMSG a 1 5\r\nthird\r\n')
   t.match(await connection.closed(), { message: 'Unknown Protocol Operation' })
   t.same(heard, ['first', 'second'])
+})
+
+t.test('wire: any block of headers → the same names, values or error as with the library', async t => {
+  const name = fc.constantFrom('A', 'a', 'Carillon-R', 'Content-Type', '', 'b c')
+  const value = fc.constantFrom('', '2', ' a: b ', '  x', '\tx', ' ö')
+  const lines = fc.array(fc.tuple(name, value), { maxLength: 4 })
+  const outcomeOf = (parse: () => unknown): unknown => {
+    try {
+      return parse()
+    } catch (error) {
+      return String(error)
+    }
+  }
+  fc.assert(
+    fc.property(fc.constantFrom('', '', ' 503'), lines, (status, pairs) => {
+      const block = Buffer.from(`NATS/1.0${status}\r\n${pairs.map(pair => `${pair.join(':')}\r\n`).join('')}\r\n`)
+      deepStrictEqual(
+        outcomeOf(() => new WireMessage(1, 'a', '', block, block, { publish() {} }).headers),
+        outcomeOf(() => MsgHdrsImpl.decode(block))
+      )
+    }),
+    { numRuns: 1_000 }
+  )
+  t.pass()
 })
