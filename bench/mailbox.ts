@@ -10,7 +10,7 @@ await ask('What does it cost to put a message into a mailbox and take it out, by
     bench.measure(`put and take, data lane, ${waiting} waiting`, operations => {
       for (let at = 0; at < operations; at++) {
         mailbox.data.put(message, at, 12.5, undefined)
-        mailbox.take()
+        mailbox.next?.shift()
       }
     })
   }
@@ -18,7 +18,7 @@ await ask('What does it cost to put a message into a mailbox and take it out, by
   bench.measure('put and take, control lane', operations => {
     for (let at = 0; at < operations; at++) {
       control.control.put(message, at, Number.POSITIVE_INFINITY, undefined)
-      control.take()
+      control.next?.shift()
     }
   })
   const full = new Mailbox(64, 64)
@@ -30,7 +30,7 @@ await ask('What does it cost to put a message into a mailbox and take it out, by
     for (let at = 0; at < operations; at++) {
       const mailbox = new Mailbox(4_096, 65_536)
       mailbox.data.put(message, at, 12.5, undefined)
-      mailbox.take()
+      mailbox.next?.shift()
     }
   })
 })
