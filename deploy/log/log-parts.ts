@@ -8,6 +8,7 @@ const partOfActors: Readonly<Record<string, LogPart>> = Object.freeze({
   'user-keeper': 'membership',
   coordinator: 'coordinator',
   vnode: 'vnode',
+  'list-server': 'vnode',
   'change-lister': 'vnode',
   'feed-server': 'coordinator',
   'record-repairer': 'repair',
