@@ -34,7 +34,10 @@ const latenessMsMax = 2
 /** Maximum number of operations in flight in an open loop. At the limit, new ones start late. */
 const openInFlightMax = 65_536
 
-/** Run a load. Operations still in flight when the time is up are waited for, but count only if they fail. */
+/**
+ * Run a load. Operations still in flight when the time is up are waited for, but count only if they fail. An open loop
+ * keeps their latencies, so that a stall at its end shows, too.
+ */
 export function drive(
   work: Work,
   load: Load,
@@ -93,6 +96,7 @@ async function openLoop(
     flight.count -= 1
     const nowMs = clock.now()
     if (nowMs <= endMs) recorder.succeeded(nowMs - fromMs, nowMs - startMs)
+    else recorder.took(nowMs - fromMs)
   }
   while (clock.now() < endMs && !stopped()) {
     const nowMs = clock.now()

@@ -35,8 +35,13 @@ export class Recorder implements LoadObserver {
 
   succeeded(tookMs: number, atMs: number): void {
     this.operations += 1
-    this.latencies.recordValue(Math.min(Math.max(1, Math.round(tookMs * 1000)), latencyMicrosecondsMax))
+    this.took(tookMs)
     this.#observer?.succeeded(tookMs, atMs)
+  }
+
+  /** Records a latency without counting the operation. */
+  took(tookMs: number): void {
+    this.latencies.recordValue(Math.min(Math.max(1, Math.round(tookMs * 1000)), latencyMicrosecondsMax))
   }
 
   failed(error: unknown, atMs: number): void {

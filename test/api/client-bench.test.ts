@@ -105,6 +105,16 @@ t.test(
   }
 )
 
+t.test('open loop: a stall that outlasts the round → lowers the throughput, and shows in the latencies', async t => {
+  const clock = turnClock(1)
+  const work = async () => {
+    if (clock.now() >= 50) await new Promise<void>(resolve => clock.waits.push(() => clock.now() >= 300 && (resolve(), true)))
+  }
+  const result = await drive(work, { inFlight: 1, rate: 1_000, seconds: 0.1 }, clock)
+  t.equal(result.operations, 50)
+  t.ok(percentileMs(result.latencies, 99) >= 240)
+})
+
 t.test('load: stopped after 20 ms of 100 s → it ends', async t => {
   let stop = false
   const clock = turnClock(1)
