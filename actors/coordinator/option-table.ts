@@ -33,8 +33,8 @@ export interface OptionRow {
    * the order of the rows. This is a released format, and the first byte is full: a new option needs a wire version.
    */
   readonly wire: { readonly shift: number; readonly codes: readonly unknown[] } | 'byte'
-  /** What gets that differ in the option may share: nothing, the read of the replicas, or also the reply. */
-  readonly shares: 'nothing' | 'read' | 'reply'
+  /** What gets that differ in the option may share: nothing, or the messages to the replicas. */
+  readonly shares: 'nothing' | 'read'
 }
 
 /** The coordinator checks whether the number exceeds the bucket's n, because it knows the bucket. */
@@ -69,7 +69,7 @@ const table = {
     type: { kind: 'choice', values: ['flushed', 'committed'] },
     write: { name: 'durability', about: 'what a replica does before it acknowledges' },
     wire: { shift: 6, codes: [undefined, 'committed', 'flushed'] },
-    shares: 'reply'
+    shares: 'read'
   },
   level: {
     type: { kind: 'choice', values: consistencyLevels },
@@ -161,11 +161,8 @@ function equalIn(rows: typeof optionRows): (one: OptionValues, other: OptionValu
     one === other || rows.every(({ member, type }) => (one[member] ?? usualOf(type)) === (other[member] ?? usualOf(type)))
 }
 
-/** Whether one read of the replicas can serve both gets, if each gets a reply of its own. */
+/** Whether one message to a replica can serve both gets. */
 export const mayShareRead = equalIn(optionRows.filter(({ shares }) => shares === 'nothing'))
-
-/** Whether both gets can be given the same reply. */
-export const mayShareReply = equalIn(optionRows.filter(({ shares }) => shares !== 'reply'))
 
 /**
  * For a short path that handles only some options. All others, later ones included, send a request to the general path.

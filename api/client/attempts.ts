@@ -24,11 +24,10 @@ import {
   setbackOfUndelivered
 } from './retry-policy.ts'
 import { type Coordinator, isConditional, Routes } from './routes.ts'
-import { copyOf, SharedReads } from './shared-reads.ts'
 import { TimeoutWheel } from './timeout-wheel.ts'
 
 /** Once a list of peeks is this long, it is sent without waiting for the end of the turn, so that its owner can start. */
-const earlySendSize = 32
+const earlySendSize = 64
 /** Most lists of peeks that are remembered until their owner replies. */
 const sentListsMax = 1024
 /** Most buckets that are remembered as consistent. */
@@ -58,8 +57,6 @@ export interface AttemptFigures {
   retries: number
   /** Gets that owners answered without a coordinator. */
   direct: number
-  /** Gets that shared the answer of another get for the same key. */
-  shared: number
   /** Times that a get was sent to another host because one was slow. */
   hedges: number
   timeouts: number
@@ -72,19 +69,17 @@ export interface AttemptFigures {
  * The state machine of requests in flight. `RequestState` names the states; `routes.ts` and `retry-policy.ts` make the choices.
  *
  * ```text
- * get:    queued → following                     a hot key: see SharedReads
- *           ↓
- *         peeking → peeking-more                 the owners; on any doubt, a coordinator
- *           ↓
- * get, write:  sent ⇄ paused                     a slow get is sent again, and the first answer wins
- *               ↓
- * write:     checked → overdue                   a slow write only waits
+ * get:         peeking → peeking-more    the owners; on any doubt, a coordinator
+ *                 ↓
+ * get, write:  sent ⇄ paused             a slow get is sent again, and the first answer wins
+ *                 ↓
+ * write:       checked → overdue         a slow write only waits
  * ```
  */
 export class Attempts {
   /** By correlation. */
   readonly inFlight = new IdTable<Request>()
-  readonly figures: AttemptFigures = { retries: 0, direct: 0, shared: 0, hedges: 0, timeouts: 0, refused: 0, lost: 0 }
+  readonly figures: AttemptFigures = { retries: 0, direct: 0, hedges: 0, timeouts: 0, refused: 0, lost: 0 }
   routes: Routes | undefined = undefined
   /** The latest number that was given to a message. */
   correlation = 0
@@ -94,7 +89,6 @@ export class Attempts {
   readonly #wheel: TimeoutWheel<Request>
   readonly #hedgeDelay = new HedgeDelay()
   readonly #direct: DirectReads
-  readonly #shared = new SharedReads<Request>()
   /** Lists of peeks that are not sent yet. There are few, because the requests of a turn share owners. */
   #openLists: PeekList<Request>[] = []
   readonly #sentLists = new IdTable<readonly Request[]>()
@@ -133,9 +127,7 @@ export class Attempts {
     this.inFlight.set(request.correlation, request)
     if (request.to !== undefined) this.#send(request, request.to, nowMs)
     else if (request.isWrite || this.#options.asksOwners !== true) this.#askCoordinator(request, nowMs)
-    // A traced get never shares a read, because its messages have to carry its trace.
-    else if (request.traceparent !== undefined || !this.#shared.waits(request)) this.#read(request, nowMs)
-    else this.#enter(request, 'queued', nowMs + this.#direct.hedgeMs)
+    else this.#read(request, nowMs)
   }
 
   /** @returns false if no request has this correlation */
@@ -150,7 +142,7 @@ export class Attempts {
     request.coordinator?.answered()
     if (message.kind === 'refused') this.#refused(request, message as Refused, nowMs)
     else if (message.kind === undeliveredKind) this.#undelivered(request, undeliveredReasonOf(message) ?? 'no-such-actor', nowMs)
-    else if (request.to !== undefined) this.#answer(request, message, nowMs)
+    else if (request.to !== undefined) this.#answer(request, message)
     else if (message.kind === 'peeked') this.#peeked(request, message as Peeked, nowMs)
     else if (message.kind === 'got' || message.kind === 'written') this.#replied(request, message as Got | Written, nowMs)
     else {
@@ -180,7 +172,6 @@ export class Attempts {
     this.#doubtRing(nowMs)
     const affected = this.inFlight.values().filter(each => each.coordinator === gone || each.direct?.owners.includes(gone))
     for (const request of affected) {
-      if (request.state === 'ended') continue
       if (request.direct !== undefined) this.#askCoordinator(request, nowMs)
       // A write that left in another batch may have arrived.
       else if (request.isWrite && request.flush !== flush) this.#enter(request, request.state, nowMs + goneMs)
@@ -197,11 +188,7 @@ export class Attempts {
   }
 
   failAll(code: 'unauthorized' | 'unavailable', why: string): void {
-    const requests = this.inFlight.values()
-    // Otherwise the end of one get would start the read of another.
-    for (const request of requests) this.#end(request)
-    this.#shared.clear()
-    for (const request of requests) request.reject(identifyFailure(request, unanswered(request, code, why)))
+    for (const request of this.inFlight.values()) this.#fail(request, unanswered(request, code, why))
   }
 
   close(): void {
@@ -211,7 +198,6 @@ export class Attempts {
 
   /** The time of the request's state is up. */
   #due(request: Request): void {
-    // It may have ended together with another request that was due.
     if (request.state === 'ended') return
     const nowMs = this.#clock.now()
     if (request.deadlineMs <= nowMs) {
@@ -220,11 +206,6 @@ export class Attempts {
       return this.#fail(request, unanswered(request, 'timeout', `no answer within ${request.timeoutMs} ms${whereOf(request)}`))
     }
     switch (request.state) {
-      case 'queued':
-        // The reads in flight are slow: start another one for all that wait.
-        return this.#read(this.#shared.next(request.reads!)!, nowMs)
-      case 'following':
-        return this.#enter(request, 'following', request.deadlineMs)
       case 'peeking':
       case 'peeking-more':
         return this.#ownersAreSlow(request, request.direct!, nowMs)
@@ -244,7 +225,6 @@ export class Attempts {
 
   /** Asks the owners if that is sufficient, otherwise a coordinator. */
   #read(request: Request, nowMs: number): void {
-    if (request.followers !== undefined) for (const each of request.followers) this.#enter(each, 'following', each.deadlineMs)
     const get = request.message as GetRequest
     const read = this.#isVoted(request) ? undefined : this.#direct.begin(get, this.routes!, request.position, nowMs)
     if (read === undefined) return this.#askCoordinator(request, nowMs)
@@ -284,7 +264,7 @@ export class Attempts {
     this.figures.direct += 1
     // A slow read was already timed when it was found slow.
     if (request.state === 'peeking') this.#direct.ended(direct, nowMs)
-    this.#answer(request, direct.got(), nowMs)
+    this.#answer(request, direct.got())
   }
 
   #listAnswered(list: number, { answers }: PeekedList): void {
@@ -363,7 +343,7 @@ export class Attempts {
     // Only the contexts of consistent buckets have this vnode id.
     if (reply.kind === 'written' && reply.context.vector[0] === stampsId) this.#learnVoted(request)
     if (request.coordinator !== undefined) this.#hedgeDelay.answered(nowMs - request.deadlineMs + request.timeoutMs)
-    this.#answer(request, reply, nowMs)
+    this.#answer(request, reply)
   }
 
   #refused(request: Request, refusal: Refused, nowMs: number): void {
@@ -466,40 +446,21 @@ export class Attempts {
     this.#wheel.add(request, Math.min(dueMs, request.deadlineMs))
   }
 
-  #answer(request: Request, answer: Answer, nowMs: number): void {
-    const wasQueued = this.#end(request)
+  #answer(request: Request, answer: Answer): void {
+    this.#end(request)
     request.resolve(answer)
-    if (request.reads !== undefined) this.#readEnded(request, wasQueued, answer as Got, nowMs)
   }
 
   #fail(request: Request, error: Error): void {
-    const wasQueued = this.#end(request)
+    this.#end(request)
     request.reject(identifyFailure(request, error))
-    if (request.reads !== undefined) this.#readEnded(request, wasQueued, undefined, this.#clock.now())
   }
 
-  /** @returns whether the request was queued */
-  #end(request: Request): boolean {
-    const wasQueued = request.state === 'queued'
+  #end(request: Request): void {
     request.state = 'ended'
     request.direct = undefined
     this.inFlight.delete(request.correlation)
     this.#wheel.remove(request)
-    return wasQueued
-  }
-
-  /** Answers the gets that share the read, or lets them read for themselves; then starts the next read of the key. */
-  #readEnded(request: Request, wasQueued: boolean, got: Got | undefined, nowMs: number): void {
-    for (const follower of request.followers ?? []) {
-      if (follower.state === 'ended') continue
-      if (got === undefined) this.#read(follower, nowMs)
-      else {
-        this.figures.shared += 1
-        this.#answer(follower, copyOf(got), nowMs)
-      }
-    }
-    const next = this.#shared.ended(request, wasQueued)
-    if (next !== undefined) this.#read(next, nowMs)
   }
 
   #renumber(request: Request): void {

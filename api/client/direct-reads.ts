@@ -1,5 +1,5 @@
 import type { GetRequest, Got, PeekAsked, PeekListRequest } from '../../actors/coordinator/coordinator-protocol.ts'
-import { setsOnly } from '../../actors/coordinator/option-table.ts'
+import { mayShareRead, setsOnly } from '../../actors/coordinator/option-table.ts'
 import { ReplyTimes } from '../../actors/coordinator/reply-times.ts'
 import type { Peeked } from '../../actors/vnode/peek-protocol.ts'
 import { bucketOf } from '../../model/key.ts'
@@ -146,9 +146,7 @@ export class PeekList<R> {
   }
 
   takes(owner: Coordinator, { options }: GetRequest, epoch: string): boolean {
-    const own = this.#first.options
-    if (owner !== this.owner || epoch !== this.#epoch) return false
-    return own === options || (own.level === options.level && own.replicas === options.replicas)
+    return owner === this.owner && epoch === this.#epoch && mayShareRead(options, this.#first.options)
   }
 
   add(request: R, asked: PeekAsked, timeoutMs: number): void {

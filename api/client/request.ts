@@ -6,7 +6,6 @@ import { limits } from '../../model/limits.ts'
 import type { DirectRead } from './direct-reads.ts'
 import { errorOf, identify, StoreError } from './errors.ts'
 import type { Coordinator } from './routes.ts'
-import type { KeyReads } from './shared-reads.ts'
 import { Waiting } from './timeout-wheel.ts'
 
 /** The answer to a request: a store's reply, or any message if another actor was asked. */
@@ -16,10 +15,6 @@ export type Answer = StoreReply | Message
 export type RequestState =
   /** For its next attempt at a coordinator. */
   | 'paused'
-  /** A get, for the next read of its key. */
-  | 'queued'
-  /** A get, for the answer to another get of its key. */
-  | 'following'
   /** A get, for the owners. */
   | 'peeking'
   /** A get, for the owners, after it has asked one more because they are slow. */
@@ -61,10 +56,6 @@ export class Request extends Waiting {
   coordinator: Coordinator | undefined = undefined
   /** The owners' answers, while it is peeking. */
   direct: DirectRead | undefined = undefined
-  /** For a get: the reads of its key that it belongs to or waits for. */
-  reads: KeyReads<Request> | undefined = undefined
-  /** Gets that share this one's answer. */
-  followers: readonly Request[] | undefined = undefined
   /** W3C trace context, if it is traced. */
   traceparent: string | undefined = undefined
   /** The actor that is asked, if it is not the store. */

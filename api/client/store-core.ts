@@ -53,6 +53,8 @@ export interface StoreCoreFigures extends Readonly<AttemptFigures> {
   readonly counted: number
   /** @deprecated Always 0. */
   readonly recalls: number
+  /** @deprecated Always 0. */
+  readonly shared: number
 }
 
 /**
@@ -203,7 +205,7 @@ export class StoreCore implements Receiver {
 
   figures(): StoreCoreFigures {
     const { inFlight, figures, correlation } = this.#attempts
-    return { waiting: inFlight.size, requests: correlation, counted: 0, recalls: 0, ...figures }
+    return { waiting: inFlight.size, requests: correlation, counted: 0, recalls: 0, shared: 0, ...figures }
   }
 
   /** Ends requests in flight with `Unavailable`, and closes the bus. */

@@ -60,7 +60,7 @@ t.test('peek lists: 100 gets in one turn → several smaller lists, so that owne
   const many = Array.from({ length: 100 }, (_, index) => core.get(keyOfText('b', `many-${index}`), {}, 2_000))
   await cluster.settle(Promise.all(many))
   const { 'peek-list': lists = 0, ...others } = takeCounts()
-  t.ok(lists > 2 && lists < 12, `${lists} lists`)
+  t.ok(lists > 2 && lists < 8, `${lists} lists`)
   t.same(others, {})
 })
 

@@ -3,7 +3,6 @@ import t from 'tap'
 import type { QuorumOptions, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import {
   mayShareRead,
-  mayShareReply,
   noOptions,
   optionRows,
   optionsBySide,
@@ -93,9 +92,7 @@ t.test(
         const arrived = decoded(bytesOf(options))
         t.strictSame(effective(arrived), options, what)
         t.ok(areOptions(arrived), what)
-        t.ok(mayShareReply(options, arrived), what)
         t.equal(mayShareRead(options, noOptions), shares !== 'nothing', what)
-        t.equal(mayShareReply(options, noOptions), shares === 'reply', what)
         t.notOk(setsOnly()(options), what)
         t.ok(setsOnly(member)(options), what)
       }

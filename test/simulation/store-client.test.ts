@@ -30,9 +30,6 @@ async function turns(): Promise<void> {
   for (let turn = 0; turn < 4; turn++) await Promise.resolve()
 }
 
-/** Additional readers of the first key, enough for them to share reads. */
-const readersOfOne = 5
-
 const noBytes = new Uint8Array(0)
 
 /** A cluster that serves requests, and two of its clients: one for puts and one for gets. */
@@ -80,7 +77,6 @@ t.test(
   'I5, I10: a client writes and asks the owners, unreliable network, hosts die and one joins → every acknowledged put is stored, and stays',
   async t => {
     let stored = 0
-    let shared = 0
     for (let seed = 1; seed <= 2; seed++) {
       const { cluster, clock, core, reader } = serving(seed, 4)
       cluster.network.setWeather({ delayMinMs: 0, delayMaxMs: 20, reordering: 0.5, loss: 0.005, duplication: 0.01 })
@@ -121,16 +117,15 @@ t.test(
         void write(key)
         void read(key)
       }
-      for (let more = 0; more < readersOfOne; more++) void read(keys[0]!)
       clock.after(2_000, () => cluster.kill('h2', false))
       clock.after(4_000, () => cluster.start('h2'))
       clock.after(6_000, () => cluster.start(cluster.add().name))
       clock.after(8_000, () => cluster.kill('h3', false))
-      while (ended.length < 2 * keys.length + readersOfOne && clock.now() < endMs + 10_000) {
+      while (ended.length < 2 * keys.length && clock.now() < endMs + 10_000) {
         await turns()
         clock.step(endMs + 10_000)
       }
-      t.equal(ended.length, 2 * keys.length + readersOfOne)
+      t.equal(ended.length, 2 * keys.length)
       cluster.network.setWeather({ reordering: 0, loss: 0, duplication: 0 })
       for (const key of keys) {
         const shown = newest((await settle(cluster, core.get(key, { level: 'quorum' }, 5_000))).siblings)
@@ -138,11 +133,9 @@ t.test(
           wrong.push(`seed ${seed}: ${shown} in the end, ${acknowledged.get(key)} was acknowledged`)
       }
       t.same(wrong, [])
-      shared += reader.figures().shared
       t.same(crashesOf(cluster), [])
     }
     t.ok(stored > 150, `${stored} puts were acknowledged`)
-    t.ok(shared > 20, `${shared} gets of one key shared a read`)
   }
 )
 
