@@ -48,6 +48,8 @@ import { threadTraces } from './traces/thread-traces.ts'
 
 /** A key that is overwritten within this time is written to the table only once. After a crash, this much log has to be read. */
 const sealAfterMs = 5_000
+/** A turn with fewer messages has served one or two requests. There is then nothing to gain from waiting for more. */
+const quietTurnMessages = 12
 
 /**
  * Owns the partitions p for which p mod threads equals its index: their vnodes, a coordinator, and the doors for NATS clients.
@@ -80,6 +82,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     log: logOfActors(seat.log),
     metrics,
     incarnationBase: seat.incarnationBase,
+    hurryBelow: quietTurnMessages,
     onGiveUp: error => seat.gaveUp(error),
     onCrash: report => seat.crashed(report)
   })

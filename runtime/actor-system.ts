@@ -43,6 +43,8 @@ export interface ActorSystemOptions<R> {
   readonly incarnationBase?: number
   /** After a turn of at least this many messages, output waits until new arrivals are handled. Default: never. */
   readonly gatherFrom?: number
+  /** After a turn of fewer messages, the next one begins without waiting for further input. Default: never. */
+  readonly hurryBelow?: number
   /** The root supervisor gave up, and all actors have ended. The thread must be replaced. */
   onGiveUp?(error: Error): void
   onCrash?(report: CrashReport): void
@@ -90,7 +92,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     this.#incarnation = options.incarnationBase ?? 0
     this.#gateways = options.gateways ?? new Map()
     this.#bus = options.bus
-    this.#queue = new RunQueue(this.clock, () => this.#flush(), options.gatherFrom)
+    this.#queue = new RunQueue(this.clock, () => this.#flush(), options.gatherFrom, options.hurryBelow)
     this.timers = new Timers(this.clock, () => this.#queue.wake())
     const counted = (reason: UndeliveredReason): Counter =>
       this.metrics.counter('messages_undelivered_total', 'Messages that no actor handled, by reason', { reason })

@@ -8,6 +8,8 @@ export interface Clock {
   after(delayMs: number, run: () => void): Cancellable
   /** Calls `run` soon: after the current work, and after events that are already waiting. */
   defer(run: () => void): void
+  /** Calls `run` right after the current work, before events that are waiting. If missing, `defer` is used. */
+  hurry?(run: () => void): void
 }
 
 export interface Cancellable {

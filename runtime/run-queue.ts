@@ -4,6 +4,8 @@ import type { Clock } from './clock.ts'
 
 /** Number of messages handled between two readings of the clock. */
 const messagesPerClockRead = 8
+/** Turns in a row that may begin at once. Actors that wake each other through promises would otherwise starve the event loop. */
+const hurriedTurnsMax = 16
 
 /**
  * Schedules the actors of a thread. One turn of the thread runs each actor with mail, in order, for at most
@@ -17,6 +19,9 @@ export class RunQueue {
   readonly #clock: Clock
   readonly #turnEnded: () => void
   readonly #gatherFrom: number
+  readonly #hurryBelow: number
+  /** How many more turns may begin at once. */
+  #hurries = 0
   readonly #turn = (): void => this.#run()
   readonly #gathered = (): void => this.#endGathering()
   #first: ActorCell | undefined = undefined
@@ -35,11 +40,13 @@ export class RunQueue {
    * @param turnEnded sends the queued messages
    * @param gatherFrom after a turn of at least this many messages, new arrivals are handled before sending. A busy thread then
    * sends fewer, larger batches. Default: never
+   * @param hurryBelow after a turn of fewer messages, the next begins without waiting for further input. Default: never
    */
-  constructor(clock: Clock, turnEnded: () => void, gatherFrom: number = Number.POSITIVE_INFINITY) {
+  constructor(clock: Clock, turnEnded: () => void, gatherFrom: number = Number.POSITIVE_INFINITY, hurryBelow = 0) {
     this.#clock = clock
     this.#turnEnded = turnEnded
     this.#gatherFrom = gatherFrom
+    this.#hurryBelow = hurryBelow
   }
 
   /** The current time; within a turn, at most a few messages old. */
@@ -71,7 +78,13 @@ export class RunQueue {
   wake(): void {
     if (this.#inTurn || this.#scheduled) return
     this.#scheduled = true
-    this.#clock.defer(this.#turn)
+    if (this.#hurries > 0 && this.#clock.hurry !== undefined) {
+      this.#hurries -= 1
+      this.#clock.hurry(this.#turn)
+    } else {
+      this.#hurries = hurriedTurnsMax
+      this.#clock.defer(this.#turn)
+    }
   }
 
   /** Counts a message. @returns whether the turn is over */
@@ -110,8 +123,11 @@ export class RunQueue {
     } finally {
       this.running = undefined
       this.#inTurn = false
-      if (this.#first !== undefined || this.#soon.length > 0) this.wake()
-      this.#sendOrGather(this.#ticks - ticksBefore)
+      const handled = this.#ticks - ticksBefore
+      const isWorkLeft = this.#first !== undefined || this.#soon.length > 0
+      if (isWorkLeft || handled >= this.#hurryBelow) this.#hurries = 0
+      if (isWorkLeft) this.wake()
+      this.#sendOrGather(handled)
     }
   }
 

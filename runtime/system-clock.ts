@@ -3,6 +3,8 @@ import type { Cancellable, Clock } from './clock.ts'
 /** Maximum delay of setTimeout, 32 bits. Longer timers fire early and are set again. */
 const delayMsMax = 0x7fff_ffff
 
+const settled = Promise.resolve()
+
 class Timeout implements Cancellable {
   readonly #timeout: NodeJS.Timeout
   constructor(delayMs: number, run: () => void) {
@@ -21,5 +23,6 @@ export const systemClock: Clock = Object.freeze({
   after: (delayMs: number, run: () => void) => new Timeout(delayMs, run),
   defer: (run: () => void) => {
     setImmediate(run)
-  }
+  },
+  hurry: (run: () => void) => void settled.then(run)
 })

@@ -38,6 +38,17 @@ const thirdParty = {
   }
 }
 
+/** Node's globals `Buffer` and `performance` are getters, which cost a call for each use. Imports cost nothing. */
+const importedGlobals = {
+  name: 'imported-globals',
+  setup(build) {
+    build.onResolve({ filter: /^imported-globals$/ }, ({ path }) => ({ path, namespace: path }))
+    build.onLoad({ filter: /./, namespace: 'imported-globals' }, () => ({
+      contents: "export { Buffer } from 'node:buffer'; export { performance } from 'node:perf_hooks'"
+    }))
+  }
+}
+
 /** Defines `requirePackage` in each bundle. */
 const banner = "import{createRequire as requireFrom}from'node:module';const requirePackage=requireFrom(import.meta.url);"
 
@@ -72,7 +83,8 @@ export async function bundleThreads(out) {
     sourcesContent: false,
     minifyWhitespace: true,
     banner: { js: banner },
-    plugins: [dropSourceMaps, thirdParty],
+    inject: ['imported-globals'],
+    plugins: [dropSourceMaps, importedGlobals, thirdParty],
     logLevel: 'error'
   })
   for (const name of programs)

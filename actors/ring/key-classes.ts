@@ -29,15 +29,15 @@ export function classesHash(classes: KeyClasses): number {
 
 export class ClassLookup {
   readonly #replicas: number
-  readonly #others: ReadonlyMap<string, number>
+  readonly #others: ReadonlyMap<string, number> | undefined
 
   constructor(classes: KeyClasses) {
     this.#replicas = classes.replicas
-    this.#others = new Map(classes.others)
+    this.#others = classes.others.length === 0 ? undefined : new Map(classes.others)
   }
 
   of(key: Key): number {
-    return this.#others.size === 0 ? this.#replicas : (this.#others.get(bucketOf(key)) ?? this.#replicas)
+    return this.#others?.get(bucketOf(key)) ?? this.#replicas
   }
 }
 

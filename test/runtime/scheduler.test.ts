@@ -3,6 +3,8 @@ import type { Message, Ref } from '../../bus/bus.ts'
 import type { Sighting } from '../../runtime/taps.ts'
 import { limits } from '../../model/limits.ts'
 import type { AnyBehaviour, Context } from '../../runtime/actor.ts'
+import { RunQueue } from '../../runtime/run-queue.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
 import { actor, type ProbeMessage, refOf, rig, root, tell } from './rig.ts'
 
 t.test('scheduler: an actor floods itself with messages → another gets its turn after 64 of them at most', t => {
@@ -154,4 +156,26 @@ t.test('scheduler: 100,000 actors on one thread → each handles its timer, thos
   r.clock.advance(0)
   await stopped
   t.equal(r.system.timers.waiting, 0)
+})
+
+t.test('scheduler: hurrying → turns begin at once after small ones, but not after a busy one, and not for ever', t => {
+  const begun: string[] = []
+  const due: (() => void)[] = []
+  const schedule = (how: string) => (run: () => void) => {
+    begun.push(how)
+    due.push(run)
+  }
+  const clock = { ...systemClock, defer: schedule('deferred'), hurry: schedule('hurried') }
+  const queue = new RunQueue(clock, () => {}, undefined, 4)
+  const turnOf = (messages: number): void => {
+    queue.soon(() => {
+      for (let left = messages; left > 0; left--) queue.tick()
+    })
+    due.shift()!()
+  }
+  for (const messages of [1, 3, 4, 1, 1]) turnOf(messages)
+  t.same(begun.splice(0), ['deferred', 'hurried', 'hurried', 'deferred', 'hurried'])
+  for (let turn = 0; turn < 20; turn++) turnOf(1)
+  t.equal(begun.filter(how => how === 'deferred').length, 1)
+  t.end()
 })
