@@ -23,7 +23,13 @@ export const httpParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'HTTP request',
     share: 0.05,
-    covers: ['api/http/http-door.ts', 'api/http/content-coding.ts', 'api/admin/admin-keys.ts', 'api/admin/ordered-keys.ts'],
+    covers: [
+      'api/http/http-door.ts',
+      'api/http/plain-requests.ts',
+      'api/http/content-coding.ts',
+      'api/admin/admin-keys.ts',
+      'api/admin/ordered-keys.ts'
+    ],
     make: request,
     seal: withLength,
     async call(bytes) {
