@@ -16,14 +16,14 @@ import { dataTree } from '../actors/tree.ts'
 import type { User } from '../model/access/user-table.ts'
 import type { LoadCounts } from '../model/busiest/load-counts.ts'
 import type { RequestLoads } from '../model/busiest/request-loads.ts'
-import { ActorSystem } from '../runtime/actor-system.ts'
+import { ActorSystem, type ActorSystemOptions } from '../runtime/actor-system.ts'
 import type { SupervisorSpec } from '../runtime/actor.ts'
 import type { Log } from '../runtime/log.ts'
 import { durationBounds, MetricRegistry, type Metrics } from '../runtime/metrics.ts'
 import { systemRandom } from '../runtime/random.ts'
 import { systemClock } from '../runtime/system-clock.ts'
 import { requestPrefixOf } from './host-gateway.ts'
-import { runThread } from '../runtime/worker-thread.ts'
+import { runThread, type Seat } from '../runtime/worker-thread.ts'
 import { spareAddressSpace } from '../storage/address-space.ts'
 import { CountingDotClock } from '../storage/dot-clock.ts'
 import { diskOperations } from '../storage/file-operations.ts'
@@ -81,10 +81,8 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     resources,
     log: logOfActors(seat.log),
     metrics,
-    incarnationBase: seat.incarnationBase,
     hurryBelow: quietTurnMessages,
-    onGiveUp: error => seat.gaveUp(error),
-    onCrash: report => seat.crashed(report)
+    ...supervisedBy(seat)
   })
   const operations = new ThreadOperations(system)
   observeThread(metrics, { store, opened, bus, clients, endpoint })
@@ -129,6 +127,10 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     for (const each of [port, settings.epochs]) each.close()
   }
 })
+
+function supervisedBy(seat: Seat): Pick<ActorSystemOptions<StoreResources>, 'incarnationBase' | 'onGiveUp' | 'onCrash'> {
+  return { incarnationBase: seat.incarnationBase, onGiveUp: error => seat.gaveUp(error), onCrash: report => seat.crashed(report) }
+}
 
 interface Told {
   readonly settings: DataThreadSettings

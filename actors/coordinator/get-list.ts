@@ -13,6 +13,7 @@ import {
 } from './coordinator-state.ts'
 import { endedRequest, noteEnded, withPart } from './ended-request.ts'
 import type { GetConsumer } from './get-operation.ts'
+import { mayShareRead } from './option-table.ts'
 import {
   countOf,
   depart,
@@ -102,13 +103,13 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
   }
 
   /** An earlier get that asks the same of the same replicas. Its question has not left yet, so it is new enough. */
-  #twinOf({ request, route, needs }: Taken, record: Uint8Array): ListedGet | undefined {
+  #twinOf({ request, route }: Taken, record: Uint8Array): ListedGet | undefined {
     return this.entries.find(
       ({ taken, record: its }) =>
         its === record &&
         taken.request.key === request.key &&
         taken.route.set === route.set &&
-        taken.needs.needed === needs.needed
+        mayShareRead(taken.request.options, request.options)
     )
   }
 

@@ -3,6 +3,7 @@ import { wireOfLists } from '../../model/wire-version.ts'
 import type { Replica, ReplicaSet } from '../ring/ring-index.ts'
 import type { StoreRequest } from './coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState, type RequestInFlight, track, type Taken } from './coordinator-state.ts'
+import { setsOnly } from './option-table.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
 /** A request in a list. Its masks have one bit for each slot of its replica set. */
@@ -26,9 +27,12 @@ export const firstPeerSlot = 32
 
 export const depart = Object.freeze({ kind: 'depart' })
 
+const hasListedOptions = setsOnly('replicas', 'primaries', 'durable', 'durability', 'level', 'sloppy', 'receipt')
+
 /** Whether a request may join a list: it is neither traced nor a probe, this host owns the key, and the owners are not changing. */
-export function mayBeListed({ route: { set, bucket }, trace }: Taken, { ring }: CoordinatorState): boolean {
-  return trace === undefined && bucket !== '' && set.selfSlot >= 0 && set.groups.length === 0 && ring!.wire >= wireOfLists
+export function mayBeListed({ request, route: { set, bucket }, trace }: Taken, { ring }: CoordinatorState): boolean {
+  const isSettled = set.selfSlot >= 0 && set.groups.length === 0 && ring!.wire >= wireOfLists
+  return isSettled && trace === undefined && bucket !== '' && hasListedOptions(request.options)
 }
 
 /** Mask of the slots whose replicas can be reached. */
