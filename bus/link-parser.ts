@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { limits } from '../model/limits.ts'
+import { Writer } from './writer.ts'
 
 /** Commands received on a direct link: the client's part of the NATS protocol. */
 export interface LinkCommands {
@@ -83,7 +84,7 @@ abstract class StreamParser {
   readonly #leading: number
   readonly #lineBytesMax: number
   /** The start of a line that is not complete yet. */
-  #line: Buffer | undefined
+  #line: Writer | undefined
   /** A message that is not complete yet. */
   #body: Body | undefined
   #isStopped = false
@@ -107,15 +108,16 @@ abstract class StreamParser {
       let end = at
       while (end < chunk.length && chunk[end] !== lineFeed) end++
       const before = this.#line
-      if (end - at + (before?.length ?? 0) > this.#lineBytesMax)
+      if (end - at + (before?.position ?? 0) > this.#lineBytesMax)
         throw new LinkProtocolError(`a line is over ${this.#lineBytesMax} bytes`)
       if (before === undefined && end < chunk.length) {
         at = this.#takeLine(chunk, at, end, chunk, end + 1)
         continue
       }
-      const line = Buffer.concat(before === undefined ? [chunk.subarray(at, end)] : [before, chunk.subarray(at, end)])
+      const line = before ?? new Writer(256)
+      line.raw(chunk.subarray(at, end))
       this.#line = end === chunk.length ? line : undefined
-      at = end === chunk.length ? end : this.#takeLine(line, 0, line.length, chunk, end + 1)
+      at = end === chunk.length ? end : this.#takeLine(line.buffer, 0, line.position, chunk, end + 1)
     }
   }
 
