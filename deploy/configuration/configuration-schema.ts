@@ -56,7 +56,7 @@ export const hostSettingsSchema = Type.Object(
       maximum: 65_535 - 64,
       allowed: 'a port from 1 to 65471, or 0 for none',
       description:
-        'First HTTP port of the data threads, which only reads and writes keys. Data thread 0 listens on it, thread 1 on the next port, and so on. Set it if the one thread behind `http.port` limits throughput. Each data thread then takes about 15 MB more memory. 0: none.'
+        'First HTTP port of the data threads, which only reads and writes keys. Data thread 0 listens on it, thread 1 on the next port, and so on. Set it if the one thread behind `http.port` limits throughput. Each data thread then takes about 5 MB more memory when idle. 0: none.'
     }),
     corsOrigins: Type.Array(
       Type.String({
