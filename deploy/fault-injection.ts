@@ -34,12 +34,12 @@ export class FaultyStore implements RecordStore {
     return this.#store.isSettled(partition, key)
   }
 
-  read(partition: number, key: Key): Uint8Array | undefined {
+  read(partition: number, key: Key, isLast?: boolean): Uint8Array | undefined {
     if (this.#throws > 0) {
       this.#throws--
       throw new Error('an injected fault')
     }
-    return this.#store.read(partition, key)
+    return this.#store.read(partition, key, isLast)
   }
 
   write(partition: number, key: Key, record: Uint8Array, durability: Durability, completion: Completion): boolean {

@@ -145,25 +145,25 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     )
   }
 
-  read(partition: number, key: Key): Uint8Array | undefined {
+  read(partition: number, key: Key, isLast = false): Uint8Array | undefined {
     this.#reads++
     const entry = this.#memory.get(partition, key)
     if (entry !== undefined) return entry.record
-    return this.#cache?.get(partition, key) ?? this.#readTable(partition, key)
+    return this.#cache?.get(partition, key) ?? this.#readTable(partition, key, isLast ? undefined : this.#cache)
   }
 
   isSettled(partition: number, key: Key): boolean {
     return this.#memory.get(partition, key)?.completion === undefined
   }
 
-  #readTable(partition: number, key: Key): Uint8Array | undefined {
+  #readTable(partition: number, key: Key, cache: HotCache | undefined): Uint8Array | undefined {
     if (this.#view === undefined && this.#keepsViews)
       this.#view = { transaction: this.#table.useReadTransaction(), timer: setTimeout(this.#endView, viewMs).unref() }
     const framed = tableRecord(this.#table, partition, key, this.#view)
     if (framed === undefined) return undefined
     try {
-      const record = this.#frames.read(framed, framed.length, partition, key, this.#allocate)
-      this.#cache?.put(partition, key, record)
+      const record = this.#frames.read(framed, framed.length, partition, key, cache && this.#allocate)
+      cache?.put(partition, key, record)
       return record
     } catch (error) {
       if (error instanceof CorruptRecord) this.#corruptRecords++

@@ -52,10 +52,11 @@ export interface StoreFigures {
  */
 export interface RecordStore {
   /**
+   * @param isLast the record is about to be replaced, so it is not worth caching
    * @returns the record, or undefined if there is none; it is shared with the store and must not be changed
    * @throws {CorruptRecord} if the record fails its checksum; this is never reported as 'not found'
    */
-  read(partition: number, key: Key): Uint8Array | undefined
+  read(partition: number, key: Key, isLast?: boolean): Uint8Array | undefined
   /** Whether what `read` returns is as durable as it was asked to be. */
   isSettled(partition: number, key: Key): boolean
   /**

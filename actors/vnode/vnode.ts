@@ -217,8 +217,9 @@ function peek(state: VnodeState, message: PeekMessage, context: VnodeContext): v
   context.send(replyTo, { kind: 'peeked', slot, needed, strength, digest, siblings })
 }
 
-function read(state: VnodeState, key: Key, context: VnodeContext): Uint8Array | undefined {
-  const record = context.resources.store.read(state.partition, key)
+/** @param isLast see `RecordStore.read` */
+function read(state: VnodeState, key: Key, context: VnodeContext, isLast = false): Uint8Array | undefined {
+  const record = context.resources.store.read(state.partition, key, isLast)
   // A probe exercises the store like any request, but its record is never merged. Otherwise it would grow with each new epoch of
   // each host.
   return isProbeKey(key) ? undefined : record
@@ -236,7 +237,7 @@ function recordOf(state: VnodeState, key: Key, record: Uint8Array | undefined): 
 
 function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   const { store, dots, shared } = context.resources
-  const before = read(state, message.key, context)
+  const before = read(state, message.key, context, true)
   if (message.standIn !== undefined) return state.hints.mint(message, message.standIn, before, context)
   const local = before === undefined ? emptySiblings : decodeSiblings(before)
   const seen = message.context ?? emptyContext
@@ -289,7 +290,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
 
 function replicate(state: VnodeState, message: Replicate, context: VnodeContext): void {
   const { store, shared } = context.resources
-  const before = read(state, message.key, context)
+  const before = read(state, message.key, context, true)
   let incoming = message.siblings
   let outline = outlineOf(incoming)
   let purged: VersionVector | undefined
