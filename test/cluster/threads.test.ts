@@ -26,6 +26,10 @@ t.test('one host with two data threads: parts fail → they restart with their s
     return found.every((each, index) => each?.value === index)
   }
 
+  /** Writes reach the vnodes. Most gets do not, because the coordinator reads the store itself. */
+  const writeOthers = (count: number, timeoutMs: number): Promise<unknown> =>
+    Promise.allSettled(keys.slice(0, count).map(key => store.bucket('other').put(key, 0, { timeoutMs })))
+
   /** Each port gets keys of both threads. */
   const portsServe = async (): Promise<boolean> => {
     const read = async (port: number, key: string) =>
@@ -42,7 +46,7 @@ t.test('one host with two data threads: parts fail → they restart with their s
   await t.test('a vnode throws → its supervisor restarts it, and no other actor is affected', async t => {
     inject(cluster, host!.name, 'data-0', { kind: 'throw', times: 1 })
     await until('a vnode has crashed and runs again', async () => {
-      await Promise.all(keys.slice(0, 20).map(key => bucket.get(key, { timeoutMs: 500 }).catch(() => undefined)))
+      await writeOthers(20, 500)
       return (await actors()).some(
         actor => actor.kind === 'vnode' && actor.restarts === 1 && actor.last_crash?.error.includes('injected') === true
       )
@@ -57,7 +61,7 @@ t.test('one host with two data threads: parts fail → they restart with their s
     const before = (await actors()).find(actor => actor.name === 'vnodes')
     inject(cluster, host!.name, 'data-0', { kind: 'throw', times: 200 })
     await until('the supervisor of the vnodes was restarted, or its thread was', async () => {
-      await Promise.all(keys.map(key => bucket.get(key, { timeoutMs: 300 }).catch(() => undefined)))
+      await writeOthers(keys.length, 300)
       const tree = await actors()
       const vnodes = tree.find(actor => actor.name === 'vnodes' && actor.thread.endsWith('data-0'))
       const thread = tree.find(actor => actor.kind === 'thread' && actor.name === 'data-0')
