@@ -94,7 +94,7 @@ export const limits = Object.freeze({
   /** Size of the hot-value cache of one data thread. */
   hotCacheBytesDefault: 16 * 1024 * 1024,
   hotCacheBytesMax: 16 * 1024 * 1024 * 1024,
-  /** Young generation of the heap of a thread that serves requests, in MB. Most garbage of a request is dead before this much has accumulated. */
+  /** Young generation of a data thread's heap, in MB. Most garbage of a request is dead before this much has accumulated. */
   youngHeapMbMax: 96,
   /** Threads to which a thread or client connects directly. Batches for all others go through the nats-servers. */
   directLinksMax: 64,
