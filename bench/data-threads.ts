@@ -19,6 +19,7 @@ import { senderAt } from '../bus/frame.ts'
 import { Inbox } from '../bus/inbox.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../model/key.ts'
 import { vnodeIdOf } from '../model/version-vector.ts'
+import { versionWithRange } from '../model/wire-version.ts'
 import { ActorSystem } from '../runtime/actor-system.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { silentLog } from '../runtime/log.ts'
@@ -238,6 +239,7 @@ function ringView(): RingView {
       isRemoving: false,
       isBack: false,
       isDirect: true,
+      version: versionWithRange('0'),
       seen: '00000001'
     }) as unknown as HostView
   return {

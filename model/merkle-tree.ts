@@ -10,7 +10,7 @@ export const treeDepthMax = 4
 const leafKeysMax = 8
 
 /** Number of the first node of each level. Nodes are numbered from the root (0) down, level by level. */
-const levelStarts: readonly number[] = Object.freeze([0, 1, 17, 273, 4369, 69_905])
+const levelStarts: readonly number[] = [0, 1, 17, 273, 4369, 69_905]
 
 /** Output of the functions below, two words each. Returning a pair would allocate an object for each write. */
 const hash = new Int32Array(2)

@@ -39,15 +39,15 @@ const flagsMax = 0x3f
 const typeShift = 2
 const typeMask = 7
 const typeOther = 7
-const commonTypes: readonly string[] = Object.freeze([
+const commonTypes: readonly string[] = [
   '',
   'application/json',
   'application/octet-stream',
   'text/plain; charset=utf-8'
-])
+]
 
 /** The common content types as they appear in memory if the value is deflated. */
-const deflatedTypes: readonly string[] = Object.freeze(commonTypes.map(type => deflatedMark + type))
+const deflatedTypes: readonly string[] = commonTypes.map(type => deflatedMark + type)
 
 /** Lengths below this are written as one byte. */
 const oneByteMax = 0x80

@@ -28,7 +28,8 @@ export interface Siblings {
   readonly versions: readonly Sibling[]
 }
 
-export const emptySiblings: Siblings = Object.freeze({ context: contexts.emptyContext, versions: Object.freeze([]) })
+/** The list is not frozen: V8 would leave its fast path in every loop over versions that has met it. */
+export const emptySiblings: Siblings = Object.freeze({ context: contexts.emptyContext, versions: [] })
 
 /** A newly minted dot is already covered by a context, so it would name two values. */
 export class DotReused extends Error {

@@ -87,7 +87,8 @@ class Buckets implements Histogram {
   readonly bounds: readonly number[]
   readonly counts: number[]
   constructor(bounds: readonly number[]) {
-    this.bounds = bounds
+    // A copy, because V8 reads frozen arrays slowly.
+    this.bounds = [...bounds]
     this.counts = new Array<number>(bounds.length + 1).fill(0)
   }
   record(value: number): void {

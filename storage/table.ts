@@ -100,7 +100,7 @@ function openTable(directory: string, readOnly: boolean, sync: TableSync): Table
 export function tableRecord(table: Table, partition: number, key: Key, view?: GetOptions): Buffer | undefined {
   lookedUp = partition
   try {
-    return (table.getBinaryFast as (key: Key, view?: GetOptions) => Buffer | undefined)(key, view)
+    return table.getBinaryFast(key, view)
   } finally {
     lookedUp = -1
   }

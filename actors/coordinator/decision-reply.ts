@@ -1,4 +1,3 @@
-import type { Ref } from '../../bus/bus.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { shownContext, shownDigest, shownRecord } from '../../model/consistent/shown-value.ts'
 import type { Fault } from '../../model/fault.ts'
@@ -90,5 +89,5 @@ function publish(
   const operation = request.kind === 'delete' ? 'delete' : 'put'
   const contentType = plainType(stored.contentType)
   const accepted: Accepted = { kind: 'accepted', key: request.key, operation, contentType, context: written }
-  context.send(state.door as Ref<Accepted>, accepted)
+  context.send(state.door, accepted)
 }

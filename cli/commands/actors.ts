@@ -119,7 +119,7 @@ function partsOf(actor: ActorDescription, above: string): Part[] {
   return parts
 }
 
-/** Keys of a coordinator that are read so often that it shares their reads, the hottest first. */
+/** Keys of a coordinator that are read very often, the hottest first. */
 function hotKeysOf(summary: ActorDescription['summary']): string[] {
   const keys = summary?.hot_keys
   if (typeof keys !== 'object' || keys === null) return []
