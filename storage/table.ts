@@ -98,9 +98,11 @@ function openTable(directory: string, readOnly: boolean, sync: TableSync): Table
  * The pair's framed record in LMDB's reused buffer, valid until the next call. The buffer may be larger than its `length` says.
  */
 export function tableRecord(table: Table, partition: number, key: Key, view?: GetOptions): Buffer | undefined {
+  // The library's types leave out the second parameter.
+  const reader: { getBinaryFast(key: Key, view?: GetOptions): Buffer | undefined } = table
   lookedUp = partition
   try {
-    return table.getBinaryFast(key, view)
+    return reader.getBinaryFast(key, view)
   } finally {
     lookedUp = -1
   }
