@@ -45,8 +45,8 @@ const answerMsMax = 1_000
 /** Longest time from a profile's last sample to the thread's answer, on an overloaded machine. */
 const profileMsMax = 20_000
 const requestHeap = { resourceLimits: { maxYoungGenerationSizeMb: limits.youngHeapMbMax } }
-/** Most HTTP requests end before they are moved to the old generation. More would take an idle host over 150 MB. */
-const httpHeap = { resourceLimits: { maxYoungGenerationSizeMb: 12 } }
+/** Enough that HTTP requests end before they are moved to the old generation. */
+const httpHeap = { resourceLimits: { maxYoungGenerationSizeMb: 24 } }
 /** Threads that serve no requests collect garbage early, which keeps an idle host small. */
 const smallHeap = { resourceLimits: { maxYoungGenerationSizeMb: 6 } }
 

@@ -39,12 +39,7 @@ const flagsMax = 0x3f
 const typeShift = 2
 const typeMask = 7
 const typeOther = 7
-const commonTypes: readonly string[] = [
-  '',
-  'application/json',
-  'application/octet-stream',
-  'text/plain; charset=utf-8'
-]
+const commonTypes: readonly string[] = ['', 'application/json', 'application/octet-stream', 'text/plain; charset=utf-8']
 
 /** The common content types as they appear in memory if the value is deflated. */
 const deflatedTypes: readonly string[] = commonTypes.map(type => deflatedMark + type)
