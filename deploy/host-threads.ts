@@ -45,9 +45,7 @@ const answerMsMax = 1_000
 /** Longest time from a profile's last sample to the thread's answer, on an overloaded machine. */
 const profileMsMax = 20_000
 const requestHeap = { resourceLimits: { maxYoungGenerationSizeMb: limits.youngHeapMbMax } }
-/** Enough that HTTP requests end before they are moved to the old generation. */
-const httpHeap = { resourceLimits: { maxYoungGenerationSizeMb: 24 } }
-/** Threads that serve no requests collect garbage early, which keeps an idle host small. */
+/** Other threads collect garbage early, which keeps an idle host small. */
 const smallHeap = { resourceLimits: { maxYoungGenerationSizeMb: 6 } }
 
 /** Data with which the threads start. */
@@ -151,7 +149,7 @@ export class HostThreads {
           ...Array.from({ length: threads }, (_, index) =>
             thread(`data-${index}`, 'data-thread', () => this.#configureData(index), requestHeap)
           ),
-          thread('api', 'api-thread', () => this.#configureApi(), httpHeap)
+          thread('api', 'api-thread', () => this.#configureApi(), smallHeap)
         ]
       },
       {
