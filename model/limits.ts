@@ -168,7 +168,7 @@ export const limits = Object.freeze({
   listRequestsMax: 30,
   /** Bytes of values after which a list takes no more writes. */
   listBytesMax: 64 * 1024,
-  /** How long a host holds back acknowledgements for the other writes of their list. */
+  /** Age from which a list's acknowledgements stop waiting for its other writes. Checked every 50 ms. */
   listWaitMs: 10,
   /** Keys that one coordinator shows as hot. */
   hotKeysMax: 128,

@@ -38,7 +38,7 @@ interface ListedGet extends Listed<GetRequest> {
 
 const nothing = new Uint8Array(0)
 /** For a read whose only purpose is to repair. */
-const nobody: GetConsumer = { got() {}, refused() {} }
+const discard: GetConsumer = { got() {}, refused() {} }
 
 /** @returns false if the get needs an operation of its own */
 export function listGet(taken: Taken<GetRequest>, isHot: boolean, state: CoordinatorState, context: CoordinatorContext): boolean {
@@ -190,7 +190,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
       if (this.release(place, state)) {
         const taken = takeAgain(this.#courseOf(entry), state, context)
         if (taken !== undefined) startRead(state, taken, new ClientRead(taken), context, true)
-      } else if (entry.taken.route.view === state.ring?.view) startRead(state, entry.taken, nobody, context, true)
+      } else if (entry.taken.route.view === state.ring?.view) startRead(state, entry.taken, discard, context, true)
     }
     this.#left |= places
   }

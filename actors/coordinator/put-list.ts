@@ -87,7 +87,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     )
   }
 
-  /** Writes that are not minted by now leave the list when they are. */
+  /** A write that is minted later gets an operation of its own. */
   depart(_state: CoordinatorState, context: CoordinatorContext): void {
     if (this.hasDeparted) return
     this.hasDeparted = true
