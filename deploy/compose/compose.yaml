@@ -2,7 +2,7 @@
 name: carillon
 
 x-host: &host
-  image: carillon:0.1.0
+  image: carillon:0.2.0
   build:
     context: ../..
     dockerfile: deploy/compose/Dockerfile

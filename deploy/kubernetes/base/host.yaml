@@ -54,7 +54,7 @@ spec:
               app.kubernetes.io/name: carillon
       initContainers:
         - name: zone
-          image: carillon:0.1.0
+          image: carillon:0.2.0
           command: [node, /opt/zone/zone.mjs, /run/carillon/settings/carillon.yaml]
           env:
             - name: NODE_NAME
@@ -77,7 +77,7 @@ spec:
             - { name: settings, mountPath: /run/carillon/settings }
       containers:
         - name: host
-          image: carillon:0.1.0
+          image: carillon:0.2.0
           args: [host]
           env:
             - name: CARILLON_NAME
