@@ -17,7 +17,7 @@ export async function startHost(options?: HostOptions): Promise<Host> {
 }
 
 export type { Host, HostOptions } from './deploy/host.ts'
-export type { HostLogger } from './deploy/log/log-output.ts'
+export type { HostLogger } from './deploy/configuration/log-output.ts'
 export { HostStartError, type HostStartCode } from './deploy/host-start-error.ts'
 export { ConfigurationError, type ConfigurationProblem } from './deploy/configuration/configuration-error.ts'
 export { connect } from './api/client/client.ts'

@@ -1,12 +1,12 @@
 import type { MessageCodec, Reader, Writer } from '../bus/codec.ts'
 import { dotsLength, readDots, writeDots } from '../model/dot-codec.ts'
 import type { Key } from '../model/key.ts'
-import { at, durabilities, noReplyTo } from './coordinator/options-wire.ts'
-import { clientCodecs } from './coordinator/request-wire.ts'
+import { at, durabilities, noReplyTo } from './coordinator/wire/options-wire.ts'
+import { clientCodecs } from './coordinator/wire/request-wire.ts'
 import { feedCodecs } from './feed/feed-wire.ts'
 import { gossipCodecs } from './membership/gossip-wire.ts'
 import type { Compared, CompareList, ListReply, Replicated, ReplicateList } from './vnode/list-protocol.ts'
-import { voteCodecs } from './coordinator/vote-wire.ts'
+import { voteCodecs } from './coordinator/wire/vote-wire.ts'
 import type { Resolver, VnodeMessage, VnodeReply } from './vnode/vnode-protocol.ts'
 
 /**

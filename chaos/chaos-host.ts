@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import type { FaultMessage } from '../deploy/fault-injection.ts'
+import type { FaultMessage } from '../deploy/threads/fault-injection.ts'
 import { until } from './shell.ts'
 
 const carillonPath = fileURLToPath(new URL('../deploy/carillon.js', import.meta.url))

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import type { ReplicationShown } from '../api/admin/admin-replication.ts'
+import type { ReplicationShown } from '../ops/cluster/replication.ts'
 import { StoreError } from '../api/client/errors.ts'
 import type { ChaosCluster } from './chaos-cluster.ts'
 import type { Cut } from './network.ts'

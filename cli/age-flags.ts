@@ -1,4 +1,4 @@
-import { ageOf } from '../api/age-text.ts'
+import { ageOf } from '../ops/age-text.ts'
 import { isFault } from '../model/fault.ts'
 import { type Terminal, UsageError } from './terminal.ts'
 

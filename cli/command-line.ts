@@ -1,6 +1,6 @@
 import { Command, CommanderError } from 'commander'
-import { type CommandNeeds, explainNeeds } from './command-needs.ts'
-import { sentenceOf } from './sentence.ts'
+import { type CommandNeeds, explainNeeds } from './connection/command-needs.ts'
+import { sentenceOf } from './text/sentence.ts'
 import { CommandFailure, done, failed, usage, UsageError, type Status, type Terminal } from './terminal.ts'
 
 /** A command's name and summary, for the list. Its module, with options and action, is loaded when the command is called. */

@@ -1,5 +1,5 @@
 import type { CommandEntry } from './command-line.ts'
-import type { CommandNeeds } from './command-needs.ts'
+import type { CommandNeeds } from './connection/command-needs.ts'
 
 /**
  * Commands that talk to a running cluster. Each module is loaded when its command is called, so that the program starts quickly.

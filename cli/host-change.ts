@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
-import { type ChangeShown, type DatacenterRemoved, describeCluster } from './cluster-shapes.ts'
-import { shaped } from '../api/admin/reply-shape.ts'
-import type { Cluster } from './cluster.ts'
+import { type ChangeShown, type DatacenterRemoved, describeCluster } from './connection/cluster-shapes.ts'
+import { shaped } from '../ops/reply-shape.ts'
+import type { Cluster } from './connection/cluster.ts'
 import { interruptible } from './interruption.ts'
 import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from './options.ts'
 import { pause } from './pause.ts'
-import { stageChange } from './plan-text.ts'
-import { jsonLine } from './silent-host.ts'
+import { stageChange } from './text/plan-text.ts'
+import { jsonLine } from './text/silent-host.ts'
 import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
 
 interface Flags extends ConnectionFlags {

@@ -1,4 +1,4 @@
-import { keyLine } from './key-line.ts'
+import { keyLine } from './text/key-line.ts'
 import { CommandFailure } from './terminal.ts'
 
 /**

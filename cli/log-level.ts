@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
-import type { LogLevelsShown, PartLevelShown } from '../api/admin/admin-log-levels.ts'
-import { shaped } from '../api/admin/reply-shape.ts'
+import type { LogLevelsShown, PartLevelShown } from '../ops/log/log-levels.ts'
+import { shaped } from '../ops/reply-shape.ts'
 import { logLevels } from '../model/log/log-level.ts'
 import { logParts } from '../model/log/log-part.ts'
 import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from './options.ts'
-import { jsonLine } from './silent-host.ts'
-import { tableOf } from './table.ts'
+import { jsonLine } from './text/silent-host.ts'
+import { tableOf } from './text/table.ts'
 import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
 
 interface Flags extends ConnectionFlags {

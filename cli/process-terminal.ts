@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { fchmodSync, fstatSync } from 'node:fs'
 import type { WriteStream } from 'node:tty'
 import { systemClock } from '../runtime/system-clock.ts'
-import { processScreen } from './screen.ts'
+import { processScreen } from './text/screen.ts'
 import { type ClientEnvironment, forTerminal, type Terminal, type TextSink } from './terminal.ts'
 
 /** The terminal of this process. @param environment the variables of the process, read by the program's composition root */
@@ -18,7 +18,7 @@ export function processTerminal(environment: Readonly<Record<string, string | un
     clock: systemClock,
     environment: clientEnvironment(environment),
     async connect(options) {
-      const { connectCluster } = await import('./nats-cluster.ts')
+      const { connectCluster } = await import('./connection/nats-cluster.ts')
       return connectCluster(options)
     },
     onInterrupt(stop) {

@@ -1,7 +1,7 @@
-import { WorkFailure } from '../api/work-failure.ts'
+import { WorkFailure } from '../ops/work-failure.ts'
 import type { Clock } from '../runtime/clock.ts'
-import type { Cluster, ClusterOptions } from './cluster.ts'
-import type { Screen } from './screen.ts'
+import type { Cluster, ClusterOptions } from './connection/cluster.ts'
+import type { Screen } from './text/screen.ts'
 
 /** The environment in which a command runs: the streams and signals of the process, or of a test. */
 export interface Terminal {

@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
-import type { LogLineShown, LogShown } from '../api/admin/admin-log.ts'
-import { FollowedLog } from '../api/followed-log.ts'
+import type { LogLineShown, LogShown } from '../ops/log/log.ts'
+import { FollowedLog } from '../ops/log/followed-log.ts'
 import { currentAccess } from './access.ts'
 import { pause } from './pause.ts'
 import { ask, messageOf } from './requests.ts'

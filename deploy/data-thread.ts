@@ -22,7 +22,7 @@ import type { Log } from '../runtime/log.ts'
 import { durationBounds, MetricRegistry, type Metrics } from '../runtime/metrics.ts'
 import { systemRandom } from '../runtime/random.ts'
 import { systemClock } from '../runtime/system-clock.ts'
-import { requestPrefixOf } from './host-gateway.ts'
+import { requestPrefixOf } from './nats/host-gateway.ts'
 import { runThread, type Seat } from '../runtime/worker-thread.ts'
 import { spareAddressSpace } from '../storage/address-space.ts'
 import { CountingDotClock } from '../storage/dot-clock.ts'
@@ -30,20 +30,20 @@ import { diskOperations } from '../storage/file-operations.ts'
 import { LmdbStore } from '../storage/lmdb-store.ts'
 import { timedFlushes } from '../storage/timed-flushes.ts'
 import { connectTableWriter } from '../storage/table-writer-protocol.ts'
-import { observeThread } from './data-thread-metrics.ts'
-import { closeFlushed, doorConnection } from './door-connection.ts'
-import { auditOf } from './audit/thread-audit.ts'
-import { epochSource } from './epoch-port.ts'
-import { dataThreadLoad, withHttpLoad } from './history/thread-load.ts'
-import { type Fault, FaultyBus, FaultyStore } from './fault-injection.ts'
-import type { KeyPort } from './http-port.ts'
-import { logOf, logOfActors } from './log/log-parts.ts'
-import { threadBus } from './thread-bus.ts'
-import { ThreadEncryption } from './thread-encryption.ts'
-import { ThreadEndpoint } from './thread-endpoint.ts'
-import { ThreadOperations } from './thread-operations.ts'
-import { type DataThreadSettings, renewTls } from './thread-settings.ts'
-import { ThreadUsers } from './thread-users.ts'
+import { observeThread } from './threads/data-thread-metrics.ts'
+import { closeFlushed, doorConnection } from './threads/door-connection.ts'
+import { auditOf } from '../ops/audit/thread-audit.ts'
+import { epochSource } from './threads/epoch-port.ts'
+import { dataThreadLoad, withHttpLoad } from '../ops/busiest/thread-load.ts'
+import { type Fault, FaultyBus, FaultyStore } from './threads/fault-injection.ts'
+import type { KeyPort } from './threads/http-port.ts'
+import { logOf, logOfActors } from '../ops/log/log-parts.ts'
+import { threadBus } from './threads/thread-bus.ts'
+import { ThreadEncryption } from './disk/thread-encryption.ts'
+import { ThreadEndpoint } from './threads/thread-endpoint.ts'
+import { ThreadOperations } from './inspection/thread-operations.ts'
+import { type DataThreadSettings, renewTls } from './threads/thread-settings.ts'
+import { ThreadUsers } from './security/thread-users.ts'
 import { threadTraces } from './traces/thread-traces.ts'
 
 /** A key that is overwritten within this time is written to the table only once. After a crash, this much log has to be read. */
@@ -182,7 +182,7 @@ async function keyPortOf(
   parts: { readonly metrics: Metrics; readonly traces: DoorTraces }
 ): Promise<KeyPort | undefined> {
   if (settings.host.httpThreadsPort === 0) return undefined
-  return (await import('./http-port.ts')).keyPort(settings, bus, log, { gate, audit, ...parts })
+  return (await import('./threads/http-port.ts')).keyPort(settings, bus, log, { gate, audit, ...parts })
 }
 
 function interestOf({ host, leaf }: DataThreadSettings, thread: string): Interest | undefined {

@@ -1,6 +1,6 @@
 import { logDirectory } from '../storage/table.ts'
 import { bytesIn } from '../storage/table-map.ts'
-import { askHost } from './host-question.ts'
+import { askHost } from './machine/host-question.ts'
 
 /** Pause between two lines. Even with the request to each host, a line appears at least every two seconds. */
 const everyMs = 1_200

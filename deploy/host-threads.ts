@@ -19,25 +19,25 @@ import type { HostSettings } from './configuration/configuration-schema.ts'
 import { hostPort, type TlsMaterial } from '../bus/nats-tls.ts'
 import { addressOfHost } from './configuration/configuration-security.ts'
 import type { User, UserTable } from '../model/access/user-table.ts'
-import { runOutdated, runRefused } from './cluster-file.ts'
-import { serveEpochs } from './epoch-port.ts'
-import type { Fault as Injection } from './fault-injection.ts'
-import { auditNote } from './audit/thread-audit.ts'
-import type { HostLog } from './log/host-log.ts'
-import { usersAccepted, usersChanged } from './host-users.ts'
-import { HostRelays } from './host-relays.ts'
+import { runOutdated, runRefused } from './disk/cluster-file.ts'
+import { serveEpochs } from './threads/epoch-port.ts'
+import type { Fault as Injection } from './threads/fault-injection.ts'
+import { auditNote } from '../ops/audit/thread-audit.ts'
+import type { HostLog } from '../ops/log/host-log.ts'
+import { usersAccepted, usersChanged } from './security/host-users.ts'
+import { HostRelays } from './nats/host-relays.ts'
 import { HostStartError } from './host-start-error.ts'
-import type { HostTable } from './host-table.ts'
+import type { HostTable } from './disk/host-table.ts'
 import { diskOf } from './scale/load-sample.ts'
-import type { ProfileOrder } from './thread-profile.ts'
-import type { FoundActors, RecordOrder } from './thread-recorder.ts'
+import type { ProfileOrder } from '../ops/profile/thread-profile.ts'
+import type { FoundActors, RecordOrder } from './inspection/thread-recorder.ts'
 import {
   type ApiThreadSettings,
   bucketDefaultsOf,
   type CommonSettings,
   type DataThreadSettings,
   type SystemThreadSettings
-} from './thread-settings.ts'
+} from './threads/thread-settings.ts'
 
 const closeMsMax = 20_000
 const readinessMsMax = 500

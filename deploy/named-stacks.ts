@@ -1,4 +1,4 @@
-import { nameModulesInStacks } from './bundle-positions.ts'
+import { nameModulesInStacks } from '../ops/profile/bundle-positions.ts'
 
 // Each bundle imports this first.
 nameModulesInStacks()

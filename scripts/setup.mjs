@@ -52,7 +52,7 @@ async function findNatsServerPath() {
 }
 
 async function installNatsServer() {
-  const { readyNatsServer } = await fromBuild('deploy/nats-setup.js')
+  const { readyNatsServer } = await fromBuild('deploy/nats/nats-setup.js')
   try {
     return (await readyNatsServer({ say: line => console.log(line) })).path
   } catch (error) {

@@ -31,13 +31,16 @@ export const layers = {
   runtime: ['model/', ...ports],
   actors: ['runtime/', 'model/', ...ports, 'bus/codec.ts'],
   'api/client': ['actors/', 'runtime/', 'model/', 'bus/', 'storage/record-store.ts', 'api/'],
-  'api/nats': ['actors/', 'runtime/', 'model/', 'bus/', 'storage/record-store.ts', 'api/'],
+  // These two doors also serve the operations.
+  'api/nats': ['actors/', 'runtime/', 'model/', 'bus/', 'storage/record-store.ts', 'api/', 'ops/'],
+  'api/http': ['actors/', 'runtime/', 'model/', ...ports, 'bus/codec.ts', 'api/', 'ops/'],
   api: ['actors/', 'runtime/', 'model/', ...ports, 'bus/codec.ts'],
+  ops: ['api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   // Only types, and modules that run in a browser: the build fails if one of them needs Node.
-  console: ['api/', 'runtime/', 'model/'],
+  console: ['ops/', 'api/', 'runtime/', 'model/'],
   simulation: ['actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
-  deploy: ['simulation/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
-  cli: ['deploy/', 'simulation/', 'bench/peers/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
+  deploy: ['simulation/', 'ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
+  cli: ['deploy/', 'simulation/', 'bench/peers/', 'ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   'bench/peers': ['cli/terminal.ts', 'deploy/', 'api/', 'runtime/', 'bus/', 'model/']
 }
 

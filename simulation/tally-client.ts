@@ -1,4 +1,4 @@
-import type { AdoptReply } from '../actors/coordinator/adopt-protocol.ts'
+import type { AdoptReply } from '../actors/coordinator/datacenters/adopt-protocol.ts'
 import type { CoordinatorMessage, StoreReply } from '../actors/coordinator/coordinator-protocol.ts'
 import { addressOf, type Ref, refTo, threadAddressOf } from '../bus/bus.ts'
 import { type Key, keyOfText } from '../model/key.ts'

@@ -5,12 +5,12 @@ import type { Key } from '../../model/key.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { HintFigures } from '../vnode/hint-ledger.ts'
-import type { AdoptMessage, AdoptReply } from './adopt-protocol.ts'
+import type { AdoptMessage, AdoptReply } from './datacenters/adopt-protocol.ts'
 import type { ListReply } from '../vnode/list-protocol.ts'
 import type { PeekedList, PeekReply } from '../vnode/peek-protocol.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { OptionValues } from './option-table.ts'
-import type { ListSlow } from './slow-protocol.ts'
+import type { ListSlow } from './tracing/slow-protocol.ts'
 
 /** Quorum requirements of a request. If a number is 0 or undefined, the bucket's setting applies. */
 export type QuorumOptions = OptionValues

@@ -1,6 +1,6 @@
 import { Quorum, quorumOf, type Verdict } from '../../model/quorum.ts'
 import type { Replica, ReplicaSet } from '../ring/ring-index.ts'
-import type { RequestTrace } from './request-trace.ts'
+import type { RequestTrace } from './tracing/request-trace.ts'
 
 const slotStates = ['idle', 'asked', 'answered', 'failed'] as const
 type SlotState = (typeof slotStates)[number]

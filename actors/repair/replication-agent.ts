@@ -1,7 +1,7 @@
 import { limits } from '../../model/limits.ts'
 import { owedTagOf } from '../../model/owed.ts'
 import { Pace } from '../../model/pace.ts'
-import type { AdoptReply, OwedListed } from '../coordinator/adopt-protocol.ts'
+import type { AdoptReply, OwedListed } from '../coordinator/datacenters/adopt-protocol.ts'
 import { coordinatorOfHost } from '../ring/datacenter-route.ts'
 import { type DatacenterView, type HostView, isReachable } from '../ring/ring-view.ts'
 import { exchangeDefaults } from '../ring/system-resources.ts'

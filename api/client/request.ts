@@ -1,5 +1,5 @@
 import type { PutRequest, StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
-import { requestIdOf } from '../../actors/coordinator/request-id.ts'
+import { requestIdOf } from '../../actors/coordinator/tracing/request-id.ts'
 import type { Message, Ref } from '../../bus/bus.ts'
 import { fault, type Fault, isTrouble } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'

@@ -1,7 +1,7 @@
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { Admin } from '../admin/admin.ts'
-import type { EventFeed } from '../admin/admin-events.ts'
+import type { Admin } from '../../ops/admin.ts'
+import type { EventFeed } from '../../ops/cluster/events.ts'
 import type { StoreCore } from '../client/store-core.ts'
 import type { HttpSettings } from './settings.ts'
 

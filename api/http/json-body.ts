@@ -1,5 +1,5 @@
 import { isFault } from '../../model/fault.ts'
-import { checkMembers } from '../admin/request-members.ts'
+import { checkMembers } from '../../ops/request-members.ts'
 import { badRequest, errorOf } from '../client/errors.ts'
 import { jsonTextOf } from '../json-text.ts'
 

@@ -5,7 +5,7 @@ import type {
   RecallRequest,
   StoreRequest
 } from '../../actors/coordinator/coordinator-protocol.ts'
-import { areOptions } from '../../actors/coordinator/options-wire.ts'
+import { areOptions } from '../../actors/coordinator/wire/options-wire.ts'
 import type { Message } from '../../bus/bus.ts'
 import { type CausalContext, entriesOf } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'

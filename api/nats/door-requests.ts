@@ -1,6 +1,6 @@
 import type { StoreReply, StoreRequest } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { KeyUse } from '../../model/access/access.ts'
-import { requestIdOf } from '../../actors/coordinator/request-id.ts'
+import { requestIdOf } from '../../actors/coordinator/tracing/request-id.ts'
 import { type Ref, type ThreadAddress, type UndeliveredReason } from '../../bus/bus.ts'
 import { connectionInbox, subscribedInbox } from '../../bus/subject.ts'
 import { nameInInbox, userAt } from '../../bus/user-subject.ts'

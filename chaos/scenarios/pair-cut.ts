@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import type { ReachOfHosts } from '../../api/admin/admin-reach.ts'
+import type { ReachOfHosts } from '../../ops/reach/reach.ts'
 import { checkHealed, type Stage, startLoad } from '../scenario.ts'
 
 const calmMs = 20_000

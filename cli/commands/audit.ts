@@ -5,18 +5,18 @@ import {
   type AuditEntryShown,
   auditKinds,
   type AuditShown
-} from '../../api/admin/admin-audit.ts'
-import { callerText } from '../../api/audit/caller-text.ts'
-import { shaped } from '../../api/admin/reply-shape.ts'
+} from '../../ops/audit/audit.ts'
+import { callerText } from '../../ops/audit/caller-text.ts'
+import { shaped } from '../../ops/reply-shape.ts'
 import { printable } from '../../api/printable.ts'
 import type { AuditKind } from '../../model/audit/audit-note.ts'
 import { limits } from '../../model/limits.ts'
-import { fieldsText } from '../../model/log/fields-text.ts'
+import { fieldsText } from '../../ops/log/fields-text.ts'
 import { checkAges } from '../age-flags.ts'
-import type { Cluster } from '../cluster.ts'
+import type { Cluster } from '../connection/cluster.ts'
 import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
 import { counted } from '../quantity.ts'
-import { jsonLine } from '../silent-host.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { CommandFailure, painted, type Terminal, type TextSink } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags {

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { addConnectionOptions, bucketName, type ConnectionFlags, timeoutOption, withCluster } from '../options.ts'
-import { tableOf } from '../table.ts'
+import { tableOf } from '../text/table.ts'
 import { UsageError, type Terminal } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags {

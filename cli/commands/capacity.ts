@@ -6,9 +6,9 @@ import { capacityBounds, capacityDefaults, type CapacityPlan } from '../../model
 import { keyOrders } from '../../model/capacity/table-pages.ts'
 import { renamed } from '../options.ts'
 import { type QuantityUnit, quantityOption } from '../quantity.ts'
-import { tableOf } from '../table.ts'
+import { tableOf } from '../text/table.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
-import { joined, labelled } from '../wrapping.ts'
+import { joined, labelled } from '../text/wrapping.ts'
 
 type Flags = CapacityPlan & { readonly formulae?: boolean; readonly json?: boolean }
 type Bounded = keyof typeof capacityBounds

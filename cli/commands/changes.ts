@@ -3,9 +3,9 @@ import type { ChangesGap, StoreChange } from '../../api/client/change-feed.ts'
 import { valueMembers } from '../../api/json-value.ts'
 import { printable } from '../../api/printable.ts'
 import { interruptible } from '../interruption.ts'
-import { keyLine } from '../key-line.ts'
+import { keyLine } from '../text/key-line.ts'
 import { addConnectionOptions, bucketOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { shownKey, textOfBytes } from '../pair-text.ts'
+import { shownKey, textOfBytes } from '../text/pair-text.ts'
 import { painted, type Terminal } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags {

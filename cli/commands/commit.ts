@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
-import { describeCluster, type HostShown, type PlanBrief } from '../cluster-shapes.ts'
-import type { Cluster } from '../cluster.ts'
+import { describeCluster, type HostShown, type PlanBrief } from '../connection/cluster-shapes.ts'
+import type { Cluster } from '../connection/cluster.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
 import { bytesText } from '../../api/bytes-text.ts'
 import { pause } from '../pause.ts'
-import { briefPlan, changeText, describePlan, orderPlan, type PlanFlags, printBrief } from '../plan-text.ts'
-import { jsonLine } from '../silent-host.ts'
+import { briefPlan, changeText, describePlan, orderPlan, type PlanFlags, printBrief } from '../text/plan-text.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 
 interface Flags extends PlanFlags {

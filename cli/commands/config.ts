@@ -1,13 +1,13 @@
 import type { Command } from 'commander'
-import { tableOf } from '../table.ts'
+import { tableOf } from '../text/table.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 import { addHostOptions, configurationOf, type HostFlags } from './configuration.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import { ConfigurationError, type ConfigurationProblem } from '../../deploy/configuration/configuration-error.ts'
 import { printedSettings, shownValue } from '../../deploy/configuration/configuration-print.ts'
 import type { Configuration } from '../../deploy/configuration/configuration.ts'
-import { withSecrets } from '../../deploy/host-secrets.ts'
-import { hostTlsOf } from '../../deploy/host-tls.ts'
+import { withSecrets } from '../../deploy/security/host-secrets.ts'
+import { hostTlsOf } from '../../deploy/security/host-tls.ts'
 
 interface Flags {
   readonly json?: boolean

@@ -12,9 +12,9 @@ import {
   type ConnectionFlags,
   type QuorumFlags
 } from '../options.ts'
-import { shownKey } from '../pair-text.ts'
+import { shownKey } from '../text/pair-text.ts'
 import { type Terminal, UsageError } from '../terminal.ts'
-import { tellWritten } from '../written-reply.ts'
+import { tellWritten } from '../text/written-reply.ts'
 
 interface Flags extends ConnectionFlags, QuorumFlags {
   readonly bucket: string

@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
 import { printable } from '../../api/printable.ts'
-import { doctorFacts, type DoctorFlags } from '../doctor-facts.ts'
-import type { Finding } from '../finding.ts'
-import { type DoctorFacts, findingsOf } from '../findings.ts'
+import { doctorFacts, type DoctorFlags } from '../doctor/doctor-facts.ts'
+import type { Finding } from '../doctor/finding.ts'
+import { type DoctorFacts, findingsOf } from '../doctor/findings.ts'
 import { addConnectionOptions, timeoutOption } from '../options.ts'
 import { counted } from '../quantity.ts'
 import { CommandFailure, painted, type TextSink, type Terminal } from '../terminal.ts'
-import { widthOf, wrapped } from '../wrapping.ts'
+import { widthOf, wrapped } from '../text/wrapping.ts'
 
 interface Flags extends DoctorFlags {
   readonly json?: boolean

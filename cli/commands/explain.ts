@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import { type Explanation } from '../cluster-shapes.ts'
-import { shaped } from '../../api/admin/reply-shape.ts'
-import { keyLine } from '../key-line.ts'
+import { type Explanation } from '../connection/cluster-shapes.ts'
+import { shaped } from '../../ops/reply-shape.ts'
+import { keyLine } from '../text/key-line.ts'
 import {
   addConnectionOptions,
   bucketOption,
@@ -11,11 +11,11 @@ import {
   withCluster,
   type ConnectionFlags
 } from '../options.ts'
-import { shownKey } from '../pair-text.ts'
-import { jsonLine } from '../silent-host.ts'
-import { tableOf } from '../table.ts'
+import { shownKey } from '../text/pair-text.ts'
+import { jsonLine } from '../text/silent-host.ts'
+import { tableOf } from '../text/table.ts'
 import { painted, type Terminal } from '../terminal.ts'
-import { labelled } from '../wrapping.ts'
+import { labelled } from '../text/wrapping.ts'
 
 interface Flags extends ConnectionFlags {
   readonly bucket: string

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import { limits } from '../../model/limits.ts'
-import type { Cluster } from '../cluster.ts'
-import { PairExport } from '../export-pairs.ts'
+import type { Cluster } from '../connection/cluster.ts'
+import { PairExport } from '../pairs/export-pairs.ts'
 import { interruptible } from '../interruption.ts'
-import { gapSentence } from '../key-pages.ts'
+import { gapSentence } from '../pairs/key-pages.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
@@ -14,8 +14,8 @@ import {
   type ConnectionFlags,
   type QuorumFlags
 } from '../options.ts'
-import { startProgress } from '../progress.ts'
-import { jsonLine } from '../silent-host.ts'
+import { startProgress } from '../text/progress.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 import { printable } from '../../api/printable.ts'
 import { counted } from '../quantity.ts'

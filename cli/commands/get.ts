@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import { etagMember, valueMembers } from '../../api/json-value.ts'
 import { printable } from '../../api/printable.ts'
-import type { Cluster, Found } from '../cluster.ts'
+import type { Cluster, Found } from '../connection/cluster.ts'
 import { throwFailures } from '../key-failures.ts'
-import { keyLine } from '../key-line.ts'
+import { keyLine } from '../text/key-line.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
@@ -15,8 +15,8 @@ import {
   type ConnectionFlags,
   type QuorumFlags
 } from '../options.ts'
-import { shownKey, textOfBytes } from '../pair-text.ts'
-import { jsonLine } from '../silent-host.ts'
+import { shownKey, textOfBytes } from '../text/pair-text.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags, QuorumFlags {

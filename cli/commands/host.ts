@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { interruptible } from '../interruption.ts'
 import { CommandFailure, departed, type Terminal } from '../terminal.ts'
-import type { FaultMessage } from '../../deploy/fault-injection.ts'
+import type { FaultMessage } from '../../deploy/threads/fault-injection.ts'
 import { addHostOptions, configurationOf, type HostFlags } from './configuration.ts'
-import { letHeapsDouble } from '../../deploy/heap-growth.ts'
+import { letHeapsDouble } from '../../deploy/threads/heap-growth.ts'
 import { HostStartError } from '../../deploy/host-start-error.ts'
-import { watchLauncher } from '../../deploy/launcher-watch.ts'
+import { watchLauncher } from '../../deploy/machine/launcher-watch.ts'
 
 /** Runs until SIGINT or SIGTERM, then stops cleanly with exit status 0. */
 export function define(command: Command, terminal: Terminal): void {
@@ -15,7 +15,7 @@ export function define(command: Command, terminal: Terminal): void {
   addHostOptions(command).action(async (flags: HostFlags) => {
     const configuration = configurationOf(flags)
     const { settings } = configuration
-    const { renamingOf } = await import('../../deploy/cluster-file.ts')
+    const { renamingOf } = await import('../../deploy/disk/cluster-file.ts')
     const renaming = renamingOf(configuration)
     if (renaming !== undefined) throw startFailure(settings.name, new HostStartError('data_refused', renaming))
     const { runHost } = await import('../../deploy/host.ts')

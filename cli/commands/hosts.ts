@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import { releaseOf, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
-import { type ClusterShown, describeCluster, type HostShown, paintedState } from '../cluster-shapes.ts'
+import { type ClusterShown, describeCluster, type HostShown, paintedState } from '../connection/cluster-shapes.ts'
 import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { jsonLine } from '../silent-host.ts'
-import { tableOf } from '../table.ts'
+import { jsonLine } from '../text/silent-host.ts'
+import { tableOf } from '../text/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags {

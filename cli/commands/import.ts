@@ -1,11 +1,11 @@
 import { type Command, Option } from 'commander'
-import type { Cluster } from '../cluster.ts'
+import type { Cluster } from '../connection/cluster.ts'
 import { DamagedDump } from '../dumps/byte-reader.ts'
 import { fileItems, type ImportFormat, importFormats } from '../dumps/file-items.ts'
 import type { TypedBuckets } from '../dumps/redis/redis-items.ts'
-import { type ImportFile, importFileOf } from '../import-file.ts'
-import { ifBucketIsUsed, type ImportItem, intoBucket, withPrefix } from '../import-item.ts'
-import { PairImport, type ImportMode, type Refusal } from '../import-pairs.ts'
+import { type ImportFile, importFileOf } from '../pairs/import-file.ts'
+import { ifBucketIsUsed, type ImportItem, intoBucket, withPrefix } from '../pairs/import-item.ts'
+import { PairImport, type ImportMode, type Refusal } from '../pairs/import-pairs.ts'
 import { interruptible } from '../interruption.ts'
 import {
   addConnectionOptions,
@@ -18,13 +18,13 @@ import {
   type ConnectionFlags,
   type QuorumFlags
 } from '../options.ts'
-import { startProgress } from '../progress.ts'
+import { startProgress } from '../text/progress.ts'
 import { counted } from '../quantity.ts'
-import { RefusalReport } from '../refusal-report.ts'
-import { jsonLine } from '../silent-host.ts'
+import { RefusalReport } from '../pairs/refusal-report.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
-import { setBucketTypes, typedBucketsOption } from '../typed-buckets.ts'
-import { UnreadableForm } from '../unreadable-form.ts'
+import { setBucketTypes, typedBucketsOption } from '../pairs/typed-buckets.ts'
+import { UnreadableForm } from '../pairs/unreadable-form.ts'
 
 interface Flags extends ConnectionFlags, QuorumFlags {
   readonly bucket: string

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
 import { limits } from '../../model/limits.ts'
 import { interruptible, until } from '../interruption.ts'
-import { keyLine } from '../key-line.ts'
-import { gapSentence, keyPages, pageTimeoutMsDefault } from '../key-pages.ts'
+import { keyLine } from '../text/key-line.ts'
+import { gapSentence, keyPages, pageTimeoutMsDefault } from '../pairs/key-pages.ts'
 import {
   addConnectionOptions,
   bucketOption,
@@ -12,8 +12,8 @@ import {
   withCluster,
   type ConnectionFlags
 } from '../options.ts'
-import { shownKey } from '../pair-text.ts'
-import { jsonLine } from '../silent-host.ts'
+import { shownKey } from '../text/pair-text.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { painted, type Terminal } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags {

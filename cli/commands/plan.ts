@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { addConnectionOptions, timeoutOption, withCluster } from '../options.ts'
-import { describePlan, type PlanFlags, printPlan } from '../plan-text.ts'
+import { describePlan, type PlanFlags, printPlan } from '../text/plan-text.ts'
 import type { Terminal } from '../terminal.ts'
 
 export function define(command: Command, terminal: Terminal): void {

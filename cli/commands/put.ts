@@ -14,9 +14,9 @@ import {
   type ConnectionFlags,
   type QuorumFlags
 } from '../options.ts'
-import { guessedType, shownKey } from '../pair-text.ts'
+import { guessedType, shownKey } from '../text/pair-text.ts'
 import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
-import { tellWritten } from '../written-reply.ts'
+import { tellWritten } from '../text/written-reply.ts'
 
 interface Flags extends ConnectionFlags, QuorumFlags {
   readonly bucket: string

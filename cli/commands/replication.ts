@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
-import type { OwedKeysPage } from '../../api/admin/admin-replication.ts'
-import type { Cluster } from '../cluster.ts'
-import { describeReplication, listOwed } from '../cluster-shapes.ts'
+import type { OwedKeysPage } from '../../ops/cluster/replication.ts'
+import type { Cluster } from '../connection/cluster.ts'
+import { describeReplication, listOwed } from '../connection/cluster-shapes.ts'
 import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { jsonLine } from '../silent-host.ts'
-import { tableOf } from '../table.ts'
+import { jsonLine } from '../text/silent-host.ts'
+import { tableOf } from '../text/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags {

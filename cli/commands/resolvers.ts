@@ -4,9 +4,9 @@ import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
 import type { MergeTrial } from '../../api/client/merge-trial.ts'
 import { mergeTimeoutMsDefault, mergeTimeoutMsMax } from '../../api/client/merge-function.ts'
-import { keyLine } from '../key-line.ts'
+import { keyLine } from '../text/key-line.ts'
 import { addConnectionOptions, bucketOption, type ConnectionFlags, wholeOption, withCluster } from '../options.ts'
-import { shownKey } from '../pair-text.ts'
+import { shownKey } from '../text/pair-text.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { definePlanOrder } from '../plan-text.ts'
+import { definePlanOrder } from '../text/plan-text.ts'
 import type { Terminal } from '../terminal.ts'
 
 export function define(command: Command, terminal: Terminal): void {

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
-import { describeRing, type RingShown } from '../cluster-shapes.ts'
+import { describeRing, type RingShown } from '../connection/cluster-shapes.ts'
 import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { jsonLine } from '../silent-host.ts'
-import { tableOf } from '../table.ts'
+import { jsonLine } from '../text/silent-host.ts'
+import { tableOf } from '../text/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags {

@@ -16,7 +16,7 @@ export function define(command: Command, terminal: Terminal): void {
 
 /** @throws {CommandFailure} no nats-server was found, and none could be installed */
 export async function natsServerFor(terminal: Terminal): Promise<{ readonly version: string; readonly path: string }> {
-  const { readyNatsServer } = await import('../../deploy/nats-setup.ts')
+  const { readyNatsServer } = await import('../../deploy/nats/nats-setup.ts')
   return await interruptible(terminal, async signal =>
     readyNatsServer({ say: line => void terminal.errors.write(`${line}\n`), signal }).catch((error: Error) => {
       throw new CommandFailure(error.message)

@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os'
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import { interruptible } from '../interruption.ts'
 import { refuseUnused, wholeOption } from '../options.ts'
-import { startProgress } from '../progress.ts'
+import { startProgress } from '../text/progress.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { textOfFileBytes } from '../../api/file-text.ts'
 import { systemRandom } from '../../runtime/random.ts'
@@ -13,7 +13,7 @@ import { courseNames, type CourseName, drawScenario, type Scenario, type Scenari
 import { runSeeds } from '../../simulation/seed-pool.ts'
 import { TraceLog } from '../../simulation/trace-log.ts'
 import { consistentWorkload, type WorkloadChoice, workloadChoices, type WorkloadName } from '../../simulation/workload.ts'
-import { describe, printShrunk, reportOf, undecidedText } from '../simulation-report.ts'
+import { describe, printShrunk, reportOf, undecidedText } from '../text/simulation-report.ts'
 
 interface Flags {
   readonly seed?: number
@@ -113,7 +113,7 @@ export function define(command: Command, terminal: Terminal): void {
 async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
   const { replay } = flags
   if (replay !== undefined) {
-    const { replayRecording } = await import('../replay.ts')
+    const { replayRecording } = await import('../actors/replay.ts')
     return replayRecording(terminal, { ...flags, replay })
   }
   if (flags.until !== undefined || flags.actor !== undefined)

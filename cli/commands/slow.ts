@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import { limits } from '../../model/limits.ts'
-import { shaped } from '../../api/admin/reply-shape.ts'
-import type { SlowShown } from '../../api/admin/admin-slow.ts'
+import { shaped } from '../../ops/reply-shape.ts'
+import type { SlowShown } from '../../ops/slow/slow.ts'
 import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
-import { jsonLine } from '../silent-host.ts'
-import { requestText, slowTable } from '../slow-text.ts'
+import { jsonLine } from '../text/silent-host.ts'
+import { requestText, slowTable } from '../text/slow-text.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags {

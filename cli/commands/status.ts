@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { clockApartText } from '../../api/clock-offsets.ts'
-import type { ClusterHealth } from '../../api/cluster-health.ts'
+import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
+import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
 import {
   describeCluster,
   describeRing,
@@ -11,14 +11,14 @@ import {
   type Margin,
   type RingShown,
   type WorkShown
-} from '../cluster-shapes.ts'
+} from '../connection/cluster-shapes.ts'
 import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { jsonLine } from '../silent-host.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 import { printable } from '../../api/printable.ts'
 import { hostTable, placeColumns } from './hosts.ts'
 import { counted } from '../quantity.ts'
-import { labelled } from '../wrapping.ts'
+import { labelled } from '../text/wrapping.ts'
 
 interface Flags extends ConnectionFlags {
   readonly timeout: number

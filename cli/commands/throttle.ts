@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { addConnectionOptions, timeoutOption, withCluster } from '../options.ts'
-import { orderPlan, type PlanFlags, printBrief } from '../plan-text.ts'
+import { orderPlan, type PlanFlags, printBrief } from '../text/plan-text.ts'
 import type { Terminal } from '../terminal.ts'
 
 const powers: Readonly<Record<string, number>> = Object.freeze({ '': 1, k: 1024, m: 1024 ** 2, g: 1024 ** 3 })

@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
 import type { Clock } from '../../runtime/clock.ts'
-import { type ClusterNow, ClusterWatch } from '../cluster-watch.ts'
+import { type ClusterNow, ClusterWatch } from '../connection/cluster-watch.ts'
 import { interruptible, until } from '../interruption.ts'
 import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
 import { pause } from '../pause.ts'
-import type { Screen } from '../screen.ts'
+import type { Screen } from '../text/screen.ts'
 import { forTerminal, type Terminal } from '../terminal.ts'
-import { attentionOf, topLines } from '../top-text.ts'
+import { attentionOf, topLines } from '../text/top-text.ts'
 
 interface Flags extends ConnectionFlags {
   readonly once?: boolean

@@ -13,7 +13,7 @@ import {
   type ConnectionFlags,
   type QuorumFlags
 } from '../options.ts'
-import { jsonLine } from '../silent-host.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { UsageError, type Terminal } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags, QuorumFlags {

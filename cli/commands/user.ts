@@ -1,13 +1,13 @@
 import { type Command, Option } from 'commander'
-import type { UserChanged, UserShown } from '../../api/admin/admin-users.ts'
-import { shaped } from '../../api/admin/reply-shape.ts'
+import type { UserChanged, UserShown } from '../../ops/users/users.ts'
+import { shaped } from '../../ops/reply-shape.ts'
 import { printable } from '../../api/printable.ts'
 import { grantText } from '../../model/access/grant.ts'
 import { type Role, roles } from '../../model/access/role.ts'
-import type { Cluster } from '../cluster.ts'
+import type { Cluster } from '../connection/cluster.ts'
 import { addConnectionOptions, type ConnectionFlags, oneMore, timeoutOption, withCluster } from '../options.ts'
-import { jsonLine } from '../silent-host.ts'
-import { tableOf } from '../table.ts'
+import { jsonLine } from '../text/silent-host.ts'
+import { tableOf } from '../text/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 export interface UserFlags extends ConnectionFlags {

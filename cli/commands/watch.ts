@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import type { GapReason, WatchGap } from '../../api/client/watch.ts'
 import { interruptible } from '../interruption.ts'
-import { keyLine } from '../key-line.ts'
+import { keyLine } from '../text/key-line.ts'
 import { addConnectionOptions, bucketOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { shownKey, textOfBytes } from '../pair-text.ts'
+import { shownKey, textOfBytes } from '../text/pair-text.ts'
 import { painted, type Terminal } from '../terminal.ts'
 
 interface Flags extends ConnectionFlags {

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { addConnectionOptions, timeoutOption, withCluster } from '../options.ts'
-import { type PlanFlags, stageChange } from '../plan-text.ts'
+import { type PlanFlags, stageChange } from '../text/plan-text.ts'
 import type { Terminal } from '../terminal.ts'
 
 export function define(command: Command, terminal: Terminal): void {

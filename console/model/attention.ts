@@ -1,5 +1,5 @@
-import type { ClusterShown, HostShown } from '../../api/admin/admin.ts'
-import type { HealthReason } from '../../api/cluster-health.ts'
+import type { ClusterShown, HostShown } from '../../ops/admin.ts'
+import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
 import { counted, listed } from './text.ts'
 

@@ -1,4 +1,4 @@
-import type { AuditEntryShown } from '../../api/admin/admin-audit.ts'
+import type { AuditEntryShown } from '../../ops/audit/audit.ts'
 import { counted, oneLine, timeText } from './text.ts'
 
 /** Summarises the latest operator action, and how often credentials were refused. @param entries newest first */

@@ -1,4 +1,4 @@
-import type { BusyClient } from '../../api/admin/admin-busiest.ts'
+import type { BusyClient } from '../../ops/busiest/busiest.ts'
 import { rateText } from './figure-text.ts'
 import { oneLine } from './text.ts'
 

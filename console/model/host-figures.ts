@@ -1,4 +1,4 @@
-import type { HostHistoryShown } from '../../api/admin/admin-history.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import { bytesText } from '../../api/bytes-text.ts'
 import type { Concern, Level } from './attention.ts'

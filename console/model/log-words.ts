@@ -1,4 +1,4 @@
-import type { LogLineShown } from '../../api/admin/admin-log.ts'
+import type { LogLineShown } from '../../ops/log/log.ts'
 import type { LogLevel } from '../../model/log/log-level.ts'
 import type { Level } from './attention.ts'
 import { oneLine, timeText } from './text.ts'

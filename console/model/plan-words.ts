@@ -1,5 +1,5 @@
-import type { HostShown } from '../../api/admin/admin.ts'
-import type { ChangeStaged } from '../../api/admin/admin-plan.ts'
+import type { HostShown } from '../../ops/admin.ts'
+import type { ChangeStaged } from '../../ops/plans/plan.ts'
 import { fairShares } from '../../model/fair-share.ts'
 import { oneLine } from './text.ts'
 

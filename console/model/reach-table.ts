@@ -1,5 +1,5 @@
-import type { ReachOfHosts, ReachShown } from '../../api/admin/admin-reach.ts'
-import { type ReachTrouble, reachTroubles } from '../../api/reach-words.ts'
+import type { ReachOfHosts, ReachShown } from '../../ops/reach/reach.ts'
+import { type ReachTrouble, reachTroubles } from '../../ops/reach/reach-words.ts'
 import type { Concern, Level } from './attention.ts'
 import { counted, grouped, oneLine } from './text.ts'
 

@@ -1,4 +1,4 @@
-import type { WorkShown } from '../../api/admin/admin-work.ts'
+import type { WorkShown } from '../../ops/repair/work.ts'
 import { counted, grouped, oneLine } from './text.ts'
 
 export interface WorkRow {

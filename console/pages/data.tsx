@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { BusiestOfHosts } from '../../api/admin/admin-busiest.ts'
+import type { BusiestOfHosts } from '../../ops/busiest/busiest.ts'
 import { encodedKey, keyText } from '../model/key-name.ts'
 import { firstPlace, mayOperate, namedBuckets } from '../model/rights.ts'
 import { KeyList } from '../parts/key-list.tsx'

@@ -1,6 +1,6 @@
 import { useMemo } from 'preact/hooks'
-import type { ClusterShown } from '../../api/admin/admin.ts'
-import type { HostHistoryShown } from '../../api/admin/admin-history.ts'
+import type { ClusterShown } from '../../ops/admin.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import { useHostAnswers } from '../host-answers.ts'
 import { presentHosts } from '../model/attention.ts'

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { ClusterShown } from '../../api/admin/admin.ts'
+import type { ClusterShown } from '../../ops/admin.ts'
 import { type LogLevel, logLevels } from '../../model/log/log-level.ts'
 import { logParts } from '../../model/log/log-part.ts'
 import { useLogLines } from '../log-lines.ts'

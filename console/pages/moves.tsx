@@ -1,5 +1,5 @@
-import type { ClusterShown } from '../../api/admin/admin.ts'
-import type { PlanShown } from '../../api/admin/admin-plan.ts'
+import type { ClusterShown } from '../../ops/admin.ts'
+import type { PlanShown } from '../../ops/plans/plan.ts'
 import { mayOperate } from '../model/rights.ts'
 import { DeadHosts } from '../parts/dead-hosts.tsx'
 import { JoinPreview } from '../parts/join-preview.tsx'

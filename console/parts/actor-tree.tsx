@@ -1,4 +1,4 @@
-import { foldedActors } from '../../api/folded-actors.ts'
+import { foldedActors } from '../../ops/actors/folded-actors.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { counted, durationText, grouped, oneLine } from '../model/text.ts'
 import { ActorLink } from './actor-link.tsx'

@@ -1,4 +1,4 @@
-import type { ActorNamed } from '../../api/admin/admin-actors.ts'
+import type { ActorNamed } from '../../ops/actors/actors.ts'
 import type { ActorShown } from '../../runtime/actor-order.ts'
 import { spreadJson } from '../model/json-layout.ts'
 import { counted, grouped, oneLine, timeText, visible } from '../model/text.ts'

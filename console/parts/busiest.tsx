@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact'
-import type { BusiestOfHosts, BusyBucket, BusyClient, BusyKey } from '../../api/admin/admin-busiest.ts'
+import type { BusiestOfHosts, BusyBucket, BusyClient, BusyKey } from '../../ops/busiest/busiest.ts'
 import { bytesText } from '../../api/bytes-text.ts'
 import { clientsSentence, minuteRateText, shareText } from '../model/busiest-words.ts'
 import { encodedKeyOf, shownKey } from '../model/key-name.ts'

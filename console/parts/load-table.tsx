@@ -1,4 +1,4 @@
-import type { PlanShown } from '../../api/admin/admin-plan.ts'
+import type { PlanShown } from '../../ops/plans/plan.ts'
 import { grouped, oneLine } from '../model/text.ts'
 import { useFirstOf } from './first-of.tsx'
 

@@ -1,5 +1,5 @@
-import type { LogLineShown } from '../../api/admin/admin-log.ts'
-import { fieldsText } from '../../model/log/fields-text.ts'
+import type { LogLineShown } from '../../ops/log/log.ts'
+import { fieldsText } from '../../ops/log/fields-text.ts'
 import { badgeOf } from '../model/log-words.ts'
 import { oneLine, timeText, visible } from '../model/text.ts'
 import { hostNow } from '../requests.ts'

@@ -1,5 +1,5 @@
 import { bytesText } from '../../api/bytes-text.ts'
-import type { PlanShown } from '../../api/admin/admin-plan.ts'
+import type { PlanShown } from '../../ops/plans/plan.ts'
 import { changeWords, marginWords } from '../model/plan-words.ts'
 import { counted, durationText, grouped, visible } from '../model/text.ts'
 import { clusterPath, planPath } from '../paths.ts'

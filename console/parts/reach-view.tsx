@@ -1,5 +1,5 @@
-import type { ReachOfHosts, ReachShown } from '../../api/admin/admin-reach.ts'
-import { reachTroubles } from '../../api/reach-words.ts'
+import type { ReachOfHosts, ReachShown } from '../../ops/reach/reach.ts'
+import { reachTroubles } from '../../ops/reach/reach-words.ts'
 import { cellOf, type ReachCell, reachCells, reachSentence, troubleText } from '../model/reach-table.ts'
 import { oneLine, timeText } from '../model/text.ts'
 import { type Polled, usePoll } from '../polling.ts'

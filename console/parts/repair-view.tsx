@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
-import type { WorkShown } from '../../api/admin/admin-work.ts'
-import { RepairProgress } from '../../api/admin/repair-progress.ts'
+import type { WorkShown } from '../../ops/repair/work.ts'
+import { RepairProgress } from '../../ops/repair/repair-progress.ts'
 import { counted, grouped, oneLine } from '../model/text.ts'
 import { figureWords, notableWork, waitWords, workSentence, workWords } from '../model/work-words.ts'
 import { workPath } from '../paths.ts'

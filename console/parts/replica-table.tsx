@@ -1,6 +1,6 @@
 import { bytesText } from '../../api/bytes-text.ts'
-import type { ClusterShown, HostShown } from '../../api/admin/admin.ts'
-import type { Explanation, ReplicaExplained } from '../../api/admin/admin-explain.ts'
+import type { ClusterShown, HostShown } from '../../ops/admin.ts'
+import type { Explanation, ReplicaExplained } from '../../ops/keys/explain.ts'
 import { durationText, oneLine } from '../model/text.ts'
 import { clusterPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'

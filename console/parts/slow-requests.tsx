@@ -1,5 +1,5 @@
-import type { SlowRequestShown, SlowShown, SpanShown } from '../../api/admin/admin-slow.ts'
-import { longestStep, noteOf, stepText } from '../../api/slow-words.ts'
+import type { SlowRequestShown, SlowShown, SpanShown } from '../../ops/slow/slow.ts'
+import { longestStep, noteOf, stepText } from '../../ops/slow/slow-words.ts'
 import { encodedKeyOf, shownKey } from '../model/key-name.ts'
 import { grouped, listed, oneLine, timeText } from '../model/text.ts'
 import { usePoll } from '../polling.ts'

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
-import type { ClusterShown } from '../../api/admin/admin.ts'
-import type { ChangeStaged } from '../../api/admin/admin-plan.ts'
+import type { ClusterShown } from '../../ops/admin.ts'
+import type { ChangeStaged } from '../../ops/plans/plan.ts'
 import { presentHosts } from '../model/attention.ts'
 import type { WantedChange } from '../model/plan-words.ts'
 import { clusterPath, planPath, planTimeoutMs } from '../paths.ts'

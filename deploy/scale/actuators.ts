@@ -1,6 +1,6 @@
 import type { Log } from '../../runtime/log.ts'
-import { doorConnection } from '../door-connection.ts'
-import type { CommonSettings } from '../thread-settings.ts'
+import { doorConnection } from '../threads/door-connection.ts'
+import type { CommonSettings } from '../threads/thread-settings.ts'
 import type { Actuator } from './actuator.ts'
 import { eventActuator } from './event-actuator.ts'
 import { kubernetesActuator, kubernetesOptions } from './kubernetes-actuator.ts'

@@ -4,8 +4,8 @@ import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics.ts'
 import { systemRandom } from '../../runtime/random.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
-import { logOf } from '../log/log-parts.ts'
-import type { CommonSettings } from '../thread-settings.ts'
+import { logOf } from '../../ops/log/log-parts.ts'
+import type { CommonSettings } from '../threads/thread-settings.ts'
 
 /** What a thread does with traced requests. */
 export interface ThreadTraces {

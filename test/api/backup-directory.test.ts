@@ -1,6 +1,6 @@
 import t from 'tap'
 import { join } from 'node:path'
-import { BackupDirectory, cutIdOf } from '../../api/backup/backup-directory.ts'
+import { BackupDirectory, cutIdOf } from '../../ops/backup/backup-directory.ts'
 
 t.test('backup directory: the path is a file, or below one → refused, with the advice to name a directory', async t => {
   const folder = t.testdir({ file: 'text' })

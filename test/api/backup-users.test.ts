@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
-import { adminAnswer } from '../../api/admin/admin-requests.ts'
-import { CutRequests } from '../../api/backup/cut-requests.ts'
+import { adminAnswer } from '../../ops/admin-requests.ts'
+import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import { currentUsers } from '../../model/access/user-table.ts'
 import { fault } from '../../model/fault.ts'

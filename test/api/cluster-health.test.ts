@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-import { clusterHealthOf } from '../../api/cluster-health.ts'
+import { clusterHealthOf } from '../../ops/cluster/cluster-health.ts'
 import { withHostChanges } from '../actors/host-views.ts'
 import { ringOfHosts } from './small-store.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { LogLineShown, LogShown } from '../../api/admin/admin-log.ts'
-import { FollowedLog } from '../../api/followed-log.ts'
+import type { LogLineShown, LogShown } from '../../ops/log/log.ts'
+import { FollowedLog } from '../../ops/log/followed-log.ts'
 
 /** Hosts that say something now and then, and sometimes do not answer. */
 class Speakers {

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { get } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { EventFeed, eventsKeptMax, idsBegin } from '../../api/admin/admin-events.ts'
+import { EventFeed, eventsKeptMax, idsBegin } from '../../ops/cluster/events.ts'
 import { withHostChanges } from '../actors/host-views.ts'
 import { httpRig } from './http-rig.ts'
 import { ringOfHosts } from './small-store.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { LogLevelsShown } from '../../api/admin/admin-log-levels.ts'
-import type { LogShown } from '../../api/admin/admin-log.ts'
+import type { LogLevelsShown } from '../../ops/log/log-levels.ts'
+import type { LogShown } from '../../ops/log/log.ts'
 import type { LogLine } from '../../model/log/log-line.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 import type { SmallStore } from './small-store.ts'

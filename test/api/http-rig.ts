@@ -2,7 +2,7 @@ import type { FastifyInstance, InjectOptions, LightMyRequestResponse } from 'fas
 import { connect } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import type { Test } from 'tap'
-import { EventFeed } from '../../api/admin/admin-events.ts'
+import { EventFeed } from '../../ops/cluster/events.ts'
 import { buildHttp, type HttpOptions } from '../../api/http/http-door.ts'
 import { SmallStore } from './small-store.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { KeyStreams, type Pair } from '../../api/admin/key-streams.ts'
+import { KeyStreams, type Pair } from '../../ops/keys/key-streams.ts'
 import type { Key } from '../../model/key.ts'
 import fc from '../properties.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { adminAnswer } from '../../api/admin/admin-requests.ts'
+import { adminAnswer } from '../../ops/admin-requests.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import { listedKeys } from '../../api/client/listed-keys.ts'
 import { fault } from '../../model/fault.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { anyValue } from '../../api/client/value-codec.ts'
-import { guessedType, shownVersion } from '../../cli/pair-text.ts'
+import { guessedType, shownVersion } from '../../cli/text/pair-text.ts'
 import { valueMembers } from '../../api/json-value.ts'
 
 const type = 'application/json'

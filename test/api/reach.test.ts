@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { ReachShown } from '../../api/admin/admin-reach.ts'
-import { reachTroubles } from '../../api/reach-words.ts'
+import type { ReachShown } from '../../ops/reach/reach.ts'
+import { reachTroubles } from '../../ops/reach/reach-words.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
 t.test(

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-import { readinessOf } from '../../api/admin/admin-readiness.ts'
+import { readinessOf } from '../../ops/cluster/readiness.ts'
 import { withHostChanges } from '../actors/host-views.ts'
 import { httpRig } from './http-rig.ts'
 import { ringOfHosts } from './small-store.ts'

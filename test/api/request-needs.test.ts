@@ -1,5 +1,5 @@
 import t from 'tap'
-import { requestRefusal } from '../../api/admin/request-needs.ts'
+import { requestRefusal } from '../../ops/request-needs.ts'
 import { accessOf } from '../../model/access/access.ts'
 
 t.test('keys over NATS: the prefix that counts is the one that the request uses', async t => {

@@ -11,9 +11,9 @@ import {
   setsOnly,
   usualOf
 } from '../../actors/coordinator/option-table.ts'
-import { areOptions, readOptions, writeOptions } from '../../actors/coordinator/options-wire.ts'
+import { areOptions, readOptions, writeOptions } from '../../actors/coordinator/wire/options-wire.ts'
 import { Reader, Writer } from '../../bus/codec.ts'
-import { clientOptions } from '../../cli/nats-cluster.ts'
+import { clientOptions } from '../../cli/connection/nats-cluster.ts'
 import { addQuorumOptions, type QuorumFlags, requestOptionsOf } from '../../cli/options.ts'
 import { storeRig } from './client-store-rig.ts'
 import { httpRig } from './http-rig.ts'

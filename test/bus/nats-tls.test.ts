@@ -7,7 +7,7 @@ import { connect, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'
 import type { NatsServer } from '../../bus/nats-server.ts'
 import { natsTls, type ServerTlsFiles, type TlsMaterial } from '../../bus/nats-tls.ts'
-import { makeCertificates } from '../../deploy/certificates.ts'
+import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { until } from '../runtime/until.ts'
 import { folderFor, natsServerFor, peersOf } from './nats-fixture.ts'
 

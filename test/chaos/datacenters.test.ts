@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { ChaosCluster } from '../../chaos/chaos-cluster.ts'
-import type { HostReplication, ReplicationPair } from '../../api/admin/admin-replication.ts'
+import type { HostReplication, ReplicationPair } from '../../ops/cluster/replication.ts'
 import { faultsOf, linksBetween } from '../../chaos/datacenters.ts'
 import { linksOf, placesOf } from '../../chaos/host-places.ts'
 import { readOptions } from '../../chaos/options.ts'

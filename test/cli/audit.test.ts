@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { AuditChecked, AuditEntryShown, AuditShown } from '../../api/admin/admin-audit.ts'
+import type { AuditChecked, AuditEntryShown, AuditShown } from '../../ops/audit/audit.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { RingShown } from '../../api/admin/ring-shown.ts'
-import { type HostShown, marginOf } from '../../cli/cluster-shapes.ts'
+import type { RingShown } from '../../ops/cluster/ring-shown.ts'
+import { type HostShown, marginOf } from '../../cli/connection/cluster-shapes.ts'
 
 t.test(
   'margin: one host of a cluster that is still being founded → its partitions have no quorum; as a whole cluster they do',

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { requestNeeds } from '../../api/admin/request-needs.ts'
-import { needOf } from '../../cli/command-needs.ts'
+import { requestNeeds } from '../../ops/request-needs.ts'
+import { needOf } from '../../cli/connection/command-needs.ts'
 import { wholeProgram } from '../../cli/command-line.ts'
 import { clusterCommands } from '../../cli/commands.ts'
 import { accessOf } from '../../model/access/access.ts'

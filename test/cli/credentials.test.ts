@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { tlsOf, tokenOf } from '../../cli/credentials.ts'
+import { tlsOf, tokenOf } from '../../cli/connection/credentials.ts'
 import { clientSettings } from '../../api/client/client-options.ts'
 import { concealedTitle } from '../../cli/process-title.ts'
 import { settings } from '../../deploy/configuration/configuration-schema.ts'

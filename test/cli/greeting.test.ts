@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import t from 'tap'
 import type { Test } from 'tap'
-import { greetingOf } from '../../cli/server-greeting.ts'
+import { greetingOf } from '../../cli/connection/server-greeting.ts'
 
 /** Starts a TCP server on loopback. @returns its address */
 async function listener(t: Test, greet: (socket: Socket) => void): Promise<string> {

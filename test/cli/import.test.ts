@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ifBucketIsUsed, type ImportItem } from '../../cli/import-item.ts'
+import { ifBucketIsUsed, type ImportItem } from '../../cli/pairs/import-item.ts'
 import { fault } from '../../model/fault.ts'
 import { MemoryCluster, putBlind, valuesOf } from './memory-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'

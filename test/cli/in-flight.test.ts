@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
-import { InFlight, inFlightAtFirst, inFlightBytesMax, slowMs } from '../../cli/in-flight.ts'
-import { LineQueue, linesHeldMax } from '../../cli/line-queue.ts'
+import { InFlight, inFlightAtFirst, inFlightBytesMax, slowMs } from '../../cli/pairs/in-flight.ts'
+import { LineQueue, linesHeldMax } from '../../cli/pairs/line-queue.ts'
 
 /** Adds work that lasts until the test completes it, on a clock of its own. */
 class ControlledWork {

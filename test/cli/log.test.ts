@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { LogLineShown, LogShown } from '../../api/admin/admin-log.ts'
+import type { LogLineShown, LogShown } from '../../ops/log/log.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 

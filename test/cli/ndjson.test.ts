@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { linesOf } from '../../cli/ndjson-lines.ts'
-import { BadLine, lineOfPair, pairOfLine } from '../../cli/pair-line.ts'
-import { bytesOfBase64 } from '../../cli/pair-text.ts'
+import { linesOf } from '../../cli/pairs/ndjson-lines.ts'
+import { BadLine, lineOfPair, pairOfLine } from '../../cli/pairs/pair-line.ts'
+import { bytesOfBase64 } from '../../cli/text/pair-text.ts'
 import fc from '../properties.ts'
 import { chunksOf } from './test-terminal.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { lineOf, MalformedRecord, packagesOf } from '../../examples/packages/dumpavail.ts'
-import { pairOfLine } from '../../cli/pair-line.ts'
+import { pairOfLine } from '../../cli/pairs/pair-line.ts'
 import { limits } from '../../model/limits.ts'
 
 const sample = `Package: zlib1g

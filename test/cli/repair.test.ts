@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { WorkItem } from '../../actors/repair/work-protocol.ts'
-import type { WorkShown } from '../../api/admin/admin-work.ts'
+import type { WorkShown } from '../../ops/repair/work.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 

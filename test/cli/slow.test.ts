@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { SlowRequestShown, SlowShown } from '../../api/admin/admin-slow.ts'
+import type { SlowRequestShown, SlowShown } from '../../ops/slow/slow.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'

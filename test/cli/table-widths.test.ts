@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
-import { BackupDirectory, cutIdOf } from '../../api/backup/backup-directory.ts'
-import type { Explanation } from '../../api/admin/admin-explain.ts'
-import type { PlanShown } from '../../api/admin/admin-plan.ts'
-import type { ProfileShown } from '../../api/admin/admin-profile.ts'
-import type { ReplicationShown } from '../../api/admin/admin-replication.ts'
-import { tableOf } from '../../cli/table.ts'
+import { BackupDirectory, cutIdOf } from '../../ops/backup/backup-directory.ts'
+import type { Explanation } from '../../ops/keys/explain.ts'
+import type { PlanShown } from '../../ops/plans/plan.ts'
+import type { ProfileShown } from '../../ops/profile/profile.ts'
+import type { ReplicationShown } from '../../ops/cluster/replication.ts'
+import { tableOf } from '../../cli/text/table.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
@@ -115,7 +115,9 @@ const profile: ProfileShown = {
     ...share,
     busy_ms: 500,
     functions_seen: 1,
-    functions: [{ ...row, function: 'repliesOfOtherDatacenters', place: 'actors/coordinator/other-datacenters.js:1234' }]
+    functions: [
+      { ...row, function: 'repliesOfOtherDatacenters', place: 'actors/coordinator/datacenters/other-datacenters.js:1234' }
+    ]
   }
 }
 
@@ -183,7 +185,7 @@ const cases: readonly (readonly [words: readonly string[], kept: readonly string
     ['config', 'print', '--data', '/var/lib/carillon'],
     ['/var/lib/carillon', '--data']
   ],
-  [['profile', '--seconds', '1'], ['actors/coordinator/other-datacenters.js:1234']],
+  [['profile', '--seconds', '1'], ['actors/coordinator/datacenters/other-datacenters.js:1234']],
   [['doctor'], [names[2]]]
 ]
 

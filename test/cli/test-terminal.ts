@@ -1,7 +1,7 @@
 import { allCommands } from '../../cli/all-commands.ts'
 import { runCommandLine, type CommandEntry } from '../../cli/command-line.ts'
-import type { Cluster, ClusterOptions } from '../../cli/cluster.ts'
-import type { SilentHost } from '../../cli/silent-host.ts'
+import type { Cluster, ClusterOptions } from '../../cli/connection/cluster.ts'
+import type { SilentHost } from '../../cli/text/silent-host.ts'
 import type { ClientEnvironment, Terminal } from '../../cli/terminal.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 

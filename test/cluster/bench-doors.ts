@@ -1,5 +1,5 @@
 import type { Test } from 'tap'
-import type { UserChanged } from '../../api/admin/admin-users.ts'
+import type { UserChanged } from '../../ops/users/users.ts'
 import { connect } from '../../api/client/client.ts'
 import { runBench } from '../../bench/peers/bench.ts'
 import { doorNames } from '../../bench/peers/peer-names.ts'

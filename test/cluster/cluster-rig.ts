@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { claimBasePort } from '../../bench/peers/free-ports.ts'
 import { DevCluster, type DevOptions } from '../../deploy/dev.ts'
-import type { Fault } from '../../deploy/fault-injection.ts'
+import type { Fault } from '../../deploy/threads/fault-injection.ts'
 import { hasProc, processesWith } from './processes.ts'
 
 const hostsMax = 8

@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import { KeyExists, PreconditionFailed } from '../../api/client/errors.ts'
-import { connectCluster } from '../../cli/nats-cluster.ts'
+import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { header } from '../api/raw-nats-client.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import type { DoorRig } from './door-rig.ts'

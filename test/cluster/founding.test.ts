@@ -1,6 +1,6 @@
 // test: seconds 150
 import t, { type Test } from 'tap'
-import { clusterFileIn } from '../../deploy/cluster-file.ts'
+import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { type Host, type HostOptions, startHost } from '../../deploy/host.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 import { ask } from './door-rig.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { HostHistoryShown } from '../../api/admin/admin-history.ts'
-import type { BusiestOfHosts } from '../../api/admin/admin-busiest.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
+import type { BusiestOfHosts } from '../../ops/busiest/busiest.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import { ask, startCluster, until } from './cluster-rig.ts'
 

@@ -2,7 +2,7 @@
 import { connect as connectNats } from 'nats'
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
-import { portProblem } from '../../deploy/port-check.ts'
+import { portProblem } from '../../deploy/machine/port-check.ts'
 import { devHosts } from '../../deploy/dev.ts'
 import { RawNatsClient } from '../api/raw-nats-client.ts'
 import { CarillonProcess } from './carillon-process.ts'

@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import type { DevCluster } from '../../deploy/dev.ts'
-import { connectCluster } from '../../cli/nats-cluster.ts'
+import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { connect } from '../../api/client/client.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { until } from './cluster-rig.ts'

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../api/client/client.ts'
-import { connectCluster } from '../../cli/nats-cluster.ts'
+import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
-import type { WorkShown } from '../../api/admin/admin-work.ts'
+import type { WorkShown } from '../../ops/repair/work.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { openTableForWriting, tablePrefix } from '../../storage/table.ts'
 import { carillonPath } from './carillon-process.ts'

@@ -1,4 +1,4 @@
-import type { Explanation } from '../../api/admin/admin-explain.ts'
+import type { Explanation } from '../../ops/keys/explain.ts'
 import { ask, until } from './cluster-rig.ts'
 
 const keysAtOnce = 50

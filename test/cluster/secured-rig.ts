@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { makeCertificates } from '../../deploy/certificates.ts'
+import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { type Host, type HostOptions, startHost } from '../../deploy/host.ts'
 import { temporaryDirectory } from './cluster-rig.ts'
 

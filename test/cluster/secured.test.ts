@@ -1,7 +1,7 @@
 // test: seconds 180
 import { connect as connectNats } from 'nats'
 import t from 'tap'
-import type { AuditShown } from '../../api/admin/admin-audit.ts'
+import type { AuditShown } from '../../ops/audit/audit.ts'
 import { connect } from '../../api/client/client.ts'
 import type { Host, HostOptions } from '../../deploy/host.ts'
 import { natsTls } from '../../bus/nats-tls.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { ClusterShown } from '../../api/admin/admin.ts'
-import type { HealthReason } from '../../api/cluster-health.ts'
+import type { ClusterShown } from '../../ops/admin.ts'
+import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import { healthOf } from '../../console/model/attention.ts'
 
 function clusterOf(states: readonly string[], reasons: readonly HealthReason[], plan: unknown = null): ClusterShown {

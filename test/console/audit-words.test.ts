@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { AuditEntryShown } from '../../api/admin/admin-audit.ts'
-import { callerText } from '../../api/audit/caller-text.ts'
+import type { AuditEntryShown } from '../../ops/audit/audit.ts'
+import { callerText } from '../../ops/audit/caller-text.ts'
 import { auditSentence } from '../../console/model/audit-words.ts'
 
 const nowMs = new Date(2026, 0, 1, 12).getTime()

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { HostHistoryShown } from '../../api/admin/admin-history.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
 import { diskConcerns, diskSentence, joinedFigure, jointTimes, limitConcerns } from '../../console/model/host-figures.ts'
 
 interface Given {

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { BusyClient } from '../../api/admin/admin-busiest.ts'
-import type { ReachOfHosts, ReachShown } from '../../api/admin/admin-reach.ts'
+import type { BusyClient } from '../../ops/busiest/busiest.ts'
+import type { ReachOfHosts, ReachShown } from '../../ops/reach/reach.ts'
 import { clientsSentence, minuteRateText, shareText } from '../../console/model/busiest-words.ts'
 import { shortText } from '../../console/model/figure-text.ts'
 import { reachCells, reachConcerns, reachSentence } from '../../console/model/reach-table.ts'

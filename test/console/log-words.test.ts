@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { LogLineShown } from '../../api/admin/admin-log.ts'
+import type { LogLineShown } from '../../ops/log/log.ts'
 import { logSentence } from '../../console/model/log-words.ts'
 
 const nowMs = new Date(2026, 0, 1, 12).getTime()

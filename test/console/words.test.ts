@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { HostShown } from '../../api/admin/admin.ts'
-import type { WorkShown } from '../../api/admin/admin-work.ts'
+import type { HostShown } from '../../ops/admin.ts'
+import type { WorkShown } from '../../ops/repair/work.ts'
 import { changeWords, joinEstimate, marginWords } from '../../console/model/plan-words.ts'
 import { notableWork, waitWords, workSentence, workWords } from '../../console/model/work-words.ts'
 

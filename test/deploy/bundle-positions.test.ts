@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { connect } from 'nats'
 import t from 'tap'
-import { nameModulesInStacks, positionInModule } from '../../deploy/bundle-positions.ts'
+import { nameModulesInStacks, positionInModule } from '../../ops/profile/bundle-positions.ts'
 import { natsServerFor } from '../bus/nats-fixture.ts'
 
 const bundles = new URL('../../deploy/bundles/', import.meta.url)

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { copyFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { makeCertificates } from '../../deploy/certificates.ts'
+import { makeCertificates } from '../../deploy/security/certificates.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 
 /** A certificate for one address, as PEM texts. */

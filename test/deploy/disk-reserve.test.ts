@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { keepReserve, replaceWithReserve } from '../../deploy/disk-reserve.ts'
+import { keepReserve, replaceWithReserve } from '../../deploy/disk/disk-reserve.ts'
 import { fillDisk, mounted, needsRoot } from '../cluster/full-disk.ts'
 
 const mebibyte = 1024 * 1024

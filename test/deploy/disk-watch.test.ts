@@ -1,5 +1,5 @@
 import t from 'tap'
-import { DiskWatch } from '../../deploy/disk-watch.ts'
+import { DiskWatch } from '../../deploy/disk/disk-watch.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics.ts'
 import { VirtualClock } from '../../runtime/virtual-clock.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { gatewayOf, requestPrefixOf } from '../../deploy/host-gateway.ts'
+import { gatewayOf, requestPrefixOf } from '../../deploy/nats/host-gateway.ts'
 import type { HostSettings } from '../../deploy/configuration/configuration-schema.ts'
 
 const of = (given: Partial<HostSettings>): HostSettings =>

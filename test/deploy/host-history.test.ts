@@ -1,6 +1,6 @@
 import t from 'tap'
-import { HostHistory } from '../../deploy/history/host-history.ts'
-import { totalsOf } from '../../deploy/history/total-metrics.ts'
+import { HostHistory } from '../../ops/history/host-history.ts'
+import { totalsOf } from '../../ops/history/total-metrics.ts'
 import type { HistoryFigure, IntervalFigures } from '../../model/history/host-totals.ts'
 import { FigureHistory, type HistoryShown } from '../../model/history/figure-history.ts'
 import { figuresBetween, historyFigures, noTotals, quantileOf } from '../../model/history/host-totals.ts'

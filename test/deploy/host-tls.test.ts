@@ -2,10 +2,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { makeCertificates } from '../../deploy/certificates.ts'
+import { makeCertificates } from '../../deploy/security/certificates.ts'
 import type { HostSettings } from '../../deploy/configuration/configuration-schema.ts'
-import { certificateSecretOf, routeSecretsOf, secretsOf, withSecrets } from '../../deploy/host-secrets.ts'
-import { daysLeft, hostTlsOf } from '../../deploy/host-tls.ts'
+import { certificateSecretOf, routeSecretsOf, secretsOf, withSecrets } from '../../deploy/security/host-secrets.ts'
+import { daysLeft, hostTlsOf } from '../../deploy/security/host-tls.ts'
 import { hostOf } from './host-settings.ts'
 
 const dayMs = 86_400_000

@@ -6,9 +6,9 @@ import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { findNatsServer, ownNatsFolder } from '../../bus/nats-binary.ts'
-import { installRelease, releaseFor } from '../../deploy/nats-release.ts'
-import { type InstallWay, readyNatsServer } from '../../deploy/nats-setup.ts'
-import { programRunner } from '../../deploy/program-run.ts'
+import { installRelease, releaseFor } from '../../deploy/nats/nats-release.ts'
+import { type InstallWay, readyNatsServer } from '../../deploy/nats/nats-setup.ts'
+import { programRunner } from '../../deploy/machine/program-run.ts'
 import { until } from '../cluster/cluster-rig.ts'
 
 /** Creates a program that reports this version of nats-server. */

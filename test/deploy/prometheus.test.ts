@@ -10,7 +10,7 @@ import { exactly, listOf, object, oneOf, someText, text, whole } from './schemas
 import { tool, unless } from './tool.ts'
 
 const rules = join(folder, 'prometheus')
-const sources = ['actors', 'api', 'deploy', 'runtime']
+const sources = ['actors', 'api', 'ops', 'deploy', 'runtime']
   .flatMap(room => readdirSync(join(root, room), { recursive: true, encoding: 'utf8' }).map(file => join(root, room, file)))
   .filter(file => file.endsWith('.ts'))
   .map(file => readFileSync(file, 'utf8'))

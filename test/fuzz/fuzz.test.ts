@@ -85,7 +85,7 @@ const takenBytes = 256 * 2 ** 20
 const decodes =
   /JSON\.parse\(|\.read(?:U?Int|Big|Double|Float)\w*\(|new DataView|\w[uU]nzip\w*\(|nflate(?:Raw)?(?:Sync)?\(|parseDocument|new Reader\(|readVarint\(|: (?:Message|Reply)Codec</
 
-const folders = ['model', 'bus', 'storage', 'runtime', 'actors', 'api', 'simulation', 'deploy', 'cli']
+const folders = ['model', 'bus', 'storage', 'runtime', 'actors', 'api', 'ops', 'simulation', 'deploy', 'cli']
 
 function sourceFiles(): readonly string[] {
   return folders.flatMap(folder =>

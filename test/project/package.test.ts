@@ -117,7 +117,9 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
   const [packed] = JSON.parse(stdout) as Packed[]
   t.ok(packed!.unpackedSize < unpackedBytesMax, `${packed!.unpackedSize} bytes`)
   const paths = packed!.files.map(file => file.path)
-  const rooms = ['actors', 'api', 'bench/peers', 'bus', 'cli', 'deploy', 'model', 'runtime', 'simulation', 'storage'].join('|')
+  const rooms = ['actors', 'api', 'bench/peers', 'bus', 'cli', 'deploy', 'model', 'ops', 'runtime', 'simulation', 'storage'].join(
+    '|'
+  )
   const wanted = new RegExp(
     `^(?:LICENSE|README\\.md|package\\.json|build/(?:index|(?:${rooms})/.+)\\.(?:js|d\\.ts)|build/deploy/bundles/.+\\.js\\.map|build/console/site/.+|build/sbom\\.json)$`
   )

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { ClocksReply } from '../../actors/membership/gossip-protocol.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
-import { clocksShown } from '../../api/clock-offsets.ts'
+import { clocksShown } from '../../ops/cluster/clock-offsets.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { clockOffsetMsMax, isClockApart } from '../../model/clock-offset.ts'
 import { silentLog } from '../../runtime/log.ts'

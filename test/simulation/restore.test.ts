@@ -1,5 +1,5 @@
 import t from 'tap'
-import { settableProperties } from '../../api/admin/consistent-bucket.ts'
+import { settableProperties } from '../../ops/buckets/consistent-bucket.ts'
 import { contextOfBytes, decodeSiblings, decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
 import { type Key, keyOfText, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'

@@ -1,10 +1,10 @@
 import { keyFault } from '../../../model/key.ts'
 import { isFault } from '../../../model/fault.ts'
 import { jsonTextOf, type JsonMembers, membersOf } from '../../../api/json-text.ts'
-import { type ImportItem, lineBytesMax } from '../../import-item.ts'
-import { bytesOfBase64, guessedType, keyText } from '../../pair-text.ts'
+import { type ImportItem, lineBytesMax } from '../../pairs/import-item.ts'
+import { bytesOfBase64, guessedType, keyText } from '../../text/pair-text.ts'
 import { counted } from '../../quantity.ts'
-import { UnreadableForm } from '../../unreadable-form.ts'
+import { UnreadableForm } from '../../pairs/unreadable-form.ts'
 import { DamagedDump } from '../byte-reader.ts'
 import { etcdParts } from './etcd-replies.ts'
 

@@ -1,5 +1,5 @@
-import { isSpace } from '../../json-values.ts'
-import { UnreadableForm } from '../../unreadable-form.ts'
+import { isSpace } from '../../pairs/json-values.ts'
+import { UnreadableForm } from '../../pairs/unreadable-form.ts'
 import { PartText } from './part-text.ts'
 
 /** Part of what etcdctl printed. */

@@ -1,5 +1,5 @@
 import { limits } from '../../../model/limits.ts'
-import { begins, withHead } from '../../first-bytes.ts'
+import { begins, withHead } from '../../pairs/first-bytes.ts'
 import { ByteReader, DamagedDump } from '../byte-reader.ts'
 import { blockIndex, type BlockRecord, blockRecords, headersBytesMax } from './message-block.ts'
 import { unpackedS2 } from './s2-stream.ts'

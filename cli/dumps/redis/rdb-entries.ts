@@ -1,6 +1,6 @@
 import { ByteReader, DamagedDump } from '../byte-reader.ts'
-import { keyText } from '../../pair-text.ts'
-import { UnreadableForm } from '../../unreadable-form.ts'
+import { keyText } from '../../text/pair-text.ts'
+import { UnreadableForm } from '../../pairs/unreadable-form.ts'
 import { Crc64 } from './crc64.ts'
 import { skipKeyExtras, skipModuleExtra } from './rdb-module.ts'
 import { RdbReader } from './rdb-reader.ts'

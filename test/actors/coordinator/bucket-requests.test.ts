@@ -1,5 +1,5 @@
 import t from 'tap'
-import { BucketRequests } from '../../../actors/coordinator/bucket-requests.ts'
+import { BucketRequests } from '../../../actors/coordinator/tracing/bucket-requests.ts'
 import { limits } from '../../../model/limits.ts'
 import { MetricRegistry } from '../../../runtime/metrics.ts'
 

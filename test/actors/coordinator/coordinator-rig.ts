@@ -7,7 +7,7 @@ import type {
   StoreReply,
   StoreRequest
 } from '../../../actors/coordinator/coordinator-protocol.ts'
-import type { SlowListed, SlowOrder, SlowRequest } from '../../../actors/coordinator/slow-protocol.ts'
+import type { SlowListed, SlowOrder, SlowRequest } from '../../../actors/coordinator/tracing/slow-protocol.ts'
 import type { BucketTable } from '../../../actors/ring/bucket-table.ts'
 import type { HostView, RingView } from '../../../actors/ring/ring-view.ts'
 import { type StoreResources, storeResources } from '../../../actors/vnode/store-resources.ts'

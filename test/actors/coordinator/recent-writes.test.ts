@@ -1,5 +1,5 @@
 import t from 'tap'
-import { RecentWrites } from '../../../actors/coordinator/recent-writes.ts'
+import { RecentWrites } from '../../../actors/coordinator/writes/recent-writes.ts'
 import type { Address, Ref } from '../../../bus/bus.ts'
 import fc from '../../properties.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { DecidedRequest, Effect } from '../../../actors/coordinator/decided-request.ts'
-import { SentValues } from '../../../actors/coordinator/sent-values.ts'
+import type { DecidedRequest, Effect } from '../../../actors/coordinator/votes/decided-request.ts'
+import { SentValues } from '../../../actors/coordinator/votes/sent-values.ts'
 import { heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
 import { emptySiblings, type Sibling, type Siblings } from '../../../model/siblings.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { RequestSpan, SlowRequest } from '../../../actors/coordinator/slow-protocol.ts'
+import type { RequestSpan, SlowRequest } from '../../../actors/coordinator/tracing/slow-protocol.ts'
 import { limits } from '../../../model/limits.ts'
 import { CoordinatorRig, key } from './coordinator-rig.ts'
 

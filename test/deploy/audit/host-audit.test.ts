@@ -2,7 +2,7 @@ import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFi
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { HostAudit } from '../../../deploy/audit/host-audit.ts'
+import { HostAudit } from '../../../ops/audit/host-audit.ts'
 import type { AuditQuery } from '../../../model/audit/audit-note.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { MetricRegistry } from '../../../runtime/metrics.ts'

@@ -5,8 +5,8 @@ import { transferCheck } from '../../../actors/moves/transfer-check.ts'
 import { vnode } from '../../../actors/vnode/vnode.ts'
 import { eventPublisher } from '../../../api/nats/event-publisher.ts'
 import { natsDoor } from '../../../api/nats/nats-door.ts'
-import { mainTree } from '../../../deploy/host-inspector.ts'
-import { logOfActors } from '../../../deploy/log/log-parts.ts'
+import { mainTree } from '../../../deploy/inspection/host-inspector.ts'
+import { logOfActors } from '../../../ops/log/log-parts.ts'
 import type { ChildSpec } from '../../../runtime/actor.ts'
 import { type LogFields, silentLog } from '../../../runtime/log.ts'
 
@@ -22,6 +22,6 @@ t.test('log parts: every kind of actor → its lines name a part of the host', a
   for (const kind of new Set(kinds)) {
     log.forActors!(kind).info({ keys: 1 }, 'a line')
     t.match(said, { part: String, keys: 1 })
-    if (kind !== 'host-inspector') t.not(said['part'], 'host', `${kind}: add it to deploy/log/log-parts.ts`)
+    if (kind !== 'host-inspector') t.not(said['part'], 'host', `${kind}: add it to ops/log/log-parts.ts`)
   }
 })

@@ -1,4 +1,4 @@
-import { adminAnswer } from '../../../api/admin/admin-requests.ts'
+import { adminAnswer } from '../../../ops/admin-requests.ts'
 import { StoreError } from '../../../api/client/errors.ts'
 import { fullAccess } from '../../../model/access/access.ts'
 import { SmallStore } from '../../api/small-store.ts'
@@ -33,7 +33,7 @@ export const adminParsers: readonly FuzzedParser[] = [
   fuzzed<string>({
     name: 'admin request',
     share: 0.05,
-    covers: ['api/admin/admin-requests.ts', 'api/admin/admin-replication.ts', 'model/access/user-backup.ts'],
+    covers: ['ops/admin-requests.ts', 'ops/cluster/replication.ts', 'model/access/user-backup.ts'],
     make(draw) {
       const [name, members] = draw.pick(asked)
       return `${name}\n${jsonLike(draw, members)}`

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { pemOfText, textOfFileBytes } from '../../../api/file-text.ts'
-import { BadManifest, decodeManifest, encodeManifest } from '../../../api/backup/manifest.ts'
+import { BadManifest, decodeManifest, encodeManifest } from '../../../ops/backup/manifest.ts'
 import {
   bodyLengthOf,
   checkEnd,
@@ -13,7 +13,7 @@ import {
   endBytes,
   entryHeadBytes,
   headerBytes
-} from '../../../api/backup/segment-format.ts'
+} from '../../../ops/backup/segment-format.ts'
 import { MalformedFrame, Writer } from '../../../bus/codec.ts'
 import { ConfigurationError } from '../../../deploy/configuration/configuration-error.ts'
 import { readConfiguration } from '../../../deploy/configuration/configuration.ts'
@@ -74,7 +74,7 @@ export const fileParsers: readonly FuzzedParser[] = [
   }),
   fuzzed<Buffer>({
     name: 'segment of a backup',
-    covers: ['api/backup/segment-format.ts'],
+    covers: ['ops/backup/segment-format.ts'],
     make(draw) {
       const entries = draw.list(4, () => ({
         key: keyOfText('users', draw.token(9)),
@@ -90,7 +90,7 @@ export const fileParsers: readonly FuzzedParser[] = [
   fuzzed<string>({
     name: 'manifest of a backup',
     share: 0.2,
-    covers: ['api/backup/manifest.ts', 'api/backup/backup-journal.ts'],
+    covers: ['ops/backup/manifest.ts', 'ops/backup/backup-journal.ts'],
     make: draw => {
       const cut = jsonLike(draw, manifest, 0.002)
       return `{"format":"carillon-backup","sha256":"${createHash('sha256').update(cut).digest('hex')}",\n"cut":${cut}}\n`

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { clientCodecs } from '../../../actors/coordinator/request-wire.ts'
+import { clientCodecs } from '../../../actors/coordinator/wire/request-wire.ts'
 import { wireCodecs } from '../../../actors/wire.ts'
 import { clientRequestOf } from '../../../api/nats/client-request.ts'
 import { sampleEnvelopes } from '../../../bench/sample-messages.ts'
@@ -33,7 +33,13 @@ const clientInbox = new Inbox(self, clientCodec, undefined, true)
 export const frameParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'frame of a host',
-    covers: ['bus/codec.ts', 'bus/envelope.ts', 'bus/credit.ts', 'bus/address-cache.ts', 'actors/coordinator/request-wire.ts'],
+    covers: [
+      'bus/codec.ts',
+      'bus/envelope.ts',
+      'bus/credit.ts',
+      'bus/address-cache.ts',
+      'actors/coordinator/wire/request-wire.ts'
+    ],
     make: draw => frameOf(draw, host, () => (draw.chance(0.3) ? draw.pick(samples) : drawnEnvelope(draw, host))),
     call: bytes => delivered(hostInbox, bytes)
   }),

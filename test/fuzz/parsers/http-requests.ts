@@ -27,8 +27,8 @@ export const httpParsers: readonly FuzzedParser[] = [
       'api/http/http-door.ts',
       'api/http/plain-requests.ts',
       'api/http/content-coding.ts',
-      'api/admin/admin-keys.ts',
-      'api/admin/ordered-keys.ts'
+      'ops/keys/keys.ts',
+      'ops/keys/ordered-keys.ts'
     ],
     make: request,
     seal: withLength,

@@ -4,8 +4,8 @@ import { fileItems, type FormatOptions, type ImportFormat } from '../../../cli/d
 import { unpackedBlock } from '../../../cli/dumps/nats/s2-block.ts'
 import { unpackedS2 } from '../../../cli/dumps/nats/s2-stream.ts'
 import { listpackElements, ziplistElements } from '../../../cli/dumps/redis/packed-lists.ts'
-import { ImportFile } from '../../../cli/import-file.ts'
-import { UnreadableForm } from '../../../cli/unreadable-form.ts'
+import { ImportFile } from '../../../cli/pairs/import-file.ts'
+import { UnreadableForm } from '../../../cli/pairs/unreadable-form.ts'
 import { systemClock } from '../../../runtime/system-clock.ts'
 import { archive, archived, index, message, s2, tar } from '../../cli/nats-backup-file.ts'
 import { entry, length, listpack, rdbFile, string, ziplist } from '../../cli/rdb-file.ts'
@@ -21,7 +21,13 @@ export const importParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'import of NDJSON',
     share: 0.1,
-    covers: ['cli/input-form.ts', 'cli/json-values.ts', 'cli/pair-line.ts', 'cli/pair-text.ts', 'api/marked-text.ts'],
+    covers: [
+      'cli/pairs/input-form.ts',
+      'cli/pairs/json-values.ts',
+      'cli/pairs/pair-line.ts',
+      'cli/text/pair-text.ts',
+      'api/marked-text.ts'
+    ],
     make: draw => Buffer.from(draw.chance(0.3) ? `[${pairLines(draw).join(',\n')}]` : pairLines(draw).join('\n')),
     call: bytes => itemsOf(bytes, 'ndjson'),
     refusals: [UnreadableForm]
@@ -29,7 +35,7 @@ export const importParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'import of gzip',
     share: 0.02,
-    covers: ['cli/unzipped.ts'],
+    covers: ['cli/pairs/unzipped.ts'],
     make: draw => gzipSync(pairLines(draw).join('\n')),
     call: bytes => itemsOf(bytes, undefined),
     refusals: [UnreadableForm, DamagedDump]

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { limits } from '../../../model/limits.ts'
 import type { LogLine, LogQuery } from '../../../model/log/log-line.ts'
-import { RecentLines } from '../../../model/log/recent-lines.ts'
+import { RecentLines } from '../../../ops/log/recent-lines.ts'
 
 const line = (id: number, more: Partial<LogLine> = {}): LogLine => ({
   id,

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { limits } from '../../../model/limits.ts'
-import { RepeatedLines, type Repetition } from '../../../model/log/repeated-lines.ts'
+import { RepeatedLines, type Repetition } from '../../../ops/log/repeated-lines.ts'
 
 interface Line {
   readonly atMs: number

@@ -1,0 +1,46 @@
+import type { Ref } from '../../../bus/bus.ts'
+import type { Fault } from '../../../model/fault.ts'
+import type { Key } from '../../../model/key.ts'
+import type { Durability } from '../../../storage/record-store.ts'
+
+/** Messages between datacenters, handled by the coordinator. */
+export type AdoptMessage =
+  /**
+   * Handled by the coordinator: gives a record from another datacenter to the owners here. The reply is `adopted` once a quorum
+   * of them has flushed it, otherwise `not-adopted`; the sender may then retry.
+   */
+  | { readonly kind: 'adopt'; readonly key: Key; readonly siblings: Uint8Array; readonly replyTo: Ref<AdoptReply> }
+  /**
+   * Handled by the coordinator: lists the writes that this thread still owes to other datacenters. The reply is `owed-listed`.
+   */
+  | { readonly kind: 'list-owed'; readonly replyTo: Ref<OwedListed> }
+
+/** Replies to `adopt`, handled by the coordinator or the replication agent that sent it. */
+export type AdoptReply =
+  | { readonly kind: 'adopted'; readonly acks: readonly AdoptAck[] }
+  | { readonly kind: 'not-adopted'; readonly fault: Fault }
+
+/** A replica in the other datacenter that stored the record. */
+export interface AdoptAck {
+  readonly host: string
+  readonly zone: string
+  readonly dc: string
+  readonly role: 'primary'
+  readonly durability: Durability
+}
+
+/** Reply to `list-owed`. */
+export interface OwedListed {
+  readonly kind: 'owed-listed'
+  /** Writes still owed, by partition and datacenter. `tag` identifies the datacenter, see `owedTagOf`. */
+  readonly owed: readonly { readonly partition: number; readonly tag: number; readonly pending: number }[]
+  /** Wall-clock time of the oldest owed write, for each datacenter. */
+  readonly oldest: readonly { readonly tag: number; readonly sinceMs: number }[]
+  /** Counts since the thread started: created = delivered + superseded + pending. */
+  readonly figures: {
+    readonly created: number
+    readonly superseded: number
+    readonly delivered: number
+    readonly pending: number
+  }
+}

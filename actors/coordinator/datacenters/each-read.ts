@@ -1,0 +1,163 @@
+import type { UndeliveredReason } from '../../../bus/bus.ts'
+import type { Fault } from '../../../model/fault.ts'
+import { merge } from '../../../model/siblings.ts'
+import { decodeSiblings, encodeSiblings } from '../../../model/siblings-codec.ts'
+import { gotFrom, startRead } from '../reads/client-read.ts'
+import type { Acknowledgement, CoordinatorMessage, GetReply, GetRequest } from '../coordinator-protocol.ts'
+import {
+  answer,
+  begin,
+  budgetOf,
+  type CoordinatorContext,
+  type CoordinatorState,
+  correlationOf,
+  end,
+  noteAnswer,
+  type RequestInFlight,
+  refuse,
+  type Taken
+} from '../coordinator-state.ts'
+import type { GetConsumer, GetResult } from '../reads/get-operation.ts'
+import { type DatacenterView, isReachable } from '../../ring/ring-view.ts'
+import { coordinatorOfHost } from '../../ring/datacenter-route.ts'
+import { endedRequest, noteEnded, noteRefused } from '../tracing/ended-request.ts'
+import type { EndedRequest, RequestCourse } from '../tracing/kept-request.ts'
+import { datacenterSpan, missingDatacenter, missingFault } from './other-datacenters.ts'
+import type { ReplicaSlots } from '../replica-slots.ts'
+
+/** Serves a get at `each_quorum`: reads from a quorum of every datacenter and merges the results. */
+export function readEach(state: CoordinatorState, taken: Taken<GetRequest>, context: CoordinatorContext): Fault | undefined {
+  const missing = missingDatacenter(state, taken.request.options)
+  if (missing !== undefined) return missing
+  const read = new EachRead(state.nextOperation++, taken, state.shipments.others)
+  begin(read, state, context)
+  read.start(context)
+  startRead(state, taken, read, context)
+  return undefined
+}
+
+class EachRead implements RequestInFlight, GetConsumer {
+  readonly id: number
+  readonly deadlineMs: number
+  readonly bytes = 0
+  readonly #taken: Taken<GetRequest>
+  readonly #others: readonly DatacenterView[]
+  /** Replies by datacenter; undefined if it has not replied yet. */
+  readonly #theirs: (Extract<GetReply, { kind: 'got' }> | undefined)[]
+  readonly #asked: string[] = []
+  /** When each datacenter replied. */
+  readonly #heardMs: (number | undefined)[] = []
+  #ours: GetResult | undefined
+  #isAnswered = false
+
+  constructor(id: number, taken: Taken<GetRequest>, others: readonly DatacenterView[]) {
+    this.id = id
+    this.#taken = taken
+    this.deadlineMs = taken.deadlineMs
+    this.#others = others
+    this.#theirs = others.map(() => undefined)
+  }
+
+  start(context: CoordinatorContext): void {
+    const { key, options } = this.#taken.request
+    for (const [slot, { hosts, owners }] of this.#others.entries()) {
+      const own = (owners[this.#taken.route.partition] ?? []).flatMap(index => hosts[index] ?? [])
+      const host = own.find(each => isReachable(each) && each.isDirect) ?? hosts.find(isReachable)
+      if (host === undefined) continue
+      this.#asked[slot] = host.name
+      const replyTo = context.replyRef<GetReply>(correlationOf(this.id, slot))
+      const asked: CoordinatorMessage = {
+        kind: 'get',
+        key,
+        options: { level: 'quorum', sloppy: options.sloppy, receipt: true },
+        hops: 0,
+        replyTo
+      }
+      context.send(coordinatorOfHost(host, this.#taken.route.partition), asked, budgetOf(this, context))
+    }
+  }
+
+  got(result: GetResult, state: CoordinatorState, context: CoordinatorContext): void {
+    this.#ours = result
+    this.#proceed(state, context)
+  }
+
+  refused(why: Fault, slots: ReplicaSlots, state: CoordinatorState, context: CoordinatorContext): void {
+    this.#refuse(why, state, context, slots)
+  }
+
+  heard(slot: number, reply: GetReply, state: CoordinatorState, context: CoordinatorContext): void {
+    const dc = this.#others[slot]?.dc
+    if (dc === undefined) return
+    if (reply.kind === 'refused') return this.#refuse(missingFault(dc, reply.fault.detail), state, context)
+    this.#theirs[slot] = reply
+    this.#heardMs[slot] = context.recently()
+    this.#proceed(state, context)
+  }
+
+  replied(): void {}
+
+  missed(slot: number, reason: UndeliveredReason | 'unreachable', state: CoordinatorState, context: CoordinatorContext): void {
+    const dc = this.#others[slot]?.dc
+    if (dc !== undefined) this.#refuse(missingFault(dc, `${this.#asked[slot]} could not be reached (${reason})`), state, context)
+  }
+
+  overdue(): void {}
+
+  expired(state: CoordinatorState, context: CoordinatorContext): void {
+    const late = this.#theirs.indexOf(undefined)
+    // If all others have replied, the missing quorum is this datacenter's own. Its read times out now as well.
+    if (late >= 0) this.#refuse(missingFault(this.#others[late]!.dc, 'it did not answer in time'), state, context)
+    else if (!this.#isAnswered)
+      this.#refuse(missingFault(this.#taken.route.set.replicas[0]?.host.dc ?? '', 'it did not answer in time'), state, context)
+  }
+
+  waitsFor(place: string): readonly number[] {
+    return this.#asked.flatMap((host, slot) =>
+      this.#theirs[slot] === undefined && (place === host || place.startsWith(`${host}.`)) ? [slot] : []
+    )
+  }
+
+  #proceed(state: CoordinatorState, context: CoordinatorContext): void {
+    const ours = this.#ours
+    if (this.#isAnswered || ours === undefined || this.#theirs.includes(undefined)) return
+    this.#end(state)
+    let { siblings } = ours
+    for (const their of this.#theirs) {
+      if (their === undefined || their.siblings.length === 0) continue
+      siblings =
+        siblings.length === 0 ? their.siblings : encodeSiblings(merge(decodeSiblings(siblings), decodeSiblings(their.siblings)))
+    }
+    const differed = ours.differed || !Buffer.from(siblings).equals(ours.siblings)
+    const got = gotFrom(this.#taken, { ...ours, siblings, differed }, context)
+    const acks: Acknowledgement[] = this.#theirs.flatMap(their => their?.receipt?.acks ?? [])
+    const receipt = got.receipt === undefined ? undefined : { ...got.receipt, acks: [...got.receipt.acks, ...acks] }
+    answer(this.#taken.request.replyTo, { ...got, receipt, answered: got.answered + acks.length }, state, context)
+    const ms = context.now() - this.#taken.startedMs
+    state.figures.get.record(ms / 1000)
+    if (ms >= state.slow.fromMs || ours.slots.trace !== undefined) noteEnded(this.#ended(ours.slots), ms, state, context)
+  }
+
+  #refuse(why: Fault, state: CoordinatorState, context: CoordinatorContext, slots = this.#ours?.slots): void {
+    if (this.#isAnswered) return
+    this.#end(state)
+    noteRefused({ ...this.#ended(slots), fault: why }, state, context)
+    refuse(this.#taken.request.replyTo, why, state, context)
+  }
+
+  #ended(slots: ReplicaSlots | undefined): EndedRequest {
+    const begunMs = this.#taken.startedMs
+    const others = this.#others.map(({ dc }, slot) => {
+      const heardMs = this.#heardMs[slot]
+      return datacenterSpan(dc, 0, heardMs === undefined ? undefined : heardMs - begunMs, '')
+    })
+    const parts: RequestCourse['parts'] = slots === undefined ? [] : [{ step: 'read', slots }]
+    return { ...endedRequest(this.#taken.request, { begunMs, parts, trace: slots?.trace }), others }
+  }
+
+  #end(state: CoordinatorState): void {
+    this.#isAnswered = true
+    noteAnswer(state)
+    end(this, state)
+  }
+}

@@ -1,0 +1,122 @@
+import { type Fault, fault } from '../../../model/fault.ts'
+import type { Key } from '../../../model/key.ts'
+import type { Acknowledgement, QuorumOptions, Receipt } from '../coordinator-protocol.ts'
+import type { CoordinatorContext, CoordinatorState } from '../coordinator-state.ts'
+import { type HostView, isReachable } from '../../ring/ring-view.ts'
+import type { ShipmentWatcher } from './shipments.ts'
+import type { RequestSpan } from '../tracing/slow-protocol.ts'
+
+/** How a write involves the other datacenters. */
+export interface OtherDatacenters {
+  /** Tags of the other datacenters, for the vnode that mints: see `owedTagOf`. */
+  readonly tags: readonly number[]
+  readonly partition: number
+  /** Set at `each_quorum`: the datacenters that the write still waits for. */
+  readonly each: EachDatacenter | undefined
+}
+
+/** @returns undefined if there is no other datacenter */
+export function otherDatacentersOf(
+  state: CoordinatorState,
+  partition: number,
+  options: QuorumOptions
+): OtherDatacenters | undefined {
+  const { tags } = state.shipments
+  if (tags === undefined) return undefined
+  const each = options.level === 'each_quorum' ? new EachDatacenter(state.shipments.others.map(({ dc }) => dc)) : undefined
+  return { tags, partition, each }
+}
+
+/** The fault for the first datacenter that cannot be reached; undefined if there is none, or the level is not `each_quorum`. */
+export function missingDatacenter(state: CoordinatorState, options: QuorumOptions): Fault | undefined {
+  if (options.level !== 'each_quorum') return undefined
+  const away = state.shipments.others.find(({ hosts }) => !hosts.some(isReachable))
+  return away === undefined ? undefined : missingFault(away.dc, 'none of its hosts can be reached')
+}
+
+export function missingFault(dc: string, why: string): Fault {
+  return fault(
+    'quorum_unavailable',
+    `each_quorum needs a quorum in every datacenter, but ${dc} is missing (${why}): use local_quorum, or try again when it is back`
+  )
+}
+
+/** Sends a new version to the other datacenters. @param minter host of the vnode that has recorded what is owed */
+export function shipTo(
+  others: OtherDatacenters,
+  what: { readonly key: Key; readonly siblings: Uint8Array; readonly deadlineMs: number },
+  minter: HostView,
+  watcher: ShipmentWatcher | undefined,
+  state: CoordinatorState,
+  context: CoordinatorContext
+): void {
+  const { partition } = others
+  state.shipments.ship(state.nextOperation++, { ...what, partition }, minter, watcher, context)
+}
+
+/** Adds the acknowledgements from other datacenters to the receipt. */
+export function withOtherDatacenters(receipt: Receipt, others: OtherDatacenters | undefined): Receipt {
+  const acks = others?.each?.acks ?? []
+  return acks.length === 0 ? receipt : { ...receipt, acks: [...receipt.acks, ...acks] }
+}
+
+/** A quorum of another datacenter, as a step of a request. @param ms undefined if there was no answer so far */
+export function datacenterSpan(dc: string, startMs: number, ms: number | undefined, trouble: string): RequestSpan {
+  return { step: 'datacenter', host: dc, role: null, startMs, ms: ms ?? null, isHedge: false, trouble }
+}
+
+/** Tracks which datacenters a write at `each_quorum` still waits for. */
+export class EachDatacenter {
+  readonly acks: Acknowledgement[] = []
+  readonly #waiting: Set<string>
+  readonly #names: readonly string[]
+  /** When each datacenter stored the write, or failed to. */
+  readonly #endedMs = new Map<string, number>()
+  #missing: Fault | undefined
+
+  constructor(names: readonly string[]) {
+    this.#names = names
+    this.#waiting = new Set(names)
+  }
+
+  /** @param proceed called on each change */
+  watched(proceed: () => void, now: () => number): ShipmentWatcher {
+    return {
+      adopted: (dc, acks) => {
+        this.#endedMs.set(dc, now())
+        if (this.#waiting.delete(dc)) this.acks.push(...acks)
+        proceed()
+      },
+      withheld: (dc, why) => {
+        this.#endedMs.set(dc, now())
+        if (this.#waiting.has(dc)) this.#missing ??= missingFault(dc, why)
+        proceed()
+      }
+    }
+  }
+
+  /** What each datacenter did so far. @param sentMs when the write was sent to them @param begunMs start of the request */
+  spans(sentMs: number, begunMs: number): RequestSpan[] {
+    return this.#names.map(dc => {
+      const endedMs = this.#endedMs.get(dc)
+      const trouble = endedMs !== undefined && this.#waiting.has(dc) ? (this.#missing?.detail ?? 'failed') : ''
+      return datacenterSpan(dc, sentMs - begunMs, endedMs === undefined ? undefined : endedMs - sentMs, trouble)
+    })
+  }
+
+  get verdict(): 'waiting' | 'met' | 'unmet' {
+    if (this.#missing !== undefined) return 'unmet'
+    return this.#waiting.size === 0 ? 'met' : 'waiting'
+  }
+
+  /** Why the quorum cannot be met; undefined as long as it can. */
+  get missing(): Fault | undefined {
+    return this.#missing
+  }
+
+  /** The fault for a request that has timed out. */
+  get late(): Fault | undefined {
+    const [dc] = this.#waiting
+    return dc === undefined ? undefined : (this.#missing ?? missingFault(dc, 'it did not answer in time'))
+  }
+}

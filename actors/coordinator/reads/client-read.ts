@@ -1,0 +1,74 @@
+import type { Fault } from '../../../model/fault.ts'
+import { isProbeKey } from '../../../model/probe-key.ts'
+import { quorumOf, strength } from '../../../model/quorum.ts'
+import type { Replica } from '../../ring/ring-index.ts'
+import type { GetRequest, Got } from '../coordinator-protocol.ts'
+import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type Taken } from '../coordinator-state.ts'
+import { endedRequest, noteEnded, refuseRequest, withPart } from '../tracing/ended-request.ts'
+import { type GetConsumer, GetOperation, type GetResult } from './get-operation.ts'
+import type { ReplicaSlots } from '../replica-slots.ts'
+
+/** @param isUrgent the request has waited in a list already, so all replicas are asked at once */
+export function startRead(
+  state: CoordinatorState,
+  taken: Taken,
+  consumer: GetConsumer,
+  context: CoordinatorContext,
+  isUrgent = false
+): void {
+  new GetOperation(state.nextOperation++, taken, consumer, isUrgent, context).start(state, context)
+}
+
+/** The reply to the client of a read. @param acks set if the client wants a receipt */
+export function gotOf(
+  { route: { set, properties, view }, needs }: Taken,
+  siblings: Uint8Array,
+  answered: number,
+  acks: readonly Replica[] | undefined,
+  isStrict: boolean,
+  differed: boolean,
+  context: CoordinatorContext
+): Got {
+  const grade = strength(needs.needed, properties.w || quorumOf(set.present), set.present, !isStrict)
+  const receipt =
+    acks &&
+    receiptOf(
+      grade,
+      needs.needed,
+      acks.map(replica => ({ replica, durability: 'committed' })),
+      context,
+      view.epoch
+    )
+  return { kind: 'got', siblings, strength: grade, answered, epoch: view.epoch, receipt, differed }
+}
+
+/** The reply for the result of an operation. */
+export function gotFrom(taken: Taken, { siblings, slots, differed }: GetResult, context: CoordinatorContext): Got {
+  const counted = slots.counted()
+  const acks = taken.request.options.receipt === true ? counted : undefined
+  return gotOf(taken, siblings, counted.length, acks, slots.isStrict, differed, context)
+}
+
+/** Answers a single get with its own read. */
+export class ClientRead implements GetConsumer {
+  readonly #taken: Taken<GetRequest>
+
+  constructor(taken: Taken<GetRequest>) {
+    this.#taken = taken
+  }
+
+  got(result: GetResult, state: CoordinatorState, context: CoordinatorContext): void {
+    const taken = this.#taken
+    answer(taken.request.replyTo, gotFrom(taken, result, context), state, context)
+    if (isProbeKey(taken.request.key)) return
+    state.replyTimes.record(result.replyMs)
+    state.figures.get.record((result.atMs - taken.startedMs) / 1000)
+    const ms = result.atMs - taken.begunMs
+    if (ms >= state.slow.fromMs || taken.trace !== undefined)
+      noteEnded(endedRequest(taken.request, withPart(taken, 'read', result.slots)), ms, state, context)
+  }
+
+  refused(why: Fault, slots: ReplicaSlots, state: CoordinatorState, context: CoordinatorContext): void {
+    refuseRequest(this.#taken.request, why, state, context, withPart(this.#taken, 'read', slots))
+  }
+}

@@ -1,0 +1,206 @@
+import { digestOf } from '../../../model/siblings-codec.ts'
+import type { Compared, ListReply } from '../../vnode/list-protocol.ts'
+import { ClientRead, gotOf, startRead } from './client-read.ts'
+import type { GetRequest } from '../coordinator-protocol.ts'
+import {
+  answer,
+  budgetOf,
+  type CoordinatorContext,
+  type CoordinatorState,
+  correlationOf,
+  type RequestInFlight,
+  type Taken
+} from '../coordinator-state.ts'
+import { endedRequest, noteEnded, withPart } from '../tracing/ended-request.ts'
+import type { GetConsumer } from './get-operation.ts'
+import { mayShareRead } from '../option-table.ts'
+import {
+  countOf,
+  depart,
+  firstOf,
+  firstPeerSlot,
+  type Listed,
+  mayBeListed,
+  type Peer,
+  reachableOf,
+  replicasIn,
+  RequestList
+} from '../request-list.ts'
+import { slotsOf } from '../request-needs.ts'
+import { takeAgain } from '../request-route.ts'
+
+interface ListedGet extends Listed<GetRequest> {
+  /** This host's record; empty if it has none. */
+  readonly record: Uint8Array
+  /** Place of the get whose question answers this one: its own, unless they share it. */
+  readonly question: number
+}
+
+const nothing = new Uint8Array(0)
+/** For a read whose only purpose is to repair. */
+const discard: GetConsumer = { got() {}, refused() {} }
+
+/** @returns false if the get needs an operation of its own */
+export function listGet(taken: Taken<GetRequest>, isHot: boolean, state: CoordinatorState, context: CoordinatorContext): boolean {
+  const { set, partition } = taken.route
+  if (!mayBeListed(taken, state) || countOf(reachableOf(set)) < taken.needs.needed) return false
+  for (const { host } of set.replicas) if (host.isBack) return false
+  const record = state.reader.read(partition, taken.request.key)
+  if (record === 'ask-vnode') return false
+  const [open] = state.lists
+  const list = open instanceof GetList && open.takes(taken) ? open : new GetList(state, context)
+  if (list !== open) {
+    open?.depart?.(state, context)
+    state.lists[0] = list
+    // As a request, since replies are handled first.
+    context.send({ address: context.self.address, correlation: correlationOf(list.id, 0), incarnation: 0 }, depart)
+  }
+  list.add(taken, record ?? nothing, isHot, state, context)
+  return true
+}
+
+/** Gets whose replicas agree: this host's record is the answer once R − 1 others have confirmed its digest. */
+class GetList extends RequestList<ListedGet, Compared> implements RequestInFlight {
+  /** Ask every replica, so that a stale one is found and repaired. */
+  readonly #asksAll: boolean
+  /** Where the choice of replicas begins, so that they take turns. */
+  readonly #turn: number
+  /** Mask of the places that have an operation of their own now. */
+  #left = 0
+
+  constructor(state: CoordinatorState, context: CoordinatorContext) {
+    super(state)
+    this.#asksAll = context.random() < context.resources.settings.readRepairChance
+    this.#turn = state.getLists++ & 0xffff
+  }
+
+  takes({ route }: Taken): boolean {
+    return !this.hasDeparted && !this.isFull && this.mayAsk(route.set)
+  }
+
+  add(taken: Taken<GetRequest>, record: Uint8Array, isHot: boolean, state: CoordinatorState, context: CoordinatorContext): void {
+    const { set, partition } = taken.route
+    const own = 1 << set.selfSlot
+    const twin = isHot ? this.#twinOf(taken, record) : undefined
+    const entry = { taken, asked: twin?.asked ?? own, answered: own, record, question: twin?.question ?? this.entries.length }
+    const place = this.enter(entry, taken.startedMs + state.replyTimes.hedgeMs, state, context)
+    let wanted = (this.#asksAll ? set.present : taken.needs.needed) - 1
+    if (taken.needs.needed === 1) this.#answer(place, taken.startedMs, state, context)
+    if (wanted === 0) return
+    if (twin !== undefined) {
+      for (const peer of this.peers) if ((peer.owed & (1 << twin.question)) !== 0) peer.owed |= 1 << place
+      return state.figures.coalesced.add()
+    }
+    const item = { place, partition, key: taken.request.key, digest: record.length === 0 ? 0 : digestOf(record) }
+    // Prefer threads that get a message anyway.
+    for (let step = this.peers.length === 0 ? set.present : 0; step < 2 * set.present && wanted > 0; step++) {
+      const slot = step < set.present ? step : (set.selfSlot + 1 + ((this.#turn + step) % (set.present - 1))) % set.present
+      const { isReachable, lists } = set.replicas[slot]!
+      if (!isReachable || (entry.asked & (1 << slot)) !== 0 || (step < set.present && this.peerAt(lists) === undefined)) continue
+      this.ask(entry, slot, item)
+      wanted--
+    }
+  }
+
+  /** An earlier get that asks the same of the same replicas. Its question has not left yet, so it is new enough. */
+  #twinOf({ request, route }: Taken, record: Uint8Array): ListedGet | undefined {
+    return this.entries.find(
+      ({ taken, record: its }) =>
+        its === record &&
+        taken.request.key === request.key &&
+        taken.route.set === route.set &&
+        mayShareRead(taken.request.options, request.options)
+    )
+  }
+
+  depart(state: CoordinatorState, context: CoordinatorContext): void {
+    if (this.hasDeparted) return
+    this.hasDeparted = true
+    this.departedMs = context.recently()
+    const budgetMs = budgetOf(this, context)
+    for (let at = 0; at < this.peers.length; at++) {
+      const { to, items } = this.peers[at]!
+      const replyTo = context.replyRef(correlationOf(this.id, firstPeerSlot + at))
+      context.send(to, { kind: 'compare-list', items, replyTo }, budgetMs)
+    }
+    if (this.peers.length === 0) this.end(state)
+  }
+
+  replied(): void {}
+
+  listed(slot: number, reply: ListReply, state: CoordinatorState, context: CoordinatorContext): void {
+    const peer = this.peers[slot - firstPeerSlot]
+    if (peer === undefined || peer.owed === 0 || reply.kind !== 'list-done') return
+    const nowMs = (peer.repliedMs = context.now())
+    if ((peer.owed & this.unanswered) !== 0) state.replyTimes.record(nowMs - this.departedMs)
+    let differing = 0
+    for (let rest = peer.owed; rest !== 0; rest &= rest - 1) {
+      const place = firstOf(rest)
+      const entry = this.entries[place]!
+      const isWaiting = (this.unanswered & (1 << place)) !== 0
+      entry.answered |= 1 << this.slotOf(entry, peer)
+      if ((reply.done & (1 << entry.question)) === 0) differing |= isWaiting || entry.question === place ? 1 << place : 0
+      else if (isWaiting && countOf(entry.answered) === entry.taken.needs.needed) this.#answer(place, nowMs, state, context)
+    }
+    this.#heardLast(peer, differing, state, context)
+  }
+
+  missed(slot: number, _reason: string, state: CoordinatorState, context: CoordinatorContext): void {
+    const peer = this.peers[slot - firstPeerSlot]
+    if (peer !== undefined) this.#heardLast(peer, peer.owed & this.unanswered, state, context)
+  }
+
+  overdue(state: CoordinatorState, context: CoordinatorContext): void {
+    if (!this.hasDeparted) {
+      state.wheel.add(this.id, context.now() + state.replyTimes.hedgeMs, context.now())
+      return this.depart(state, context)
+    }
+    state.figures.hedged.add(countOf(this.unanswered))
+    this.expired(state, context)
+  }
+
+  expired(state: CoordinatorState, context: CoordinatorContext): void {
+    this.#leave(this.unanswered, state, context)
+    this.end(state)
+  }
+
+  #heardLast(peer: Peer<Compared>, leaving: number, state: CoordinatorState, context: CoordinatorContext): void {
+    peer.owed = 0
+    this.#leave(leaving, state, context)
+    if (!this.waitsForPeers) this.end(state)
+  }
+
+  #answer(place: number, nowMs: number, state: CoordinatorState, context: CoordinatorContext): void {
+    const entry = this.entries[place]!
+    const { taken, record, answered } = entry
+    this.release(place, state)
+    const { request, route, needs } = taken
+    const acks = request.options.receipt === true ? replicasIn(answered, route.set) : undefined
+    answer(request.replyTo, gotOf(taken, record, needs.needed, acks, true, false, context), state, context)
+    state.figures.get.record((nowMs - taken.startedMs) / 1000)
+    const ms = nowMs - taken.begunMs
+    if (ms >= state.slow.fromMs) noteEnded(endedRequest(request, this.#courseOf(entry)), ms, state, context)
+  }
+
+  /** These gets start over, and ask all replicas. If a get has its answer already, that only repairs them. */
+  #leave(places: number, state: CoordinatorState, context: CoordinatorContext): void {
+    for (let rest = places & ~this.#left; rest !== 0; rest &= rest - 1) {
+      const place = firstOf(rest)
+      const entry = this.entries[place]!
+      if (this.release(place, state)) {
+        const taken = takeAgain(this.#courseOf(entry), state, context)
+        if (taken !== undefined) startRead(state, taken, new ClientRead(taken), context, true)
+      } else if (entry.taken.route.view === state.ring?.view) startRead(state, entry.taken, discard, context, true)
+    }
+    this.#left |= places
+  }
+
+  #courseOf(entry: ListedGet): Taken<GetRequest> {
+    const { taken } = entry
+    const slots = slotsOf(this.id, taken, 'read', taken.startedMs)
+    slots.asked(slots.ownSlot)
+    slots.answered(slots.ownSlot, false)
+    this.replay(entry, slots, false)
+    return withPart(taken, 'read', slots)
+  }
+}

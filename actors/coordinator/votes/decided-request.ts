@@ -1,0 +1,98 @@
+import { nextModifiedMs, shownDigest, stampIn, stampOf } from '../../../model/consistent/shown-value.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
+import type { Sibling } from '../../../model/siblings.ts'
+import type { TypedValue } from '../../../model/value-coding.ts'
+import type { StoreRequest } from '../coordinator-protocol.ts'
+import type { RequestCourse } from '../tracing/kept-request.ts'
+
+type Write = Exclude<StoreRequest, { kind: 'get' }>
+
+/** A request for a key of a consistent bucket. */
+export interface DecidedRequest {
+  readonly request: StoreRequest
+  readonly startedMs: number
+  readonly deadlineMs: number
+  readonly course: RequestCourse
+  /** Number of votes that the request asks for. A majority is always required, even if this is lower. */
+  readonly needed: number
+  /** What a put stores, and when it expires. */
+  readonly stored: TypedValue
+  readonly expiresMs: number
+  /** Set if the request is no client's delete, but erases a value that had expired by this time. */
+  readonly erasesByMs?: number | undefined
+}
+
+/** The result of applying a request to a given value. */
+export interface Effect {
+  readonly of: DecidedRequest
+  /** The value or tombstone after the request; undefined if the key was never written. Its dot is not set yet. */
+  readonly value: Sibling | undefined
+  readonly isChange: boolean
+  readonly refusal: Fault | undefined
+}
+
+/** The effects of applying several requests in order. */
+export function effectsOf(requests: readonly DecidedRequest[], before: Sibling | undefined, wallMs: number): readonly Effect[] {
+  let value = before
+  return requests.map(request => {
+    const effect = effectOf(request, value, wallMs)
+    value = effect.value
+    return effect
+  })
+}
+
+function effectOf(of: DecidedRequest, before: Sibling | undefined, wallMs: number): Effect {
+  const { request, stored, expiresMs } = of
+  if (request.kind === 'get') return unchanged(of, before, undefined)
+  if (of.erasesByMs !== undefined) return erased(of, before, of.erasesByMs, wallMs)
+  const isLive = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
+  const refusal = refusalOf(request, before, isLive)
+  if (refusal !== undefined) return unchanged(of, before, refusal)
+  const isDelete = request.kind === 'delete'
+  if (isDelete && !isLive) return unchanged(of, before, undefined)
+  const { value, contentType } = stored
+  const modifiedMs = nextModifiedMs(before, wallMs)
+  const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone: isDelete }
+  return { of, value: after, isChange: true, refusal: undefined }
+}
+
+function erased(of: DecidedRequest, before: Sibling | undefined, byMs: number, wallMs: number): Effect {
+  if (before === undefined || before.tombstone || before.expiresMs === 0 || before.expiresMs > byMs)
+    return unchanged(of, before, undefined)
+  const value: Sibling = { ...before, ...of.stored, modifiedMs: nextModifiedMs(before, wallMs), tombstone: true }
+  return { of, value, isChange: true, refusal: undefined }
+}
+
+function unchanged(of: DecidedRequest, value: Sibling | undefined, refusal: Fault | undefined): Effect {
+  return { of, value, isChange: false, refusal }
+}
+
+function refusalOf(request: Write, before: Sibling | undefined, isLive: boolean): Fault | undefined {
+  const isCreate = request.kind === 'put' && request.mode === 'create'
+  const isOutdated = hasOutdatedContext(request, before, isLive)
+  if (!isCreate && request.ifMatch === '' && !isOutdated) return undefined
+  const etag = before !== undefined && isLive ? shownDigest(before).toString(16) : undefined
+  const figures = { outcome: 'refused', ...(etag === undefined ? {} : { etag: `"${etag}"` }) } as const
+  if (isCreate && etag !== undefined)
+    return fault('key_exists', 'the key already exists: use PUT with If-Match to replace what you have read', figures)
+  if (isOutdated) {
+    const detail = 'the key has changed since this context, and a consistent bucket keeps no concurrent values: read it again'
+    return fault('precondition_failed', detail, figures)
+  }
+  if (request.ifMatch === '' || (etag !== undefined && (request.ifMatch === '*' || request.ifMatch === etag))) return undefined
+  const detail = etag === undefined ? 'the key does not exist' : `the key has changed, its ETag is now "${etag}": read it again`
+  return fault('precondition_failed', detail, figures)
+}
+
+/**
+ * Whether the key was written after the request's context. Such a request would replace what its client has not seen, or renew a
+ * lock that another client has held meanwhile. A create and an ETag name the state of the key exactly, so they decide alone.
+ */
+function hasOutdatedContext(request: Write, before: Sibling | undefined, isLive: boolean): boolean {
+  const { context, ifMatch } = request
+  if (context === undefined || before === undefined || (ifMatch !== '' && ifMatch !== '*')) return false
+  if (request.kind === 'put' && request.isContextImplied === true) return false
+  const stamp = stampIn(context)
+  if (stamp === stampOf(before)) return false
+  return isLive || (request.kind === 'put' && request.mode === 'put' && stamp !== 0)
+}

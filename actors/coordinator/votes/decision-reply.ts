@@ -1,0 +1,93 @@
+import type { CausalContext } from '../../../model/causal-context.ts'
+import { shownContext, shownDigest, shownRecord } from '../../../model/consistent/shown-value.ts'
+import type { Fault } from '../../../model/fault.ts'
+import type { Sibling } from '../../../model/siblings.ts'
+import { encodeSiblings } from '../../../model/siblings-codec.ts'
+import { plainType } from '../../../model/value-coding.ts'
+import { wireOfWrittenEtags } from '../../../model/wire-version.ts'
+import type { Accepted, Got, Receipt, Written } from '../coordinator-protocol.ts'
+import { answer, type CoordinatorContext, type CoordinatorState, receiptOf } from '../coordinator-state.ts'
+import type { DecidedRequest, Effect } from './decided-request.ts'
+import { endedRequest, noteEnded, refuseRequest } from '../tracing/ended-request.ts'
+import type { ReplicaSlots } from '../replica-slots.ts'
+import type { RequestPart } from '../tracing/request-spans.ts'
+
+const nothing = new Uint8Array(0)
+
+/**
+ * Answers a request that the owners have decided.
+ * @param slots the replicas of the last round of votes
+ * @param parts the reads and writes that were made for the request
+ */
+export function answerEffect(
+  { of, value, isChange, refusal }: Effect,
+  slots: ReplicaSlots,
+  parts: readonly RequestPart[],
+  state: CoordinatorState,
+  context: CoordinatorContext
+): void {
+  if (refusal !== undefined) return refuseDecided(of, refusal, parts, state, context)
+  const { request, startedMs, course } = of
+  release(of, state)
+  const epoch = state.ring?.view.epoch ?? ''
+  const answered = slots.present.acknowledgements
+  const receipt = request.options.receipt === true ? receiptBy(slots, epoch, context) : undefined
+  const seen = shownContext(value)
+  const hasEtag = request.kind === 'put' && state.ring!.wire >= wireOfWrittenEtags
+  const digest = hasEtag ? shownDigest(value!) : undefined
+  const reply: Got | Written =
+    request.kind === 'get'
+      ? { kind: 'got', siblings: encodedValue(value), strength: 'strong', answered, epoch, receipt }
+      : { kind: 'written', context: seen, strength: 'strong', answered, epoch, receipt, digest }
+  answer(request.replyTo, reply, state, context)
+  if (of.erasesByMs !== undefined) return
+  const nowMs = context.now()
+  state.figures[request.kind === 'get' ? 'get' : 'put'].record((nowMs - startedMs) / 1000)
+  const ms = nowMs - course.begunMs
+  if (ms >= state.slow.fromMs || course.trace !== undefined)
+    noteEnded(endedRequest(request, { ...course, parts: [...parts] }), ms, state, context)
+  if (request.kind === 'delete') state.figures.deleted.add()
+  if (isChange) publish(of, seen, state, context)
+}
+
+function encodedValue(value: Sibling | undefined): Uint8Array {
+  return value === undefined ? nothing : encodeSiblings(shownRecord(value))
+}
+
+function receiptBy(slots: ReplicaSlots, epoch: string, context: CoordinatorContext): Receipt {
+  const acks = slots.counted().map(replica => ({ replica, durability: 'flushed' as const }))
+  return receiptOf('strong', slots.present.needed, acks, context, epoch)
+}
+
+export function refuseDecided(
+  of: DecidedRequest,
+  why: Fault,
+  parts: readonly RequestPart[],
+  state: CoordinatorState,
+  context: CoordinatorContext
+): void {
+  release(of, state)
+  const { outcome, ...withoutOutcome } = why
+  // A read has no outcome.
+  const shown = of.request.kind === 'get' || outcome === undefined ? withoutOutcome : why
+  refuseRequest(of.request, shown, state, context, { ...of.course, parts: [...parts] })
+}
+
+/** Stops counting the request as in flight. */
+export function release({ stored }: DecidedRequest, state: CoordinatorState): void {
+  state.unanswered--
+  state.bytes -= stored.value.length
+}
+
+function publish(
+  { request, stored }: DecidedRequest,
+  written: CausalContext,
+  state: CoordinatorState,
+  context: CoordinatorContext
+): void {
+  if (state.door === undefined) return
+  const operation = request.kind === 'delete' ? 'delete' : 'put'
+  const contentType = plainType(stored.contentType)
+  const accepted: Accepted = { kind: 'accepted', key: request.key, operation, contentType, context: written }
+  context.send(state.door, accepted)
+}

@@ -1,0 +1,252 @@
+import type { Ref } from '../../../bus/bus.ts'
+import { type Held, heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
+import { neverWritten } from '../../../model/consistent/shown-value.ts'
+import type { Fault } from '../../../model/fault.ts'
+import type { Key } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
+import { quorumOf } from '../../../model/quorum.ts'
+import { emptySiblings, type Sibling, type Siblings } from '../../../model/siblings.ts'
+import { decodeSiblings, encodeSiblings } from '../../../model/siblings-codec.ts'
+import { CorruptRecord } from '../../../storage/record-store.ts'
+import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import type { CoordinatorContext, CoordinatorState, Route } from '../coordinator-state.ts'
+import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
+import { contentionTimeout, damaged, noOwner, overtaken, ringChangeTimeout, tooFewVotes, tooLate } from './decision-faults.ts'
+import { DecisionPause } from './decision-pause.ts'
+import { answerEffect, refuseDecided, release } from './decision-reply.ts'
+import { routeBy, routeOf } from '../request-route.ts'
+import type { RequestPart } from '../tracing/request-spans.ts'
+import { SentValues } from './sent-values.ts'
+import { VoteRound } from './vote-round.ts'
+
+type Continuation = (state: CoordinatorState, context: CoordinatorContext) => void
+type OnCounted = (votes: VoteRound, state: CoordinatorState, context: CoordinatorContext) => void
+
+/** Maximum pause before the second attempt. It doubles with each further attempt, up to `pauseMsMax`. */
+const pauseMsFirst = 4
+const pauseMsMax = 250
+
+/**
+ * Decides the outcome of a group of requests for one key, by a vote of the key's owners. One round trip is enough if this host
+ * wrote the current value, or if nothing changes. Otherwise this host first announces a higher round, and learns what the owners
+ * hold.
+ * @see Rystsov, CASPaxos: Replicated State Machines without logs (2018)
+ */
+export class Decision {
+  readonly #key: Key
+  readonly #onDone: Continuation
+  readonly #parts: RequestPart[] = []
+  #requests: readonly DecidedRequest[]
+  #effects: readonly Effect[] = []
+  /** Route and ring of the current attempt; for the ring, see `ServedRing.voting`. */
+  #route: Route
+  #ring = ''
+  /** What this host's replica holds, merged with what the other owners have reported. */
+  #known: Siblings = emptySiblings
+  /** The highest round that this host has seen. */
+  #round = 0
+  readonly #sent = new SentValues()
+  #attempts = 0
+  /** The fault to report for requests whose deadline has passed. */
+  #timeoutFault: Fault = tooLate
+
+  /** @param onDone called once all requests have been answered */
+  constructor(key: Key, requests: readonly DecidedRequest[], route: Route, onDone: Continuation) {
+    this.#key = key
+    this.#requests = requests
+    this.#route = route
+    this.#onDone = onDone
+  }
+
+  /** Starts an attempt with what this host's replica holds. */
+  start(state: CoordinatorState, context: CoordinatorContext): void {
+    const { dots, shared } = context.resources
+    const nowMs = context.now()
+    this.#refuse(({ deadlineMs }) => deadlineMs <= nowMs, this.#timeoutFault, state, context)
+    if (state.ring!.view !== this.#route.view) this.#route = routeBy(state.ring!, state, this.#key)
+    const own = this.#requests.length === 0 ? undefined : this.#ownRecord(state, context)
+    if (own === undefined) return this.#onDone(state, context)
+    this.#ring = shared.ring.voting
+    this.#known = own
+    const held = heldIn(own)
+    this.#round = Math.max(this.#round, held.ballot.round)
+    if (this.#sent.isAny || held.isOpen) return this.#announce(state, context)
+    this.#effects = effectsOf(this.#requests, held.value, context.wallMs())
+    if (!this.#effects.some(({ isChange }) => isChange)) this.#confirm(held, state, context)
+    else if (held.value !== undefined && state.decisions.settled.has(this.#key, held.value, this.#ring, dots))
+      this.#write(held.ballot.round, this.#effects.at(-1)!.value, state, context)
+    else this.#announce(state, context)
+  }
+
+  /** @returns undefined if this host cannot decide the key; all requests were refused or forwarded */
+  #ownRecord(state: CoordinatorState, context: CoordinatorContext): Siblings | undefined {
+    const { set, partition } = this.#route
+    const self = set.replicas[set.selfSlot]
+    if (self?.isPresent !== true) {
+      this.#refuse(request => this.#sent.hasChanged(request), overtaken, state, context)
+      for (const request of this.#requests) this.#forward(request, state, context)
+      return undefined
+    }
+    try {
+      const record = context.resources.store.read(partition, this.#key)
+      return record === undefined ? emptySiblings : decodeSiblings(record)
+    } catch (error) {
+      if (!(error instanceof CorruptRecord)) throw error
+      // The vnode will read it again, and have it repaired.
+      context.send(
+        self.vnode,
+        { kind: 'read', key: this.#key, replyTo: context.replyRef<VnodeReply>(0) },
+        limits.requestTimeoutMsDefault
+      )
+      this.#refuse(() => true, damaged, state, context)
+      return undefined
+    }
+  }
+
+  /** Forwards a request to an owner, because the ring has changed since it arrived. Refuses it if no owner is reachable. */
+  #forward(decided: DecidedRequest, state: CoordinatorState, context: CoordinatorContext): void {
+    const { request, deadlineMs } = decided
+    const route = routeOf(state, request, context, deadlineMs)
+    if (route === undefined) {
+      release(decided, state)
+      // Another coordinator will answer, and counts the request against its own limits.
+      state.limits.answered(request.replyTo, undefined)
+    } else
+      refuseDecided(
+        decided,
+        { ...('code' in route ? route : noOwner(route.set)), outcome: 'refused' },
+        this.#parts,
+        state,
+        context
+      )
+  }
+
+  /** Nothing changes: a majority only has to confirm that the value is still the latest. */
+  #confirm({ ballot }: Held, state: CoordinatorState, context: CoordinatorContext): void {
+    const { round, vnode, counter } = ballot
+    const [key, ring] = [this.#key, this.#ring]
+    const messageOf = (replyTo: Ref<VnodeReply>): VnodeMessage => ({ kind: 'confirm', key, round, vnode, counter, ring, replyTo })
+    this.#ask(messageOf, 'read', state, context, (votes, state, context) => {
+      this.#round = Math.max(this.#round, votes.heardOf)
+      if (votes.result === 'won') this.#answer(votes, state, context)
+      else if (votes.result === 'outvoted') this.#announce(state, context)
+      else this.#onVoteLost(votes, state, context)
+    })
+  }
+
+  /** Asks a majority of the owners to promise to ignore lower rounds, and to report what they hold. */
+  #announce(state: CoordinatorState, context: CoordinatorContext): void {
+    const { dots } = context.resources
+    const round = ++this.#round
+    // Once a value has been sent, the intent is sent alone, so that the replies show whether the owners had seen that value.
+    const intent = withIntent(this.#sent.isAny ? emptySiblings : this.#known, round, {
+      vnode: dots.vnode,
+      counter: dots.next()
+    })
+    this.#ask(this.#voteOn(intent), 'read', state, context, (votes, state, context) => {
+      if (votes.result !== 'won') return this.#onVoteLost(votes, state, context)
+      this.#known = [intent, ...votes.records].reduce(mergeHeld, this.#known)
+      this.#onPromised(round, votes.records, state, context)
+    })
+  }
+
+  /** Continues after a majority has reported what it holds. */
+  #onPromised(round: number, records: readonly Siblings[], state: CoordinatorState, context: CoordinatorContext): void {
+    const present = heldIn(this.#known).value
+    // An earlier attempt may have won a majority after all. In that case it only has to be completed.
+    const effects = this.#sent.effectsWith(present)
+    if (effects === undefined && !this.#sent.wereIgnored(present, records)) {
+      // Another host has written since, perhaps on top of the value that this host sent.
+      this.#refuse(request => this.#sent.hasChanged(request), overtaken, state, context)
+      this.#sent.forget()
+    }
+    if (this.#requests.length === 0) return this.#onDone(state, context)
+    this.#effects =
+      effects?.filter(({ of }) => this.#requests.includes(of)) ?? effectsOf(this.#requests, present, context.wallMs())
+    if (effects !== undefined) return this.#write(round, present, state, context)
+    this.#write(round, this.#effects.at(-1)!.value, state, context)
+  }
+
+  /** Writes the result of the requests. If they change nothing, rewrites the same value, so that a majority has it. */
+  #write(round: number, after: Sibling | undefined, state: CoordinatorState, context: CoordinatorContext): void {
+    const { dots } = context.resources
+    state.decisions.settled.begin(this.#ring, dots)
+    const { vnode } = dots
+    const counter = dots.next()
+    const { value, contentType, modifiedMs, expiresMs, tombstone } = after ?? neverWritten(context.wallMs())
+    const version = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
+    const record = withValue(this.#known, round, version, dots.isWhole)
+    this.#ask(this.#voteOn(record), 'write', state, context, (votes, state, context) => {
+      const { result, slots } = votes
+      state.decisions.settled.counted(this.#key, result === 'won' && slots.is(slots.ownSlot, 'answered'), dots)
+      if (result === 'won') return this.#answer(votes, state, context)
+      this.#sent.add({ vnode, counter }, this.#effects, this.#known)
+      this.#onVoteLost(votes, state, context)
+    })
+  }
+
+  #voteOn(record: Siblings): (replyTo: Ref<VnodeReply>) => VnodeMessage {
+    const [key, ring, siblings] = [this.#key, this.#ring, encodeSiblings(record)]
+    return replyTo => ({ kind: 'vote', key, siblings, ring, replyTo })
+  }
+
+  #ask(
+    messageOf: (replyTo: Ref<VnodeReply>) => VnodeMessage,
+    step: RequestPart['step'],
+    state: CoordinatorState,
+    context: CoordinatorContext,
+    counted: OnCounted
+  ): void {
+    const { set } = this.#route
+    let needed = quorumOf(set.present)
+    let deadlineMs = Number.POSITIVE_INFINITY
+    for (const request of this.#requests) {
+      needed = Math.max(needed, request.needed)
+      deadlineMs = Math.min(deadlineMs, request.deadlineMs)
+    }
+    const votes = new VoteRound({
+      id: state.nextOperation++,
+      set,
+      needed: Math.min(needed, set.present),
+      startedMs: context.now(),
+      deadlineMs,
+      trace: this.#requests[0]!.course.trace,
+      messageOf,
+      counted
+    })
+    this.#parts.push({ step, slots: votes.slots })
+    votes.start(state, context)
+  }
+
+  #answer({ slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
+    for (const effect of this.#effects) answerEffect(effect, slots, this.#parts, state, context)
+    this.#onDone(state, context)
+  }
+
+  #onVoteLost({ result, heardOf, hasAbstained, slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
+    this.#round = Math.max(this.#round, heardOf)
+    const untilMs = context.now() + context.random() * Math.min(pauseMsFirst * 2 ** this.#attempts++, pauseMsMax)
+    if (result === 'outvoted') this.#timeoutFault = hasAbstained ? ringChangeTimeout : contentionTimeout
+    const why = result === 'outvoted' ? this.#timeoutFault : tooFewVotes(slots, this.#route.set)
+    this.#refuse(({ deadlineMs }) => result === 'too-few' || deadlineMs <= untilMs, why, state, context)
+    if (this.#requests.length === 0) return this.#onDone(state, context)
+    new DecisionPause(state.nextOperation++, untilMs, (state, context) => this.start(state, context)).start(state, context)
+  }
+
+  /** Refuses some of the requests, and forgets them. */
+  #refuse(
+    isRefused: (request: DecidedRequest) => boolean,
+    why: Fault,
+    state: CoordinatorState,
+    context: CoordinatorContext
+  ): void {
+    const refused = this.#requests.filter(isRefused)
+    if (refused.length === 0) return
+    for (const request of refused) {
+      const outcome = this.#sent.hasChanged(request) ? 'indeterminate' : 'refused'
+      refuseDecided(request, { ...why, outcome }, this.#parts, state, context)
+    }
+    this.#requests = this.#requests.filter(request => !refused.includes(request))
+    this.#effects = this.#effects.filter(({ of }) => !refused.includes(of))
+  }
+}

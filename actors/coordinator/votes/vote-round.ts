@@ -1,0 +1,148 @@
+import type { Ref, UndeliveredReason } from '../../../bus/bus.ts'
+import { roundsId } from '../../../model/consistent/ballot.ts'
+import type { Siblings } from '../../../model/siblings.ts'
+import { decodeSiblings } from '../../../model/siblings-codec.ts'
+import { counterOf } from '../../../model/version-vector.ts'
+import type { ReplicaSet } from '../../ring/ring-index.ts'
+import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import {
+  begin,
+  budgetOf,
+  type CoordinatorContext,
+  type CoordinatorState,
+  correlationOf,
+  end,
+  noteAnswer,
+  type RequestInFlight
+} from '../coordinator-state.ts'
+import { majoritiesOf, ReplicaSlots, type SlotTerms } from '../replica-slots.ts'
+
+/** `needed` is at least a majority of the current owners. */
+export interface VoteTerms extends Pick<SlotTerms, 'id' | 'needed' | 'startedMs' | 'trace'> {
+  readonly set: ReplicaSet
+  readonly deadlineMs: number
+  readonly messageOf: (replyTo: Ref<VnodeReply>) => VnodeMessage
+  /** Called once, when the result is known. */
+  readonly counted: (round: VoteRound, state: CoordinatorState, context: CoordinatorContext) => void
+}
+
+/** `outvoted`: an owner has seen a higher round, or serves another ring. */
+export type VoteResult = 'waiting' | 'won' | 'outvoted' | 'too-few' | 'late'
+
+const none: readonly Siblings[] = Object.freeze([])
+
+/**
+ * One request to all owners of a key, and their votes. Winning takes a majority of the current owners and, while the ring
+ * changes, of the future owners too. Fallbacks have no vote. This host's own replica must always answer, so that the next request
+ * can rely on what it holds.
+ */
+export class VoteRound implements RequestInFlight {
+  readonly id: number
+  readonly deadlineMs: number
+  readonly bytes = 0
+  readonly slots: ReplicaSlots
+  result: VoteResult = 'waiting'
+  /** The highest round that an owner has reported. */
+  heardOf = 0
+  /** Records that current owners hold, if they differ from the record that was sent. */
+  records: readonly Siblings[] = none
+  readonly #options: VoteTerms
+  #isOutvoted = false
+  /** Whether an owner abstained because it serves another ring. */
+  hasAbstained = false
+
+  constructor(options: VoteTerms) {
+    const { id, set, needed, startedMs, trace } = options
+    this.id = id
+    this.deadlineMs = options.deadlineMs
+    this.#options = options
+    const [primariesNeeded, durableNeeded, isSloppy] = [0, 0, false]
+    this.slots = new ReplicaSlots(set, {
+      id,
+      needed,
+      groups: majoritiesOf(set),
+      primariesNeeded,
+      durableNeeded,
+      isSloppy,
+      startedMs,
+      trace
+    })
+  }
+
+  start(state: CoordinatorState, context: CoordinatorContext): void {
+    begin(this, state, context)
+    // The client requests behind this round are counted as unanswered separately.
+    noteAnswer(state)
+    if (this.slots.verdict === 'waiting') {
+      for (let slot = 0; slot < this.slots.count; slot++) if (this.slots.is(slot, 'idle')) this.#ask(slot, context)
+    }
+    this.#endIfDecided(state, context)
+  }
+
+  replied(slot: number, reply: VnodeReply, state: CoordinatorState, context: CoordinatorContext): void {
+    if (!this.slots.is(slot, 'asked')) return
+    const nowMs = context.recently()
+    switch (reply.kind) {
+      case 'voted':
+        // A future owner may still have an old record, from when it last owned the key.
+        if (reply.siblings !== undefined && this.slots.ownerOf(slot).isPresent)
+          this.records = [...this.records, decodeSiblings(reply.siblings)]
+        this.slots.answered(slot, true, nowMs)
+        break
+      case 'outvoted':
+        this.#outvoted(slot, reply.round, nowMs)
+        break
+      case 'obsolete':
+        this.#outvoted(slot, counterOf(reply.floor, roundsId), nowMs)
+        break
+      case 'abstained':
+        this.#isOutvoted = true
+        this.hasAbstained = true
+        this.slots.failed(slot, nowMs, 'it serves another ring')
+        break
+      default:
+        this.slots.failed(slot, nowMs, reply.kind === 'failed' ? reply.fault.detail : reply.kind)
+    }
+    this.#endIfDecided(state, context)
+  }
+
+  missed(slot: number, reason: UndeliveredReason | 'unreachable', state: CoordinatorState, context: CoordinatorContext): void {
+    if (!this.slots.is(slot, 'asked')) return
+    this.slots.failed(slot, context.recently(), reason)
+    this.#endIfDecided(state, context)
+  }
+
+  overdue(): void {}
+
+  expired(state: CoordinatorState, context: CoordinatorContext): void {
+    this.#end('late', state, context)
+  }
+
+  waitsFor(place: string): readonly number[] {
+    return this.slots.waitingOn(place)
+  }
+
+  #ask(slot: number, context: CoordinatorContext): void {
+    this.slots.asked(slot, context.recently())
+    const message = this.#options.messageOf(context.replyRef<VnodeReply>(correlationOf(this.id, slot)))
+    context.send(this.slots.replicaAt(slot)!.vnode, message, budgetOf(this, context), this.slots.traceparentOf(slot))
+  }
+
+  #outvoted(slot: number, round: number, nowMs: number): void {
+    this.#isOutvoted = true
+    this.heardOf = Math.max(this.heardOf, round)
+    this.slots.failed(slot, nowMs, 'it has heard of a higher round')
+  }
+
+  #endIfDecided(state: CoordinatorState, context: CoordinatorContext): void {
+    const { verdict } = this.slots
+    if (verdict === 'unmet') this.#end(this.#isOutvoted ? 'outvoted' : 'too-few', state, context)
+    else if (verdict === 'met' && !this.slots.is(this.#options.set.selfSlot, 'asked')) this.#end('won', state, context)
+  }
+
+  #end(result: VoteResult, state: CoordinatorState, context: CoordinatorContext): void {
+    this.result = result
+    end(this, state)
+    this.#options.counted(this, state, context)
+  }
+}

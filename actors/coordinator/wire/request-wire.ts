@@ -1,0 +1,249 @@
+import { type UndeliveredMessage, undeliveredKind } from '../../../runtime/signal.ts'
+import type { UndeliveredReason } from '../../../bus/bus.ts'
+import type { MessageCodec, Reader, Writer } from '../../../bus/codec.ts'
+import { type CausalContext, readContext } from '../../../model/causal-context.ts'
+import { dotsLength, writeDots } from '../../../model/dot-codec.ts'
+import { isFault } from '../../../model/fault.ts'
+import type { Key } from '../../../model/key.ts'
+import type {
+  DeleteRequest,
+  GetRequest,
+  Got,
+  PutRequest,
+  RecallRequest,
+  Receipt,
+  Refused,
+  StoreRequest,
+  Strength,
+  Written
+} from '../coordinator-protocol.ts'
+import { at, noReplyTo, readOptions, strengths, writeOptions } from './options-wire.ts'
+import { peek, peeked, peekedList, peekList } from './peek-wire.ts'
+
+/**
+ * Hand-written binary codecs for the messages between clients and coordinators. A tag must never change. New fields go at the
+ * end, where earlier versions do not look.
+ */
+
+const flagContext = 1
+const flagCreate = 2
+const flagConditions = 4
+// Earlier clients may set the flag 8, which has no effect.
+/** Earlier releases do not set it. Their sessions add contexts by themselves, and always ask for a receipt. */
+const flagGivenContext = 16
+const noValue = new Uint8Array(0)
+
+function writeContext(context: CausalContext, writer: Writer): void {
+  const bytes = dotsLength(context.vector) + dotsLength(context.cloud)
+  const start = writer.reserve(bytes)
+  writeDots(writer.buffer, writeDots(writer.buffer, start, context.vector), context.cloud)
+}
+
+function readContextFrom(reader: Reader): CausalContext {
+  const cursor = { bytes: reader.buffer.subarray(0, reader.end), at: reader.position }
+  const context = readContext(cursor)
+  reader.position = cursor.at
+  return context
+}
+
+function writeReply(
+  reply: { strength: Strength; answered: number; epoch: string; receipt: Receipt | undefined },
+  writer: Writer
+): void {
+  writer.u8(strengths.indexOf(reply.strength) | (reply.receipt === undefined ? 0 : 4))
+  writer.u8(reply.answered)
+  writer.latin1(reply.epoch)
+  if (reply.receipt !== undefined) writer.utf8(JSON.stringify(reply.receipt))
+}
+
+function readReply(reader: Reader): { strength: Strength; answered: number; epoch: string; receipt: Receipt | undefined } {
+  const flags = reader.u8()
+  const strength = at(strengths, flags & 3, reader)
+  const answered = reader.u8()
+  const epoch = reader.latin1()
+  return { strength, answered, epoch, receipt: (flags & 4) === 0 ? undefined : (JSON.parse(reader.utf8()) as Receipt) }
+}
+
+/** The last field, which earlier releases neither write nor read. */
+function writeTimeout({ timeoutMs }: StoreRequest, writer: Writer): void {
+  if (timeoutMs !== undefined) writer.varint(timeoutMs)
+}
+
+/** Reads a number at the end of a message, which earlier releases do not write. */
+function readLastNumber(reader: Reader): number | undefined {
+  return reader.remaining === 0 ? undefined : reader.varint()
+}
+
+const get: MessageCodec<GetRequest> = {
+  tag: 1,
+  kind: 'get',
+  write(message, writer) {
+    writer.latin1(message.key)
+    writeOptions(message.options, writer)
+    writer.u8(message.hops)
+    writeTimeout(message, writer)
+  },
+  read(reader) {
+    const key = reader.latin1() as Key
+    const options = readOptions(reader)
+    const hops = reader.u8()
+    return { kind: 'get', key, options, hops, timeoutMs: readLastNumber(reader), replyTo: noReplyTo }
+  }
+}
+
+const put: MessageCodec<PutRequest> = {
+  tag: 2,
+  kind: 'put',
+  write(message, writer) {
+    const hasConditions = message.ifMatch !== '' || message.ttlSeconds !== 0
+    writer.latin1(message.key)
+    writeOptions(message.options, writer)
+    writer.u8(message.hops)
+    writer.u8(
+      (message.context === undefined ? 0 : message.isContextImplied === true ? flagContext : flagContext | flagGivenContext) |
+        (message.mode === 'create' ? flagCreate : 0) |
+        (hasConditions ? flagConditions : 0)
+    )
+    if (message.context !== undefined) writeContext(message.context, writer)
+    if (hasConditions) {
+      writer.latin1(message.ifMatch)
+      writer.varint(message.ttlSeconds)
+    }
+    writer.utf8(message.contentType)
+    writer.bytes(message.value)
+    writeTimeout(message, writer)
+  },
+  read(reader) {
+    const key = reader.latin1() as Key
+    const options = readOptions(reader)
+    const hops = reader.u8()
+    const flags = reader.u8()
+    const context = (flags & flagContext) === 0 ? undefined : readContextFrom(reader)
+    const hasConditions = (flags & flagConditions) !== 0
+    return {
+      kind: 'put',
+      key,
+      options,
+      hops,
+      context,
+      isContextImplied: context !== undefined && (flags & flagGivenContext) === 0 && options.receipt === true,
+      mode: (flags & flagCreate) === 0 ? 'put' : 'create',
+      ifMatch: hasConditions ? reader.latin1() : '',
+      ttlSeconds: hasConditions ? reader.varint() : 0,
+      contentType: reader.utf8(),
+      value: reader.bytes(),
+      timeoutMs: readLastNumber(reader),
+      replyTo: noReplyTo
+    }
+  }
+}
+
+const del: MessageCodec<DeleteRequest> = {
+  tag: 3,
+  kind: 'delete',
+  write(message, writer) {
+    writer.latin1(message.key)
+    writeOptions(message.options, writer)
+    writer.u8(message.hops)
+    writer.latin1(message.ifMatch)
+    writer.u8(message.context === undefined ? 0 : flagContext)
+    if (message.context !== undefined) writeContext(message.context, writer)
+    writeTimeout(message, writer)
+  },
+  read(reader) {
+    const key = reader.latin1() as Key
+    const options = readOptions(reader)
+    const hops = reader.u8()
+    const ifMatch = reader.latin1()
+    const context = (reader.u8() & flagContext) === 0 ? undefined : readContextFrom(reader)
+    return { kind: 'delete', key, options, hops, ifMatch, context, timeoutMs: readLastNumber(reader), replyTo: noReplyTo }
+  }
+}
+
+const got: MessageCodec<Got> = {
+  tag: 4,
+  kind: 'got',
+  write(message, writer) {
+    writeReply(message, writer)
+    writer.bytes(message.siblings)
+    if (message.differed === true) writer.u8(1)
+  },
+  read(reader) {
+    const { strength, answered, epoch, receipt } = readReply(reader)
+    const reply = { kind: 'got', strength, answered, epoch, receipt, siblings: reader.bytes() } as const
+    return reader.remaining === 0 ? reply : { ...reply, differed: reader.u8() === 1 }
+  }
+}
+
+const written: MessageCodec<Written> = {
+  tag: 5,
+  kind: 'written',
+  write(message, writer) {
+    writeReply(message, writer)
+    writeContext(message.context, writer)
+    if (message.value !== undefined || message.digest !== undefined) writer.bytes(message.value ?? noValue)
+    if (message.digest !== undefined) writer.varint(message.digest)
+  },
+  read(reader) {
+    const { strength, answered, epoch, receipt } = readReply(reader)
+    const context = readContextFrom(reader)
+    const value = reader.remaining === 0 ? noValue : reader.bytes()
+    const digest = readLastNumber(reader)
+    return { kind: 'written', strength, answered, epoch, receipt, context, value: value.length === 0 ? undefined : value, digest }
+  }
+}
+
+const refused: MessageCodec<Refused> = {
+  tag: 11,
+  kind: 'refused',
+  write(message, writer) {
+    writer.latin1(message.epoch)
+    writer.utf8(JSON.stringify(message.fault))
+  },
+  read(reader) {
+    const epoch = reader.latin1()
+    const why: unknown = JSON.parse(reader.utf8())
+    return isFault(why) ? { kind: 'refused', epoch, fault: why } : reader.fail('the refusal contains no valid fault')
+  }
+}
+
+const recall: MessageCodec<RecallRequest> = {
+  tag: 24,
+  kind: 'recall',
+  write(message, writer) {
+    writer.varint(message.put)
+  },
+  read(reader) {
+    return { kind: 'recall', put: reader.varint(), replyTo: noReplyTo }
+  }
+}
+
+const undelivered: MessageCodec<UndeliveredMessage> = {
+  tag: 12,
+  kind: undeliveredKind,
+  write(message, writer) {
+    writer.latin1(message.reason)
+  },
+  read(reader) {
+    return { kind: undeliveredKind, reason: reader.latin1() as UndeliveredReason }
+  }
+}
+
+/**
+ * Codecs for all messages between clients and coordinators. They go to `codecRegistry` without msgpack, so that other messages
+ * cannot even be decoded.
+ */
+export const clientCodecs = [
+  get,
+  put,
+  del,
+  peek,
+  peekList,
+  got,
+  written,
+  peeked,
+  peekedList,
+  refused,
+  recall,
+  undelivered
+] as unknown as readonly MessageCodec<never>[]

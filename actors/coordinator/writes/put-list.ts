@@ -1,0 +1,243 @@
+import type { UndeliveredReason } from '../../../bus/bus.ts'
+import { limits } from '../../../model/limits.ts'
+import type { Durability } from '../../../storage/record-store.ts'
+import type { ListReply, Replicated } from '../../vnode/list-protocol.ts'
+import type { Resolver, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import {
+  budgetOf,
+  type CoordinatorContext,
+  type CoordinatorState,
+  correlationOf,
+  type RequestInFlight
+} from '../coordinator-state.ts'
+import { PutOperation } from './put-operation.ts'
+import { acceptWrite, durabilityOf, type Minted, plainBasis, type TakenWrite, writeOf, type WriteRequest } from './put-terms.ts'
+import {
+  countOf,
+  depart,
+  firstOf,
+  firstPeerSlot,
+  type Listed,
+  mayBeListed,
+  reachableOf,
+  replicasIn,
+  RequestList
+} from '../request-list.ts'
+import { fallbackAtOf } from '../request-needs.ts'
+
+interface ListedPut extends Listed<WriteRequest> {
+  minted: Minted | undefined
+  /** When this host's replica had stored it. */
+  storedMs: number
+  /** Set once the write has left the list. Replies still come to the list, which passes them on. */
+  operation: PutOperation | undefined
+}
+
+/** @returns false if the write needs an operation of its own */
+export function listPut(taken: TakenWrite, state: CoordinatorState, context: CoordinatorContext): boolean {
+  const { set, properties } = taken.route
+  if (!mayBeListed(taken, state) || state.shipments.tags !== undefined) return false
+  if (countOf(reachableOf(set)) < (set.mayFallBack ? set.present : taken.needs.needed)) return false
+  const durability = durabilityOf(taken)
+  const kind = (durability === 'flushed' ? 1 : 2) + (properties.resolver === 'siblings' ? 0 : 2)
+  const open = state.lists[kind]
+  const list = open instanceof PutList && open.takes(taken) ? open : new PutList(properties.resolver, durability, state)
+  state.lists[kind] = list
+  list.add(taken, state, context)
+  return true
+}
+
+/**
+ * Writes without a condition, for which no host has to stand in. Their vnodes mint them at once. The list then sends each other
+ * owner its records, and answers each write when W owners have stored it.
+ */
+class PutList extends RequestList<ListedPut, Replicated> implements RequestInFlight {
+  readonly #resolver: Resolver
+  readonly #durability: Durability
+  /** Mask of the places whose vnode on this thread has not given its last reply. */
+  #ownOwed = 0
+  #mints = 0
+  #bytes = 0
+
+  constructor(resolver: Resolver, durability: Durability, state: CoordinatorState) {
+    super(state)
+    this.#resolver = resolver
+    this.#durability = durability
+  }
+
+  takes({ route }: TakenWrite): boolean {
+    return !this.hasDeparted && !this.isFull && this.#mints === 0 && this.#bytes < limits.listBytesMax && this.mayAsk(route.set)
+  }
+
+  add(taken: TakenWrite, state: CoordinatorState, context: CoordinatorContext): void {
+    const { request, route, startedMs, deadlineMs } = taken
+    const { replicas, selfSlot } = route.set
+    const entry = { taken, asked: 1 << selfSlot, answered: 0, minted: undefined, storedMs: 0, operation: undefined }
+    const place = this.enter(entry, fallbackAtOf(startedMs, deadlineMs), state, context)
+    for (const { lists, isSelf, isReachable } of replicas) if (isReachable && !isSelf) this.peerFor(lists)
+    const bytes = request.kind === 'put' ? request.value.length : 0
+    this.#bytes += bytes
+    state.bytes += bytes
+    this.#ownOwed |= 1 << place
+    const replyTo = context.replyRef<VnodeReply>(correlationOf(this.id, place))
+    context.send(
+      replicas[selfSlot]!.vnode,
+      writeOf(taken, plainBasis, undefined, replyTo, state, context),
+      budgetOf(taken, context)
+    )
+  }
+
+  /** A write that is minted later gets an operation of its own. */
+  depart(_state: CoordinatorState, context: CoordinatorContext): void {
+    if (this.hasDeparted) return
+    this.hasDeparted = true
+    this.departedMs = context.recently()
+    for (let place = 0; place < this.entries.length; place++) {
+      const entry = this.entries[place]!
+      if (entry.minted === undefined || entry.operation !== undefined) continue
+      const { set, partition } = entry.taken.route
+      const item = { place, partition, key: entry.taken.request.key, siblings: entry.minted.siblings }
+      for (let slot = 0; slot < set.present; slot++)
+        if (slot !== set.selfSlot && set.replicas[slot]!.isReachable) this.ask(entry, slot, item)
+    }
+    const budgetMs = budgetOf(this, context)
+    for (let at = 0; at < this.peers.length; at++) {
+      const { to, items } = this.peers[at]!
+      if (items.length === 0) continue
+      const replyTo = context.replyRef<ListReply>(correlationOf(this.id, firstPeerSlot + at))
+      context.send(
+        to,
+        { kind: 'replicate-list', items, resolver: this.#resolver, durability: this.#durability, replyTo },
+        budgetMs
+      )
+    }
+  }
+
+  /** A vnode of this thread replies. */
+  replied(place: number, reply: VnodeReply, state: CoordinatorState, context: CoordinatorContext): void {
+    const entry = this.entries[place]
+    if (entry === undefined) return
+    if (reply.kind === 'minted' && !this.hasDeparted && entry.operation === undefined) {
+      entry.minted = reply
+      // The other vnodes have had their turn, so their replies are in the mailbox.
+      if (++this.#mints === this.entries.length) this.depart(state, context)
+      else if (this.#mints === 1) context.send(context.replyRef(correlationOf(this.id, 0)), depart)
+      return
+    }
+    if (reply.kind !== 'minted') this.#ownOwed &= ~(1 << place)
+    const { selfSlot } = entry.taken.route.set
+    if (reply.kind === 'stored') this.#stored(place, selfSlot, (entry.storedMs = context.recently()), state, context)
+    else this.#passOn(place, selfSlot, reply, state, context)
+    this.#endIfDone(state)
+  }
+
+  listed(slot: number, reply: ListReply, state: CoordinatorState, context: CoordinatorContext): void {
+    const peer = this.peers[slot - firstPeerSlot]
+    if (peer === undefined) return
+    const places = peer.owed & (reply.kind === 'list-done' ? reply.done : 1 << reply.place)
+    peer.owed &= ~places
+    peer.repliedMs = context.recently()
+    for (let rest = places; rest !== 0; rest &= rest - 1) {
+      const place = firstOf(rest)
+      const itsSlot = this.slotOf(this.entries[place]!, peer)
+      if (reply.kind === 'list-done') this.#stored(place, itsSlot, peer.repliedMs, state, context)
+      else this.#passOn(place, itsSlot, reply.outcome, state, context)
+    }
+    this.#endIfDone(state)
+  }
+
+  missed(slot: number, reason: UndeliveredReason | 'unreachable', state: CoordinatorState, context: CoordinatorContext): void {
+    const peer = this.peers[slot - firstPeerSlot]
+    const places = peer === undefined ? (slot < firstPeerSlot ? this.#ownOwed & (1 << slot) : 0) : peer.owed
+    if (peer === undefined) this.#ownOwed &= ~places
+    else peer.owed = 0
+    for (let rest = places; rest !== 0; rest &= rest - 1) {
+      const entry = this.entries[firstOf(rest)]!
+      this.#passOn(
+        firstOf(rest),
+        peer === undefined ? entry.taken.route.set.selfSlot : this.slotOf(entry, peer),
+        reason,
+        state,
+        context
+      )
+    }
+    this.#endIfDone(state)
+  }
+
+  /** Writes whose clients still wait get operations, which ask stand-ins and keep the deadlines. */
+  overdue(state: CoordinatorState, context: CoordinatorContext): void {
+    this.depart(state, context)
+    for (let rest = this.unanswered; rest !== 0; rest &= rest - 1) {
+      const operation = this.#leave(firstOf(rest), state, context)
+      if (context.now() < operation.deadlineMs) operation.overdue(state, context)
+      else operation.expired(state, context)
+    }
+    state.wheel.add(this.id, this.deadlineMs, context.now())
+  }
+
+  /** Operations refuse the writes that have no answer, and leave hints for the owners that have given none. */
+  expired(state: CoordinatorState, context: CoordinatorContext): void {
+    this.depart(state, context)
+    for (const [place, { taken, asked, answered, operation }] of this.entries.entries()) {
+      const needsHints = asked !== answered && taken.route.set.mayFallBack
+      if (operation === undefined && (needsHints || (this.unanswered & (1 << place)) !== 0))
+        this.#leave(place, state, context).expired(state, context)
+    }
+    this.#end(state)
+  }
+
+  #stored(place: number, slot: number, nowMs: number, state: CoordinatorState, context: CoordinatorContext): void {
+    const entry = this.entries[place]!
+    const { taken, minted } = entry
+    const isAnswer = (this.unanswered & (1 << place)) !== 0 && countOf(entry.answered) + 1 === taken.needs.needed
+    // Only an operation can tell operators what a slow write did.
+    if (entry.operation !== undefined || (isAnswer && nowMs - taken.begunMs >= state.slow.fromMs))
+      return this.#passOn(place, slot, { kind: 'stored', durability: this.#durability }, state, context)
+    entry.answered |= 1 << slot
+    if (!isAnswer) return
+    this.release(place, state)
+    const acks = taken.request.options.receipt === true ? replicasIn(entry.answered, taken.route.set) : undefined
+    acceptWrite(taken, plainBasis, minted!, { answered: taken.needs.needed, acks, isStrict: true }, nowMs, state, context)
+  }
+
+  #passOn(
+    place: number,
+    slot: number,
+    outcome: VnodeReply | UndeliveredReason | 'unreachable',
+    state: CoordinatorState,
+    context: CoordinatorContext
+  ): void {
+    const operation = this.entries[place]!.operation ?? this.#leave(place, state, context)
+    if (!state.operations.has(operation.id)) return
+    if (typeof outcome === 'string') operation.missed(slot, outcome, state, context)
+    else operation.replied(slot, outcome, state, context)
+  }
+
+  /** An operation takes the write over, with all that has happened to it so far. */
+  #leave(place: number, state: CoordinatorState, context: CoordinatorContext): PutOperation {
+    const entry = this.entries[place]!
+    const { taken, minted } = entry
+    const operation = (entry.operation = new PutOperation(state, taken, plainBasis, taken.startedMs, this.id))
+    const { slots } = operation
+    const isDurable = this.#durability === 'flushed'
+    slots.asked(slots.ownSlot)
+    if (minted !== undefined) slots.minted(this.hasDeparted ? this.departedMs : context.recently())
+    if ((entry.answered & (1 << slots.ownSlot)) !== 0) slots.answered(slots.ownSlot, isDurable, entry.storedMs)
+    this.replay(entry, slots, isDurable)
+    this.#bytes -= operation.bytes
+    state.bytes -= operation.bytes
+    operation.resume(minted, !this.release(place, state), state, context)
+    return operation
+  }
+
+  #endIfDone(state: CoordinatorState): void {
+    if (!this.hasDeparted && this.#mints > 0) return
+    if (this.#ownOwed === 0 && !this.waitsForPeers && this.unanswered === 0) this.#end(state)
+  }
+
+  #end(state: CoordinatorState): void {
+    state.bytes -= this.#bytes
+    this.#bytes = 0
+    this.end(state)
+  }
+}

@@ -1,0 +1,153 @@
+import type { Ref } from '../../../bus/bus.ts'
+import type { CausalContext } from '../../../model/causal-context.ts'
+import { limits } from '../../../model/limits.ts'
+import type { ValueUpdate } from '../../../model/mergeable/apply.ts'
+import { hasValue } from '../../../model/mergeable/folded.ts'
+import { isProbeKey } from '../../../model/probe-key.ts'
+import { quorumOf, strength } from '../../../model/quorum.ts'
+import { decodeSiblings, digestOf } from '../../../model/siblings-codec.ts'
+import type { TypedValue } from '../../../model/value-coding.ts'
+import { wireOfWrittenEtags } from '../../../model/wire-version.ts'
+import type { Durability } from '../../../storage/record-store.ts'
+import type { Replica } from '../../ring/ring-index.ts'
+import { valueAfter } from '../../vnode/value-update.ts'
+import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
+import type { WriteCondition } from '../../vnode/write-condition.ts'
+import type { Accepted, DeleteRequest, PutRequest, Written } from '../coordinator-protocol.ts'
+import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type Taken } from '../coordinator-state.ts'
+import { type OtherDatacenters, withOtherDatacenters } from '../datacenters/other-datacenters.ts'
+import { isLedHere } from '../request-route.ts'
+
+/*
+ * What a write asks of its vnode and tells its client, in a list or in an operation of its own.
+ */
+
+export type WriteRequest = PutRequest | DeleteRequest
+export type TakenWrite = Taken<WriteRequest>
+export type Minted = Extract<VnodeReply, { kind: 'minted' }>
+
+/** What earlier steps of the request have found. */
+export interface WriteBasis {
+  /** What the new version replaces; default: the context of the request. */
+  readonly seen?: CausalContext | undefined
+  readonly condition?: WriteCondition | undefined
+  /** Set if the request changes a mergeable value. */
+  readonly update?: ValueUpdate | undefined
+  /** What a delete keeps of a mergeable value: see `logOfDeleted`. */
+  readonly log?: Uint8Array | undefined
+  /** Continues the request if the key has changed since the condition was checked. Nothing was written. */
+  readonly changed?: ((taken: TakenWrite) => void) | undefined
+  /** Set if the write was stamped before, and lost to a version with this stamp. */
+  readonly after?: { readonly newerMs: number; readonly triesLeft: number }
+}
+
+export const plainBasis: WriteBasis = Object.freeze({})
+export const noValue: TypedValue = Object.freeze({ value: new Uint8Array(0), contentType: '' })
+const updatedValue: TypedValue = Object.freeze({ ...noValue, contentType: 'application/json' })
+
+export function durabilityOf({ request, route, needs }: TakenWrite): Durability {
+  return needs.durable > 0 ? 'flushed' : (request.options.durability ?? route.properties.durability)
+}
+
+/** The message for the vnode that mints. @param standIn uid of the owner for which this host stands in */
+export function writeOf(
+  taken: TakenWrite,
+  { seen, condition, update, log, after }: WriteBasis,
+  standIn: number | undefined,
+  replyTo: Ref<VnodeReply>,
+  state: CoordinatorState,
+  context: CoordinatorContext
+): VnodeMessage {
+  const { request, route } = taken
+  const { compression, resolver } = route.properties
+  const tombstone = request.kind === 'delete'
+  const stored = tombstone
+    ? noValue
+    : update === undefined
+      ? state.compression.toStore(request, compression, context)
+      : updatedValue
+  return {
+    kind: 'write',
+    key: request.key,
+    value: log ?? stored.value,
+    contentType: stored.contentType,
+    tombstone,
+    context: update === undefined ? (seen ?? request.context) : undefined,
+    condition,
+    update,
+    modifiedMs: Math.max(context.wallMs(), (after?.newerMs ?? -1) + 1),
+    isFirst: isLedHere(state, request, route, context),
+    expiresMs: expiresMsOf(taken, context),
+    owes: isProbeKey(request.key) ? undefined : state.shipments.tags,
+    resolver,
+    durability: durabilityOf(taken),
+    standIn,
+    replyTo
+  }
+}
+
+/** A time to live of `limits.ttlSecondsMax` means that the value never expires, even if the bucket has a time to live. */
+export function expiresMsOf({ request, route }: Taken, context: CoordinatorContext): number {
+  const ttlSeconds = request.kind === 'put' ? request.ttlSeconds || route.properties.ttl : 0
+  return ttlSeconds === 0 || ttlSeconds >= limits.ttlSecondsMax ? 0 : context.wallMs() + ttlSeconds * 1000
+}
+
+/** The quorum of a write. */
+interface WriteQuorum {
+  readonly answered: number
+  /** Set if the client wants a receipt. */
+  readonly acks: readonly Replica[] | undefined
+  readonly isStrict: boolean
+  readonly others?: OtherDatacenters | undefined
+}
+
+/** Answers a write that has its quorum, counts it, and tells the event publisher. */
+export function acceptWrite(
+  taken: TakenWrite,
+  { update }: WriteBasis,
+  { siblings, context: written }: Minted,
+  { answered, acks, isStrict, others }: WriteQuorum,
+  nowMs: number,
+  state: CoordinatorState,
+  context: CoordinatorContext
+): void {
+  const { request, route, needs } = taken
+  const { view, wire } = state.ring!
+  const { present } = route.set
+  const grade = strength(route.properties.r || quorumOf(present), needs.needed, present, !isStrict)
+  const isGone = (request.kind === 'delete' || update !== undefined) && !hasValue(decodeSiblings(siblings), context.wallMs())
+  const durability = durabilityOf(taken)
+  const receipt =
+    acks &&
+    receiptOf(
+      grade,
+      needs.needed,
+      acks.map(replica => ({ replica, durability })),
+      context,
+      view.epoch
+    )
+  const reply: Written = {
+    kind: 'written',
+    context: written,
+    strength: grade,
+    answered,
+    epoch: view.epoch,
+    receipt: receipt && withOtherDatacenters(receipt, others),
+    value: update === undefined ? undefined : valueAfter(update, siblings, context.wallMs()),
+    // A read finds the same digest, unless another replica has a version that this host lacks.
+    digest: isGone || wire < wireOfWrittenEtags ? undefined : digestOf(siblings)
+  }
+  answer(request.replyTo, reply, state, context)
+  if (isProbeKey(request.key)) return
+  state.figures.put.record((nowMs - taken.startedMs) / 1000)
+  if (request.kind === 'delete') state.figures.deleted.add()
+  if (state.door === undefined) return
+  const { contentType } = request.kind === 'delete' ? noValue : update === undefined ? request : updatedValue
+  context.send<Accepted>(state.door, {
+    kind: 'accepted',
+    key: request.key,
+    operation: request.kind,
+    contentType,
+    context: written
+  })
+}

@@ -1,0 +1,198 @@
+import { isReachable } from '../../actors/ring/ring-view.ts'
+import { fault } from '../../model/fault.ts'
+import type { ClientSettings } from '../../api/client/client-options.ts'
+import { errorOf, StoreError } from '../../api/client/errors.ts'
+import { nearServerOf } from '../../api/client/near-server.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
+import { contactOf, type HostContact } from './host-contact.ts'
+import { pause } from '../pause.ts'
+import type { SilentHost } from '../text/silent-host.ts'
+
+/**
+ * How long to wait for a host before others are asked, and before it is skipped because another one has answered. Higher: each
+ * silent host costs more time. Lower: slow hosts are reported as silent.
+ */
+const firstWaitMs = 500
+/** A host may also take this many times as long as the quickest one, since all hosts are slow for a distant client. */
+const slowerMax = 3
+/** Number of hosts that are asked in parallel at first. The others are asked only if these are silent. */
+const atOnceMax = 3
+/** Maximum number of extra servers to try, from those that other servers name in their greetings. */
+const namedMax = 8
+
+interface Attempt {
+  readonly server: string
+  readonly controller: AbortController
+  readonly beganMs: number
+  /** Resolves on success and on failure. */
+  readonly ended: Promise<void>
+  contact: HostContact | undefined
+  error: Error | undefined
+}
+
+/** Finds hosts that answer, and remembers those that do not. */
+export class HostSearch {
+  /** Hosts that answer, the quickest first. */
+  readonly contacts: HostContact[] = []
+  readonly silent: SilentHost[] = []
+  readonly #settings: ClientSettings
+  readonly #isGuess: boolean
+  readonly #onSilent: (host: SilentHost) => void
+  readonly #attempts = new Map<string, Attempt>()
+  readonly #named = new Set<string>()
+
+  /**
+   * @param isGuess the servers are only likely addresses of a cluster, so one at which nothing listens is not reported
+   * @param onSilent called once for each silent host
+   */
+  constructor(settings: ClientSettings, isGuess: boolean, onSilent: (host: SilentHost) => void) {
+    this.#settings = settings
+    this.#isGuess = isGuess
+    this.#onSilent = onSilent
+  }
+
+  /** Finds a first host. @throws {StoreError} no host answers within the connect timeout, or they refuse this client */
+  async begin(): Promise<void> {
+    const { servers, connectTimeoutMs } = this.#settings
+    const firstMs = Math.min(firstWaitMs, connectTimeoutMs)
+    let next = servers.slice(0, atOnceMax)
+    for (let given = servers.slice(atOnceMax); next.length > 0; given = []) {
+      this.#contact(next)
+      await this.#firstOf([...this.#attempts.values()], firstMs)
+      if (this.contacts.length > 0) return this.#waitForOthers()
+      next = [...given, ...this.#named].filter(server => !this.#attempts.has(server))
+    }
+    const attempts = [...this.#attempts.values()]
+    await this.#firstOf(attempts, connectTimeoutMs - firstMs)
+    if (this.contacts.length > 0) return this.#waitForOthers()
+    await this.#giveUpOnLate([])
+    throw this.#failure(attempts)
+  }
+
+  /** Another host that answers: first from those already found, then from the ring. @returns undefined if there is none */
+  async another(tried: ReadonlySet<HostContact>): Promise<HostContact | undefined> {
+    const untried = (): HostContact | undefined => this.contacts.find(contact => !tried.has(contact))
+    const servers = this.#ringServers().slice(0, atOnceMax)
+    if (untried() === undefined && servers.length > 0) {
+      const attempts = this.#contact(servers)
+      await this.#firstOf(attempts, firstWaitMs)
+      await this.#giveUpOnLate(untried() === undefined ? attempts : [])
+    }
+    return untried()
+  }
+
+  /** A host that answered before has stopped answering. From now on, others are asked first. */
+  fellSilent(contact: HostContact): void {
+    const at = this.contacts.indexOf(contact)
+    if (at >= 0) this.contacts.push(...this.contacts.splice(at, 1))
+    this.#markSilent({ server: contact.server, why: 'it answered before, but no longer does' })
+  }
+
+  async close(): Promise<void> {
+    for (const { controller } of this.#attempts.values()) controller.abort()
+    await Promise.all(this.contacts.map(({ connection }) => connection.close()))
+  }
+
+  /** One host has answered. The other given hosts still get their full time to answer. */
+  async #waitForOthers(): Promise<void> {
+    const attempts = [...this.#attempts.values()]
+    const given = attempts.filter(({ server }) => this.#settings.servers.includes(server))
+    const quickestMs = Math.min(
+      ...attempts.map(({ contact, beganMs }) => (contact?.heardMs ?? Number.POSITIVE_INFINITY) - beganMs)
+    )
+    const untilMs = Math.max(firstWaitMs, slowerMax * quickestMs) - performance.now()
+    await Promise.all(given.map(({ ended, beganMs }) => waitAtMost(ended, beganMs + untilMs)))
+    await this.#giveUpOnLate(given)
+  }
+
+  #contact(servers: readonly string[]): Attempt[] {
+    return servers.map(server => {
+      const controller = new AbortController()
+      const beganMs = performance.now()
+      const attempt: Attempt = {
+        server,
+        controller,
+        beganMs,
+        contact: undefined,
+        error: undefined,
+        ended: contactOf(server, this.#settings, controller.signal, ({ others }) => this.#addNamed(others)).then(
+          contact => {
+            attempt.contact = contact
+            this.contacts.push(contact)
+          },
+          (error: unknown) => {
+            attempt.error = error as Error
+          }
+        )
+      }
+      this.#attempts.set(server, attempt)
+      return attempt
+    })
+  }
+
+  #addNamed(servers: readonly string[]): void {
+    for (const server of servers) if (this.#named.size < namedMax) this.#named.add(server)
+  }
+
+  async #firstOf(attempts: readonly Attempt[], waitMs: number): Promise<void> {
+    const all = Promise.all(attempts.map(({ ended }) => ended))
+    const answers = attempts.map(({ ended }, index) =>
+      ended.then(() => (attempts[index]!.contact === undefined ? all : undefined))
+    )
+    await waitAtMost(Promise.race(answers), waitMs)
+  }
+
+  /** Gives up on all hosts that have not answered yet. @param asked the hosts that are reported as silent */
+  async #giveUpOnLate(asked: readonly Attempt[]): Promise<void> {
+    const late = [...this.#attempts.values()].filter(({ contact }) => contact === undefined)
+    for (const { controller } of late) controller.abort()
+    await Promise.all(late.map(({ ended }) => ended))
+    this.#report(asked)
+  }
+
+  #report(attempts: readonly Attempt[]): void {
+    for (const { server, error, contact } of attempts) {
+      if (contact !== undefined || error === undefined || (this.#isGuess && isSocketError(error))) continue
+      this.#markSilent({ server, why: error.message })
+    }
+  }
+
+  #markSilent(host: SilentHost): void {
+    if (this.silent.some(({ server }) => server === host.server)) return
+    this.silent.push(host)
+    this.#onSilent(host)
+  }
+
+  #ringServers(): string[] {
+    const [first] = this.contacts
+    if (first === undefined) return []
+    const known = new Set(this.contacts.map(({ host }) => host))
+    return first.ring.hosts
+      .filter(host => isReachable(host) && !known.has(host.name))
+      .flatMap(({ name }) => nearServerOf(first.ring, name, this.#settings)?.url ?? [])
+      .filter(server => !this.#attempts.has(server))
+  }
+
+  #failure(attempts: readonly Attempt[]): StoreError {
+    const errors = attempts.flatMap(({ error }) => error ?? [])
+    // Wrong credentials or certificates explain more than silent hosts do.
+    const refusal = errors.find(error => error instanceof StoreError && error.code !== 'timeout')
+    if (refusal instanceof StoreError) return refusal
+    const servers = attempts.map(({ server }) => server).join(', ')
+    const reasons = [...new Set(errors.map(({ message }) => message))].join('; ')
+    if (errors.every(isSocketError)) return errorOf(fault('unavailable', `no server answers at ${servers}: ${reasons}`))
+    const detail = `no answer from ${servers} within ${this.#settings.connectTimeoutMs} ms: ${reasons}; name more hosts of the cluster, as in --servers nats://HOST:PORT,nats://OTHER:PORT`
+    return errorOf(fault('timeout', detail))
+  }
+}
+
+/** Nothing listens at the address, or it cannot be reached. */
+function isSocketError(error: Error): boolean {
+  return 'syscall' in error
+}
+
+async function waitAtMost(event: Promise<unknown>, waitMs: number): Promise<void> {
+  const ended = new AbortController()
+  await Promise.race([event, pause(systemClock, waitMs, ended.signal)])
+  ended.abort()
+}

@@ -1,0 +1,220 @@
+import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
+import type { ReachOfHosts } from '../../ops/reach/reach.ts'
+import { reachTroubles } from '../../ops/reach/reach-words.ts'
+import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
+import type { ClusterShown, HostShown, RingShown } from '../connection/cluster-shapes.ts'
+import type { Finding } from './finding.ts'
+import { counted, durationText } from '../quantity.ts'
+import { bucketFindings, isAway, lostFindings, riskFindings } from './quorum-findings.ts'
+import type { SilentHost } from '../text/silent-host.ts'
+
+/**
+ * Hints for a host that is up are a problem once they are this old, in milliseconds. They are usually delivered within seconds.
+ */
+const hintAgeMsMax = 10 * 60_000
+/** An actor is reported if it has restarted at least this many times, most recently within `restartRecentMs`. */
+const restartsMin = 3
+const restartRecentMs = 3_600_000
+const errorCharactersMax = 120
+
+export interface ClusterFacts {
+  readonly about: ClusterShown
+  readonly ring: RingShown
+  /** Undefined if the cluster runs an earlier release. */
+  readonly checkup: CheckupShown | undefined
+  readonly reach: ReachOfHosts | undefined
+}
+
+/** Problems of the cluster, excluding those of its machines. Those that affect the most requests come first. */
+export function clusterFindings(
+  { about, ring, checkup, reach }: ClusterFacts,
+  silent: readonly SilentHost[],
+  nowMs: number
+): readonly Finding[] {
+  return [
+    ...lostFindings(ring, about.hosts),
+    ...awayFindings(about.hosts, silent),
+    ...riskFindings(ring, about.hosts),
+    ...readyFindings(about),
+    ...reachFindings(reach, checkup?.hosts ?? [], nowMs),
+    ...versionFindings(about),
+    ...clockFindings(about.hosts),
+    ...(checkup === undefined ? [uncheckedFinding] : bucketFindings(checkup, about.hosts, ring)),
+    ...(checkup?.hosts ?? []).flatMap(host => hintFindings(host, about.hosts)),
+    ...(checkup?.hosts ?? []).flatMap(host => restartFindings(host, nowMs)),
+    ...(checkup?.hosts ?? []).flatMap(limitFindings)
+  ]
+}
+
+const uncheckedFinding: Finding = Object.freeze({
+  severity: 'warning',
+  code: 'not_checked',
+  hosts: [],
+  detail: 'this release of the hosts reports neither disks, memory, limits nor crashes, so they were not checked',
+  remedy: 'upgrade the hosts'
+})
+
+/** A silent host that the cluster considers down is reported once, with the more precise reason. */
+function awayFindings(hosts: readonly HostShown[], silent: readonly SilentHost[]): Finding[] {
+  const reasonByAddress = new Map(silent.map(({ server, why }) => [addressIn(server), why]))
+  const away = hosts.filter(host => isAway(host) || reasonByAddress.has(addressIn(host.nats)))
+  const known = new Set(hosts.map(({ nats }) => addressIn(nats)))
+  return [
+    ...away.map((host): Finding => {
+      const why = reasonByAddress.get(addressIn(host.nats))
+      return {
+        severity: 'problem',
+        code: 'host_away',
+        hosts: [host.name],
+        detail: why ?? (host.state === 'down' ? 'down' : 'does not answer, and may be down'),
+        remedy: `start it again; if it is gone for good, run carillon remove ${host.name}`
+      }
+    }),
+    ...silent
+      .filter(({ server }) => !known.has(addressIn(server)))
+      .map(
+        ({ server, why }): Finding => ({
+          severity: 'problem',
+          code: 'host_away',
+          hosts: [],
+          detail: `no answer from ${server}: ${why}`,
+          remedy: 'start this host again, or leave it out of --servers'
+        })
+      )
+  ]
+}
+
+/** Host and port of a URL, which may lack the protocol. */
+function addressIn(url: string): string {
+  return url.replace(/^[a-z]+:\/\//, '')
+}
+
+function readyFindings({ health, hosts }: ClusterShown): Finding[] {
+  // Hosts on an earlier release do not report their health.
+  const reasons = (health as ClusterShown['health'] | undefined)?.reasons ?? []
+  return reasons.flatMap(({ code, host, detail }): Finding[] => {
+    const named = host === null ? [] : [host]
+    const text = host !== null && detail.startsWith(`${host}: `) ? detail.slice(host.length + 2) : detail
+    if (code === 'host_unready')
+      return [
+        { severity: 'problem', code, hosts: named, detail: text, remedy: `look at its log and at carillon actors --host ${host}` }
+      ]
+    if (code === 'founding') return [{ severity: 'warning', code, hosts: [], detail: text, remedy: 'start the other hosts' }]
+    const isWaiting = code === 'host_moving' && hosts.some(({ name, state }) => name === host && state === 'joining')
+    if (isWaiting && detail.includes('waiting'))
+      return [
+        {
+          severity: 'warning',
+          code: 'host_waiting',
+          hosts: named,
+          detail: 'waiting for a plan that lets it join',
+          remedy: `run carillon join ${host}, then carillon commit`
+        }
+      ]
+    return []
+  })
+}
+
+function reachFindings(reach: ReachOfHosts | undefined, checkups: readonly HostCheckup[], nowMs: number): Finding[] {
+  const troubles = reach === undefined ? [] : reachTroubles(reach)
+  return [
+    ...troubles.map(({ severity, hosts, text, since, remedy }) => ({
+      severity,
+      code: severity === 'problem' ? 'unreachable' : 'links_blocked',
+      hosts,
+      detail: since === null ? text : `${text}; for ${durationText(Math.max(0, nowMs - Date.parse(since)) / 1_000)}`,
+      remedy
+    })),
+    // Hosts on earlier releases only report which hosts they cannot reach.
+    ...checkups
+      .filter(({ host, unreachable }) => unreachable.length > 0 && reach?.hosts.includes(host) !== true)
+      .map(
+        ({ host, unreachable }): Finding => ({
+          severity: 'problem',
+          code: 'unreachable',
+          hosts: [host],
+          detail: `does not reach ${unreachable.join(', ')}, although other hosts do`,
+          remedy: 'check the network and the firewall between them: the route port (7620) has to be open both ways'
+        })
+      )
+  ]
+}
+
+function versionFindings({ wire, hosts }: ClusterShown): Finding[] {
+  const releases = new Map<string, string[]>()
+  for (const { name, version } of hosts.filter(host => host.state !== 'left' && host.state !== 'removed'))
+    releases.set(version, [...(releases.get(version) ?? []), name])
+  const text = [...releases].map(([version, names]) => `${version} (${names.join(', ')})`).join(' and ')
+  const detail = `the hosts run ${counted(releases.size, 'release')}: ${text}`
+  if (wire === null)
+    return [
+      {
+        severity: 'problem',
+        code: 'wire_version',
+        hosts: [],
+        detail: `${detail}, without a wire version in common`,
+        remedy: 'upgrade the oldest hosts, one release at a time'
+      }
+    ]
+  if (releases.size < 2) return []
+  return [{ severity: 'warning', code: 'releases', hosts: [], detail, remedy: 'complete the upgrade' }]
+}
+
+function clockFindings(hosts: readonly HostShown[]): Finding[] {
+  return hosts.flatMap((host): Finding[] => {
+    const text = clockApartText(host)
+    if (text === undefined) return []
+    const remedy = 'synchronise it with NTP: last-write-wins and TTLs depend on it'
+    return [{ severity: 'problem', code: 'clock_apart', hosts: [host.name], detail: `the wall clock is ${text}`, remedy }]
+  })
+}
+
+function hintFindings({ host, hints }: HostCheckup, hosts: readonly HostShown[]): Finding[] {
+  return hints.flatMap(({ target, pending, oldest_ms: oldestMs }): Finding[] => {
+    if (oldestMs === null || oldestMs < hintAgeMsMax) return []
+    const isTargetAway = hosts.some(each => each.name === target && isAway(each))
+    return [
+      {
+        severity: isTargetAway ? 'warning' : 'problem',
+        code: 'hints',
+        hosts: [host],
+        detail: `${counted(pending, 'write')} for ${target} ${pending === 1 ? 'waits' : 'wait'} to be delivered, the oldest for ${durationText(oldestMs / 1_000)}`,
+        remedy: isTargetAway ? `start ${target}` : 'run carillon repair --wait, and look for errors in the log of this host'
+      }
+    ]
+  })
+}
+
+/** @param limited missing if the queried host runs an earlier release */
+function limitFindings({ host, limited }: Pick<HostCheckup, 'host'> & Partial<HostCheckup>): Finding[] {
+  if ((limited ?? 0) === 0) return []
+  return [
+    {
+      severity: 'warning',
+      code: 'limited',
+      hosts: [host],
+      detail: `refused ${counted(limited!, 'request')} in the last hour, because a client or a bucket exceeds its limits`,
+      remedy: 'see who it is with carillon log --level warn; raise the limit, or let that client send less'
+    }
+  ]
+}
+
+function restartFindings({ host, restarted }: HostCheckup, nowMs: number): Finding[] {
+  const recent = restarted.filter(
+    ({ restarts, last_crash: crash }) =>
+      restarts >= restartsMin && crash !== null && nowMs - Date.parse(crash.at) < restartRecentMs
+  )
+  const [worst] = recent
+  if (worst === undefined || worst.last_crash === null) return []
+  const others = recent.length === 1 ? '' : `, and so did ${recent.length - 1} more`
+  const error = worst.last_crash.error.split('\n', 1)[0]!.slice(0, errorCharactersMax)
+  return [
+    {
+      severity: 'warning',
+      code: 'restarts',
+      hosts: [host],
+      detail: `actor ${worst.name} restarted ${worst.restarts} times${others}; the last error was: ${error}`,
+      remedy: `look at carillon actors --host ${host}, and report the error unless it is a disk or network error`
+    }
+  ]
+}

@@ -1,0 +1,74 @@
+import { shaped } from '../../ops/reply-shape.ts'
+import { StoreError } from '../../api/client/errors.ts'
+import type { ReachOfHosts } from '../../ops/reach/reach.ts'
+import type { CheckupShown } from '../../ops/cluster/checkup.ts'
+import type { Cluster } from '../connection/cluster.ts'
+import type { ClusterFacts } from './cluster-findings.ts'
+import { describeCluster, describeRing } from '../connection/cluster-shapes.ts'
+import type { DoctorFacts, Unanswered } from './findings.ts'
+import { isHere, localFacts } from './local-machine.ts'
+import { type ConnectionFlags, withCluster } from '../options.ts'
+import type { SilentHost } from '../text/silent-host.ts'
+import type { Terminal } from '../terminal.ts'
+
+export interface DoctorFlags extends ConnectionFlags {
+  readonly timeout: number
+  readonly config?: string
+}
+
+/** Collects facts from the cluster and this machine. A cluster that does not answer is a finding, too. */
+export async function doctorFacts(terminal: Terminal, flags: DoctorFlags): Promise<DoctorFacts> {
+  let silent: readonly SilentHost[] = []
+  let cluster: ClusterFacts | Unanswered
+  try {
+    cluster = await withCluster(
+      terminal,
+      flags,
+      async connected => {
+        const facts = await clusterFacts(connected, flags.timeout)
+        silent = [...connected.silent]
+        return facts
+      },
+      false
+    )
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error
+    cluster = { code: error.code, error: error.message }
+  }
+  const hosts = 'about' in cluster ? cluster.about.hosts : []
+  return {
+    nowMs: terminal.clock.wallMs(),
+    cluster,
+    silent,
+    local: await localFactsBeside(
+      hosts.map(({ http }) => http),
+      flags.config
+    )
+  }
+}
+
+/** If a host runs on this machine, it reports for itself, and holds its ports. A configuration that was named is still checked. */
+async function localFactsBeside(hosts: readonly string[], config: string | undefined): Promise<DoctorFacts['local']> {
+  if (!isHere(hosts)) return localFacts(config)
+  return config === undefined ? undefined : { ...(await localFacts(config)), ports: [] }
+}
+
+async function clusterFacts(cluster: Cluster, timeoutMs: number): Promise<ClusterFacts> {
+  const [about, ring, checkup, reach] = await Promise.all([
+    describeCluster(cluster, timeoutMs),
+    describeRing(cluster, timeoutMs),
+    describe<CheckupShown>(cluster, 'checkup', timeoutMs),
+    describe<ReachOfHosts>(cluster, 'reach', timeoutMs)
+  ])
+  return { about, ring, checkup, reach }
+}
+
+/** @returns undefined if the host runs an earlier release */
+async function describe<T>(cluster: Cluster, name: string, timeoutMs: number): Promise<T | undefined> {
+  try {
+    return shaped(await cluster.admin(name, {}, timeoutMs), 'hosts', name)
+  } catch (error) {
+    if (error instanceof StoreError && error.code === 'not_found') return undefined
+    throw error
+  }
+}

@@ -1,0 +1,193 @@
+import { faultStatus, type Fault } from '../../model/fault.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import type { Cluster, RequestOptions } from '../connection/cluster.ts'
+import { InFlight } from './in-flight.ts'
+import { until } from '../interruption.ts'
+import type { ImportItem } from './import-item.ts'
+import { base64Of, keyText } from '../text/pair-text.ts'
+import type { PairLine } from './pair-line.ts'
+import { faultOf, faultSentence } from '../text/sentence.ts'
+
+/**
+ * What happens to a key that has a value. `replace` writes with the context of a read, so that the new value replaces the old
+ * one. `blind` writes without a context, so that both are concurrent. `create` keeps the old value and refuses the pair.
+ */
+export type ImportMode = 'replace' | 'blind' | 'create'
+
+export interface ImportOptions {
+  readonly mode: ImportMode
+  readonly inFlightMax: number
+  /** Seconds to live for pairs without their own, 0 for ever; undefined: the bucket's. */
+  readonly ttl: number | undefined
+  readonly request: RequestOptions
+}
+
+export interface ImportCounts {
+  stored: number
+  refused: number
+  /** Items that were read, including those that are not valid pairs. */
+  read: number
+}
+
+/** A pair or line that was not stored. */
+export interface Refusal {
+  /** Undefined if the file has no lines. */
+  readonly line: number | undefined
+  /** Undefined if there is no readable key. */
+  readonly key: string | undefined
+  readonly why: string
+  readonly code: string
+  /** Whether a replica may hold the pair despite the refusal. */
+  readonly isIndeterminate: boolean
+}
+
+const attemptsMax = 5
+/** The share of new keys is averaged over roughly this many keys. */
+const newKeysMemory = 32
+const pauseMsMin = 50
+const pauseMsMax = 1_000
+
+/** One import, with counts that can be read while it runs. */
+export class PairImport {
+  readonly counts: ImportCounts = { stored: 0, refused: 0, read: 0 }
+  readonly #cluster: Cluster
+  readonly #options: ImportOptions
+  readonly #clock: Clock
+  readonly #onRefusal: (refusal: Refusal) => void
+  /** Options of the reads before the writes. */
+  readonly #reading: RequestOptions
+  /** Share of recent keys that had no value, 0..1. */
+  #newKeys = 0
+  /** Whether a key that is probably new is created directly, without a read before the write. */
+  #mayCreate = true
+  /**
+   * The last write in flight for each key. Lines with the same key are stored one after the other, as their values would be
+   * concurrent otherwise.
+   */
+  readonly #inFlight = new Map<string, Promise<void>>()
+
+  constructor(cluster: Cluster, options: ImportOptions, clock: Clock, onRefusal: (refusal: Refusal) => void) {
+    this.#cluster = cluster
+    this.#options = options
+    this.#clock = clock
+    this.#onRefusal = onRefusal
+    this.#reading = { timeoutMs: options.request.timeoutMs }
+  }
+
+  /**
+   * Resolves or rejects once everything that was read is stored or refused. Rejects with the error of `items`, if there is one.
+   * @param stop when it aborts, nothing more is read, and writes in flight complete
+   */
+  async run(items: AsyncIterable<ImportItem>, stop: AbortSignal): Promise<void> {
+    const inFlight = new InFlight(this.#options.inFlightMax, this.#clock)
+    try {
+      for await (const item of until(stop, items)) {
+        this.counts.read += 1
+        if ('pair' in item) {
+          const { pair, line } = item
+          await inFlight.add(() => this.#inTurn(pair, line, stop), pair.value.length)
+        } else this.#refuse({ line: item.line, key: item.key, why: item.why, code: item.code, isIndeterminate: false })
+      }
+    } finally {
+      await inFlight.drained()
+    }
+  }
+
+  async #inTurn(pair: PairLine, line: number | undefined, stop: AbortSignal): Promise<void> {
+    const name = `${pair.bucket} ${base64Of(pair.key)}`
+    const before = this.#inFlight.get(name)
+    const own = before === undefined ? this.#store(pair, line, stop) : before.then(() => this.#store(pair, line, stop))
+    this.#inFlight.set(name, own)
+    try {
+      await own
+    } finally {
+      if (this.#inFlight.get(name) === own) this.#inFlight.delete(name)
+    }
+  }
+
+  async #store(pair: PairLine, line: number | undefined, stop: AbortSignal): Promise<void> {
+    let isIndeterminate = false
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        await this.#write(pair, attempt)
+        this.counts.stored += 1
+        return
+      } catch (error) {
+        const fault = faultOf(error)
+        if (fault === undefined) throw error
+        isIndeterminate ||= fault.outcome === 'indeterminate'
+        if (attempt === attemptsMax || stop.aborted || !this.#mayRetry(fault)) {
+          this.#refuse({ line, key: keyText(pair.key), why: faultSentence(fault), code: fault.code, isIndeterminate })
+          return
+        }
+        await this.#pause(attempt)
+      }
+    }
+  }
+
+  async #write(pair: PairLine, attempt: number): Promise<void> {
+    const { mode } = this.#options
+    if (mode !== 'replace') return this.#put(pair, undefined, mode === 'create')
+    if (attempt === 1 && this.#mayCreate && this.#newKeys > 0.5 && (await this.#tryCreate(pair))) return
+    // Read again at each attempt: the previous one may have left a version, which the new context then covers.
+    const found = await this.#cluster.get(pair.bucket, pair.key, this.#reading)
+    this.#countKey(found === undefined)
+    await this.#put(pair, found?.context, false)
+  }
+
+  /**
+   * Creates the pair with one request instead of a read and a write.
+   * @returns false if the key has a value: nothing was stored
+   */
+  async #tryCreate(pair: PairLine): Promise<boolean> {
+    try {
+      await this.#put(pair, undefined, true)
+      this.#countKey(true)
+      return true
+    } catch (error) {
+      const fault = faultOf(error)
+      if (fault?.code === 'key_exists' || fault?.code === 'precondition_failed') {
+        this.#countKey(false)
+        return false
+      }
+      // Hosts of earlier releases create no counters, sets or maps.
+      if (fault?.code === 'bad_request') return false
+      // An unconditional write is accepted even if fewer owners answer.
+      if (fault !== undefined && this.#mayRetry(fault)) this.#mayCreate = false
+      throw error
+    }
+  }
+
+  /** The oldest value goes first, so that the newest stays in a bucket without siblings. */
+  async #put(pair: PairLine, context: string | undefined, create: boolean): Promise<void> {
+    for (const [at, { value, contentType, ttl = this.#options.ttl }] of [...(pair.older ?? []), pair].entries()) {
+      const terms = at === 0 ? { context, create } : { context: undefined, create: false }
+      await this.#cluster.put(pair.bucket, pair.key, { value, contentType, ttl, ...terms }, this.#options.request)
+    }
+  }
+
+  #countKey(isNew: boolean): void {
+    this.#newKeys += ((isNew ? 1 : 0) - this.#newKeys) / newKeysMemory
+  }
+
+  /**
+   * Whether the error may be temporary. A blind write with an indeterminate outcome is not retried: it could become its own
+   * sibling.
+   */
+  #mayRetry(fault: Fault): boolean {
+    const status = faultStatus[fault.code]
+    const isTemporary = status === 429 || status === 503 || status === 504
+    return isTemporary && (this.#options.mode === 'replace' || fault.outcome === 'refused')
+  }
+
+  #pause(attempt: number): Promise<void> {
+    return new Promise(resolve => {
+      this.#clock.after(Math.min(pauseMsMin * 2 ** (attempt - 1), pauseMsMax), resolve)
+    })
+  }
+
+  #refuse(refusal: Refusal): void {
+    this.counts.refused += 1
+    this.#onRefusal(refusal)
+  }
+}

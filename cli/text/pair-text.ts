@@ -1,0 +1,62 @@
+import { isUtf8 } from 'node:buffer'
+import { markedText } from '../../api/marked-text.ts'
+import type { Version } from '../connection/cluster.ts'
+
+export const jsonType = 'application/json'
+export const textType = 'text/plain; charset=utf-8'
+export const bytesType = 'application/octet-stream'
+
+/** A value in JSON output: unchanged if it is JSON or text, otherwise as base64. */
+export type ShownValue =
+  | { readonly value: unknown; readonly content_type?: string }
+  | { readonly value_base64: string; readonly content_type?: string }
+
+/** Content type for bytes that came without one: JSON, other text, or binary. */
+export function guessedType(value: Uint8Array): string {
+  if (parsedJson(value) !== undefined) return jsonType
+  return isUtf8(value) ? textType : bytesType
+}
+
+export function shownVersion({ value, contentType }: Version): ShownValue {
+  if (contentType === jsonType) {
+    const json = parsedJson(value)
+    if (json !== undefined) return { value: json.value }
+  }
+  if (contentType.startsWith('text/') && isUtf8(value)) return { value: textOfBytes(value), content_type: contentType }
+  return { value_base64: base64Of(value), content_type: contentType }
+}
+
+export function shownKey(key: Uint8Array): { key: string } | { key_base64: string } {
+  return isUtf8(key) ? { key: textOfBytes(key) } : { key_base64: base64Of(key) }
+}
+
+/** A key as one line of text. */
+export function keyText(key: Uint8Array): string {
+  return isUtf8(key) ? textOfBytes(key) : `base64:${base64Of(key)}`
+}
+
+export function textOfBytes(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8')
+}
+
+export function base64Of(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64')
+}
+
+/** Decodes base64 or base64url, padded or not; undefined for anything else. */
+export function bytesOfBase64(text: string): Buffer | undefined {
+  if (!/^[A-Za-z0-9+/_-]*={0,2}$/.test(text)) return undefined
+  const bytes = Buffer.from(text, 'base64')
+  const bare = text.replace(/=+$/, '').replaceAll('-', '+').replaceAll('_', '/')
+  return bytes.toString('base64').replace(/=+$/, '') === bare ? bytes : undefined
+}
+
+/** Parsed JSON, wrapped in an object because `null` is JSON too. */
+export function parsedJson(value: Uint8Array): { readonly value: unknown } | undefined {
+  const text = markedText(value) ?? (isUtf8(value) ? textOfBytes(value) : '')
+  try {
+    return { value: JSON.parse(text) }
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,136 @@
+import type { Command } from 'commander'
+import { type PlanBrief, type PlanShown } from '../connection/cluster-shapes.ts'
+import { bytesText } from '../../api/bytes-text.ts'
+import { shaped } from '../../ops/reply-shape.ts'
+import type { Cluster } from '../connection/cluster.ts'
+import { addConnectionOptions, type ConnectionFlags, timeoutOption, withCluster } from '../options.ts'
+import { jsonLine } from './silent-host.ts'
+import { tableOf } from './table.ts'
+import { painted, type Terminal } from '../terminal.ts'
+import { counted } from '../quantity.ts'
+import { labelled } from './wrapping.ts'
+
+export interface PlanFlags extends ConnectionFlags {
+  readonly timeout: number
+  readonly json?: boolean
+}
+
+/** Computing a plan's effect queries every partition that moves, so it takes longer than other requests. */
+const planTimeoutMsMin = 20_000
+
+export async function describePlan(cluster: Cluster, timeoutMs: number): Promise<PlanShown | null> {
+  const { plan } = shaped<{ plan: PlanShown | null }>(await cluster.admin('plan', {}, planTimeoutMs(timeoutMs)), 'plan', 'plan')
+  return plan
+}
+
+/** The plan without the figures that require querying many hosts. */
+export async function briefPlan(cluster: Cluster, timeoutMs: number): Promise<PlanBrief | null> {
+  return shaped<{ plan: PlanBrief | null }>(await cluster.admin('plan', { brief: true }, timeoutMs), 'plan', 'plan').plan
+}
+
+/** Stages a change, and prints the plan that includes it. @param change as `POST /api/v1/plan` takes it */
+export async function stageChange(
+  terminal: Terminal,
+  flags: PlanFlags,
+  cluster: Cluster,
+  change: Readonly<Record<string, unknown>>
+): Promise<void> {
+  const reply = await cluster.admin('plan.stage', change, planTimeoutMs(flags.timeout))
+  await printPlan(terminal, flags, cluster, shaped<{ plan: PlanShown | null }>(reply, 'plan', 'plan.stage').plan)
+}
+
+function planTimeoutMs(timeoutMs: number): number {
+  return Math.max(timeoutMs, planTimeoutMsMin)
+}
+
+/** Defines a command that sends one order to the plan and prints the result. */
+export function definePlanOrder(
+  command: Command,
+  terminal: Terminal,
+  what: 'pause' | 'resume' | 'abort',
+  description: string
+): void {
+  addConnectionOptions(command.description(description).addOption(timeoutOption())).action((flags: PlanFlags) =>
+    withCluster(terminal, flags, async cluster =>
+      printBrief(terminal, flags, cluster, await orderPlan(cluster, what, {}, flags.timeout))
+    )
+  )
+}
+
+export async function orderPlan(
+  cluster: Cluster,
+  what: 'commit' | 'pause' | 'resume' | 'abort' | 'throttle',
+  request: Readonly<Record<string, unknown>>,
+  timeoutMs: number
+): Promise<PlanBrief | null> {
+  const name = `plan.${what}`
+  return shaped<{ plan: PlanBrief | null }>(await cluster.admin(name, request, timeoutMs), 'plan', name).plan
+}
+
+export async function printBrief(
+  { output }: Terminal,
+  { json }: PlanFlags,
+  cluster: Cluster,
+  plan: PlanBrief | null
+): Promise<void> {
+  await output.write(json === true ? jsonLine(cluster, { plan }) : plan === null ? 'no plan\n' : `${headline(plan)}\n`)
+}
+
+function headline({ state, keeper, by, changes, throttle }: PlanBrief): string {
+  const limit = throttle === 0 ? '' : `, ${bytesText(throttle)}/s at most per host`
+  return `plan of ${counted(changes.length, 'change')}, ${state}${limit}; kept by ${keeper}${by === 'autoscaler' ? ', submitted by the autoscaler' : ''}`
+}
+
+export async function printPlan(terminal: Terminal, flags: PlanFlags, cluster: Cluster, plan: PlanShown | null): Promise<void> {
+  const { output } = terminal
+  if (flags.json === true || plan === null) return printBrief(terminal, flags, cluster, plan)
+  const steps = plan.changes.map(change => {
+    const step = plan.steps.find(each => each.host === change.host && each.change === change.change)
+    const left =
+      step === undefined ? ['', '', '', ''] : [step.replicas, bytesText(step.bytes), `${step.seconds} s`, step.quorum_margin]
+    return [changeText(change), change.stands, ...left]
+  })
+  const percent = (share: number): string => `${(100 * share).toFixed(1)} %`
+  const loads = plan.loads.map(load => [
+    load.host,
+    load.replicas_before,
+    load.replicas_after,
+    percent(load.share_before),
+    percent(load.share_after)
+  ])
+  const margin = plan.quorum_margin
+  const marginText = `${counted(margin, 'replica')} beyond a quorum at the worst moment`
+  const lines = [
+    painted(output, 'bold', labelled(output, '', headline(plan))),
+    '',
+    await tableOf(output, ['CHANGE', 'STANDS', 'REPLICAS', 'BYTES', 'TIME', 'MARGIN'], steps),
+    await tableOf(output, ['HOST', 'REPLICAS', 'AFTER', 'SHARE', 'AFTER'], loads),
+    labelled(
+      output,
+      'to move   ',
+      `${plan.replicas_to_move} replicas of partitions, ${plan.bytes_are_exact ? '' : 'about '}${bytesText(plan.bytes_to_move)}${plan.bytes_are_exact ? '' : ' (records counted, bytes estimated from samples)'}`
+    ),
+    labelled(
+      output,
+      'takes     ',
+      `about ${plan.seconds_expected} s, at ${bytesText(plan.bytes_per_second)}/s for each host (${plan.rate})`
+    ),
+    margin < 0
+      ? painted(
+          output,
+          'red',
+          labelled(output, 'margin    ', `${marginText}: some keys cannot be read or written during the plan`)
+        )
+      : labelled(output, 'margin    ', marginText),
+    ...plan.waits_for.map(text => labelled(output, 'waits for ', text)),
+    ...(plan.state === 'staged' ? ['', 'Run carillon commit to carry it out, or carillon abort to drop it.'] : [])
+  ]
+  await output.write(`${lines.join('\n')}\n`)
+}
+
+/** A change as text: `leave host-2`. */
+export function changeText({ change, host, replaces, is_dead, weight }: PlanBrief['changes'][number]): string {
+  if (change === 'replace')
+    return `replace ${replaces} by ${host}${is_dead === true ? ' (which is down, and considered dead)' : ''}`
+  return change === 'weight' ? `weight ${host} ${weight}` : `${change} ${host}`
+}

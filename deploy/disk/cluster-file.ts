@@ -1,0 +1,152 @@
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
+import type { ClusterFile, RunPort } from '../../actors/ring/system-resources.ts'
+import { type RunHistory, withRun, withTick } from '../../model/host-run.ts'
+import { isGone } from '../../model/membership.ts'
+import { versionWithRange, wireRefusal } from '../../model/wire-version.ts'
+import { replaceFileLater } from '../../storage/durable-file.ts'
+import { identityIn } from '../../storage/host-identity.ts'
+import { versionedContent } from '../../storage/versioned-file.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { isLoopback } from '../configuration/configuration-security.ts'
+import { replaceWithReserve } from './disk-reserve.ts'
+
+const formatVersion = 1
+
+/**
+ * Why a host must not start with this directory: it has left the cluster or was removed, so its data is outdated. It would bring
+ * back values that were deleted since.
+ * @returns undefined if it may start
+ */
+export function departureOf(directory: string, uid: number): string | undefined {
+  const state = clusterFileIn(directory)
+    .load()
+    ?.members.find(member => member.uid === uid)?.state
+  if (state === undefined || !isGone(state)) return undefined
+  const what = state === 'left' ? 'has left the cluster' : 'was removed from the cluster'
+  return `it ${what}. To let it join again, move ${directory} away, or use another directory`
+}
+
+/**
+ * Why this build must not start with the directory: the members that it last knew use a wire protocol that this build does not
+ * support.
+ * @returns undefined if it may start
+ */
+export function unspokenOf(directory: string, uid: number, release: string): string | undefined {
+  const members = clusterFileIn(directory).load()?.members ?? []
+  const others = members.filter(member => member.uid !== uid && !isGone(member.state))
+  const why = wireRefusal(
+    versionWithRange(release),
+    others.map(member => member.version)
+  )
+  return why === undefined ? undefined : `this build cannot run it: ${why}`
+}
+
+/** Why a host must not start in this datacenter: its data belongs to the ring of another one. Undefined if it may start. */
+export function relocationOf(directory: string, uid: number, dc: string): string | undefined {
+  const before = clusterFileIn(directory)
+    .load()
+    ?.members.find(member => member.uid === uid)?.dc
+  if (before === undefined || before === dc) return undefined
+  return `dc is ${dc}, but its data belongs to the ring of datacenter ${before}. Set dc back to ${before}, or make the host leave and join ${dc} with an empty directory`
+}
+
+/**
+ * Why a host must not start empty: its name and directory follow the machine's hostname, and the data of another name lies beside
+ * that directory. The machine has probably been renamed.
+ * @returns undefined if it may start
+ */
+export function renamingOf({ settings: { name, data, cluster }, sources }: Configuration): string | undefined {
+  if (sources.name !== 'default' || sources.data !== 'default' || existsSync(join(data, 'identity.json'))) return undefined
+  const parent = dirname(data)
+  const [other] = hostsIn(parent, cluster)
+  if (other === undefined) return undefined
+  return `${data} is new, but ${join(parent, other)} holds the data of host ${other}, and the default name follows the machine's hostname. To continue with that data, add --name ${other}. To start an empty host beside it, add --name ${name}`
+}
+
+/** Names of the cluster's hosts whose default directories are in `parent`. What cannot be read is left out. */
+function hostsIn(parent: string, cluster: string): string[] {
+  const orNone = <T>(read: () => T): T | undefined => {
+    try {
+      return read()
+    } catch {
+      return undefined
+    }
+  }
+  return (orNone(() => readdirSync(parent)) ?? []).filter(name => {
+    const found = orNone(() => identityIn(join(parent, name)))
+    return found?.name === name && found.cluster === cluster
+  })
+}
+
+/**
+ * Whether the next run may continue the epochs of this one. A lone host asks no other before it does. If hosts on other machines
+ * can join it, a snapshot of its disk may later come back into a cluster that knows more of those epochs.
+ */
+export function mayResumeEpochs({
+  data,
+  bind,
+  busServers
+}: Pick<Configuration['settings'], 'data' | 'bind' | 'busServers'>): boolean {
+  return (isLoopback(bind) && busServers.length === 0) || !isAloneIn(data)
+}
+
+/** Whether the directory holds a cluster of one host. Such a host cannot join another cluster. */
+export function isAloneIn(directory: string): boolean {
+  return (
+    clusterFileIn(directory)
+      .load()
+      ?.members.filter(member => !isGone(member.state)).length === 1
+  )
+}
+
+/**
+ * `cluster.json` in the data directory: the last known members, so that a restarted host can find them.
+ * It is written when the membership changes, not with each heartbeat.
+ * @throws {VersionedFileError} when loading a file that is damaged, or of an unknown version
+ */
+export function clusterFileIn(directory: string): ClusterFile {
+  const path = join(directory, 'cluster.json')
+  return {
+    load() {
+      if (!existsSync(path)) return undefined
+      return versionedContent(readFileSync(path, 'utf8'), path, formatVersion)['state'] as ClusterState
+    },
+    save(state) {
+      replaceWithReserve(path, `${JSON.stringify({ version: formatVersion, state }, undefined, 2)}\n`)
+    }
+  }
+}
+
+/** What the system thread tells the main thread: see `RunPort`. */
+export const runOutdated = 'run-outdated'
+export const runRefused = 'run-refused'
+
+/**
+ * `runs.json` in the data directory: the host's last runs. Adds the run `id`, unless an earlier life of the thread has.
+ * @throws {VersionedFileError} if the file is damaged, or of an unknown version
+ */
+export function runPortIn(directory: string, id: string, tell: (name: string, why?: string) => void): RunPort {
+  const path = join(directory, 'runs.json')
+  const textOf = (runs: RunHistory): string => `${JSON.stringify({ version: formatVersion, runs })}\n`
+  const before = existsSync(path) ? versionedContent(readFileSync(path, 'utf8'), path, formatVersion)['runs'] : []
+  let history = withRun(before as RunHistory, id)
+  replaceWithReserve(path, textOf(history))
+  let isSaving = false
+  return {
+    history: () => history,
+    // A slow disk must not delay gossip. If the tick cannot be saved, it is not announced either.
+    tick() {
+      if (isSaving) return
+      isSaving = true
+      const next = withTick(history)
+      void replaceFileLater(path, textOf(next))
+        .then(() => (history = next))
+        .catch(() => {})
+        .finally(() => (isSaving = false))
+    },
+    outdated: () => tell(runOutdated),
+    refused: why => tell(runRefused, why)
+  }
+}

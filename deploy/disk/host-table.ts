@@ -1,0 +1,110 @@
+import type { MessagePort } from 'node:worker_threads'
+import type { ActorDescription } from '../../runtime/actor.ts'
+import type { Compression } from '../../model/value-coding.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { Metrics } from '../../runtime/metrics.ts'
+import { addressSpaceLeft, spareAddressSpace } from '../../storage/address-space.ts'
+import type { RecordCipher } from '../../storage/record-cipher.ts'
+import { tableMapOf } from '../../storage/table.ts'
+import type { RecoveryReport, TableWriterRequest } from '../../storage/table-writer-protocol.ts'
+import { startTableWriter, type TableWriter } from '../../storage/table-writer.ts'
+import { logOf } from '../../ops/log/log-parts.ts'
+
+/**
+ * The host's table and its only writer. It runs on the main thread, because a terminated writer would leave LMDB locked, and only
+ * the main thread lives as long as the process. It works in short slices, and native threads do the writing.
+ */
+export class HostTable {
+  readonly #writer: TableWriter
+  readonly #log: Log
+  readonly #ports = new Set<MessagePort>()
+
+  private constructor(writer: TableWriter, log: Log) {
+    this.#writer = writer
+    this.#log = log
+  }
+
+  /**
+   * Opens the table, and moves the logs of earlier runs into it.
+   * @param compression whether the table writer compresses records
+   * @param cipher undefined: records are not encrypted
+   * @throws {Error} the table's file is damaged, and how
+   */
+  static async open(
+    directory: string,
+    compression: Compression,
+    cipher: RecordCipher | undefined,
+    hostLog: Log,
+    metrics: Metrics
+  ): Promise<HostTable> {
+    const log = logOf(hostLog, 'storage')
+    spareAddressSpace()
+    const map = tableMapOf(directory)
+    if (map.inPieces)
+      log.warn(
+        { left: addressSpaceLeft() },
+        'address space is short, so the table is mapped in pieces and reads are slow: raise the limit (ulimit -v)'
+      )
+    const { writer, report } = await startTableWriter({ directory, compression, frames: cipher })
+    if (report.segments > 0) log.info({ ...report }, 'the commit log of the last run was moved to the table')
+    for (const damage of report.damage) log.error({ damage }, 'a part of the commit log is damaged')
+    reportCompression(writer, metrics)
+    return new HostTable(writer, log)
+  }
+
+  /** @param port its other end belongs to a data thread */
+  connect(port: MessagePort): void {
+    this.#ports.add(port)
+    port.on('close', () => this.#ports.delete(port))
+    port.on('message', (request: TableWriterRequest) => this.#writer.handle(request, reply => port.postMessage(reply)))
+  }
+
+  /** Moves the log of a data thread that has ended into the table. Call it before its replacement opens its store. */
+  recover(thread: number): Promise<RecoveryReport> {
+    return new Promise(resolve => {
+      this.#writer.handle({ kind: 'recover', id: 0, thread }, reply => {
+        if (reply.kind === 'recovered') resolve(reply.report)
+        else if (reply.kind === 'stalled')
+          this.#log.error({ thread, code: reply.fault.code }, `recovery is delayed: ${reply.fault.detail}`)
+      })
+    })
+  }
+
+  /** Bytes that deleted records have left free in the table's file. */
+  get reusableBytes(): number {
+    return this.#writer.reusableBytes
+  }
+
+  async close(): Promise<void> {
+    for (const port of this.#ports) port.close()
+    await this.#writer.close()
+  }
+
+  describe(host: string): ActorDescription {
+    const figures = this.#writer.figures()
+    return {
+      name: 'table-writer',
+      kind: 'table-writer',
+      thread: `${host}.main`,
+      state: 'running',
+      incarnation: 0,
+      restarts: 0,
+      mailbox: { length: figures.queued, limit: 0, handled: figures.segments, refused: 0 },
+      last_crash: null,
+      summary: { ...figures },
+      children: []
+    }
+  }
+}
+
+function reportCompression(writer: TableWriter, metrics: Metrics): void {
+  const records = 'Records of 512 bytes and more that were moved from the log to the table, by whether they were compressed'
+  const outcomes = ['smaller', 'left', 'skipped'] as const
+  for (const outcome of outcomes)
+    metrics.observe('table_records_compressed_total', records, () => writer.compressionFigures()[outcome], { outcome })
+  const bytes = 'Bytes of the records that were compressed on their way to the table, before and after'
+  metrics.observe('table_compressed_bytes_total', bytes, () => writer.compressionFigures().plainBytes, { form: 'plain' })
+  metrics.observe('table_compressed_bytes_total', bytes, () => writer.compressionFigures().storedBytes, { form: 'stored' })
+  const seconds = 'Time spent compressing records on their way to the table'
+  metrics.observe('table_compression_seconds_total', seconds, () => writer.compressionFigures().spentMs / 1000)
+}

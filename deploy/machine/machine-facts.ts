@@ -1,0 +1,85 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { freemem, totalmem } from 'node:os'
+import type { KernelFacts, MachineFacts, MemoryFacts } from '../../model/machine-facts.ts'
+import { addressSpaceLeft } from '../../storage/address-space.ts'
+import { diskOf } from '../scale/load-sample.ts'
+
+/**
+ * Facts about this process and its machine.
+ * @param data the data directory, whose disk is reported
+ * @param diskFullSeconds see `secondsUntilFull`
+ * @param certificateExpiresMs null without TLS
+ * @param refusesWrites whether the disk is above its high-water mark
+ */
+export function machineFacts(
+  data: string,
+  diskFullSeconds = Number.POSITIVE_INFINITY,
+  certificateExpiresMs: number | null = null,
+  refusesWrites = false
+): MachineFacts {
+  const disk = diskOf(data)
+  const addresses = addressSpaceLeft()
+  return {
+    disk: {
+      bytes: disk.bytes,
+      used_bytes: disk.used,
+      full_in_seconds: Number.isFinite(diskFullSeconds) ? Math.round(diskFullSeconds) : null,
+      ...(refusesWrites ? { refuses_writes: true as const } : {})
+    },
+    memory: memoryFacts(),
+    open_files: {
+      limit: numberIn('/proc/self/limits', /^Max open files +(\d+)/m),
+      used: readOrNull(() => readdirSync('/proc/self/fd').length)
+    },
+    address_space_left_bytes: Number.isFinite(addresses) ? addresses : null,
+    certificate_expires_ms: certificateExpiresMs,
+    kernel: kernelFacts()
+  }
+}
+
+function memoryFacts(): MemoryFacts {
+  const limit = process.constrainedMemory()
+  const total = totalmem()
+  const isLimited = limit > 0 && limit < total
+  return {
+    bytes: isLimited ? limit : total,
+    // Other systems count file caches as used, which would look like a shortage.
+    available_bytes: process.platform === 'linux' ? availableBytes() : null,
+    swapped_bytes: bytesOf(numberIn('/proc/self/status', /^VmSwap:\s*(\d+) kB/m))
+  }
+}
+
+/** Before 20.13, Node reports only the machine's memory, not the container's. */
+function availableBytes(): number {
+  const { availableMemory } = process as { availableMemory?: () => number }
+  return availableMemory === undefined ? freemem() : availableMemory()
+}
+
+function kernelFacts(): KernelFacts {
+  const isStrict = numberIn('/proc/sys/vm/overcommit_memory', /^(\d+)/) === 2
+  const limit = bytesOf(numberIn('/proc/meminfo', /^CommitLimit:\s*(\d+) kB/m))
+  const used = bytesOf(numberIn('/proc/meminfo', /^Committed_AS:\s*(\d+) kB/m))
+  return {
+    waiting_connections_max: numberIn('/proc/sys/net/core/somaxconn', /^(\d+)/),
+    commit_left_bytes: isStrict && limit !== null && used !== null ? limit - used : null
+  }
+}
+
+function bytesOf(kilobytes: number | null): number | null {
+  return kilobytes === null ? null : kilobytes * 1024
+}
+
+/** Reads a number from a kernel file. Returns null if the file or line does not exist, as on macOS. */
+function numberIn(path: string, pattern: RegExp): number | null {
+  const text = readOrNull(() => readFileSync(path, 'utf8'))
+  const digits = text === null ? undefined : pattern.exec(text)?.[1]
+  return digits === undefined ? null : Number(digits)
+}
+
+function readOrNull<T>(read: () => T): T | null {
+  try {
+    return read()
+  } catch {
+    return null
+  }
+}

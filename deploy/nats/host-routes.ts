@@ -1,0 +1,107 @@
+import { connect } from 'node:net'
+import type { NatsConnection } from 'nats'
+import { clientsAtServers, type ConnectedClient } from '../../bus/connected-client.ts'
+import { connectToNats } from '../../bus/nats-connect.ts'
+import type { NatsServer } from '../../bus/nats-server.ts'
+import { natsTls, type TlsMaterial } from '../../bus/nats-tls.ts'
+import type { PeerConnection } from '../../model/peer-connection.ts'
+import { type RouteMember, RouteWatch } from '../../bus/route-watch.ts'
+import { isGone } from '../../model/membership.ts'
+import type { Log } from '../../runtime/log.ts'
+import { clusterFileIn, isAloneIn } from '../disk/cluster-file.ts'
+import type { HostSettings } from '../configuration/configuration-schema.ts'
+
+type Place = Pick<HostSettings, 'name' | 'data' | 'dc' | 'join'>
+
+/** Other members of the datacenter that the host remembers. */
+function membersOf({ name, data, dc }: Place): readonly RouteMember[] {
+  const known = clusterFileIn(data).load()?.members ?? []
+  return known.filter(member => member.name !== name && member.dc === dc && member.route !== '' && !isGone(member.state))
+}
+
+/** Routes with which a host's nats-server starts. */
+export function routesOf(settings: Place): readonly string[] {
+  return [...new Set([...settings.join, ...membersOf(settings).map(member => member.route)])]
+}
+
+/** How long a seed has to send its greeting, and the most that is read of it. */
+const greetingMsMax = 500
+const greetingBytesMax = 16 * 1024
+
+/**
+ * Why a host that has run alone must not start: a seed has its name. Their nats-servers would refuse each other, so gossip could
+ * not find that out. Call it before the host's own server starts. Seeds that are down or use TLS go unnoticed.
+ * @returns undefined if it may start
+ */
+export async function namesakeOf({ name, data, join }: Place): Promise<string | undefined> {
+  if (join.length === 0 || !isAloneIn(data)) return undefined
+  const seed = join[(await Promise.all(join.map(serverNameAt))).indexOf(name)]
+  if (seed === undefined) return undefined
+  return `a host named ${name} is already running at ${seed}, so ${data} is a copy of its directory or holds another cluster. To add a host, give it another name and an empty data directory`
+}
+
+function serverNameAt(seed: string): Promise<string | undefined> {
+  const at = seed.lastIndexOf(':')
+  return new Promise(resolve => {
+    let text = ''
+    const host = seed.slice(0, at).replace(/^\[|\]$/g, '')
+    const socket = connect({ host, port: Number(seed.slice(at + 1)), signal: AbortSignal.timeout(greetingMsMax) })
+    socket.setEncoding('utf8').on('data', (more: string) => {
+      text += more
+      if (text.includes('\n') || text.length > greetingBytesMax) socket.destroy()
+    })
+    socket.on('error', () => {}).on('close', () => resolve(/"server_name":"([^"]*)"/.exec(text)?.[1]))
+  })
+}
+
+/** Monitors the routes of a host's nats-server until it is closed. */
+export class HostRoutes {
+  readonly #connection: NatsConnection
+  readonly #watch: RouteWatch
+
+  private constructor(connection: NatsConnection, watch: RouteWatch) {
+    this.#connection = connection
+    this.#watch = watch
+  }
+
+  /** @param server a server that has just been started with the routes of these settings */
+  static async watch(server: NatsServer, settings: Place, tls: TlsMaterial | undefined, log: Log): Promise<HostRoutes> {
+    const { url, system } = server
+    const connection = await connectToNats({
+      servers: url,
+      user: system.user,
+      pass: system.password,
+      ...(tls === undefined ? {} : natsTls(tls, url)),
+      name: `carillon routes ${settings.name}`,
+      maxReconnectAttempts: -1,
+      ignoreAuthErrorAbort: true,
+      noAsyncTraces: true,
+      ignoreClusterUpdates: true
+    })
+    const watch = new RouteWatch({
+      connection,
+      seeds: settings.join,
+      routes: routesOf(settings),
+      members: () => membersOf(settings),
+      setRoutes: changed => server.setRoutes(changed),
+      onChange: missing =>
+        log.info({ missing }, missing.length > 0 ? 'nats-server is connecting to members without a route' : 'routes changed'),
+      onError: error => log.debug({ error: String(error) }, 'the routes of nats-server could not be read')
+    })
+    return new HostRoutes(connection, watch)
+  }
+
+  connections(): Promise<readonly PeerConnection[]> {
+    return this.#watch.connections()
+  }
+
+  /** Finds clients of the host's nats-server by their inboxes. */
+  clientsAt(inboxes: readonly string[]): Promise<ReadonlyMap<string, ConnectedClient>> {
+    return clientsAtServers(this.#connection, inboxes)
+  }
+
+  async close(): Promise<void> {
+    this.#watch.close()
+    await this.#connection.close()
+  }
+}

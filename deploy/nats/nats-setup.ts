@@ -1,0 +1,111 @@
+import { accessSync, constants, existsSync } from 'node:fs'
+import { findNatsServer, type NatsBinary, ownNatsFolder } from '../../bus/nats-binary.ts'
+import { installRelease, releaseFor } from './nats-release.ts'
+import { programRunner, type RunProgram } from '../machine/program-run.ts'
+
+/** One way to install nats-server. */
+export interface InstallWay {
+  /** Description for people, such as 'apt-get install nats-server'. */
+  readonly name: string
+  /** @throws {Error} the installation failed */
+  install(run: RunProgram): Promise<void>
+}
+
+export interface SetupOptions {
+  /** Called with each line of progress. */
+  readonly say: (line: string) => void
+  /** Cancels an installation. */
+  readonly signal?: AbortSignal | undefined
+  readonly environment?: NodeJS.ProcessEnv
+  readonly find?: typeof findNatsServer
+  readonly ways?: (run: RunProgram) => Promise<readonly InstallWay[]>
+}
+
+const tailLines = 10
+
+/**
+ * Finds the nats-server to use. If there is none, it is installed: with apt (as root, or with sudo if it needs no password), with
+ * brew, or as the pinned release in this user's own folder.
+ * @throws {Error} CARILLON_NATS_SERVER names an unusable program, or all installations failed; the message says what to do
+ */
+export async function readyNatsServer(options: SetupOptions): Promise<NatsBinary> {
+  const { say, signal, environment = process.env, find = findNatsServer, ways = waysHere } = options
+  const given = environment['CARILLON_NATS_SERVER'] ?? ''
+  const look = (): Promise<NatsBinary> => find(given, environment['PATH'])
+  if (given !== '') {
+    return await look().catch((error: Error) => {
+      throw new Error(`CARILLON_NATS_SERVER cannot be used: ${error.message}. Correct it or unset it.`)
+    })
+  }
+  const found = await look().catch(() => undefined)
+  if (found !== undefined) return found
+  const run = programRunner(signal)
+  const tried: string[] = []
+  for (const way of await ways(run)) {
+    if (signal?.aborted === true) break
+    say(`Installing nats-server (${way.name}) …`)
+    try {
+      await way.install(run)
+      return await look()
+    } catch (error) {
+      tried.push(`${way.name} failed: ${error instanceof Error ? error.message : String(error)}`)
+    }
+  }
+  throw new Error(
+    [
+      ...tried,
+      'nats-server could not be installed. Install version 2.9 or newer (https://docs.nats.io/running-a-nats-service/introduction/installation), or set CARILLON_NATS_SERVER to the path of one.'
+    ].join('\n')
+  )
+}
+
+async function waysHere(run: RunProgram): Promise<InstallWay[]> {
+  const ways: InstallWay[] = []
+  if (process.platform === 'linux' && existsSync('/usr/bin/apt-get')) {
+    if (process.getuid?.() === 0) ways.push(byProgram('apt-get install nats-server', 'sh', ['-c', aptScript]))
+    else if ((await run('sudo', ['-n', 'true'])).status === 0)
+      ways.push(byProgram('sudo apt-get install nats-server', 'sudo', ['-n', 'sh', '-c', aptScript]))
+  }
+  const brew = ['/opt/homebrew/bin/brew', '/usr/local/bin/brew'].find(isExecutable)
+  if (process.platform === 'darwin' && brew !== undefined)
+    ways.push(byProgram('brew install nats-server', brew, ['install', 'nats-server']))
+  const release = releaseFor(process.platform, process.arch)
+  if (release !== undefined) ways.push({ name: release.url, install: each => installRelease(release, ownNatsFolder(), each) })
+  return ways
+}
+
+/**
+ * policy-rc.d keeps apt from starting the package's service, which would take NATS's usual port. The script runs as root, and
+ * restores everything even if it fails.
+ */
+const aptScript = `
+policy=/usr/sbin/policy-rc.d
+made=
+if [ ! -e "$policy" ]; then printf '#!/bin/sh\\nexit 101\\n' > "$policy" && chmod 755 "$policy" && made=1; fi
+trap '[ -z "$made" ] || rm -f "$policy"' EXIT
+trap 'exit 130' INT TERM HUP
+export DEBIAN_FRONTEND=noninteractive
+# Another installation may be running.
+install() { apt-get -o DPkg::Lock::Timeout=120 install -y --no-install-recommends nats-server; }
+install || { apt-get update && install; } || exit 1
+if command -v systemctl > /dev/null; then systemctl disable nats-server > /dev/null 2>&1; fi
+exit 0`
+
+function byProgram(name: string, program: string, args: readonly string[]): InstallWay {
+  return {
+    name,
+    install: async run => {
+      const { status, output } = await run(program, args)
+      if (status !== 0) throw new Error(`exit status ${status}\n${output.trimEnd().split('\n').slice(-tailLines).join('\n')}`)
+    }
+  }
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK)
+    return true
+  } catch {
+    return false
+  }
+}

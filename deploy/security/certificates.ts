@@ -1,0 +1,190 @@
+import { execFile } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { isIP } from 'node:net'
+import { join } from 'node:path'
+import { certificateName } from '../../model/access/certificate-name.ts'
+import { isUserName } from '../../model/access/user-table.ts'
+
+export interface CertificateOrder {
+  /** Created if missing, with access for this user only. */
+  readonly directory: string
+  /** Each host gets a certificate for this name or address, and for the machine's loopback names. */
+  readonly hosts: readonly string[]
+  /** Additional names and addresses for the certificate of every host. */
+  readonly names: readonly string[]
+  /** Each user of the cluster gets a certificate to log in with. */
+  readonly users?: readonly string[]
+  /** Name of the cluster; needed for users. */
+  readonly cluster?: string
+  readonly days: number
+  /** Called if an existing authority expires before the new certificates. */
+  readonly warn?: (text: string) => void
+}
+
+/** A certificate is valid only while its authority is, so the authority has to outlast many renewals: 20 years. */
+const authorityDays = 7_305
+const dayMs = 86_400_000
+const opensslMsMax = 20_000
+/** Loopback names, so that commands on the host itself can use them. */
+const ownNames = ['localhost', '127.0.0.1', '::1']
+const keyOptions = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
+
+/**
+ * Creates an authority and certificates (P-256) with openssl. Nothing is overwritten: an existing authority is reused, and any
+ * other existing certificate is an error.
+ * @returns the created files
+ * @throws {Error} one sentence: openssl is missing or fails, a file already exists, or the authority has expired
+ */
+export async function makeCertificates(order: CertificateOrder): Promise<string[]> {
+  const { directory, hosts, names, users = [], cluster = '', days } = order
+  const file = (name: string): string => join(directory, name)
+  const wanted = [
+    ...hosts.map(host => hostCertificate(host, [...new Set([host, ...names, ...ownNames])])),
+    ...users.map(user => userCertificate(cluster, user))
+  ]
+  const taken = wanted.flatMap(({ name }) => [`${name}.pem`, `${name}-key.pem`]).find(name => existsSync(file(name)))
+  if (taken !== undefined) throw new Error(`${file(taken)} already exists: move it away, or omit it`)
+  if (hosts.some(host => ['ca', 'ca-key'].includes(fileName(host))))
+    throw new Error('a host named ca would overwrite the files of the authority: use its address or another name')
+  const [hasCertificate, hasKey] = [existsSync(file('ca.pem')), existsSync(file('ca-key.pem'))]
+  if (hasCertificate !== hasKey)
+    throw new Error(
+      `${directory} contains ${hasCertificate ? 'ca.pem without ca-key.pem' : 'ca-key.pem without ca.pem'}: add the missing file, or remove the other`
+    )
+  if (hasCertificate) await checkAuthority(file('ca.pem'), order)
+  await mkdir(directory, { recursive: true, mode: 0o700 })
+  const work = await mkdtemp(join(directory, '.new-'))
+  const made: string[] = []
+  // Files are created in a temporary folder and moved when complete, so an interruption leaves no partial ones.
+  const keep = async (name: string): Promise<void> => {
+    await rename(join(work, name), file(name))
+    made.push(file(name))
+  }
+  try {
+    if (!hasCertificate) {
+      await authority(work)
+      await keep('ca-key.pem')
+      await keep('ca.pem')
+    }
+    for (const each of wanted) {
+      await certify(work, each, days)
+      await keep(`${each.name}-key.pem`)
+      await keep(`${each.name}.pem`)
+    }
+    return made
+  } finally {
+    await rm(work, { recursive: true, force: true })
+  }
+}
+
+async function checkAuthority(path: string, { days, warn }: CertificateOrder): Promise<void> {
+  const text = await readFile(path)
+  let endMs: number
+  try {
+    endMs = Date.parse(new X509Certificate(text).validTo)
+  } catch {
+    throw new Error(`${path} contains no certificate: restore the file, or use a new folder`)
+  }
+  const end = new Date(endMs).toUTCString()
+  const advice = 'replace the authority, as docs/deployment.md describes'
+  if (endMs < Date.now()) throw new Error(`the authority in ${path} expired on ${end}: ${advice}`)
+  if (endMs < Date.now() + days * dayMs)
+    warn?.(`the authority in ${path} expires on ${end}, and the new certificates are not valid after that: ${advice}`)
+}
+
+async function authority(work: string): Promise<void> {
+  await writeFile(
+    join(work, 'ca.cnf'),
+    `[req]
+distinguished_name = name
+prompt = no
+x509_extensions = extensions
+[name]
+CN = Carillon private authority
+[extensions]
+basicConstraints = critical, CA:TRUE, pathlen:0
+keyUsage = critical, keyCertSign, cRLSign
+subjectKeyIdentifier = hash
+`
+  )
+  const files = ['-keyout', 'ca-key.pem', '-out', 'ca.pem', '-config', 'ca.cnf']
+  await openssl(work, ['req', '-x509', ...keyOptions, '-sha256', '-days', String(authorityDays), ...files])
+}
+
+interface Wanted {
+  /** File name of the certificate, without `.pem`. */
+  readonly name: string
+  readonly subject: string
+  readonly usages: string
+  /** `DNS:…`, `IP:…` or `URI:…` */
+  readonly names: readonly string[]
+}
+
+function hostCertificate(host: string, names: readonly string[]): Wanted {
+  const shown = names.map(each => `${isIP(each) === 0 ? 'DNS' : 'IP'}:${each}`)
+  return { name: fileName(host), subject: host, usages: 'serverAuth, clientAuth', names: shown }
+}
+
+function userCertificate(cluster: string, user: string): Wanted {
+  if (!isUserName(user))
+    throw new Error(`${JSON.stringify(user.slice(0, 64))} is not a valid user name: use 1 to 32 of A-Z a-z 0-9 _ -`)
+  return { name: `user-${user}`, subject: user, usages: 'clientAuth', names: [`URI:${certificateName(cluster, user)}`] }
+}
+
+async function certify(work: string, { name, subject, usages, names }: Wanted, days: number): Promise<void> {
+  await writeFile(
+    join(work, `${name}.cnf`),
+    `[req]
+distinguished_name = name
+prompt = no
+[name]
+CN = ${subject.slice(0, 64)}
+[extensions]
+basicConstraints = critical, CA:FALSE
+keyUsage = critical, digitalSignature
+extendedKeyUsage = ${usages}
+subjectKeyIdentifier = hash
+authorityKeyIdentifier = keyid
+subjectAltName = ${names.join(', ')}
+`
+  )
+  const request = ['-keyout', `${name}-key.pem`, '-out', `${name}.csr`, '-config', `${name}.cnf`]
+  await openssl(work, ['req', '-new', ...keyOptions, ...request])
+  const signer = ['-CA', '../ca.pem', '-CAkey', '../ca-key.pem']
+  const files = ['-in', `${name}.csr`, '-out', `${name}.pem`, '-extfile', `${name}.cnf`, '-extensions', 'extensions']
+  await openssl(work, ['x509', '-req', '-sha256', '-days', String(days), '-set_serial', serial(), ...signer, ...files])
+}
+
+/** Random serial numbers are unique without a counter file. */
+function serial(): string {
+  return `0x${crypto
+    .randomUUID()
+    .replaceAll('-', '')
+    .replace(/^[89a-f]/, '1')}`
+}
+
+function fileName(host: string): string {
+  return host.replaceAll(':', '_').replace('*', 'any')
+}
+
+function openssl(directory: string, words: readonly string[]): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const old = process.umask(0o077)
+    const child = execFile('openssl', [...words], { cwd: directory, timeout: opensslMsMax }, (error, _, stderr) => {
+      if (error === null) return resolve()
+      const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT'
+      const detail = stderr.trim().split('\n').slice(-2).join(' ').slice(0, 400)
+      reject(
+        new Error(
+          isMissing
+            ? 'openssl was not found: install it (Debian: apt install openssl; macOS: brew install openssl), or create the certificates elsewhere, as docs/deployment.md describes'
+            : `openssl ${words[0]} failed: ${detail === '' ? error.message : detail}`
+        )
+      )
+    })
+    process.umask(old)
+    child.stdin?.end()
+  })
+}

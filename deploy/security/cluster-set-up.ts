@@ -1,0 +1,116 @@
+import { randomBytes } from 'node:crypto'
+import { copyFile, mkdir, readdir, rename, writeFile } from 'node:fs/promises'
+import { isIP } from 'node:net'
+import { join } from 'node:path'
+import { isToken } from '../../bus/bus.ts'
+import { hostPort } from '../../bus/nats-tls.ts'
+import { makeCertificates } from './certificates.ts'
+
+export interface ClusterOrder {
+  /** The directory must be empty or not exist yet. It is created with access for this user only. */
+  readonly directory: string
+  readonly cluster: string
+  /** Addresses at which the hosts are reached. */
+  readonly hosts: readonly string[]
+  readonly days: number
+  readonly routePort: number
+}
+
+export interface HostFolder {
+  readonly name: string
+  readonly address: string
+  readonly folder: string
+}
+
+export interface ClusterSetUp {
+  /** The admin's token. */
+  readonly token: string
+  readonly hosts: readonly HostFolder[]
+  /** Directory that holds the certificate authority's key. */
+  readonly authority: string
+}
+
+/** 256 bits. */
+const secretBytes = 32
+
+/**
+ * Creates everything that the hosts of a new cluster need, in one folder per host: configuration, certificate and secrets. Git
+ * and npm ignore the directory.
+ * @throws {Error} with a message for the user
+ */
+export async function setUpCluster({ directory, cluster, hosts, days, routePort }: ClusterOrder): Promise<ClusterSetUp> {
+  const present = await readdir(directory).catch(() => [])
+  if (present.length > 0)
+    throw new Error(
+      `${directory} is not empty: choose another directory. For another host of the same cluster, run carillon certificates ${join(directory, 'authority')}`
+    )
+  await mkdir(directory, { recursive: true, mode: 0o700 })
+  await writeSecret(join(directory, '.gitignore'), '*\n')
+  const authority = join(directory, 'authority')
+  await makeCertificates({ directory: authority, hosts, names: [], days })
+  await copyFile(join(authority, 'ca.pem'), join(directory, 'ca.pem'))
+  const [token, clusterSecret] = [secretText(), secretText()]
+  const names = namesOf(hosts)
+  const folders = hosts.map((address, index) => ({ address, name: names[index]!, folder: join(directory, names[index]!) }))
+  for (const { address, name, folder } of folders) {
+    await mkdir(folder, { mode: 0o700 })
+    const made = join(authority, address.replaceAll(':', '_'))
+    await rename(`${made}.pem`, join(folder, 'host.pem'))
+    await rename(`${made}-key.pem`, join(folder, 'host-key.pem'))
+    await copyFile(join(authority, 'ca.pem'), join(folder, 'ca.pem'))
+    await writeSecret(join(folder, 'token'), `${token}\n`)
+    await writeSecret(join(folder, 'cluster-secret'), `${clusterSecret}\n`)
+    const others = hosts.filter(each => each !== address).map(each => hostPort(each, routePort))
+    const isFirst = address === hosts[0]
+    await writeSecret(
+      join(folder, 'carillon.yaml'),
+      settingsText({ cluster, name, address, others, isFirst, count: hosts.length })
+    )
+  }
+  return { token, hosts: folders, authority }
+}
+
+function secretText(): string {
+  return randomBytes(secretBytes).toString('base64url')
+}
+
+function writeSecret(path: string, text: string): Promise<void> {
+  return writeFile(path, text, { mode: 0o600, flag: 'wx' })
+}
+
+/** Names each host after the first label of its address. If any label is invalid, reserved or repeated, numbers them instead. */
+function namesOf(hosts: readonly string[]): readonly string[] {
+  const labels = hosts.map(host => (isIP(host) === 0 ? host.split('.', 1)[0]! : ''))
+  const areUsable = new Set(labels).size === hosts.length && labels.every(label => isToken(label) && !reservedNames.has(label))
+  return areUsable ? labels : hosts.map((_, index) => `host-${index + 1}`)
+}
+
+/** Names that a host may not have, or that another folder uses. */
+const reservedNames: ReadonlySet<string> = new Set(['client', 'all', 'authority', 'localhost'])
+
+interface HostSettingsText {
+  readonly cluster: string
+  readonly name: string
+  readonly address: string
+  readonly others: readonly string[]
+  readonly isFirst: boolean
+  readonly count: number
+}
+
+function settingsText({ cluster, name, address, others, isFirst, count }: HostSettingsText): string {
+  const list = `join: [${others.map(each => JSON.stringify(each)).join(', ')}]`
+  const joins = isFirst ? `# This host founds the cluster. Remove the # below once all hosts run.\n# ${list}` : list
+  return `# Start the host in this folder: carillon host
+name: ${name}
+cluster: ${cluster}
+bind: ${JSON.stringify(isIP(address) === 0 ? '0.0.0.0' : address)}
+advertise: ${JSON.stringify(address)}
+${others.length === 0 ? '' : `${joins}\nfoundingHosts: ${count}\n`}data: data
+tokenFile: token
+clusterSecretFile: cluster-secret
+tls:
+  ca: ca.pem
+  cert: host.pem
+  key: host-key.pem
+`
+}

@@ -1,0 +1,87 @@
+import { join } from 'node:path'
+import type { NatsServer } from '../../bus/nats-server.ts'
+import type { ServerTlsFiles, TlsMaterial } from '../../bus/nats-tls.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { Metrics } from '../../runtime/metrics.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
+import type { HostSettings } from '../configuration/configuration-schema.ts'
+import type { HostThreads } from '../host-threads.ts'
+import type { HostTls } from './host-tls.ts'
+import { copyForServer, removeOtherCopies } from '../nats/server-tls-files.ts'
+import { renewTls } from '../threads/thread-settings.ts'
+import { TlsRenewal } from './tls-renewal.ts'
+
+/** Supplies a host's certificate to all its ports and connections, and applies renewals while the host runs. */
+export class HostCertificate {
+  /** Certificate for connections of the main thread, and for threads that start. */
+  readonly material: TlsMaterial
+  readonly asksClients: boolean
+  readonly #renewal: TlsRenewal
+  readonly #directory: string
+  #tls: HostTls
+  #files: ServerTlsFiles | undefined
+  #nats: NatsServer | undefined
+  #threads: HostThreads | undefined
+
+  constructor(host: HostSettings, tls: HostTls, log: Log, metrics: Metrics) {
+    this.#tls = tls
+    this.material = { ...tls.material }
+    this.asksClients = tls.asksClients
+    this.#directory = natsDirectoryOf(host)
+    this.#renewal = new TlsRenewal({ host, tls, clock: systemClock, log, metrics, use: renewed => this.#use(renewed) })
+  }
+
+  /** When the certificate in use or a required authority expires, in milliseconds since 1970. */
+  get expiresMs(): number {
+    return this.#tls.expiresMs
+  }
+
+  /** The files with which the host's nats-server starts. */
+  async serverFiles(): Promise<ServerTlsFiles> {
+    this.#files = await copyForServer(this.#directory, this.#tls)
+    await removeOtherCopies(this.#directory, this.#files)
+    return this.#files
+  }
+
+  /** @param nats undefined if the host uses external NATS servers */
+  follow(threads: HostThreads, nats: NatsServer | undefined): void {
+    this.#threads = threads
+    this.#nats = nats
+    this.#renewal.start()
+  }
+
+  readNow(): Promise<void> {
+    return this.#renewal.readNow()
+  }
+
+  stop(): Promise<void> {
+    return this.#renewal.stop()
+  }
+
+  /** Call after the nats-server has ended. */
+  async removeCopies(): Promise<void> {
+    await removeOtherCopies(this.#directory, undefined)
+  }
+
+  /** The nats-server comes first, because only it may refuse. In that case, nothing has changed yet. */
+  async #use(tls: HostTls): Promise<void> {
+    if (this.#nats !== undefined) await this.#reload(this.#nats, tls)
+    this.#tls = tls
+    renewTls({ tls: this.material }, tls.material)
+    await this.#threads?.renewTls(tls.material)
+  }
+
+  async #reload(nats: NatsServer, tls: HostTls): Promise<void> {
+    const files = await copyForServer(this.#directory, tls)
+    try {
+      await nats.reload({ tls: files })
+      this.#files = files
+    } finally {
+      await removeOtherCopies(this.#directory, this.#files)
+    }
+  }
+}
+
+export function natsDirectoryOf({ data }: HostSettings): string {
+  return join(data, 'nats')
+}

@@ -1,0 +1,25 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { UserTable } from '../../model/access/user-table.ts'
+import { versionedContent } from '../../storage/versioned-file.ts'
+import { replaceWithReserve } from '../disk/disk-reserve.ts'
+
+const formatVersion = 1
+
+export interface UsersFile {
+  /** @throws {VersionedFileError} if the file is damaged or has an unknown version */
+  load(): UserTable
+  save(table: UserTable): void
+}
+
+/** `users.json` in the data directory: the users of the cluster, with hashes of their tokens. Only the host can read it. */
+export function usersFileIn(directory: string): UsersFile {
+  const path = join(directory, 'users.json')
+  return {
+    load() {
+      if (!existsSync(path)) return {}
+      return versionedContent(readFileSync(path, 'utf8'), path, formatVersion)['users'] as UserTable
+    },
+    save: users => replaceWithReserve(path, `${JSON.stringify({ version: formatVersion, users }, undefined, 2)}\n`, 0o600)
+  }
+}

@@ -1,0 +1,36 @@
+import type { NatsConnection } from 'nats'
+import { connectToNats } from '../../bus/nats-connect.ts'
+import { natsTls } from '../../bus/nats-tls.ts'
+import type { CommonSettings } from './thread-settings.ts'
+
+const reconnectMs = 100
+const flushMsMax = 1_000
+
+/** A connection in the application account with the permissions of a door. It reconnects by itself when the server returns. */
+export function doorConnection(settings: CommonSettings, name: string): Promise<NatsConnection> {
+  const { door, natsServers, tls } = settings
+  return connectToNats({
+    servers: [...natsServers],
+    ...(door === undefined ? {} : { user: door.user, pass: door.password }),
+    ...(tls === undefined ? {} : natsTls(tls, natsServers)),
+    name,
+    waitOnFirstConnect: true,
+    maxReconnectAttempts: -1,
+    ignoreAuthErrorAbort: true,
+    reconnectTimeWait: reconnectMs,
+    noAsyncTraces: true,
+    ignoreClusterUpdates: true
+  })
+}
+
+/** Closes a connection once its server has read everything, or after `flushMsMax` without an answer. */
+export async function closeFlushed(connection: NatsConnection): Promise<void> {
+  let timer: NodeJS.Timeout | undefined
+  const late = new Promise<void>(resolve => {
+    timer = setTimeout(resolve, flushMsMax)
+  })
+  // If the connection is lost, so are the messages published on it.
+  await Promise.race([connection.flush().catch(() => {}), late])
+  clearTimeout(timer)
+  await connection.close()
+}

@@ -1,0 +1,57 @@
+import type { MessagePort } from 'node:worker_threads'
+import type { Log } from '../../runtime/log.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
+import type { Epoch } from '../../storage/dot-clock.ts'
+
+const retryMs = 1_000
+/** Pause between two epochs of a thread, so that losses in quick succession cost a single epoch. */
+const spacingMs = 2_000
+
+type EpochAnswer = { readonly epoch: Epoch } | { readonly error: string }
+
+/**
+ * The main thread's side: gives a running data thread another epoch on request.
+ * @param take records the epoch as used before it returns; throws if the disk refuses
+ */
+export function serveEpochs(port: MessagePort, thread: string, take: () => Epoch, log: Log): void {
+  const answer = (): EpochAnswer => {
+    try {
+      const epoch = take()
+      log.warn(
+        { thread, vnode: epoch.vnode },
+        'a data thread begins a new epoch, because a write of the old one was lost, or moved away with its partition'
+      )
+      return { epoch }
+    } catch (error) {
+      return { error: error instanceof Error ? error.message : String(error) }
+    }
+  }
+  port.on('message', () => port.postMessage(answer()))
+  port.unref()
+}
+
+/** The data thread's side: the `renew` of its `CountingDotClock`. It retries until it gets an epoch. */
+export function epochSource(port: MessagePort, log: Log): (take: (epoch: Epoch) => void) => void {
+  let waiting: ((epoch: Epoch) => void) | undefined
+  let isErrorLogged = false
+  let takenMs = Number.NEGATIVE_INFINITY
+  port.on('message', (answer: EpochAnswer) => {
+    if ('epoch' in answer) {
+      const take = waiting
+      waiting = undefined
+      isErrorLogged = false
+      takenMs = systemClock.now()
+      return take?.(answer.epoch)
+    }
+    if (!isErrorLogged) log.error({ error: answer.error }, 'a new epoch cannot be saved: single dots are minted until it can')
+    isErrorLogged = true
+    setTimeout(() => port.postMessage('take'), retryMs).unref()
+  })
+  port.unref()
+  return take => {
+    waiting = take
+    const waitMs = takenMs + spacingMs - systemClock.now()
+    if (waitMs <= 0) port.postMessage('take')
+    else setTimeout(() => port.postMessage('take'), waitMs).unref()
+  }
+}

@@ -1,0 +1,129 @@
+import type { Bus, BusFigures, Envelope, Receiver, ThreadAddress } from '../../bus/bus.ts'
+import type { Key } from '../../model/key.ts'
+import type { Completion, Durability, RecordStore, StoreFigures, StorePage } from '../../storage/record-store.ts'
+
+/**
+ * Faults that a test may inject into a thread of a running host. Only a host started with CARILLON_FAULTS=on accepts them, and
+ * only from the process that started it.
+ */
+export type Fault =
+  /** For a data thread: its next reads throw an unexpected error, and the vnode that reads crashes. */
+  | { readonly kind: 'throw'; readonly times: number }
+  /** The thread ends, as after an uncaught error. */
+  | { readonly kind: 'exit' }
+  /** The thread's event loop blocks for ever. */
+  | { readonly kind: 'block' }
+  /** For a data thread: it receives messages, but everything that it sends is lost until this is switched off. */
+  | { readonly kind: 'mute'; readonly isMute: boolean }
+
+export interface FaultMessage {
+  readonly thread: string
+  readonly fault: Fault
+}
+
+/** A store that can be made to fail in ways that no real store should. */
+export class FaultyStore implements RecordStore {
+  readonly #store: RecordStore
+  #throws = 0
+
+  constructor(store: RecordStore) {
+    this.#store = store
+  }
+
+  isSettled(partition: number, key: Key): boolean {
+    return this.#store.isSettled(partition, key)
+  }
+
+  read(partition: number, key: Key, isLast?: boolean): Uint8Array | undefined {
+    if (this.#throws > 0) {
+      this.#throws--
+      throw new Error('an injected fault')
+    }
+    return this.#store.read(partition, key, isLast)
+  }
+
+  write(partition: number, key: Key, record: Uint8Array, durability: Durability, completion: Completion): boolean {
+    return this.#store.write(partition, key, record, durability, completion)
+  }
+
+  erase(partition: number, key: Key, completion: Completion): boolean {
+    return this.#store.erase(partition, key, completion)
+  }
+
+  get failures(): number {
+    return this.#store.failures
+  }
+
+  scan(partition: number, after: Key | undefined, pairsMax: number): StorePage {
+    return this.#store.scan(partition, after, pairsMax)
+  }
+
+  figures(): StoreFigures {
+    return this.#store.figures()
+  }
+
+  close(): Promise<void> {
+    return this.#store.close()
+  }
+
+  inject(fault: Fault): void {
+    if (fault.kind === 'throw') this.#throws = fault.times
+    else breakThread(fault)
+  }
+}
+
+/** A thread's side of the bus that can be made to lose outgoing messages. */
+export class FaultyBus implements Bus {
+  readonly #bus: Bus
+  isMute = false
+
+  constructor(bus: Bus) {
+    this.#bus = bus
+  }
+
+  get thread(): ThreadAddress {
+    return this.#bus.thread
+  }
+
+  get connected(): boolean {
+    return this.#bus.connected
+  }
+
+  get isShort(): boolean {
+    return this.#bus.isShort === true
+  }
+
+  listen(receiver: Receiver): void {
+    this.#bus.listen(receiver)
+  }
+
+  send(envelope: Envelope): boolean {
+    return this.isMute || this.#bus.send(envelope)
+  }
+
+  flush(): void {
+    this.#bus.flush()
+  }
+
+  figures(): BusFigures {
+    return this.#bus.figures()
+  }
+
+  close(): Promise<void> {
+    return this.#bus.close()
+  }
+}
+
+/** Ends or blocks the calling thread. */
+export function breakThread(fault: Fault): void {
+  switch (fault.kind) {
+    case 'exit':
+      process.exit(7)
+      break
+    case 'block':
+      for (;;);
+    case 'throw':
+    case 'mute':
+      throw new Error(`only a data thread takes the fault ${fault.kind}`)
+  }
+}

@@ -1,0 +1,44 @@
+import { clientCodecs } from '../../actors/coordinator/wire/request-wire.ts'
+import { feedCodecs } from '../../actors/feed/feed-wire.ts'
+import { wireCodecs } from '../../actors/wire.ts'
+import { threadAddressOf } from '../../bus/bus.ts'
+import { codecRegistry } from '../../bus/codec.ts'
+import { NatsBus } from '../../bus/nats-bus.ts'
+import { subjectScheme } from '../../bus/subject.ts'
+import { limits } from '../../model/limits.ts'
+import type { Log } from '../../runtime/log.ts'
+import { logOf } from '../../ops/log/log-parts.ts'
+import type { ThreadEndpoint } from './thread-endpoint.ts'
+import type { CommonSettings } from './thread-settings.ts'
+
+/**
+ * A thread's connection to the bus between hosts (`a`), or to the account of application clients (`c`).
+ * @param endpoint accepts direct links; undefined if the thread accepts none
+ */
+export async function threadBus(
+  settings: CommonSettings,
+  thread: string,
+  door: 'a' | 'c',
+  hostLog: Log,
+  endpoint?: ThreadEndpoint
+): Promise<NatsBus> {
+  const log = logOf(hostLog, 'bus')
+  const credentials = door === 'a' ? settings.internal : settings.door
+  // Only threads that send a lot are worth connections of their own.
+  const isDirect = door === 'a' && (thread.startsWith('data-') || thread.startsWith('api'))
+  const bus = await NatsBus.connect({
+    servers: settings.natsServers,
+    ...credentials,
+    tls: settings.tls,
+    scheme: subjectScheme(settings.host.cluster, door),
+    thread: threadAddressOf(settings.host.name, thread),
+    codec: door === 'a' ? codecRegistry(wireCodecs) : codecRegistry([...clientCodecs, ...feedCodecs], { plain: false }),
+    waitForServer: true,
+    ...(isDirect ? { direct: { linksMax: limits.directLinksMax, reach: address => address } } : {}),
+    onMalformed: error => log.warn({ error: error.message }, 'a message that could not be decoded was dropped'),
+    onStatus: status =>
+      log[status.type === 'reconnected' ? 'info' : 'warn']({ bus: door }, `bus ${status.type}: ${status.detail}`)
+  })
+  endpoint?.admit(bus, door)
+  return bus
+}

@@ -1,0 +1,71 @@
+import type { MessagePort } from 'node:worker_threads'
+import type { StoreSettings } from '../../actors/vnode/store-resources.ts'
+import type { LeafPort } from '../../bus/interest.ts'
+import type { Credentials } from '../../bus/nats-config.ts'
+import type { TlsMaterial } from '../../bus/nats-tls.ts'
+import type { User } from '../../model/access/user-table.ts'
+import type { Epoch } from '../../storage/dot-clock.ts'
+import type { HostSettings } from '../configuration/configuration-schema.ts'
+
+/** Settings that every thread of a host needs. Plain values, because they are sent to threads. */
+export interface CommonSettings {
+  readonly host: HostSettings
+  /** Servers to which the threads connect: this host's own nats-server, or the external ones. */
+  readonly natsServers: readonly string[]
+  /** Undefined if no credentials are needed. */
+  readonly internal: Credentials | undefined
+  readonly door: Credentials | undefined
+  /** Users that may log in, besides holders of the token. */
+  readonly users: readonly User[]
+  /** Source of the current event subscriptions; undefined if there is none, and then all events are published. */
+  readonly leaf: LeafPort | undefined
+  /** Undefined: unencrypted. `renewTls` replaces its contents. */
+  readonly tls: TlsMaterial | undefined
+  /** Whether clients have to present a certificate, too. */
+  readonly asksClients: boolean
+  readonly version: string
+  readonly pid: number
+  /** Whether tests may inject faults into the host's threads. */
+  readonly takesFaults: boolean
+  /** Number of data threads. */
+  readonly threads: number
+}
+
+/** New connections use the renewed certificate and trust the new authorities. Existing ones continue. */
+export function renewTls({ tls }: Pick<CommonSettings, 'tls'>, renewed: TlsMaterial): void {
+  if (tls !== undefined) Object.assign(tls, renewed)
+}
+
+export interface DataThreadSettings extends CommonSettings {
+  readonly index: number
+  /** Number of times that the host was started. It orders its log segments. */
+  readonly generation: number
+  readonly epoch: Epoch
+  /** Port to the table writer. */
+  readonly storage: MessagePort
+  /** Port for requesting another epoch: see `epoch-port.ts`. */
+  readonly epochs: MessagePort
+  readonly store: StoreSettings
+  /** The current encryption key for records, then those that only decrypt; empty: records are not encrypted. */
+  readonly recordKeys: readonly Uint8Array[]
+}
+
+export interface SystemThreadSettings extends CommonSettings {
+  readonly uid: number
+  /** Id of this run of the host: see `HostRun`. */
+  readonly runId: string
+  /** URL at which application clients reach this host. */
+  readonly natsUrl: string
+  readonly httpUrl: string
+  readonly route: string
+}
+
+export interface ApiThreadSettings extends CommonSettings {
+  readonly httpPort: number
+}
+
+/** Defaults for buckets that do not set these properties. */
+export function bucketDefaultsOf(host: HostSettings) {
+  const { replicas, readQuorum, writeQuorum, resolver, durability } = host
+  return { n: replicas, r: readQuorum, w: writeQuorum, resolver, ttl: 0, durability, rate: 0, compression: 'none' as const }
+}

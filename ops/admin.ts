@@ -1,0 +1,398 @@
+import { propertiesOf } from '../actors/ring/bucket-table.ts'
+import type { ChangeOrder, ChangeReply, DatacenterReply, GossipMessage } from '../actors/membership/gossip-protocol.ts'
+import type { HostMessage, HostReply } from '../actors/membership/host-protocol.ts'
+import type { RingKeeperMessage, RingKeeperReply } from '../actors/membership/ring-keeper-protocol.ts'
+import { hostsOfAll, type HostView, type RingView } from '../actors/ring/ring-view.ts'
+import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
+import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../bus/bus.ts'
+import { fault } from '../model/fault.ts'
+import { bucketFault, keyFault, keyOf } from '../model/key.ts'
+import { isGone } from '../model/membership.ts'
+import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../model/wire-version.ts'
+import type { ActorDescription } from '../runtime/actor.ts'
+import { type Explanation, explainKey } from './keys/explain.ts'
+import { type BusiestOfHosts, busiestOfHosts } from './busiest/busiest.ts'
+import { AuditAdmin } from './audit/audit.ts'
+import { LogAdmin } from './log/log.ts'
+import { type ReachOfHosts, reachOfHosts } from './reach/reach.ts'
+import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
+import type { KeysPage } from './keys/keys.ts'
+import type { BucketSizes } from './buckets/bucket-sizes.ts'
+import { listOverNats, OrderedKeys, type OrderedQuery } from './keys/ordered-keys.ts'
+import { ownedBy } from './cluster/owned-partitions.ts'
+import { readinessOfHosts, unreadyOf } from './cluster/serving.ts'
+import { PlanAdmin, type PlanBrief } from './plans/plan.ts'
+import { BucketAdmin } from './buckets/buckets.ts'
+import { BackupAdmin } from './backup/backups.ts'
+import { type CheckupShown, checkupOf } from './cluster/checkup.ts'
+import { ProfileAdmin } from './profile/profile.ts'
+import { ActorAdmin } from './actors/actors.ts'
+import { RecordingAdmin } from './actors/recording.ts'
+import { type OwedKeysPage, owedKeys, type ReplicationShown, replicationOf } from './cluster/replication.ts'
+import { type RingShown, ringShown } from './cluster/ring-shown.ts'
+import { type SlowQuery, type SlowShown, slowRequestsOf } from './slow/slow.ts'
+import { UserAdmin } from './users/users.ts'
+import { beginRepair, onlyRepair, type WorkShown, workOfHosts } from './repair/work.ts'
+import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
+import { type ClockShown, clocksShown, unknownClock } from './cluster/clock-offsets.ts'
+import type { StoreCore } from '../api/client/store-core.ts'
+import { type ClusterHealth, clusterHealthOf } from './cluster/cluster-health.ts'
+
+export type { RingShown }
+
+/** One host as `/api/v1/cluster` shows it. */
+export interface HostShown extends ClockShown {
+  readonly name: string
+  readonly uid: number
+  readonly incarnation: number
+  readonly state: string
+  readonly dc: string
+  readonly zone: string
+  readonly weight: number
+  readonly pid: number
+  readonly http: string
+  readonly nats: string
+  /** Number of partition replicas that the host owns. */
+  readonly partitions: number
+  /** Release of the host, and the versions of the wire protocol that it supports. */
+  readonly version: string
+  readonly wire: WireRange
+  /** Whether the host reports itself ready, as in its `/readyz`; null if it did not answer or is not up. */
+  readonly ready: boolean | null
+}
+
+export interface ClusterShown {
+  readonly cluster: string
+  readonly cluster_id: string
+  readonly epoch: string
+  readonly datacenters: readonly string[]
+  /** Version of the wire protocol that all hosts support; null if there is none. */
+  readonly wire: number | null
+  readonly hosts: readonly HostShown[]
+  /** Staged changes; null if there are none. */
+  readonly plan: PlanBrief | null
+  /** Whether the cluster is healthy, and the reasons if not. */
+  readonly health: ClusterHealth
+}
+
+/** A datacenter that was removed from the cluster. */
+export interface DatacenterRemoved {
+  readonly datacenter: string
+  /** Names of its hosts. */
+  readonly removed: readonly string[]
+}
+
+export interface ChangeShown {
+  readonly host: string
+  /** `joining`, `up`, `leaving`, `drained` (it owns no partitions any more), `left`, `removing` or `removed`. */
+  readonly stands: string
+  /** What the change waits for, as sentences; empty if no change is in progress. */
+  readonly waits_for: readonly string[]
+}
+
+const timeoutMsDefault = 2_000
+/**
+ * Timeout of questions to all hosts. It is below the callers' usual 2 s, so that a silent host does not delay the whole answer.
+ */
+const surveyMsMax = 1_000
+const metricsTimeoutMs = 5_000
+/** A line of metrics with the label `bucket`, unless that is `_others`. */
+const bucketSeries = /^\w+\{(?:[^\n]*,)?bucket="([^_"][^"]*)".*\n?/gm
+
+/** How long the sizes of buckets are kept, and how long counting them may take. */
+const sizesKeptMs = 10_000
+const sizesMsMax = 5_000
+
+/**
+ * Answers the console, the command line and the HTTP door about the cluster itself. Every method may reject with a `StoreError`.
+ */
+export class Admin {
+  #sizes: { readonly atMs: number; readonly sizes: Promise<BucketSizes> } | undefined
+  readonly #core: StoreCore
+  readonly #ordered: OrderedKeys
+  readonly #host: string
+  readonly #timeoutMs: number
+  readonly #surveyMs: number
+  readonly profiles: ProfileAdmin
+  readonly actor: ActorAdmin
+  readonly recordings: RecordingAdmin
+  readonly plans: PlanAdmin
+  readonly buckets: BucketAdmin
+  readonly backup: BackupAdmin
+  readonly log: LogAdmin
+  readonly audit: AuditAdmin
+  readonly users: UserAdmin
+
+  /** @param host the door's own host, whose ring keeper, gossip agent and inspector are asked */
+  constructor(options: {
+    readonly core: StoreCore
+    readonly host: string
+    readonly timeoutMs?: number | undefined
+    /** Whether the host needs no credentials; default false. */
+    readonly isOpen?: boolean
+  }) {
+    this.#core = options.core
+    this.#ordered = new OrderedKeys(options.core)
+    this.#host = options.host
+    this.#timeoutMs = options.timeoutMs ?? timeoutMsDefault
+    this.#surveyMs = Math.min(surveyMsMax, this.#timeoutMs)
+    this.profiles = new ProfileAdmin(options.core, this.#timeoutMs)
+    this.actor = new ActorAdmin(options.core, this.#timeoutMs)
+    this.recordings = new RecordingAdmin(options.core, this.#timeoutMs)
+    this.plans = new PlanAdmin(options.core, options.host, this.#timeoutMs, () => this.#describe())
+    this.buckets = new BucketAdmin(options.core, options.host, this.#timeoutMs, timeoutMs => this.#describe(timeoutMs))
+    this.audit = new AuditAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
+    this.log = new LogAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
+    this.backup = new BackupAdmin(options.core, () => this.#describe())
+    const { core, host, isOpen = false } = options
+    this.users = new UserAdmin(core, { host, timeoutMs: this.#timeoutMs, isOpen }, () => this.#describe())
+  }
+
+  async cluster(): Promise<ClusterShown> {
+    const [{ cluster, view }, plan, clocks] = await Promise.all([
+      this.#describe(),
+      this.#plan(),
+      clocksShown(this.#core, this.#host, this.#timeoutMs)
+    ])
+    const readiness = await readinessOfHosts(this.#core, view, this.#surveyMs)
+    const owned = ownedBy(view)
+    const hosts = hostsOfAll(view)
+    return {
+      cluster: view.cluster,
+      cluster_id: cluster.id,
+      epoch: view.epoch,
+      datacenters: [...new Set(hosts.map(host => host.dc))].sort(),
+      wire: wireSpoken(hosts.map(({ version }) => version)) ?? null,
+      hosts: hosts.map(({ name, uid, incarnation, state, dc, zone, weight, pid, http, nats, version }) => ({
+        name,
+        uid,
+        incarnation,
+        state,
+        dc,
+        zone,
+        weight,
+        pid,
+        http,
+        nats,
+        partitions: owned.get(uid) ?? 0,
+        version: releaseOf(version),
+        wire: wireRangeOf(version),
+        ready: readiness.get(name)?.ready ?? null,
+        ...(clocks.get(uid) ?? unknownClock)
+      })),
+      plan,
+      health: clusterHealthOf(view, unreadyOf(view, readiness), clocks)
+    }
+  }
+
+  /** A host that has just started does not know the plan yet. The rest is shown anyway. */
+  async #plan(): Promise<PlanBrief | null> {
+    try {
+      return await this.plans.brief()
+    } catch (error) {
+      if (error instanceof StoreError) return null
+      throw error
+    }
+  }
+
+  async ring(): Promise<RingShown> {
+    const { view } = await this.#describe()
+    return ringShown(view)
+  }
+
+  /** @param host default: the door's own @throws {StoreError} no host has that name */
+  hostNamed(host: string = this.#host): string {
+    if (host === this.#host) return host
+    const known = hostsOfAll(this.#view())
+    if (known.some(one => one.name === host)) return host
+    const named = JSON.stringify(host.slice(0, 64))
+    throw errorOf(
+      fault(
+        'not_found',
+        `there is no host ${named}: there are ${known
+          .map(one => one.name)
+          .sort()
+          .join(', ')}`
+      )
+    )
+  }
+
+  /** @param host default: the door's own */
+  async actors(host?: string): Promise<{ readonly host: string; readonly tree: ActorDescription }> {
+    const name = this.hostNamed(host)
+    const reply = await this.#ask<HostMessage, HostReply>(name, 'main', 'host', { kind: 'describe-host' }, this.#timeoutMs)
+    if (reply.kind !== 'host-description') throw unexpected(reply)
+    return { host: reply.host, tree: reply.tree }
+  }
+
+  /** Figures of the last hour. @param host default: the door's own */
+  history(host: string | undefined, query: HistoryQuery): Promise<HostHistoryShown> {
+    return historyOf(this.#core, this.hostNamed(host), query, this.#timeoutMs)
+  }
+
+  /** Requests that were slow or failed, with what each replica did. @param host default: all hosts */
+  slow(host: string | undefined, query: SlowQuery): Promise<SlowShown> {
+    return slowRequestsOf(this.#core, this.#hostsNamed(host), query, this.#surveyMs)
+  }
+
+  /** What causes most of the load. @param host default: all hosts together */
+  busiest(host: string | undefined): Promise<BusiestOfHosts> {
+    return busiestOfHosts(this.#core, this.#hostsNamed(host), this.#surveyMs)
+  }
+
+  /** Which hosts cannot reach each other. @param host if set, lists all connections of this host instead */
+  reach(host: string | undefined): Promise<ReachOfHosts> {
+    const hosts = hostsOfAll(this.#view()).filter(({ state }) => state !== 'down' && !isGone(state))
+    return reachOfHosts(this.#core, hosts, host === undefined ? undefined : this.hostNamed(host), this.#surveyMs, Date.now())
+  }
+
+  /** The repair work of every host. */
+  work(): Promise<WorkShown> {
+    return workOfHosts(this.#core, this.#view(), this.#surveyMs)
+  }
+
+  /** What every host reports about its machine, connections, crashes and pending hints. */
+  async checkup(access: Access = fullAccess): Promise<CheckupShown> {
+    const checkup = await checkupOf(this.#core, await this.#describe(), this.#surveyMs, Date.now())
+    return { ...checkup, buckets: checkup.buckets.filter(({ bucket }) => knowsBucket(access, bucket)) }
+  }
+
+  /** The writes that each datacenter still owes the others. */
+  replication(): Promise<ReplicationShown> {
+    return replicationOf(this.#core, this.#view(), this.#surveyMs)
+  }
+
+  /** The keys of all writes that a datacenter lacks, one page at a time. */
+  owedKeys(query: { readonly to: string; readonly cursor: string; readonly limit: number }): Promise<OwedKeysPage> {
+    return owedKeys(this.#core, this.#view(), query, this.#timeoutMs)
+  }
+
+  /**
+   * Makes every host compare its replicas with those of the others and deliver its hints now.
+   * @returns the state of the work when the repair begins
+   */
+  async repair(): Promise<WorkShown> {
+    return beginRepair(this.#core, this.#view(), this.#surveyMs)
+  }
+
+  /** Progress of the repair. */
+  async repairProgress(): Promise<WorkShown> {
+    return onlyRepair(await this.work())
+  }
+
+  /** Metrics of this host, in the Prometheus text format, without the series of buckets that the caller may not see. */
+  async metrics(access: Access): Promise<string> {
+    const reply = await this.#ask<HostMessage, HostReply>(
+      this.#host,
+      'main',
+      'host',
+      { kind: 'collect-metrics' },
+      metricsTimeoutMs
+    )
+    if (reply.kind !== 'host-metrics') throw unexpected(reply)
+    return reply.text.replaceAll(bucketSeries, (line, bucket: string) => (knowsBucket(access, bucket) ? line : ''))
+  }
+
+  /** What each replica holds for one key. A replica that does not answer is shown as such. */
+  async explain(bucket: string, key: Uint8Array): Promise<Explanation> {
+    const wrong = bucketFault(bucket) ?? keyFault(key.length)
+    if (wrong !== undefined) throw errorOf(wrong)
+    const { view, table, defaults } = await this.#describe()
+    return explainKey(this.#core, view, keyOf(bucket, key), propertiesOf(table, bucket, defaults).n, this.#surveyMs)
+  }
+
+  /**
+   * Makes a host leave. It gives up its place on the ring once others have its data, hands over its hints, and exits.
+   * `give-up` cancels this until the host has given up its place.
+   */
+  async leave(host: string, order: ChangeOrder): Promise<ChangeShown> {
+    const name = this.hostNamed(host)
+    if (hostsOfAll(this.#view()).some(one => one.name === name && one.state === 'down'))
+      throw badRequest(`${name} is down: start it so that it can leave, or remove it`)
+    return this.#change(name, { kind: 'leave', order })
+  }
+
+  /**
+   * Removes a host that is down for good. Others take over its partitions, with data from the remaining replicas. The host must
+   * not come back.
+   */
+  remove(host: string, order: ChangeOrder): Promise<ChangeShown> {
+    return this.#change(this.#host, { kind: 'remove', name: host, order })
+  }
+
+  /** Removes a datacenter that is lost for good. Its hosts must not come back. */
+  async removeDatacenter(dc: string): Promise<DatacenterRemoved> {
+    const message = { kind: 'remove-datacenter', dc } as const
+    const reply = await this.#ask<GossipMessage, DatacenterReply>(this.#host, 'system', 'gossip-agent', message, this.#timeoutMs)
+    if (reply.kind !== 'datacenter-removed') throw unexpected(reply)
+    return { datacenter: reply.dc, removed: reply.hosts }
+  }
+
+  async #change(host: string, message: WithoutReply<GossipMessage>): Promise<ChangeShown> {
+    const reply = await this.#ask<GossipMessage, ChangeReply>(host, 'system', 'gossip-agent', message, this.#timeoutMs)
+    if (reply.kind !== 'change-told') throw unexpected(reply)
+    return { host: reply.host, stands: reply.stands, waits_for: reply.waitsFor }
+  }
+
+  /** One page of keys for a request over NATS: see `listOverNats`. */
+  async keys(query: OrderedQuery): Promise<KeysPage> {
+    return listOverNats(this.#core, this.#ordered, {
+      ...query,
+      replicas: await this.buckets.filledOwners(query.bucket, query.timeoutMs)
+    })
+  }
+
+  /** The sizes are cached for ten seconds, because counting reads every record. */
+  bucketSizes(): Promise<BucketSizes> {
+    const nowMs = performance.now()
+    if (this.#sizes === undefined || nowMs - this.#sizes.atMs > sizesKeptMs) {
+      const sizes = this.buckets.sizes(sizesMsMax)
+      this.#sizes = { atMs: nowMs, sizes }
+      sizes.catch(() => (this.#sizes = undefined))
+    }
+    return this.#sizes.sizes
+  }
+
+  async keysInOrder(query: OrderedQuery): Promise<KeysPage> {
+    return this.#ordered.page({ ...query, replicas: await this.buckets.filledOwners(query.bucket, query.timeoutMs) })
+  }
+
+  /** @param host default: all hosts */
+  #hostsNamed(host: string | undefined): readonly HostView[] {
+    const name = host === undefined ? undefined : this.hostNamed(host)
+    return hostsOfAll(this.#view()).filter(each => name === undefined || each.name === name)
+  }
+
+  #view(): RingView {
+    const view = this.#core.view
+    if (view === undefined) throw errorOf(fault('unavailable', 'the ring is not known yet: try again in a moment'))
+    return view
+  }
+
+  #describe(timeoutMs = this.#timeoutMs): Promise<RingKeeperReply> {
+    return this.#ask<RingKeeperMessage, RingKeeperReply>(
+      this.#host,
+      'system',
+      'ring-keeper',
+      { kind: 'describe-cluster' },
+      timeoutMs
+    )
+  }
+
+  #ask<M extends Message, R extends Message>(
+    host: string,
+    thread: string,
+    actor: string,
+    message: WithoutReply<M>,
+    timeoutMs: number
+  ): Promise<R> {
+    const to: Ref<never> = refTo(addressOf(threadAddressOf(host, thread), actor))
+    return this.#core.ask<R>(to, message, timeoutMs)
+  }
+}
+
+type WithoutReply<M> = M extends unknown ? Omit<M, 'replyTo'> : never
+
+function unexpected(reply: Message): Error {
+  return errorOf(fault('internal', `an actor answered with ${JSON.stringify(reply.kind)}, which is not a valid reply`))
+}

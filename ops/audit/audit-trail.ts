@@ -1,0 +1,82 @@
+import type { AuditNote } from '../../model/audit/audit-note.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { CountedLines } from '../log/counted-lines.ts'
+import { shownArguments } from './shown-arguments.ts'
+
+export interface Act extends Pick<AuditNote, 'door' | 'act' | 'arguments' | 'outcome' | 'address' | 'inbox' | 'identity'> {
+  /** Name of the user. The default, null, stands for the cluster's token. */
+  readonly user?: string | null
+  /** Whether the act is one of many with the same purpose, such as the records of a restore. Such acts are counted together. */
+  readonly isPart?: boolean
+}
+
+/**
+ * A client whose credentials were missing or wrong. If `user` is set, the credentials were valid, but that user lacks the
+ * permission; null stands for the cluster's token.
+ */
+export type Refusal = Pick<AuditNote, 'door' | 'act' | 'address' | 'inbox'> & { readonly user?: string | null }
+
+/** Where the doors of a host record what operators do and which clients are refused. */
+export interface Audit {
+  act(act: Act): void
+  refused(refusal: Refusal): void
+}
+
+export const noAudit: Audit = Object.freeze({ act() {}, refused() {} })
+
+/** Records acts and refusals. Repeated ones are counted together. */
+export class AuditTrail implements Audit {
+  readonly #clock: Clock
+  readonly #write: (note: AuditNote) => void
+  readonly #counted: CountedLines<AuditNote>
+
+  constructor(clock: Clock, write: (note: AuditNote) => void) {
+    this.#clock = clock
+    this.#write = write
+    this.#counted = new CountedLines(clock, ({ count, firstAtMs, last }) =>
+      write({ ...last, repeated: count, firstMs: firstAtMs })
+    )
+  }
+
+  act({ isPart = false, ...act }: Act): void {
+    const note: AuditNote = {
+      kind: 'act',
+      atMs: this.#clock.wallMs(),
+      ...act,
+      arguments: shownArguments(act.arguments),
+      user: act.user ?? null
+    }
+    const { atMs: _, arguments: given, ...others } = note
+    this.#note(JSON.stringify(isPart ? others : [others, given]), note)
+  }
+
+  refused({ door, act, address, inbox, user }: Refusal): void {
+    const about =
+      user === undefined
+        ? ({ arguments: {}, outcome: 'unauthorized', identity: 'none', user: null } as const)
+        : ({ arguments: {}, outcome: 'forbidden', identity: 'token', user } as const)
+    this.#note(`refused ${door} ${networkOf(address)} ${user ?? ''}`.trimEnd(), {
+      kind: 'refusal',
+      atMs: this.#clock.wallMs(),
+      door,
+      act,
+      address,
+      ...(inbox === undefined ? {} : { inbox }),
+      ...about
+    })
+  }
+
+  /** Writes all pending counts. */
+  close(): void {
+    this.#counted.close()
+  }
+
+  #note(kind: string, note: AuditNote): void {
+    if (this.#counted.isNew(kind, note)) this.#write(note)
+  }
+}
+
+/** Reduces an IPv6 address to its network, since a client may use any address in that network. */
+function networkOf(address: string | null): string {
+  return address?.includes(':') === true && !address.includes('.') ? address.split(':', 4).join(':') : (address ?? '')
+}

@@ -1,0 +1,207 @@
+import { classesHash } from '../../actors/ring/key-classes.ts'
+import { Pace } from '../../model/pace.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import type { CutBegun } from './backup.ts'
+import { WorkFailure } from '../work-failure.ts'
+import { BackupJournal } from './backup-journal.ts'
+import { type BackupDirectory, cutIdOf } from './backup-directory.ts'
+import type { CutRequests } from './cut-requests.ts'
+import type { Manifest, PartCut } from './manifest.ts'
+import { backUpPart, Interrupted, type PartTerms } from './part-backup.ts'
+import { classesOfCut } from './record-trees.ts'
+
+export interface BackupOptions {
+  readonly isIncremental: boolean
+  readonly isResumed: boolean
+  readonly isPartial: boolean
+  readonly bucket: string | undefined
+  /** Whether a cut of all buckets includes the users. */
+  readonly withUsers?: boolean
+  /** Limit on partitions in progress at once. */
+  readonly inFlightMax: number
+  readonly bytesPerSecond: number
+  readonly patienceMs: number
+}
+
+export interface BackupFigures {
+  /** Partitions that are complete. */
+  done: number
+  partitions: number
+  /** Completed partitions that are unchanged since the parent cut. */
+  unchanged: number
+  /** Records that this run has read from the cluster. */
+  read: number
+  readBytes: number
+}
+
+/** If a page takes longer than this, the backup slows down, because it is delaying other requests to the cluster. */
+const slowMs = 400
+const slowestShare = 64
+
+/** One cut of a cluster, with figures that can be read while it runs. */
+export class BackupRun {
+  readonly figures: BackupFigures = { done: 0, partitions: 0, unchanged: 0, read: 0, readBytes: 0 }
+  readonly #requests: CutRequests
+  readonly #directory: BackupDirectory
+  readonly #clock: Clock
+  readonly #options: BackupOptions
+  readonly #say: (line: string) => void
+
+  constructor(
+    requests: CutRequests,
+    directory: BackupDirectory,
+    clock: Clock,
+    options: BackupOptions,
+    say: (line: string) => void
+  ) {
+    this.#requests = requests
+    this.#directory = directory
+    this.#clock = clock
+    this.#options = options
+    this.#say = say
+  }
+
+  /**
+   * @returns the cut, complete and on disk
+   * @throws {Interrupted} the signal aborted the run; completed partitions are kept
+   * @throws {WorkFailure} a partition cannot be read
+   */
+  async run(signal: AbortSignal): Promise<Manifest> {
+    const { bucket, isResumed } = this.#options
+    await this.#directory.prepare()
+    const beganMs = this.#clock.wallMs()
+    const begun = await this.#requests.begin()
+    this.figures.partitions = begun.partitions
+    const wantsUsers = bucket === undefined && this.#options.withUsers === true
+    const users = wantsUsers ? await this.#requests.users() : undefined
+    if (wantsUsers && users === undefined)
+      this.#say('warning: the cut will have no users, because a host runs an earlier release')
+    const journal = isResumed ? await this.#resume(begun) : undefined
+    const parent = journal === undefined ? await this.#parentFor(begun) : await this.#parentOf(journal)
+    const head = {
+      cluster_id: begun.cluster_id,
+      partitions: begun.partitions,
+      bucket: bucket ?? null,
+      parent: parent?.id ?? null,
+      classes: classesHash(classesOfCut(begun))
+    }
+    const own =
+      journal ??
+      (await BackupJournal.begin(this.#directory, {
+        id: cutIdOf(beganMs),
+        began: new Date(beganMs).toISOString(),
+        ...head
+      }))
+    try {
+      for (const part of own.parts.values()) this.#countDone(part)
+      await this.#readAll(this.#terms(begun, parent, signal), own)
+    } finally {
+      await own.close()
+    }
+    if (signal.aborted) throw new Interrupted()
+    const parts = Array.from({ length: begun.partitions }, (_, partition) => own.parts.get(partition)!)
+    const cut: Manifest = {
+      version: 1,
+      id: own.head.id,
+      parent: parent?.id ?? null,
+      cluster: begun.cluster,
+      cluster_id: begun.cluster_id,
+      partitions: begun.partitions,
+      replicas: begun.replicas,
+      hosts: begun.hosts,
+      buckets: begun.buckets,
+      ...(users && { users }),
+      bucket: bucket ?? null,
+      began: own.head.began,
+      ended: new Date(this.#clock.wallMs()).toISOString(),
+      isPartial: parts.some(part => part.isPartial),
+      parts
+    }
+    await this.#directory.writeManifest(cut)
+    await own.remove()
+    return cut
+  }
+
+  async #readAll(terms: PartTerms, journal: BackupJournal): Promise<void> {
+    const waiting = Array.from({ length: terms.begun.partitions }, (_, partition) => partition)
+      .filter(partition => !journal.parts.has(partition))
+      .reverse()
+    let failure: { readonly error: unknown } | undefined
+    const work = async (): Promise<void> => {
+      for (let partition = waiting.pop(); partition !== undefined; partition = waiting.pop()) {
+        if (terms.signal.aborted || failure !== undefined) return
+        try {
+          const part = await backUpPart(terms, partition)
+          await journal.add(part)
+          this.#countDone(part)
+        } catch (error) {
+          failure ??= { error }
+        }
+      }
+    }
+    await Promise.all(Array.from({ length: this.#options.inFlightMax }, work))
+    if (failure !== undefined) throw failure.error
+  }
+
+  #countDone({ isUnchanged }: PartCut): void {
+    this.figures.done++
+    if (isUnchanged) this.figures.unchanged++
+  }
+
+  #terms(begun: CutBegun, parent: Manifest | undefined, signal: AbortSignal): PartTerms {
+    const { bucket, isPartial, inFlightMax, bytesPerSecond, patienceMs } = this.#options
+    const bytesPerSecondMax = Math.max(1, bytesPerSecond / inFlightMax)
+    return {
+      requests: this.#requests,
+      directory: this.#directory,
+      clock: this.#clock,
+      begun,
+      classes: classesOfCut(begun),
+      parent,
+      bucket,
+      isPartial,
+      pace: new Pace({ bytesPerSecondMax, bytesPerSecondMin: bytesPerSecondMax / slowestShare, slowMs }),
+      patienceMs,
+      signal,
+      counted: (records, bytes) => {
+        this.figures.read += records
+        this.figures.readBytes += bytes
+      }
+    }
+  }
+
+  async #resume(begun: CutBegun): Promise<BackupJournal> {
+    const journal = await BackupJournal.resume(this.#directory)
+    const { head } = journal
+    const wrong =
+      head.cluster_id !== begun.cluster_id || head.partitions !== begun.partitions
+        ? 'belongs to another cluster'
+        : head.bucket !== (this.#options.bucket ?? null)
+          ? `covers ${head.bucket === null ? 'all buckets' : `bucket ${head.bucket}`}`
+          : head.classes !== classesHash(classesOfCut(begun))
+            ? 'began before the n of a bucket was changed'
+            : undefined
+    if (wrong === undefined) {
+      this.#say(`continuing cut ${head.id}: ${journal.parts.size} of ${begun.partitions} partitions are complete`)
+      return journal
+    }
+    await journal.close()
+    throw new WorkFailure(`the interrupted backup ${head.id} ${wrong}: run this one without --resume`)
+  }
+
+  #parentOf({ head }: BackupJournal): Promise<Manifest | undefined> {
+    return head.parent === null ? Promise.resolve(undefined) : this.#directory.manifest(head.parent)
+  }
+
+  /** The latest cut of the same cluster, partitions and bucket. */
+  async #parentFor(begun: CutBegun): Promise<Manifest | undefined> {
+    if (!this.#options.isIncremental) return undefined
+    for (const id of (await this.#directory.cuts()).toReversed()) {
+      const cut = await this.#directory.manifest(id)
+      const isSame = cut.cluster_id === begun.cluster_id && cut.partitions === begun.partitions
+      if (isSame && cut.bucket === (this.#options.bucket ?? null)) return cut
+    }
+    this.#say('there is no earlier cut of this cluster: reading all records')
+    return undefined
+  }
+}

@@ -1,0 +1,193 @@
+import type { BucketProperties } from '../../actors/ring/bucket-table.ts'
+import type { UserTable } from '../../model/access/user-table.ts'
+import { limits } from '../../model/limits.ts'
+import { type Key, keyBase64Of } from '../../model/key.ts'
+import { faultStatus } from '../../model/fault.ts'
+import { encodeWords } from '../../model/tree-codec.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import type { CutBegun, PartitionOpened } from './backup.ts'
+import type { UsersRestored } from '../users/users.ts'
+import type { RestoredRecord, RestoreOutcome } from './restore-outcome.ts'
+import { shaped } from '../reply-shape.ts'
+import { WorkFailure } from '../work-failure.ts'
+import { StoreError } from '../../api/client/errors.ts'
+import type { PartRecord } from './part-records.ts'
+
+const requestMs = 30_000
+const pauseMsMin = 100
+const pauseMsMax = 3_000
+
+export interface PageRead {
+  readonly pairs: readonly PartRecord[]
+  readonly next: Key | undefined
+  readonly corrupt: readonly string[]
+  readonly oversized: readonly Key[]
+}
+
+export interface PageWanted {
+  readonly partition: number
+  readonly epoch: string
+  readonly after: Key | undefined
+  readonly from: readonly string[]
+  readonly hints: readonly (readonly [string, number])[]
+  readonly bucket: string | undefined
+  readonly below: readonly number[] | undefined
+}
+
+export interface RecordsGiven {
+  readonly pairs: readonly PartRecord[]
+  readonly isDry: boolean
+  readonly asNew: boolean
+  readonly isForeign: boolean
+  readonly buckets: readonly (readonly [string, number])[]
+}
+
+/** A cluster that accepts admin requests. @returns the JSON of the reply */
+export interface Administered {
+  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
+}
+
+/** The admin requests that backup and restore use. All reject with a `StoreError`. */
+export class CutRequests {
+  readonly #cluster: Administered
+
+  constructor(cluster: Administered) {
+    this.#cluster = cluster
+  }
+
+  async begin(): Promise<CutBegun> {
+    return shaped(await this.#cluster.admin('backup-begin', {}, requestMs), 'unread_max', 'backup-begin')
+  }
+
+  async open(partition: number): Promise<PartitionOpened> {
+    return shaped(await this.#cluster.admin('backup-open', { partition }, requestMs), 'owners', 'backup-open')
+  }
+
+  async children(partition: number, n: number, host: string, nodes: readonly number[]): Promise<Uint8Array> {
+    const request = { partition, n, host, nodes: wordsText(nodes) }
+    const reply = shaped<{ children: string }>(
+      await this.#cluster.admin('backup-nodes', request, requestMs),
+      'children',
+      'backup-nodes'
+    )
+    return Buffer.from(reply.children, 'base64')
+  }
+
+  async page(wanted: PageWanted): Promise<PageRead> {
+    const { after, below, bucket, ...rest } = wanted
+    const request = {
+      ...rest,
+      ...(after === undefined ? {} : { after: keyBase64Of(after) }),
+      ...(below === undefined ? {} : { below: wordsText(below) }),
+      ...(bucket === undefined ? {} : { bucket })
+    }
+    const reply = shaped<{ pairs: string[]; next: string | null; corrupt: string[]; oversized: string[] }>(
+      await this.#cluster.admin('backup-page', request, requestMs),
+      'pairs',
+      'backup-page'
+    )
+    const pairs: PartRecord[] = []
+    for (let at = 0; at < reply.pairs.length; at += 2)
+      pairs.push({ key: keyOf(reply.pairs[at]!), record: Buffer.from(reply.pairs[at + 1]!, 'base64') })
+    const { corrupt, oversized, next } = reply
+    return { pairs, next: next === null ? undefined : keyOf(next), corrupt, oversized: oversized.map(keyOf) }
+  }
+
+  /** @returns undefined if the host runs a release that does not back up users */
+  async users(): Promise<UserTable | undefined> {
+    const rows: [string, UserTable[string]][] = []
+    for (let after = ''; ; ) {
+      const reply = await this.#cluster.admin('backup-users', { after }, requestMs).catch(unlessUnknown)
+      if (reply === undefined) return undefined
+      const { users } = shaped<{ users: UserTable }>(reply, 'users', 'backup-users')
+      const last = Object.keys(users).sort().at(-1)
+      if (last === undefined) return Object.fromEntries(rows)
+      rows.push(...Object.entries(users))
+      after = last
+    }
+  }
+
+  /** @param id id of the cluster that was backed up @throws {WorkFailure} the host runs a release that does not restore users */
+  async restoreUsers(id: string, users: UserTable, isDry: boolean): Promise<UsersRestored> {
+    const all: UsersRestored = { restored: [], known: [], taken: [], unneeded: [] }
+    for (const rows = Object.entries(users); rows.length > 0; ) {
+      const request = { id, users: Object.fromEntries(rows.splice(0, limits.backupUsersMax)), dry: isDry }
+      const reply = await this.#cluster.admin('restore-users', request, requestMs).catch(unlessUnknown)
+      if (reply === undefined)
+        throw new WorkFailure(
+          'the cut has users, but a host runs a release that cannot restore them: upgrade it, or give --no-users'
+        )
+      const outcomes = shaped<UsersRestored>(reply, 'restored', 'restore-users')
+      for (const outcome of Object.keys(all) as (keyof UsersRestored)[]) all[outcome].push(...outcomes[outcome])
+    }
+    return all
+  }
+
+  async bucketSet(bucket: string, properties: Partial<BucketProperties>): Promise<void> {
+    await this.#cluster.admin('bucket-set', { bucket, properties }, requestMs)
+  }
+
+  async openRestore(id: string, from: number, count: number): Promise<void> {
+    await this.#cluster.admin('restore-open', { id, from, count }, requestMs)
+  }
+
+  /** @returns hosts that could not be reached */
+  async closeRestore(id: string, from: number, count: number): Promise<readonly string[]> {
+    const reply = await this.#cluster.admin('restore-close', { id, from, count }, requestMs)
+    return shaped<{ unreached: string[] }>(reply, 'unreached', 'restore-close').unreached
+  }
+
+  /** Outcomes are in the order of the pairs. */
+  async restore({ pairs, isDry, asNew, isForeign, buckets }: RecordsGiven): Promise<readonly RestoredRecord[]> {
+    const request = {
+      pairs: pairs.flatMap(({ key, record }) => [keyBase64Of(key), Buffer.from(record).toString('base64')]),
+      dry: isDry,
+      as_new: asNew,
+      foreign: isForeign,
+      buckets
+    }
+    const reply = shaped<{ outcomes: (RestoreOutcome | [RestoreOutcome, string, boolean])[] }>(
+      await this.#cluster.admin('restore-records', request, requestMs),
+      'outcomes',
+      'restore-records'
+    )
+    if (reply.outcomes.length !== pairs.length)
+      throw new WorkFailure(
+        'the cluster returned the wrong number of outcomes for restore-records: check that it runs a compatible version'
+      )
+    return reply.outcomes.map(each => {
+      const [outcome, why, mayRetry] = Array.isArray(each) ? each : [each, '', false]
+      return { outcome, why, mayRetry }
+    })
+  }
+}
+
+/** Ignores the error of a host that does not know the request. */
+function unlessUnknown(error: unknown): undefined {
+  if (error instanceof StoreError && error.code === 'not_found') return undefined
+  throw error
+}
+
+/** Whether the error may be temporary. */
+export function isPassing(error: unknown): error is StoreError {
+  if (!(error instanceof StoreError)) return false
+  const status = faultStatus[error.code]
+  return status === 429 || status === 503 || status === 504
+}
+
+/** @param attempt number of the attempt, from 1 */
+export function pauseBetween(clock: Clock, attempt: number): Promise<void> {
+  return pause(clock, Math.min(pauseMsMin * 2 ** (attempt - 1), pauseMsMax))
+}
+
+export function pause(clock: Clock, ms: number): Promise<void> {
+  return ms <= 0 ? Promise.resolve() : new Promise(resolve => void clock.after(ms, resolve))
+}
+
+function keyOf(text: string): Key {
+  return Buffer.from(text, 'base64').toString('latin1') as Key
+}
+
+function wordsText(words: readonly number[]): string {
+  return Buffer.from(encodeWords(words)).toString('base64')
+}

@@ -1,0 +1,228 @@
+import { setTimeout as wait } from 'node:timers/promises'
+import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
+import { type RingKeeperReply, ringKeeperOf } from '../../actors/membership/ring-keeper-protocol.ts'
+import {
+  bucketChangeOf,
+  type BucketProperties,
+  bucketsWithProperties,
+  chosenProperties,
+  entryOf,
+  filledOwnersOf,
+  keptProperties,
+  propertiesOf
+} from '../../actors/ring/bucket-table.ts'
+import { progressOf } from '../../actors/ring/resize.ts'
+import { type HostView, hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
+import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { fault, isFault } from '../../model/fault.ts'
+import { bucketFault } from '../../model/key.ts'
+import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
+import { isObject } from '../../model/value-checks.ts'
+import { wireOfResizes, wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
+import { badRequest, errorOf } from '../../api/client/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { hasKeys } from '../keys/keys.ts'
+import { type BucketSizes, sizesOfBuckets } from './bucket-sizes.ts'
+import { isKnownToAll, misfitOf, notToldFault, notYetConsistent, withoutHome } from './consistent-bucket.ts'
+
+/** The progress of a change of n. */
+export interface ResizeShown {
+  /** The earlier values of n, whose owners are still asked. */
+  readonly from: readonly number[]
+  /** Hosts that have compared their keys with the other owners, and all hosts. */
+  readonly filled: number
+  readonly hosts: number
+  /** Hosts that hold up the present step. */
+  readonly waits_for: readonly string[]
+}
+
+export interface BucketShown extends BucketProperties {
+  /** Only set while the bucket's n changes. */
+  readonly resizing?: ResizeShown
+}
+
+export function bucketShown({ table, defaults, view }: RingKeeperReply, bucket: string): BucketShown {
+  const entry = entryOf(table, bucket)
+  const properties = withoutHome(chosenProperties(entry, defaults))
+  if (entry?.resize === undefined) return properties
+  const { hosts, unaware, unfilled } = progressOf(entry.resize, view)
+  const unsettled = hosts.filter(({ state, standing }) => state !== 'up' || standing !== 'up')
+  const awaited = [unsettled, unaware, unfilled].find(list => list.length > 0) ?? []
+  const resizing = {
+    from: entry.resize.former.map(({ n }) => n),
+    filled: hosts.length - unfilled.length,
+    hosts: hosts.length,
+    waits_for: awaited.map(({ name }) => name)
+  }
+  return { ...properties, resizing }
+}
+
+/** How long to wait until other hosts know a bucket's type or have changed its n, and how often to ask them. */
+const spreadMsMax = 2_000
+const spreadPauseMs = 20
+
+/** Properties of buckets. Every method may reject with a `StoreError`. */
+export class BucketAdmin {
+  readonly #core: StoreCore
+  readonly #host: string
+  readonly #timeoutMs: number
+  readonly #describe: (timeoutMs?: number) => Promise<RingKeeperReply>
+
+  /** @param host the host whose gossip agent receives the changes */
+  constructor(core: StoreCore, host: string, timeoutMs: number, describe: (timeoutMs?: number) => Promise<RingKeeperReply>) {
+    this.#core = core
+    this.#host = host
+    this.#timeoutMs = timeoutMs
+    this.#describe = describe
+  }
+
+  async properties(bucket: string): Promise<BucketShown> {
+    checkBucket(bucket)
+    return bucketShown(await this.#describe(), bucket)
+  }
+
+  /** See `filledOwnersOf`. */
+  async filledOwners(bucket: string, timeoutMs?: number): Promise<number> {
+    const { table, defaults } = await this.#describe(timeoutMs)
+    return filledOwnersOf(propertiesOf(table, bucket, defaults))
+  }
+
+  async sizes(timeMs: number): Promise<BucketSizes> {
+    return sizesOfBuckets(this.#core, await this.#describe(), timeMs)
+  }
+
+  /** Names of the buckets that have properties of their own. */
+  async names(): Promise<readonly string[]> {
+    const { table } = await this.#describe()
+    return bucketsWithProperties(table).sort()
+  }
+
+  /**
+   * Sets some properties and leaves the others unchanged; null resets one to the cluster's default. Gossip spreads the change
+   * within moments.
+   * @param input raw user input
+   * @returns all properties after the change
+   */
+  async set(bucket: string, input: unknown): Promise<BucketShown> {
+    checkBucket(bucket)
+    const { table, defaults, view } = await this.#describe()
+    const before = chosenProperties(entryOf(table, bucket), defaults)
+    const change = bucketChangeOf(withoutProgress(input), before, defaults)
+    if (isFault(change)) throw errorOf(change)
+    const { properties, cleared } = change
+    const own = { ...keptProperties(table, bucket, cleared), ...properties }
+    const all = { ...defaults, ...own, n: chosenProperties({ properties: own }, defaults).n }
+    // A smaller n may make the stored r or w impossible to meet. The caller then has to lower them in the same request.
+    for (const name of ['r', 'w'] as const) {
+      if (all[name] > all.n) throw badRequest(`bucket property ${name} is ${all[name]}, more than n (${all.n}): set it as well`)
+    }
+    if (properties.merge !== undefined && (all.resolver !== 'siblings' || (all.type ?? 'plain') !== 'plain'))
+      throw badRequest('the bucket has no concurrent values to merge: set resolver=siblings and type=plain, or leave merge out')
+    const misfit = all.type === 'consistent' || before.type === 'consistent' ? misfitOf(change, before, view) : undefined
+    if (misfit !== undefined) throw errorOf(misfit)
+    if ((all.type ?? 'plain') !== (before.type ?? 'plain')) {
+      const notYet = all.type === 'consistent' ? notYetConsistent(view) : undefined
+      if (notYet !== undefined) throw errorOf(notYet)
+      await this.#checkType(bucket, before, hostsOfAll(view))
+    }
+    if (all.n !== before.n) await this.#checkResize(bucket, hostsOfAll(view))
+    const home = properties.type === 'consistent' && before.type !== 'consistent' ? { home: view.hosts[0]!.dc } : {}
+    await this.#change({
+      kind: 'set-bucket',
+      bucket,
+      properties: { ...properties, ...home },
+      ...(cleared.length === 0 ? {} : { cleared })
+    })
+    if (properties.type !== undefined) await this.#waitUntilKnown(bucket, properties.type, hostsOfAll(view))
+    return this.#shownAfter(bucket, hostsOfAll(view))
+  }
+
+  /** The bucket after a change. With little data a change of n takes moments, so it is worth waiting for. */
+  async #shownAfter(bucket: string, hosts: readonly HostView[]): Promise<BucketShown> {
+    const untilMs = hosts.every(({ state }) => state === 'up') ? performance.now() + spreadMsMax : 0
+    for (;;) {
+      const shown = await this.properties(bucket)
+      if (shown.resizing === undefined || performance.now() >= untilMs) return shown
+      await wait(spreadPauseMs)
+    }
+  }
+
+  /** @throws {StoreError} some hosts would hide the bucket's keys if its n changed */
+  async #checkResize(bucket: string, hosts: readonly HostView[]): Promise<void> {
+    if ((wireSpoken(hosts.map(({ version }) => version)) ?? 0) >= wireOfResizes || !(await this.#hasKeys(bucket))) return
+    throw badRequest(
+      `the bucket ${bucket} has keys, and some hosts run a release that cannot change its n: upgrade all hosts first`
+    )
+  }
+
+  async #hasKeys(bucket: string): Promise<boolean> {
+    return hasKeys(this.#core, bucket, await this.filledOwners(bucket))
+  }
+
+  /**
+   * Waits until all hosts that answer know the type. Otherwise they would refuse the first operations.
+   * @throws {StoreError} a host has not confirmed that the bucket is consistent
+   */
+  async #waitUntilKnown(bucket: string, type: BucketType, hosts: readonly HostView[]): Promise<void> {
+    const untilMs = performance.now() + spreadMsMax
+    const unconfirmed = new Set(hosts)
+    const isConsistent = type === 'consistent'
+    const isKnownBy = async (host: HostView): Promise<boolean> => {
+      if (isConsistent) return isKnownToAll(this.#core, host, bucket)
+      const keeper = ringKeeperOf(threadAddressOf(host.name, 'system')) as Ref<never>
+      const { table, defaults } = await this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, spreadMsMax)
+      return propertiesOf(table, bucket, defaults).type === type
+    }
+    const waitFor = async (host: HostView): Promise<void> => {
+      while (performance.now() < untilMs) {
+        if (await isKnownBy(host).catch(() => !isConsistent)) return void unconfirmed.delete(host)
+        await wait(spreadPauseMs)
+      }
+    }
+    await Promise.all(hosts.filter(isReachable).map(waitFor))
+    if (isConsistent && unconfirmed.size > 0) throw errorOf(notToldFault(bucket, [...unconfirmed]))
+  }
+
+  /**
+   * Resets all properties of a bucket to the cluster's defaults, and returns the defaults. The bucket keeps its values.
+   * Idempotent.
+   */
+  async reset(bucket: string): Promise<BucketShown> {
+    checkBucket(bucket)
+    const { table, defaults, view } = await this.#describe()
+    const before = chosenProperties(entryOf(table, bucket), defaults)
+    const misfit = misfitOf({ properties: {}, cleared: ['type'] }, before, view)
+    if (misfit !== undefined) throw errorOf(misfit)
+    if (isMergeable(before.type)) await this.#checkType(bucket, before, hostsOfAll(view))
+    if (before.n !== defaults.n) await this.#checkResize(bucket, hostsOfAll(view))
+    await this.#change({ kind: 'set-bucket', bucket, properties: {}, cleared: 'all' })
+    return this.#shownAfter(bucket, hostsOfAll(view))
+  }
+
+  /** @throws {StoreError} the bucket cannot change its type */
+  async #checkType(bucket: string, { type = 'plain' }: BucketProperties, hosts: readonly HostView[]): Promise<void> {
+    if ((wireSpoken(hosts.map(({ version }) => version)) ?? 0) < wireOfTypes)
+      throw badRequest('some hosts run a release that has no bucket types: upgrade all hosts first')
+    if (await this.#hasKeys(bucket))
+      throw badRequest(`the bucket ${bucket} has keys of type ${type}: delete them first, or use another bucket`)
+  }
+
+  async #change(message: WithoutReplyTo<Extract<GossipMessage, { kind: 'set-bucket' }>>): Promise<void> {
+    const to = refTo(addressOf(threadAddressOf(this.#host, 'system'), 'gossip-agent'))
+    const reply = await this.#core.ask<BucketReply>(to, message, this.#timeoutMs)
+    if (reply.kind !== 'bucket-set')
+      throw errorOf(fault('internal', `an actor answered with ${JSON.stringify(reply.kind)}, which is not a valid reply`))
+  }
+}
+
+/** A caller may send back what it has read. */
+function withoutProgress(input: unknown): unknown {
+  if (!isObject(input)) return input
+  const { resizing: _, ...properties } = input
+  return properties
+}
+
+function checkBucket(bucket: string): void {
+  const invalid = bucketFault(bucket)
+  if (invalid !== undefined) throw errorOf(invalid)
+}

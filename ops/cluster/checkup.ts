@@ -1,0 +1,187 @@
+import type { HintsListed, CoordinatorMessage } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { HostMessage, HostReply } from '../../actors/membership/host-protocol.ts'
+import type { RingKeeperMessage, RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { addressOf, type Message, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { hexWord } from '../../model/hex-word.ts'
+import type { HistoryShown } from '../../model/history/figure-history.ts'
+import type { HistoryFigure } from '../../model/history/host-totals.ts'
+import { limits } from '../../model/limits.ts'
+import type { MachineFacts } from '../../model/machine-facts.ts'
+import { decodeSiblings } from '../../model/siblings-codec.ts'
+import type { ActorDescription } from '../../runtime/actor.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { askVnode } from '../backup/backup.ts'
+import { type BucketShown, bucketShown, type ResizeShown } from '../buckets/buckets.ts'
+import { answered } from '../host-questions.ts'
+
+/** What one host reports about itself, for `carillon doctor`. */
+export interface HostCheckup {
+  readonly host: string
+  /** Whether the host answered any question. */
+  readonly reached: boolean
+  /** Facts about the machine; null if the host did not report them. Hosts of earlier releases never do. */
+  readonly machine: MachineFacts | null
+  /** Hosts that are up according to others, but that this host cannot reach. */
+  readonly unreachable: readonly string[]
+  /** Actors that restarted since their thread started, the most restarted first. */
+  readonly restarted: readonly RestartedActor[]
+  /** Writes that the host keeps for hosts that were down. */
+  readonly hints: readonly PendingHints[]
+  /** Number of requests in the last hour refused because a client or bucket exceeded a limit; null if not reported. */
+  readonly limited: number | null
+}
+
+export interface RestartedActor {
+  readonly name: string
+  readonly thread: string
+  readonly restarts: number
+  readonly last_crash: ActorDescription['last_crash']
+}
+
+export interface PendingHints {
+  /** Name of the host that the hints are for; if that host is no longer a member, its uid as 8 hex digits. */
+  readonly target: string
+  readonly pending: number
+  /** Age of the oldest hint in a sample; null if the sample could not be read. */
+  readonly oldest_ms: number | null
+}
+
+/** The number of replicas of a bucket's keys, and how many must answer; 0 means a quorum. */
+export interface BucketNeeds {
+  readonly n: number
+  readonly r: number
+  readonly w: number
+}
+
+export interface CheckupShown {
+  readonly hosts: readonly HostCheckup[]
+  /** The values for buckets without properties of their own. */
+  readonly defaults: BucketNeeds
+  readonly buckets: readonly (BucketNeeds & { readonly bucket: string; readonly resizing?: ResizeShown })[]
+}
+
+const restartedMax = 16
+/** How many partitions, and how many hints in each, are sampled to estimate the age of the hints for one host. */
+const sampledPartitionsMax = 4
+const sampledHintsMax = 16
+
+/**
+ * Asks all hosts of this datacenter in parallel, so that a silent host does not hold up the others.
+ * @param known what the ring keeper of the asked host knows
+ * @param wallMs the current time
+ */
+export async function checkupOf(
+  core: StoreCore,
+  known: RingKeeperReply,
+  timeoutMs: number,
+  wallMs: number
+): Promise<CheckupShown> {
+  const { view, table, defaults } = known
+  const needsOf = ({ n, r, w, resizing }: BucketShown) => ({ n, r, w, ...(resizing && { resizing }) })
+  return {
+    // Hosts that seem down are asked as well, since this host may be wrong.
+    hosts: await Promise.all(view.hosts.map(host => checkupOfHost(core, view, host, timeoutMs, wallMs))),
+    defaults: needsOf(defaults),
+    buckets: Object.keys(table)
+      .filter(bucket => table[bucket]?.removal === undefined || table[bucket].resize !== undefined)
+      .sort()
+      .map(bucket => ({ bucket, ...needsOf(bucketShown(known, bucket)) }))
+  }
+}
+
+async function checkupOfHost(
+  core: StoreCore,
+  view: RingView,
+  host: HostView,
+  timeoutMs: number,
+  wallMs: number
+): Promise<HostCheckup> {
+  const { name } = host
+  const ask = <R extends Message>(thread: string, actor: string, question: Message): Promise<R | undefined> =>
+    answered(core.ask<R>(refTo(addressOf(threadAddressOf(name, thread), actor)), question, timeoutMs))
+  const askMain = (question: WithoutReplyTo<HostMessage>) => ask<HostReply>('main', 'host', question)
+  const describe: WithoutReplyTo<RingKeeperMessage> = { kind: 'describe-cluster' }
+  const [machine, tree, ring, hints, history] = await Promise.all([
+    askMain({ kind: 'describe-machine' }),
+    askMain({ kind: 'describe-host' }),
+    ask<RingKeeperReply>('system', 'ring-keeper', describe),
+    hintsOf(core, view, host, timeoutMs, wallMs),
+    askMain({ kind: 'read-history', samplesMax: limits.historySamplesMax, isLive: false })
+  ])
+  return {
+    host: name,
+    reached: [machine, tree, ring].some(reply => reply !== undefined),
+    machine: machine?.kind === 'host-machine' ? machine.machine : null,
+    unreachable: ring?.kind === 'cluster' ? unreachableIn(ring.view, name) : [],
+    restarted: tree?.kind === 'host-description' ? restartedIn(tree.tree) : [],
+    hints,
+    limited: history?.kind === 'host-history' ? limitedIn(history) : null
+  }
+}
+
+/** Hosts of earlier releases do not count these refusals. */
+function limitedIn({ figures, seconds }: HistoryShown): number | null {
+  const rates = figures.limited_per_second as HistoryShown['figures'][HistoryFigure] | undefined
+  return rates === undefined ? null : Math.round(rates.reduce<number>((sum, rate, at) => sum + (rate ?? 0) * seconds[at]!, 0))
+}
+
+function unreachableIn({ hosts }: RingView, self: string): string[] {
+  return hosts.filter(host => host.name !== self && isReachable(host) && !host.isDirect).map(({ name }) => name)
+}
+
+function restartedIn(tree: ActorDescription): RestartedActor[] {
+  const found: RestartedActor[] = []
+  const search = ({ name, thread, restarts, last_crash, children }: ActorDescription): void => {
+    if (restarts > 0) found.push({ name, thread, restarts, last_crash })
+    children.forEach(search)
+  }
+  search(tree)
+  return found.sort((one, other) => other.restarts - one.restarts).slice(0, restartedMax)
+}
+
+async function hintsOf(
+  core: StoreCore,
+  view: RingView,
+  host: HostView,
+  timeoutMs: number,
+  wallMs: number
+): Promise<PendingHints[]> {
+  const question: WithoutReplyTo<Extract<CoordinatorMessage, { kind: 'list-hints' }>> = { kind: 'list-hints' }
+  const lists = await Promise.all(
+    Array.from({ length: host.threads }, (_, thread) => {
+      const to = refTo(addressOf(threadAddressOf(host.name, `data-${thread}`), 'coordinator'))
+      return answered(core.ask<HintsListed>(to, question, timeoutMs))
+    })
+  )
+  const byTarget = new Map<number, { pending: number; partitions: number[] }>()
+  for (const { partition, target, pending } of lists.flatMap(list => (list?.kind === 'hints-listed' ? list.hints : []))) {
+    const sum = byTarget.get(target) ?? { pending: 0, partitions: [] }
+    sum.pending += pending
+    sum.partitions.push(partition)
+    byTarget.set(target, sum)
+  }
+  return Promise.all(
+    [...byTarget].map(async ([target, { pending, partitions }]) => ({
+      target: view.hosts.find(({ uid }) => uid === target)?.name ?? hexWord(target),
+      pending,
+      oldest_ms: await oldestHintAgeOf(core, host, target, partitions.slice(0, sampledPartitionsMax), timeoutMs, wallMs)
+    }))
+  )
+}
+
+async function oldestHintAgeOf(
+  core: StoreCore,
+  host: HostView,
+  target: number,
+  partitions: readonly number[],
+  timeoutMs: number,
+  wallMs: number
+): Promise<number | null> {
+  const question = { kind: 'hints-page', target, after: undefined, pairsMax: sampledHintsMax } as const
+  const pages = await Promise.all(partitions.map(partition => answered(askVnode(core, host, partition, question, timeoutMs))))
+  const written = pages
+    .flatMap(page => (page?.kind === 'hints' ? page.pairs : []))
+    .flatMap(({ siblings }) => decodeSiblings(siblings).versions.map(({ modifiedMs }) => modifiedMs))
+  return written.length === 0 ? null : Math.max(0, wallMs - Math.min(...written))
+}

@@ -1,0 +1,97 @@
+import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { type ClockShown, clockApartText } from './clock-offsets.ts'
+import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
+
+/** Kind of a reason why a cluster is not healthy. Kinds may be added: show the `detail` of unknown ones. */
+export type HealthCode =
+  /** Some partitions have fewer reachable owners than a quorum: requests for their keys are refused. */
+  | 'no_quorum'
+  /** Some founding hosts have not joined yet: see the setting `foundingHosts`. */
+  | 'founding'
+  /** A host is suspected or down. */
+  | 'host_away'
+  /** A host is up, but does not answer requests properly. */
+  | 'host_unready'
+  /** A host's wall clock differs from the others'. */
+  | 'clock_apart'
+  /** A host is joining or leaving the ring. */
+  | 'host_moving'
+
+export interface HealthReason {
+  readonly code: HealthCode
+  /** Name of the affected host; null if the reason concerns the whole ring. */
+  readonly host: string | null
+  /** One sentence for people, without a full stop. */
+  readonly detail: string
+}
+
+/** Member `health` of `/api/v1/cluster`. Only this module decides whether a cluster is healthy. */
+export interface ClusterHealth {
+  /** True if and only if there are no reasons. */
+  readonly healthy: boolean
+  /** Most serious first. */
+  readonly reasons: readonly HealthReason[]
+}
+
+/**
+ * A cluster is healthy when every partition has a quorum, every host is up, and every host answers requests.
+ * @param unready why a host does not answer requests properly, by host name; a host without an entry is fine, or sent no report
+ * @param clocks the hosts' wall clocks, by uid
+ */
+export function clusterHealthOf(
+  view: RingView,
+  unready: ReadonlyMap<string, string> = new Map(),
+  clocks: ReadonlyMap<number, ClockShown> = new Map()
+): ClusterHealth {
+  const rings = [view, ...(view.others ?? [])]
+  const hosts = rings.flatMap(ring => ring.hosts)
+  const reasons = [
+    ...rings.flatMap(ring => quorumReasons(ring, rings.length > 1)),
+    ...foundingReasons(view),
+    ...hosts.flatMap(host => awayReasons(host)),
+    ...hosts.flatMap(host => unreadyReasons(host, unready)),
+    ...hosts.flatMap(({ name, uid }) => clockReasons(name, clocks.get(uid))),
+    ...hosts.flatMap(host => movingReasons(host))
+  ]
+  return { healthy: reasons.length === 0, reasons }
+}
+
+function foundingReasons(view: RingView): HealthReason[] {
+  const detail = foundingText(view)
+  return detail === undefined ? [] : [{ code: 'founding', host: null, detail }]
+}
+
+function quorumReasons(ring: Pick<RingView, 'hosts' | 'owners'>, hasOthers: boolean): HealthReason[] {
+  // A datacenter without data is represented by its joining hosts.
+  if (ring.owners.every(list => list.length === 0) && ring.hosts.length > 0) return []
+  const below = partitionsBelowQuorum(ring).length
+  if (below === 0) return []
+  const where = hasOthers ? ` in ${ring.hosts[0]?.dc ?? 'a datacenter'}` : ''
+  const detail = `${below} of ${ring.owners.length} partitions${where} have no quorum`
+  return [{ code: 'no_quorum', host: null, detail }]
+}
+
+function awayReasons({ name, state }: HostView): HealthReason[] {
+  if (state === 'down') return [{ code: 'host_away', host: name, detail: `${name} is down` }]
+  if (state === 'suspect') return [{ code: 'host_away', host: name, detail: `${name} does not answer and may be down` }]
+  return []
+}
+
+function unreadyReasons({ name, state }: HostView, unready: ReadonlyMap<string, string>): HealthReason[] {
+  const why = unready.get(name)
+  return why === undefined || !isReachable({ state }) ? [] : [{ code: 'host_unready', host: name, detail: `${name}: ${why}` }]
+}
+
+function clockReasons(name: string, clock: ClockShown | undefined): HealthReason[] {
+  const text = clock === undefined ? undefined : clockApartText(clock)
+  return text === undefined
+    ? []
+    : [{ code: 'clock_apart', host: name, detail: `the wall clock of ${name} is ${text}: synchronise it with NTP` }]
+}
+
+function movingReasons({ name, state, isWaiting }: HostView): HealthReason[] {
+  if (state === 'leaving') return [{ code: 'host_moving', host: name, detail: `${name} is leaving` }]
+  if (state !== 'joining') return []
+  const detail = isWaiting === true ? `${name} is waiting for a plan that lets it join` : `${name} is still joining`
+  return [{ code: 'host_moving', host: name, detail }]
+}

@@ -1,0 +1,52 @@
+import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
+import type { RingView } from '../../actors/ring/ring-view.ts'
+import type { ProbeFault } from './host-probe.ts'
+import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
+
+/** Limit on the partitions that `missing` lists; the rest are only counted. */
+const shownMax = 3
+
+/** Results of the host's probes. */
+export interface Probed {
+  readonly isTried: boolean
+  readonly faults: readonly ProbeFault[]
+}
+
+/**
+ * @param view undefined if this host does not know the ring yet
+ * @param host name of this host
+ * @param probed undefined if the host is not probed
+ */
+export function readinessOf(view: RingView | undefined, host: string, probed?: Probed): HostReadiness {
+  if (view === undefined) return { ready: false, missing: ['the ring is not known yet'], serves: false }
+  const own = ownMissing(view, host, probed)
+  const missing = [...own, ...ringMissing(view, host), ...(probed?.faults ?? []).filter(fault => !fault.isOwn).map(textOf)]
+  return { ready: missing.length === 0, missing, serves: own.length === 0 }
+}
+
+/** Reasons why this host cannot serve requests, regardless of other hosts. */
+function ownMissing({ hosts }: RingView, host: string, probed: Probed | undefined): string[] {
+  const self = hosts.find(({ name }) => name === host)
+  if (self === undefined) return [`${host} is not on the ring`]
+  // A host that waits for an operator forwards requests meanwhile, and its plan may need other hosts to start first.
+  if (self.state === 'joining' && self.isWaiting !== true) return [`${host} is still joining the ring`]
+  if (probed === undefined) return []
+  const faults = probed.faults.filter(({ isOwn }) => isOwn).map(textOf)
+  return faults.length > 0 || probed.isTried ? faults : [`${host} has not answered a request yet`]
+}
+
+function ringMissing(view: RingView, host: string): string[] {
+  const isWaiting = view.hosts.some(({ name, isWaiting }) => name === host && isWaiting === true)
+  const missing = isWaiting ? [`${host} is waiting for a plan that lets it join`] : []
+  const below = partitionsBelowQuorum(view)
+  const founding = below.length === 0 ? undefined : foundingText(view)
+  if (founding !== undefined) missing.push(founding)
+  for (const { partition, reachable, owners, needed } of below.slice(0, shownMax))
+    missing.push(`partition ${partition} has ${reachable} of ${owners} reachable owners, but needs ${needed}`)
+  if (below.length > shownMax) missing.push(`and ${below.length - shownMax} more partitions`)
+  return missing
+}
+
+function textOf({ thread, operation, detail }: ProbeFault): string {
+  return `${operation}s fail on ${thread}: ${detail}`
+}

@@ -1,0 +1,144 @@
+import { CountedLines } from './counted-lines.ts'
+import { limits } from '../../model/limits.ts'
+import { lineKind } from './line-kind.ts'
+import { isAtLeast, type LogLevel } from '../../model/log/log-level.ts'
+import type { LinesFound, LogQuery } from '../../model/log/log-line.ts'
+import { type LogPart, logPartOf } from '../../model/log/log-part.ts'
+import type { LogLevelsChange, PartLevel, PartLevels } from '../../model/log/part-levels.ts'
+import { RecentLines } from './recent-lines.ts'
+import type { Repetition } from './repeated-lines.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import type { Log, LogFields } from '../../runtime/log.ts'
+import { SharedLogLevel } from '../../runtime/shared-log-level.ts'
+import { ConcealedText } from './concealed-text.ts'
+import { cutText, jsonOfFields, keptFields } from './kept-fields.ts'
+
+/** Lines at this level and above are kept in memory, even if the configured level stops them from being written. */
+const keptLevel = 'info'
+const requestCharactersMax = 128
+
+interface Line {
+  readonly atMs: number
+  readonly level: LogLevel
+  readonly part: LogPart
+  readonly fields: LogFields
+  readonly text: string
+}
+
+/**
+ * Receives the log lines of all threads of a host. It removes secrets, counts repeated lines, and writes the lines that each
+ * part's level allows. It also keeps the latest lines for queries.
+ */
+export class HostLog implements Log {
+  /** The lowest level of lines that the host's threads must send. */
+  readonly threadLevel: SharedLogLevel
+  readonly #output: Log
+  readonly #levels: PartLevels
+  readonly #clock: Clock
+  readonly #concealed = new ConcealedText()
+  readonly #lines = new RecentLines()
+  readonly #counted: CountedLines<Line>
+  #lastId = 0
+
+  /** @param output receives the lines to be written, and must not filter them by level */
+  constructor(output: Log, levels: PartLevels, clock: Clock) {
+    this.#output = output
+    this.#levels = levels
+    this.#clock = clock
+    this.#counted = new CountedLines(clock, repetition => this.#writeCount(repetition))
+    this.threadLevel = new SharedLogLevel(keptLevel)
+    this.#shareLevel()
+  }
+
+  /** Registers secrets that must never appear in a line. */
+  conceal(secrets: readonly string[]): void {
+    this.#concealed.add(secrets)
+  }
+
+  /** @param text plain text or JSON; JSON stays valid */
+  withoutSecrets(text: string): string {
+    return this.#concealed.of(text)
+  }
+
+  find(query: LogQuery): LinesFound {
+    return this.#lines.find(query, this.#clock.wallMs())
+  }
+
+  /** @returns the levels of all parts */
+  changeLevels(change: LogLevelsChange): readonly PartLevel[] {
+    const nowMs = this.#clock.wallMs()
+    this.#levels.change(change, nowMs)
+    this.#shareLevel()
+    if (Object.keys(change.levels).length > 0) this.info({ ...change }, 'the levels of the log were changed')
+    return this.#levels.shown(nowMs)
+  }
+
+  /** Writes the counts of repeated lines. Lines that follow are not counted. */
+  close(): void {
+    this.#counted.close()
+  }
+
+  debug(fields: LogFields, text: string): void {
+    this.#log('debug', fields, text)
+  }
+
+  info(fields: LogFields, text: string): void {
+    this.#log('info', fields, text)
+  }
+
+  warn(fields: LogFields, text: string): void {
+    this.#log('warn', fields, text)
+  }
+
+  error(fields: LogFields, text: string): void {
+    this.#log('error', fields, text)
+  }
+
+  #log(level: LogLevel, given: LogFields, givenText: string): void {
+    const part = logPartOf(given['part'])
+    const atMs = this.#clock.wallMs()
+    if (!isAtLeast(level, keptLevel) && !this.#isWritten(level, part, atMs)) {
+      // A temporary lower level may have expired.
+      this.#shareLevel()
+      return
+    }
+    const givenJson = jsonOfFields(given)
+    const json = this.#concealed.ofJson(givenJson)
+    const text = this.#concealed.of(givenText)
+    const fields = json === givenJson ? given : (JSON.parse(json) as LogFields)
+    const line: Line = { atMs, level, part, fields, text }
+    const { request: _, ...others } = fields
+    const kind = lineKind(level, text, jsonOfFields(others))
+    if (this.#counted.isNew(kind, line)) this.#write(line)
+  }
+
+  #write({ atMs, level, part, fields, text }: Line): void {
+    if (this.#isWritten(level, part, atMs)) this.#output[level](fields, text)
+    const { part: _, request, ...others } = fields
+    this.#lastId = Math.max(this.#lastId + 1, Math.floor(atMs * 1_000))
+    this.#lines.add({
+      id: this.#lastId,
+      atMs,
+      level,
+      part,
+      text: cutText(text, limits.logTextCharactersMax),
+      request: typeof request === 'string' ? request.slice(0, requestCharactersMax) : null,
+      fields: keptFields(jsonOfFields(others))
+    })
+  }
+
+  #writeCount({ count, firstAtMs, last }: Repetition<Line>): void {
+    const times = { first: new Date(firstAtMs).toISOString(), last: new Date(last.atMs).toISOString() }
+    this.#write({ ...last, atMs: this.#clock.wallMs(), fields: { ...last.fields, repeated: count, ...times } })
+  }
+
+  #isWritten(level: LogLevel, part: LogPart, nowMs: number): boolean {
+    const least = this.#levels.of(part, nowMs)
+    return least !== 'silent' && isAtLeast(level, least)
+  }
+
+  #shareLevel(): void {
+    const least = this.#levels.least(this.#clock.wallMs())
+    this.threadLevel.set(isAtLeast(least, keptLevel) ? keptLevel : least)
+  }
+}

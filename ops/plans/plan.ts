@@ -1,0 +1,277 @@
+import type { GossipMessage, PlanOrder, PlanReply, WantedChange } from '../../actors/membership/gossip-protocol.ts'
+import type { BucketTable } from '../../actors/ring/bucket-table.ts'
+import type { RingView } from '../../actors/ring/ring-view.ts'
+import type { TransferTold } from '../../actors/moves/transfer-protocol.ts'
+import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
+import { fault } from '../../model/fault.ts'
+import { limits } from '../../model/limits.ts'
+import type { Member } from '../../model/membership.ts'
+import { planIn, type Progress, progressOf, turnsOf } from '../../model/plan.ts'
+import { type Gain, type Preview, previewOf } from '../../model/plan-preview.ts'
+import type { StagedChange } from '../../model/staged-plan.ts'
+import { isWhole } from '../../model/value-checks.ts'
+import { type PartitionSize, sizesOf } from '../buckets/partition-sizes.ts'
+import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
+import type { StoreCore } from '../../api/client/store-core.ts'
+import { checkMembers } from '../request-members.ts'
+
+/** One change of a plan, with host names. */
+export interface ChangeStaged {
+  readonly change: StagedChange['kind']
+  readonly host: string
+  /** For `replace`: the host to be replaced, and whether it was down and is considered dead. */
+  readonly replaces?: string
+  readonly is_dead?: boolean
+  readonly weight?: number
+  readonly stands: Progress
+}
+
+/** A plan as `/api/v1/cluster` shows it. */
+export interface PlanBrief {
+  readonly id: number
+  /** The host that holds the plan. */
+  readonly keeper: string
+  /** What staged or submitted the plan. */
+  readonly by: 'operator' | 'autoscaler'
+  readonly state: 'staged' | 'under way' | 'paused'
+  /** Limit for each host in bytes per second; 0: no limit. */
+  readonly throttle: number
+  readonly changes: readonly ChangeStaged[]
+  /** What the current change waits for, as sentences; empty if nothing. */
+  readonly waits_for: readonly string[]
+}
+
+export interface StepShown {
+  readonly change: string
+  readonly host: string
+  readonly replicas: number
+  readonly bytes: number
+  readonly seconds: number
+  readonly quorum_margin: number
+}
+
+export interface PlanShown extends PlanBrief {
+  /** Partition replicas of each host and their share of all, now and after the plan. */
+  readonly loads: readonly {
+    readonly host: string
+    readonly replicas_before: number
+    readonly replicas_after: number
+    readonly share_before: number
+    readonly share_after: number
+  }[]
+  /** Remaining steps, in order. */
+  readonly steps: readonly StepShown[]
+  readonly replicas_to_move: number
+  readonly bytes_to_move: number
+  /** Whether every record was counted. If false, the sizes are estimated from samples. */
+  readonly bytes_are_exact: boolean
+  readonly seconds_expected: number
+  /** Transfer rate of one host: the slowest measured, the throttle, or an assumed one if no host has moved enough data yet. */
+  readonly bytes_per_second: number
+  readonly rate: 'measured' | 'assumed' | 'throttle'
+  /** The fewest reachable owners beyond a quorum that any partition has at any time during the plan. Below 0: no quorum. */
+  readonly quorum_margin: number
+  /** Data that hosts are fetching now. */
+  readonly fetching: readonly { readonly host: string; readonly runs: number; readonly pairs: number; readonly bytes: number }[]
+}
+
+type Told = Extract<PlanReply, { kind: 'plan-told' }>
+
+interface Setting {
+  readonly view: RingView
+  readonly table: BucketTable
+}
+
+/** Used until a host has measured its own rate. */
+const bytesPerSecondAssumed = 8 * 1024 * 1024
+/** Time that a change takes in addition to moving its data: until all hosts know it, and until all use the new ring. */
+const secondsPerChange = 4
+
+/** Staged changes of the ring. Every method may reject with a `StoreError`. */
+export class PlanAdmin {
+  readonly #core: StoreCore
+  readonly #host: string
+  readonly #timeoutMs: number
+  readonly #setting: () => Promise<Setting>
+
+  /** @param setting the current ring and buckets */
+  constructor(core: StoreCore, host: string, timeoutMs: number, setting: () => Promise<Setting>) {
+    this.#core = core
+    this.#host = host
+    this.#timeoutMs = timeoutMs
+    this.#setting = setting
+  }
+
+  /** @returns null if no plan is staged or running */
+  async brief(): Promise<PlanBrief | null> {
+    return briefOf(await this.#order({ what: 'tell' }))
+  }
+
+  /** The plan with its computed effect. */
+  async shown(): Promise<PlanShown | null> {
+    return this.#shown(await this.#order({ what: 'tell' }))
+  }
+
+  /** @returns the plan including the change, as `shown` */
+  async stage(change: WantedChange): Promise<PlanShown | null> {
+    return this.#shown(await this.#order({ what: 'stage', change }))
+  }
+
+  /** @returns null after an abort */
+  async order(order: Exclude<PlanOrder, { what: 'stage' | 'submit' }>): Promise<PlanBrief | null> {
+    return briefOf(await this.#order(order))
+  }
+
+  async #order(order: PlanOrder): Promise<Told> {
+    const to = refTo(addressOf(threadAddressOf(this.#host, 'system'), 'gossip-agent'))
+    const question: Omit<Extract<GossipMessage, { kind: 'plan' }>, 'replyTo'> = { kind: 'plan', order }
+    const reply = await this.#core.ask<PlanReply>(to, question, this.#timeoutMs)
+    if (reply.kind !== 'plan-told') throw errorOf(fault('internal', 'a gossip agent sent an unexpected reply'))
+    return reply
+  }
+
+  async #shown(reply: Told): Promise<PlanShown | null> {
+    const brief = briefOf(reply)
+    const kept = planIn(reply.members)
+    if (brief === null || kept === undefined) return null
+    const preview = previewOf(kept, reply.members, reply.cluster)
+    const { view, table } = await this.#setting()
+    const partitions = new Set(preview.steps.flatMap(({ gains }) => gains.map(({ partition }) => partition)))
+    const [sizes, transfers] = await Promise.all([
+      sizesOf(this.#core, view, table, partitions, this.#timeoutMs),
+      this.#transfers(view)
+    ])
+    return { ...brief, ...figuresOf(reply, preview, sizes, transfers, brief.throttle) }
+  }
+
+  async #transfers(view: RingView): Promise<readonly (TransferTold & { readonly host: string })[]> {
+    const transfers = await Promise.all(
+      view.hosts.map(async ({ name }) => {
+        const to = refTo(addressOf(threadAddressOf(name, 'system'), 'transfer-agent'))
+        try {
+          return { host: name, ...(await this.#core.ask<TransferTold>(to, { kind: 'describe-transfer' }, this.#timeoutMs)) }
+        } catch (error) {
+          if (error instanceof StoreError) return undefined
+          throw error
+        }
+      })
+    )
+    return transfers.filter(each => each !== undefined)
+  }
+}
+
+function briefOf({ members, waitsFor }: Told): PlanBrief | null {
+  const kept = planIn(members)
+  if (kept === undefined) return null
+  const { plan, keeper } = kept
+  return {
+    id: plan.id,
+    keeper: keeper.name,
+    by: plan.by ?? 'operator',
+    state: plan.isPaused ? 'paused' : plan.isCommitted ? 'under way' : 'staged',
+    throttle: plan.bytesPerSecond,
+    changes: turnsOf(kept).map(change => changeShown(change, members)),
+    waits_for: waitsFor
+  }
+}
+
+function changeShown(change: StagedChange, members: readonly Member[]): ChangeStaged {
+  const nameOf = (uid: number): string => members.find(member => member.uid === uid)?.name ?? ''
+  return {
+    change: change.kind,
+    host: nameOf(change.uid),
+    ...(change.kind === 'replace' ? { replaces: nameOf(change.replaced), is_dead: change.isDead } : {}),
+    ...(change.kind === 'weight' ? { weight: change.weight } : {}),
+    stands: progressOf(change, members)
+  }
+}
+
+function figuresOf(
+  { members }: Told,
+  { steps, loads, margin, before, after }: Preview,
+  sizes: ReadonlyMap<number, PartitionSize>,
+  transfers: readonly (TransferTold & { readonly host: string })[],
+  throttle: number
+): Omit<PlanShown, keyof PlanBrief> {
+  const measured = transfers.map(({ bytesPerSecond }) => bytesPerSecond).filter(each => each > 0)
+  // The slowest host determines the time.
+  const unthrottled = measured.length === 0 ? bytesPerSecondAssumed : Math.min(...measured)
+  const isThrottled = throttle > 0 && throttle < unthrottled
+  const bytesPerSecond = isThrottled ? throttle : unthrottled
+  const bytesOf = (gains: readonly Gain[]) => gains.reduce((sum, { partition }) => sum + (sizes.get(partition)?.bytes ?? 0), 0)
+  const shown = steps.map(step => {
+    const gaining = new Map<string, Gain[]>()
+    for (const gain of step.gains) gaining.set(gain.host, [...(gaining.get(gain.host) ?? []), gain])
+    const most = Math.max(0, ...[...gaining.values()].map(bytesOf))
+    return {
+      change: step.change.kind,
+      host: members.find(({ uid }) => uid === step.change.uid)?.name ?? '',
+      replicas: step.gains.length,
+      bytes: bytesOf(step.gains),
+      seconds: Math.ceil(secondsPerChange + most / bytesPerSecond),
+      quorum_margin: step.margin
+    }
+  })
+  const total = (ring: typeof before) =>
+    Math.max(
+      1,
+      ring.owners.reduce((sum, own) => sum + own.length, 0)
+    )
+  const [allBefore, allAfter] = [total(before), total(after)]
+  const round = (share: number) => Math.round(share * 10_000) / 10_000
+  return {
+    loads: loads.map(load => ({
+      host: load.host,
+      replicas_before: load.before,
+      replicas_after: load.after,
+      share_before: round(load.before / allBefore),
+      share_after: round(load.after / allAfter)
+    })),
+    steps: shown,
+    replicas_to_move: shown.reduce((sum, { replicas }) => sum + replicas, 0),
+    bytes_to_move: shown.reduce((sum, { bytes }) => sum + bytes, 0),
+    bytes_are_exact: [...sizes.values()].every(({ isExact }) => isExact),
+    seconds_expected: shown.reduce((sum, { seconds }) => sum + seconds, 0),
+    bytes_per_second: bytesPerSecond,
+    rate: isThrottled ? 'throttle' : measured.length === 0 ? 'assumed' : 'measured',
+    quorum_margin: margin,
+    fetching: transfers.filter(({ runs }) => runs > 0).map(({ host, runs, pairs, bytes }) => ({ host, runs, pairs, bytes }))
+  }
+}
+
+/** A change as a user sent it: `{"change","host","replaces"?,"weight"?}`. @throws {StoreError} names the invalid member */
+export function wantedChangeOf(input: unknown): WantedChange {
+  if (typeof input !== 'object' || input === null || Array.isArray(input))
+    throw badRequest('the change is not a JSON object: send {"change","host","replaces"?,"weight"?}')
+  const { change, host, replaces, weight } = input as Record<string, unknown>
+  checkMembers(input, ['change', 'host', ...(change === 'replace' ? ['replaces'] : change === 'weight' ? ['weight'] : [])])
+  const name = nameOf('host', host)
+  switch (change) {
+    case 'join':
+    case 'leave':
+      return { kind: change, host: name }
+    case 'replace':
+      return { kind: 'replace', host: name, replaced: nameOf('replaces', replaces) }
+    case 'weight':
+      if (typeof weight !== 'number' || !Number.isFinite(weight))
+        throw badRequest(
+          `weight is ${JSON.stringify(weight)?.slice(0, 80)}: expected a number from ${limits.weightMin} to ${limits.weightMax}`
+        )
+      return { kind: 'weight', host: name, weight }
+    default:
+      throw badRequest(`change is ${JSON.stringify(change)?.slice(0, 80)}: expected join, leave, replace, weight`)
+  }
+}
+
+function nameOf(field: string, value: unknown): string {
+  if (typeof value === 'string' && value !== '') return value
+  throw badRequest(`${field} is ${JSON.stringify(value)?.slice(0, 80)}: expected the name of a host`)
+}
+
+/** Bytes per second as a user sent them. @throws {StoreError} */
+export function throttleOf(input: unknown): number {
+  if (isWhole(input, 0, Number.POSITIVE_INFINITY)) return input
+  throw badRequest(
+    `bytes_per_second is ${JSON.stringify(input)?.slice(0, 80)}: expected a whole number of bytes per second for each host, or 0 for no limit`
+  )
+}

@@ -1,0 +1,109 @@
+import type { ReachOfHosts, ReachShown } from './reach.ts'
+
+/** A connectivity problem between hosts. */
+export interface ReachTrouble {
+  /** `problem`: the hosts reach each other only through other hosts, if at all. `warning`: their requests take a longer path. */
+  readonly severity: 'problem' | 'warning'
+  /** The subject of `text`. */
+  readonly hosts: readonly string[]
+  /** What they do not reach, without a full stop. */
+  readonly text: string
+  /** When the trouble began; null if unknown. */
+  readonly since: string | null
+  readonly remedy: string
+}
+
+/** If a host has trouble with at least this many others, it is reported once for all of them. */
+const groupMin = 3
+const namesShown = 4
+
+interface Kind {
+  readonly severity: ReachTrouble['severity']
+  readonly remedy: string
+  isBroken(pair: ReachShown): boolean
+  isWorking(pair: ReachShown): boolean
+  since(pair: ReachShown): string | null
+  each(other: string): string
+  readonly mutual: string
+  back(from: string, to: string): string
+}
+
+const kinds: readonly Kind[] = [
+  {
+    severity: 'problem',
+    remedy: 'check the network and the firewall between them: the route port (7620) has to be open both ways',
+    isBroken: ({ probes }) => probes.state !== 'directly',
+    isWorking: ({ probes }) => probes.state === 'directly',
+    since: ({ probes }) => probes.since,
+    each: other => `does not reach ${other} directly`,
+    mutual: 'do not reach each other directly',
+    back: (from, to) => `${to} reaches ${from}`
+  },
+  {
+    severity: 'warning',
+    remedy: 'open the ports for direct links (links.port, 7520 and up): until then, requests go through the nats-servers',
+    // Without a working network, there are no links either.
+    isBroken: ({ probes, links }) => links?.state === 'failing' && probes.state === 'directly',
+    isWorking: ({ links }) => links?.state === 'open',
+    since: ({ links }) => links?.since ?? null,
+    each: other => `cannot connect to the threads of ${other}`,
+    mutual: 'cannot connect to each other’s threads',
+    back: (from, to) => `${to} has no such trouble with ${from}`
+  }
+]
+
+/**
+ * Lists connectivity problems, the most serious first. Each pair of hosts is named once, whether one direction is broken or both.
+ */
+export function reachTroubles({ hosts, pairs }: Pick<ReachOfHosts, 'hosts' | 'pairs'>): readonly ReachTrouble[] {
+  return kinds.flatMap(kind => {
+    let remaining = pairs.filter(kind.isBroken)
+    const troubles: ReachTrouble[] = []
+    for (;;) {
+      const [host, own] = mostAffected(remaining)
+      if (own.length < groupMin) break
+      remaining = remaining.filter(pair => pair.from !== host && pair.to !== host)
+      const others = [...new Set(own.map(({ from, to }) => (from === host ? to : from)))]
+      troubles.push({ ...kind, hosts: [host], text: kind.each(listed(others)), since: earliest(own.map(kind.since)) })
+    }
+    return [...troubles, ...remaining.flatMap(pair => pairTroubles(kind, pair, pairs, hosts))].map(
+      ({ severity, hosts, text, since, remedy }) => ({ severity, hosts, text, since, remedy })
+    )
+  })
+}
+
+/** The host that has trouble with the most other hosts, and one pair for each of those hosts. */
+function mostAffected(pairs: readonly ReachShown[]): readonly [string, readonly ReachShown[]] {
+  const byHost = new Map<string, Map<string, ReachShown>>()
+  for (const pair of pairs)
+    for (const [host, other] of [
+      [pair.from, pair.to],
+      [pair.to, pair.from]
+    ] as const)
+      byHost.set(host, (byHost.get(host) ?? new Map<string, ReachShown>()).set(other, pair))
+  const [first] = [...byHost].sort(([, one], [, other]) => other.size - one.size)
+  return first === undefined ? ['', []] : [first[0], [...first[1].values()]]
+}
+
+function pairTroubles(kind: Kind, pair: ReachShown, pairs: readonly ReachShown[], answering: readonly string[]): ReachTrouble[] {
+  const { from, to } = pair
+  const back = pairs.find(each => each.from === to && each.to === from)
+  const { severity, remedy } = kind
+  if (back !== undefined && kind.isBroken(back)) {
+    if (to < from) return []
+    return [{ severity, remedy, hosts: [from, to], text: kind.mutual, since: earliest([kind.since(pair), kind.since(back)]) }]
+  }
+  // A direction without trouble is not listed, unless something else is broken there.
+  const works = back === undefined ? answering.includes(to) : kind.isWorking(back)
+  const text = works ? `${kind.each(to)}; ${kind.back(from, to)}` : kind.each(to)
+  return [{ severity, remedy, hosts: [from], text, since: kind.since(pair) }]
+}
+
+function earliest(times: readonly (string | null)[]): string | null {
+  return times.filter(time => time !== null).sort()[0] ?? null
+}
+
+function listed(names: readonly string[]): string {
+  const shown = names.length > namesShown ? [...names.slice(0, namesShown - 1), `${names.length - namesShown + 1} others`] : names
+  return shown.length < 2 ? (shown[0] ?? '') : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`
+}

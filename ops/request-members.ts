@@ -1,0 +1,43 @@
+import { badRequest } from '../api/client/errors.ts'
+
+/** The JSON object of an admin request. */
+export type Members = Readonly<Record<string, unknown>>
+
+/** @throws {BadRequest} the request has a member that would have no effect */
+export function checkMembers(request: object, known: readonly string[]): void {
+  const [unknown] = Object.entries(request).find(([name, value]) => value !== null && !known.includes(name)) ?? []
+  if (unknown === undefined) return
+  const remedy = known.length === 0 ? 'this request takes none' : `expected one of ${known.join(', ')}`
+  throw badRequest(`the member ${JSON.stringify(unknown.slice(0, 64))} is unknown: ${remedy}`)
+}
+
+/** @throws {BadRequest} the member is not a string */
+export function textOf(request: Members, name: string): string | undefined {
+  const value = request[name]
+  if (value === undefined || value === null) return undefined
+  if (typeof value !== 'string') throw badRequest(`"${name}" is ${JSON.stringify(value).slice(0, 64)}: expected a string`)
+  return value
+}
+
+/** @throws {BadRequest} the member is missing, or not a string */
+export function requiredTextOf(request: Members, name: string): string {
+  const text = textOf(request, name)
+  if (text === undefined) throw badRequest(`the request has no "${name}": add it`)
+  return text
+}
+
+/**
+ * Reads a number as text, the form that it has in a query parameter.
+ * @throws {BadRequest}
+ */
+export function numberTextOf(request: Members, name: string): string | undefined {
+  const value = request[name]
+  return typeof value === 'number' ? String(value) : textOf(request, name)
+}
+
+/** @throws {BadRequest} the member is not a boolean */
+export function flagOf(request: Members, name: string): boolean {
+  const value = request[name] ?? false
+  if (typeof value !== 'boolean') throw badRequest(`"${name}" is ${JSON.stringify(value).slice(0, 64)}: expected true or false`)
+  return value
+}
