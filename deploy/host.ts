@@ -1,26 +1,46 @@
 import { randomInt } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
+import { type LogLevel, logLevels } from '../model/log/log-level.ts'
+import { type LogPart, logPartOf } from '../model/log/log-part.ts'
+import { PartLevels } from '../model/log/part-levels.ts'
+import { HostLog } from '../ops/log/host-log.ts'
 import type { Log } from '../runtime/log.ts'
 import { systemClock } from '../runtime/system-clock.ts'
+import { DirectoryLock } from '../storage/directory-lock.ts'
 import { openIdentity } from '../storage/host-identity.ts'
 import { tableDirectory } from '../storage/table.ts'
-import { checkBusServers } from './nats/bus-servers.ts'
-import { departureOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
 import { readConfiguration } from './configuration/configuration.ts'
 import type { HostSettings, SettingName } from './configuration/configuration-schema.ts'
-import { lockData } from './disk/data-lock.ts'
+import { type HostLogger, logInto, logToErrors } from './configuration/log-output.ts'
+import { departureOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
 import { dataFailure } from './disk/data-room.ts'
 import { checkRoom, type Spelling } from './disk/host-room.ts'
-import { namesakeOf } from './nats/host-routes.ts'
-import { secretsOf, withSecrets } from './security/host-secrets.ts'
 import { HostStartError, isPlain, startErrorOf, under } from './host-start-error.ts'
-import { hostTlsOf } from './security/host-tls.ts'
-import { levelsOf } from './configuration/configured-levels.ts'
-import { HostLog } from '../ops/log/host-log.ts'
-import { type HostLogger, logInto, logToErrors } from './configuration/log-output.ts'
+import { checkBusServers } from './nats/bus-servers.ts'
+import { namesakeOf } from './nats/host-routes.ts'
 import { type Host, RunningHost } from './running-host.ts'
+import { secretsOf, withSecrets } from './security/host-secrets.ts'
+import { hostTlsOf } from './security/host-tls.ts'
 import { version } from './version.ts'
+
+/** How long a host that was just killed may keep its lock, in milliseconds. */
+const lockMsMax = 2_000
+const lockPollMs = 50
+
+/** @throws {Error} another host keeps using the directory */
+async function lockData(directory: string): Promise<DirectoryLock> {
+  const deadlineMs = systemClock.now() + lockMsMax
+  for (;;) {
+    try {
+      return DirectoryLock.take(directory)
+    } catch (error) {
+      if (systemClock.now() > deadlineMs) throw error
+      await wait(lockPollMs)
+    }
+  }
+}
 
 export type { Host } from './running-host.ts'
 
@@ -104,4 +124,15 @@ async function run(given: HostSettings, log: HostLog): Promise<RunningHost> {
     lock.release()
     throw error
   }
+}
+
+/** The log levels with which a host starts. */
+export function levelsOf({ logLevel, logParts }: Pick<HostSettings, 'logLevel' | 'logParts'>): PartLevels {
+  const overrides: Partial<Record<LogPart, LogLevel>> = {}
+  for (const entry of logParts) {
+    const [part, name] = entry.split('=')
+    const level = logLevels.find(each => each === name)
+    if (level !== undefined) overrides[logPartOf(part)] = level
+  }
+  return new PartLevels(logLevel, overrides)
 }

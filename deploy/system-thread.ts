@@ -1,4 +1,6 @@
 import type { HostMessage } from '../actors/membership/host-protocol.ts'
+import { autoscaler } from '../actors/moves/autoscaler.ts'
+import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
 import {
   exchangeDefaults,
   gossipDefaults,
@@ -6,12 +8,12 @@ import {
   type SystemResources,
   type UsersFile
 } from '../actors/ring/system-resources.ts'
-import { autoscaler } from '../actors/moves/autoscaler.ts'
 import { systemTree, userKeeperSpec, workBehaviours } from '../actors/tree.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../bus/bus.ts'
-import type { UserTable } from '../model/access/user-table.ts'
 import type { TlsMaterial } from '../bus/nats-tls.ts'
+import type { UserTable } from '../model/access/user-table.ts'
 import { versionWithRange } from '../model/wire-version.ts'
+import { logOfActors } from '../ops/log/log-parts.ts'
 import { ActorSystem } from '../runtime/actor-system.ts'
 import { MetricRegistry } from '../runtime/metrics.ts'
 import { systemRandom } from '../runtime/random.ts'
@@ -19,15 +21,44 @@ import { systemClock } from '../runtime/system-clock.ts'
 import { runThread } from '../runtime/worker-thread.ts'
 import { spareAddressSpace } from '../storage/address-space.ts'
 import { storageFault } from '../storage/storage-fault.ts'
+import type { HostSettings } from './configuration/configuration-schema.ts'
 import { clusterFileIn, runPortIn } from './disk/cluster-file.ts'
-import { breakThread, type Fault } from './threads/fault-injection.ts'
-import { logOfActors } from '../ops/log/log-parts.ts'
-import { scaleSettingsOf } from './scale/scale-settings.ts'
-import { threadBus } from './threads/thread-bus.ts'
+import { ThreadOperations } from './inspection/thread-operations.ts'
 import { usersAccepted, usersChanged } from './security/host-users.ts'
 import { usersFileIn } from './security/users-file.ts'
-import { ThreadOperations } from './inspection/thread-operations.ts'
+import { breakThread, type Fault } from './threads/fault-injection.ts'
+import { threadBus } from './threads/thread-bus.ts'
 import { bucketDefaultsOf, renewTls, type SystemThreadSettings } from './threads/thread-settings.ts'
+
+const shrinkBelow = 0.7
+const growLooks = 3
+const shrinkLooks = 12
+/** How long to wait for a requested host. Some machines have to be provisioned first. */
+const waitMs = 900_000
+/** How long the autoscaler rests after an operator aborted its plan. */
+const vetoMs = 900_000
+
+/** @returns undefined if the cluster is not scaled automatically */
+function scaleSettingsOf(host: HostSettings): ScaleSettings | undefined {
+  if (host.autoscale === 'off') return undefined
+  return {
+    hostsMin: host.autoscaleHostsMin,
+    hostsMax: host.autoscaleHostsMax,
+    targets: {
+      cpu: host.autoscaleCpu,
+      requestsPerSecond: host.autoscaleRequests,
+      p99Ms: host.autoscaleP99Ms,
+      disk: host.autoscaleDisk
+    },
+    shrinkBelow,
+    growLooks,
+    shrinkLooks,
+    cooldownMs: host.autoscaleCooldownMs,
+    waitMs,
+    vetoMs,
+    periodMs: host.autoscalePeriodMs
+  }
+}
 
 /** Runs membership, ring and repair, which must never delay a request. */
 runThread<SystemThreadSettings>(async (settings, seat) => {

@@ -1,42 +1,41 @@
-import { propertiesOf } from '../actors/ring/bucket-table.ts'
 import type { ChangeOrder, ChangeReply, DatacenterReply, GossipMessage } from '../actors/membership/gossip-protocol.ts'
 import type { HostMessage, HostReply } from '../actors/membership/host-protocol.ts'
 import type { RingKeeperMessage, RingKeeperReply } from '../actors/membership/ring-keeper-protocol.ts'
+import { propertiesOf } from '../actors/ring/bucket-table.ts'
 import { hostsOfAll, type HostView, type RingView } from '../actors/ring/ring-view.ts'
-import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
+import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
+import type { StoreCore } from '../api/client/store-core.ts'
 import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../bus/bus.ts'
+import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
 import { fault } from '../model/fault.ts'
 import { bucketFault, keyFault, keyOf } from '../model/key.ts'
 import { isGone } from '../model/membership.ts'
 import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../model/wire-version.ts'
 import type { ActorDescription } from '../runtime/actor.ts'
-import { type Explanation, explainKey } from './keys/explain.ts'
-import { type BusiestOfHosts, busiestOfHosts } from './busiest/busiest.ts'
-import { AuditAdmin } from './audit/audit.ts'
-import { LogAdmin } from './log/log.ts'
-import { type ReachOfHosts, reachOfHosts } from './reach/reach.ts'
-import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
-import type { KeysPage } from './keys/keys.ts'
-import type { BucketSizes } from './buckets/bucket-sizes.ts'
-import { listOverNats, OrderedKeys, type OrderedQuery } from './keys/ordered-keys.ts'
-import { ownedBy } from './cluster/owned-partitions.ts'
-import { readinessOfHosts, unreadyOf } from './cluster/serving.ts'
-import { PlanAdmin, type PlanBrief } from './plans/plan.ts'
-import { BucketAdmin } from './buckets/buckets.ts'
-import { BackupAdmin } from './backup/backups.ts'
-import { type CheckupShown, checkupOf } from './cluster/checkup.ts'
-import { ProfileAdmin } from './profile/profile.ts'
 import { ActorAdmin } from './actors/actors.ts'
 import { RecordingAdmin } from './actors/recording.ts'
+import { AuditAdmin } from './audit/audit.ts'
+import { BackupAdmin } from './backup/backups.ts'
+import type { BucketSizes } from './buckets/bucket-sizes.ts'
+import { BucketAdmin } from './buckets/buckets.ts'
+import { type BusiestOfHosts, busiestOfHosts } from './busiest/busiest.ts'
+import { type CheckupShown, checkupOf } from './cluster/checkup.ts'
+import { type ClockShown, clocksShown, unknownClock } from './cluster/clock-offsets.ts'
+import { type ClusterHealth, clusterHealthOf } from './cluster/cluster-health.ts'
 import { type OwedKeysPage, owedKeys, type ReplicationShown, replicationOf } from './cluster/replication.ts'
 import { type RingShown, ringShown } from './cluster/ring-shown.ts'
+import { readinessOfHosts, unreadyOf } from './cluster/serving.ts'
+import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
+import { type Explanation, explainKey } from './keys/explain.ts'
+import type { KeysPage } from './keys/keys.ts'
+import { listOverNats, OrderedKeys, type OrderedQuery } from './keys/ordered-keys.ts'
+import { LogAdmin } from './log/log.ts'
+import { PlanAdmin, type PlanBrief } from './plans/plan.ts'
+import { ProfileAdmin } from './profile/profile.ts'
+import { type ReachOfHosts, reachOfHosts } from './reach/reach.ts'
+import { beginRepair, onlyRepair, type WorkShown, workOfHosts } from './repair/work.ts'
 import { type SlowQuery, type SlowShown, slowRequestsOf } from './slow/slow.ts'
 import { UserAdmin } from './users/users.ts'
-import { beginRepair, onlyRepair, type WorkShown, workOfHosts } from './repair/work.ts'
-import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
-import { type ClockShown, clocksShown, unknownClock } from './cluster/clock-offsets.ts'
-import type { StoreCore } from '../api/client/store-core.ts'
-import { type ClusterHealth, clusterHealthOf } from './cluster/cluster-health.ts'
 
 export type { RingShown }
 
@@ -395,4 +394,18 @@ type WithoutReply<M> = M extends unknown ? Omit<M, 'replyTo'> : never
 
 function unexpected(reply: Message): Error {
   return errorOf(fault('internal', `an actor answered with ${JSON.stringify(reply.kind)}, which is not a valid reply`))
+}
+
+/** Number of partition replicas that each host owns in its datacenter, by uid. */
+function ownedBy(view: RingView): ReadonlyMap<number, number> {
+  const owned = new Map<number, number>()
+  for (const { hosts, owners } of [view, ...(view.others ?? [])]) {
+    for (const list of owners) {
+      for (const index of list) {
+        const uid = hosts[index]?.uid ?? 0
+        owned.set(uid, (owned.get(uid) ?? 0) + 1)
+      }
+    }
+  }
+  return owned
 }

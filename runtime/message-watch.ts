@@ -1,10 +1,43 @@
-import type { Address, Message } from '../bus/bus.ts'
+import type { Address, Message, UndeliveredReason } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
+import type { AnyBehaviour, Context } from './actor.ts'
 import type { ActorCell } from './actor-cell.ts'
 import type { Cancellable, Clock } from './clock.ts'
-import { messageSize } from './message-size.ts'
+import { undeliveredMessage } from './signal.ts'
 import type { Arrived } from './taps.ts'
-import { wrappedBehaviour } from './wrapped-behaviour.ts'
+
+/** Wraps the handling of one message. It must call `handle` exactly once, and let any error propagate. */
+export type Around = (message: Message, handle: () => void) => void
+
+/** Wraps a behaviour so that every message, including an undelivered one, is handled inside `around`. */
+function wrappedBehaviour(inner: AnyBehaviour, around: Around): AnyBehaviour {
+  const outer: AnyBehaviour = {
+    ...inner,
+    receive: (state: unknown, message: Message, context: Context) => around(message, () => inner.receive(state, message, context))
+  }
+  if (inner.undelivered === undefined) return outer
+  return {
+    ...outer,
+    undelivered: (state: unknown, reason: UndeliveredReason, context: Context) =>
+      around(undeliveredMessage(reason), () => inner.undelivered?.(state, reason, context))
+  }
+}
+
+/** Values nested deeper than this, such as connections that refer to themselves, are not measured. */
+const depthMax = 8
+
+/** Approximate size of a message in bytes, for display: the length of its strings and buffers, plus 8 for each other value. */
+function messageSize(value: unknown, depth = 0): number {
+  if (typeof value === 'string') return value.length
+  if (typeof value !== 'object' || value === null) return 8
+  if (ArrayBuffer.isView(value)) return value.byteLength
+  if (depth === depthMax) return 0
+  const prototype: unknown = Object.getPrototypeOf(value)
+  if (!Array.isArray(value) && prototype !== null && prototype !== Object.prototype) return 8
+  let size = 0
+  for (const member of Object.values(value)) size += messageSize(member, depth + 1)
+  return size
+}
 
 /** One message that a watched actor has handled, without its content. */
 export interface WatchedMessage {

@@ -3,36 +3,36 @@ import { limits } from '../../model/limits.ts'
 import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { type Counter, durationBounds, type Metrics } from '../../runtime/metrics.ts'
-import type { CoordinatorMessage } from './coordinator-protocol.ts'
-import type { CoordinatorContext, CoordinatorState, RequestInFlight } from './coordinator-state.ts'
-import { BucketLimits } from './admission/bucket-limits.ts'
-import { BucketRequests } from './tracing/bucket-requests.ts'
-import { DeadlineWheel } from './deadline-wheel.ts'
-import { DecisionQueue } from './votes/decision-queue.ts'
-import { RecentWrites } from './writes/recent-writes.ts'
-import { adopt } from './datacenters/adopt-operation.ts'
-import { listOwed } from './datacenters/owed-list.ts'
-import { Shipments } from './datacenters/shipments.ts'
-import { FullHosts } from './admission/full-hosts.ts'
 import type { GossipMessage } from '../membership/gossip-protocol.ts'
-import { HotReads } from './tracing/hot-reads.ts'
-import { slotsMax } from './replica-slots.ts'
-import { ReplyTimes } from './reply-times.ts'
-import { tellOfFullDisk } from './admission/room-check.ts'
-import { RequestAdmission } from './admission/request-admission.ts'
-import { servePeek, servePeekList } from './reads/peek-service.ts'
-import { erase, serve } from './request-service.ts'
-import { SilentThreads } from './silent-threads.ts'
-import { SlowRequests } from './tracing/slow-requests.ts'
-import { TracedRequests } from './tracing/traced-requests.ts'
-import { ValueCompression } from './writes/value-compression.ts'
+import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
+import type { WorkMessage } from '../repair/work-protocol.ts'
 import { defaultsIn, resizesOf } from '../ring/bucket-table.ts'
 import { RingIndex } from '../ring/ring-index.ts'
-import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import { isOutdated } from '../ring/ring-news.ts'
 import { dataThreadOf, type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
-import type { WorkMessage } from '../repair/work-protocol.ts'
+import { BucketLimits } from './admission/bucket-limits.ts'
+import { FullHosts } from './admission/full-hosts.ts'
+import { RequestAdmission } from './admission/request-admission.ts'
+import { tellOfFullDisk } from './admission/room-check.ts'
+import type { CoordinatorMessage } from './coordinator-protocol.ts'
+import type { CoordinatorContext, CoordinatorState, RequestInFlight } from './coordinator-state.ts'
+import { adopt } from './datacenters/adopt-operation.ts'
+import type { OwedListed } from './datacenters/adopt-protocol.ts'
+import { Shipments } from './datacenters/shipments.ts'
+import { DeadlineWheel } from './deadline-wheel.ts'
+import { servePeek, servePeekList } from './reads/peek-service.ts'
+import { slotsMax } from './replica-slots.ts'
+import { ReplyTimes } from './reply-times.ts'
+import { erase, serve } from './request-service.ts'
+import { SilentThreads } from './silent-threads.ts'
+import { BucketRequests } from './tracing/bucket-requests.ts'
+import { HotReads } from './tracing/hot-reads.ts'
+import { SlowRequests } from './tracing/slow-requests.ts'
+import { TracedRequests } from './tracing/traced-requests.ts'
+import { DecisionQueue } from './votes/decision-queue.ts'
+import { RecentWrites } from './writes/recent-writes.ts'
+import { ValueCompression } from './writes/value-compression.ts'
 
 export interface CoordinatorArguments {
   /** How to start the vnode of a partition, under the supervisor `vnodes`. */
@@ -340,4 +340,15 @@ function giveUpOn(place: string, state: CoordinatorState, context: CoordinatorCo
   for (const operation of [...state.operations.values()]) {
     for (const slot of operation.waitsFor(place)) operation.missed(slot, 'unreachable', state, context)
   }
+}
+
+/** Lists the writes that this thread still owes to other datacenters, from its ledger. */
+function listOwed(replyTo: Ref<OwedListed>, context: CoordinatorContext): void {
+  const ledger = context.resources.shared.owed
+  const owed = [...ledger.pending()]
+  const oldest = [...new Set(owed.map(({ tag }) => tag))].flatMap(tag => {
+    const sinceMs = ledger.oldestMs(tag)
+    return sinceMs === undefined ? [] : [{ tag, sinceMs }]
+  })
+  context.send(replyTo, { kind: 'owed-listed', owed, oldest, figures: ledger.figures })
 }

@@ -1,24 +1,63 @@
-import type { GetReply, Refused } from '../coordinator/coordinator-protocol.ts'
-import { ringKeeperOf, type RingKeeperReply, ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
-import { isOutdated, type RingNews } from '../ring/ring-news.ts'
 import { isToken, type Message, threadAddressOf } from '../../bus/bus.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { decodePosition, type FeedPosition } from '../../model/feed-position.ts'
 import { bucketFault, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { excessFault } from '../../model/use-limits.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
+import type { GetReply, Refused } from '../coordinator/coordinator-protocol.ts'
+import { ringKeeperOf, type RingKeeperReply, ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import { type BucketTable, entryOf, propertiesOf, replicaCountsOf } from '../ring/bucket-table.ts'
+import { LimitNotes } from '../ring/limit-notes.ts'
+import { isOutdated, type RingNews } from '../ring/ring-news.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { Page } from '../vnode/vnode-protocol.ts'
-import type { FeedPorts } from './feed-ports.ts'
 import { memberMsMax } from './feed-group.ts'
+import type { FeedPorts } from './feed-ports.ts'
 import { type ChangesListed, type ChangesPulled, type FeedShare, type PullChanges, sinceFirst } from './feed-protocol.ts'
 import { FeedRequests } from './feed-requests.ts'
 import { FeedSession } from './feed-session.ts'
 import { GroupFeed } from './group-feed.ts'
-import { WatcherLimits } from './watcher-limits.ts'
+
+/** How long a refused consumer should wait before it retries. Short, since another feed may close at any time. */
+const retryAfterMs = 1_000
+
+export interface OpenFeed {
+  /** Starts with the feed's bucket, followed by NUL. */
+  readonly prefix: string
+  readonly client: string | undefined
+}
+
+/** Limits the number of feeds that a bucket or a client may have open. 0 means no limit. */
+export class WatcherLimits {
+  readonly #ofBuckets: LimitNotes
+  readonly #ofClients: LimitNotes
+
+  constructor({ metrics, log }: Pick<Context, 'metrics' | 'log'>) {
+    this.#ofBuckets = new LimitNotes('bucket', metrics, log)
+    this.#ofClients = new LimitNotes('client', metrics, log)
+  }
+
+  /** @returns why a client may not open another feed of a bucket; undefined if it may */
+  excess(
+    { bucket, client }: Pick<PullChanges, 'bucket' | 'client'>,
+    max: { readonly ofBucket: number; readonly ofClient: number },
+    open: readonly OpenFeed[],
+    nowMs: number
+  ): Fault | undefined {
+    if (max.ofBucket > 0 && open.filter(({ prefix }) => prefix.startsWith(`${bucket}\0`)).length >= max.ofBucket) {
+      this.#ofBuckets.refused('watchers', bucket, nowMs)
+      return excessFault({ kind: 'watchers', limit: max.ofBucket, retryAfterMs }, `bucket ${bucket}`, 'its property watchers')
+    }
+    if (max.ofClient === 0 || client === undefined) return undefined
+    if (open.filter(each => each.client === client).length < max.ofClient) return undefined
+    this.#ofClients.refused('watchers', client, nowMs)
+    const subject = client.startsWith('user ') ? `the ${client}` : 'one connection'
+    return excessFault({ kind: 'watchers', limit: max.ofClient, retryAfterMs }, subject, 'limits.watchers')
+  }
+}
 
 export type FeedServerMessage =
   | PullChanges

@@ -2,18 +2,19 @@ import { Dissemination } from '../../model/dissemination.ts'
 import { LocalHealth } from '../../model/local-health.ts'
 import { MemberList } from '../../model/member-list.ts'
 import { isGone, type Member, withStanding, withState } from '../../model/membership.ts'
-import { freeSeat } from '../../model/seat.ts'
 import { ProbeOrder } from '../../model/probe-order.ts'
+import { freeSeat } from '../../model/seat.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { bucketsWithProperties } from '../ring/bucket-table.ts'
+import type { SystemResources } from '../ring/system-resources.ts'
 import { ageRemovals, markFilled, markKnown, setBucket } from './gossip-buckets.ts'
 import { takeArrival } from './gossip-changes.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
-import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
-import { shapeAfterRestart } from './gossip-founding.ts'
-import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
-import { takeLeave, takeRemove } from './gossip-orders.ts'
 import { takeRemoveDatacenter } from './gossip-datacenter-removal.ts'
+import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
+import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
+import { shapeAfterRestart } from './gossip-founding.ts'
+import { takeLeave, takeRemove } from './gossip-orders.ts'
 import { takePlanOrder } from './gossip-plan-orders.ts'
 import {
   forgetProbes,
@@ -28,14 +29,21 @@ import {
   takeRelay,
   unheard
 } from './gossip-probe.ts'
-import { reachedMembers } from './gossip-reach.ts'
 import type { ClusterState, Gist, GossipMessage, SwimMessage } from './gossip-protocol.ts'
 import { setRow, suspicionOver, takeBrief } from './gossip-rows.ts'
 import { beginRun, emptyRunCheck, runRound, takeVerdict } from './gossip-runs.ts'
-import { type GossipContext, type GossipFigures, type GossipState, hearBeat, publishSoon, spreadSoon } from './gossip-state.ts'
+import {
+  type GossipContext,
+  type GossipFigures,
+  type GossipState,
+  hearBeat,
+  publishSoon,
+  spreadSoon,
+  isDirect
+} from './gossip-state.ts'
 import { sendRows, setTable, spread, syncWith, takeRows, takeSync, takeTable, tellTable } from './gossip-sync.ts'
 import { forgetReturns, publish } from './gossip-view.ts'
-import type { SystemResources } from '../ring/system-resources.ts'
+import type { ReachedMember } from './reach-protocol.ts'
 
 /**
  * Keeps the member list and the bucket table equal on all hosts, and detects failed hosts. In each period it probes one member.
@@ -384,4 +392,26 @@ function handleLateRound(state: GossipState, lateMs: number, context: GossipCont
   forgetProbes(state)
   for (const { suspicion } of state.suspected.values()) suspicion.postpone(lateMs)
   context.log.debug({ lateMs }, 'the gossip agent ran late')
+}
+
+/**
+ * How this host reaches the other members.
+ * @param includesAll if false, lists only the members that this host does not reach directly
+ */
+function reachedMembers(state: GossipState, includesAll: boolean, context: GossipContext): readonly ReachedMember[] {
+  return state.members.members
+    .filter(member => !isGone(member.state) && member.name !== context.host)
+    .map(member => reached(state, member, context))
+    .filter(({ probes }) => includesAll || probes !== 'directly')
+}
+
+function reached(state: GossipState, { uid, name, state: memberState }: Member, context: GossipContext): ReachedMember {
+  const heard = state.heard.get(uid)
+  const isLost = heard === undefined || memberState === 'down'
+  const sinceMs = isLost ? heard?.atMs : heard.reachedSinceMs
+  return {
+    name,
+    probes: isLost ? 'not' : isDirect(heard) ? 'directly' : 'through_others',
+    forMs: sinceMs === undefined ? null : Math.max(0, Math.round(context.now() - sinceMs))
+  }
 }

@@ -1,12 +1,11 @@
-import { type Message, refTo } from '../../bus/bus.ts'
+import { type Message, refTo, addressOf, type Ref } from '../../bus/bus.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { type RingKeeperReply, ringKeeperOf } from '../membership/ring-keeper-protocol.ts'
 import { type HostView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import type { VnodeMessage } from '../vnode/vnode-protocol.ts'
 import { attemptMs } from './deliveries.ts'
-import { endLease, renewLease } from './work-lease.ts'
-import { type WorkArguments, type WorkFigures, type WorkReply, workRenewMs } from './work-protocol.ts'
+import { type WorkArguments, type WorkFigures, type WorkReply, workRenewMs, type WorkMessage } from './work-protocol.ts'
 
 /** Interval of `Worker.look`. */
 export const lookMs = 100
@@ -126,4 +125,43 @@ export function endWork<M extends Message>(
   isPart = false
 ): void {
   endLease(args, figures, outcome === 'again', context, isPart)
+}
+
+/**
+ * Renews a worker's lease. Must be called in `start` and every `workRenewMs`. There is only a reply if the lease has expired:
+ * `lapsed`, under `correlation`.
+ */
+export function renewLease<M extends { readonly kind: string }, R>(
+  { job, fence }: WorkArguments,
+  figures: WorkFigures,
+  correlation: number,
+  context: Context<M, R>
+): void {
+  context.signal(keeperOf(context), {
+    kind: 'renew',
+    job,
+    fence,
+    figures: { ...figures },
+    replyTo: context.replyRef<WorkReply>(correlation)
+  })
+}
+
+/**
+ * Reports that the work is done, and exits.
+ * @param again there is more to do soon
+ * @param isPart the run covered only some partitions, as it does after a host has come back
+ */
+export function endLease<M extends { readonly kind: string }, R>(
+  { job, fence }: WorkArguments,
+  figures: WorkFigures,
+  again: boolean,
+  context: Context<M, R>,
+  isPart = false
+): void {
+  context.signal(keeperOf(context), { kind: 'done', job, fence, figures: { ...figures }, again, ...(isPart && { isPart }) })
+  context.exit('normal')
+}
+
+function keeperOf<M extends { readonly kind: string }, R>(context: Context<M, R>): Ref<WorkMessage> {
+  return refTo(addressOf(context.thread, 'work-keeper'))
 }

@@ -1,53 +1,54 @@
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import { IncomingMessage, type Server, ServerResponse } from 'node:http'
+import { Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import { fastify, type FastifyInstance, type FastifyReply } from 'fastify'
+import helmet from 'helmet'
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
-import { type Log, silentLog } from '../../runtime/log.ts'
-import { type Metrics, silentMetrics } from '../../runtime/metrics.ts'
-import type { Admin } from '../../ops/admin.ts'
-import { EventFeed } from '../../ops/cluster/events.ts'
-import { readinessOf } from '../../ops/cluster/readiness.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { limits } from '../../model/limits.ts'
-import { Gate } from '../access/gate.ts'
+import { actorRoutes } from '../../ops/actors/actor-routes.ts'
+import { recordingRoutes } from '../../ops/actors/recording-routes.ts'
+import type { Admin } from '../../ops/admin.ts'
+import { auditRoutes } from '../../ops/audit/audit-routes.ts'
 import { type Audit, noAudit } from '../../ops/audit/audit-trail.ts'
+import { bucketRoutes } from '../../ops/buckets/bucket-routes.ts'
+import { busiestRoutes } from '../../ops/busiest/busiest-routes.ts'
+import { clusterRoutes } from '../../ops/cluster/cluster-routes.ts'
+import { eventRoutes } from '../../ops/cluster/event-routes.ts'
+import { EventFeed } from '../../ops/cluster/events.ts'
+import { readinessOf } from '../../ops/cluster/readiness.ts'
+import { logRoutes } from '../../ops/log/log-routes.ts'
+import { planRoutes } from '../../ops/plans/plan-routes.ts'
+import { profileRoutes } from '../../ops/profile/profile-routes.ts'
+import { reachRoutes } from '../../ops/reach/reach-routes.ts'
+import { userRoutes } from '../../ops/users/user-routes.ts'
+import { type Log, silentLog } from '../../runtime/log.ts'
+import { type Metrics, silentMetrics, durationBounds, type Histogram, metricSeriesMax } from '../../runtime/metrics.ts'
+import { Gate } from '../access/gate.ts'
 import type { StoreCore } from '../client/store-core.ts'
 import type { DoorTraces } from '../door-traces.ts'
 import { methodsOf } from './allowed-methods.ts'
 import { credentialsMissing, declareNeeds, requireAccess } from './authentication.ts'
-import { actorRoutes } from '../../ops/actors/actor-routes.ts'
 import { batchRoutes } from './batch-routes.ts'
 import { BrokenRequests } from './broken-requests.ts'
-import { browserHeaders } from './browser-headers.ts'
-import { bucketRoutes } from '../../ops/buckets/bucket-routes.ts'
+import { withoutByteOrderMark } from './byte-order-mark.ts'
 import { certificateRoutes } from './certificate-routes.ts'
 import { changeRoutes } from './change-routes.ts'
-import { busiestRoutes } from '../../ops/busiest/busiest-routes.ts'
-import { withoutByteOrderMark } from './byte-order-mark.ts'
 import { accessIn } from './client-certificate.ts'
-import { clusterRoutes } from '../../ops/cluster/cluster-routes.ts'
-import { countClient } from './client-loads.ts'
 import { ConnectionLimit } from './connection-limit.ts'
 import { consoleRoutes } from './console-routes.ts'
 import { permitOrigins } from './cross-origin.ts'
 import { describeApi, schemasUnused } from './description.ts'
 import type { Door, KeyDoor } from './door.ts'
-import { eventRoutes } from '../../ops/cluster/event-routes.ts'
-import type { Step } from './exchange.ts'
+import type { Step, HttpReply, HttpRequest } from './exchange.ts'
 import { answerFailures, faultOf } from './failures.ts'
-import { measureRequests } from './http-metrics.ts'
-import { sendFault } from './problem.ts'
-import { auditRoutes } from '../../ops/audit/audit-routes.ts'
-import { noteActs, noteRefusal } from './noted-acts.ts'
 import { limitClients } from './limited-clients.ts'
-import { logRoutes } from '../../ops/log/log-routes.ts'
+import { noteActs, noteRefusal } from './noted-acts.ts'
 import { PlainRequests } from './plain-requests.ts'
-import { planRoutes } from '../../ops/plans/plan-routes.ts'
-import { profileRoutes } from '../../ops/profile/profile-routes.ts'
+import { sendFault } from './problem.ts'
 import { rawRoutes } from './raw-routes.ts'
-import { beginTrace, endTrace } from './request-traces.ts'
-import { reachRoutes } from '../../ops/reach/reach-routes.ts'
 import { refuseMisreadBodies, takeBodies } from './request-body.ts'
+import { beginTrace, endTrace } from './request-traces.ts'
 import {
   bodyBytesMaxOf,
   headerBytesMax,
@@ -57,11 +58,67 @@ import {
   keepAliveTimeoutMs,
   silentTimeoutMs
 } from './settings.ts'
-import { recordingRoutes } from '../../ops/actors/recording-routes.ts'
 import { storeRoutes } from './store-routes.ts'
-import { userRoutes } from '../../ops/users/user-routes.ts'
 import { readRefusedBodies } from './unread-body.ts'
 import { refuseUnusedInput } from './unused-input.ts'
+
+/** From 1xx to 5xx. */
+const statusClassesMax = 5
+
+/**
+ * Measures the time of each answered request, by route pattern and status class. When nearly all series are in use, further routes share
+ * one series per status class.
+ */
+export function measureRequests(metrics: Metrics): Step {
+  /** By route, method and status class. A joined text as the key would have to be built and hashed for each request. */
+  const histograms = new Map<string, Record<string, Histogram[]>>()
+  let count = 0
+  return ({ method, routeOptions: { url: route = 'none' } }, { statusCode, elapsedTime }) => {
+    let byMethod = histograms.get(route)
+    if (byMethod === undefined) histograms.set(route, (byMethod = {}))
+    const byClass = (byMethod[method] ??= [])
+    const statusClass = Math.floor(statusCode / 100)
+    byClass[statusClass] ??= metrics.histogram(
+      'http_request_seconds',
+      'Time of an HTTP request, by route and status',
+      durationBounds,
+      { operation: count++ < metricSeriesMax - statusClassesMax ? `${method} ${route}` : 'other', outcome: `${statusClass}xx` }
+    )
+    byClass[statusClass].record(elapsedTime / 1000)
+  }
+}
+
+declare module 'fastify' {
+  interface FastifyRequest {
+    /** Number of operations on keys that the request contains. */
+    operations: number
+  }
+}
+
+const nameHeader = 'carillon-client'
+const nameCharactersMax = 64
+
+/** Adds an answered request to the load of its client, which is identified by its `Carillon-Client` header or its address. */
+function countClient(clients: LoadCounts, request: HttpRequest, reply: HttpReply): void {
+  if (!isAboutKeys(request.routeOptions.url)) return
+  const address = request.ip.replace(/^::ffff:/, '')
+  const given = request.headers[nameHeader]
+  const name = typeof given === 'string' ? given.trim().slice(0, nameCharactersMax) : ''
+  const load = clients.of(name === '' ? address : name)
+  if (name !== '') load.place = address
+  load.add(request.operations, lengthOf(request.headers['content-length']) + lengthOf(reply.getHeader('content-length')))
+  // A missing key is a normal answer.
+  if (reply.statusCode >= 400 && reply.statusCode !== 404) load.errors++
+}
+
+/** Requests about the cluster itself do not count. */
+function isAboutKeys(route: string | undefined): boolean {
+  return route !== undefined && (route.startsWith('/api/v1/store') || route.startsWith('/api/v1/buckets/:bucket/'))
+}
+
+function lengthOf(header: unknown): number {
+  return Number(header ?? 0) || 0
+}
 
 export interface HttpOptions {
   /** Owned by the composition root, which updates its view of the ring and closes it. */
@@ -243,4 +300,27 @@ function serversOf(app: FastifyInstance): readonly Server[] {
   const bindings = Object.getOwnPropertySymbols(app).find(each => each.description === 'fastify.serverBindings')
   const others: unknown = bindings === undefined ? [] : Reflect.get(app, bindings)
   return [app.server, ...(Array.isArray(others) ? (others as readonly Server[]) : [])]
+}
+
+/**
+ * The headers that protect browsers. Compute them once: Fastify's plugin for helmet computes them for each request, and keeps the
+ * request alive until the next major garbage collection.
+ */
+function browserHeaders(hasTls: boolean): Readonly<Record<string, string>> {
+  const setHeaders = helmet({
+    // Without TLS, this header would lock browsers out.
+    strictTransportSecurity: hasTls,
+    // Only for outdated browsers, and each header adds to every reply.
+    dnsPrefetchControl: false,
+    ieNoOpen: false,
+    permittedCrossDomainPolicies: false,
+    originAgentCluster: false,
+    xssFilter: false,
+    contentSecurityPolicy: { directives: { 'upgrade-insecure-requests': hasTls ? [] : null } }
+  })
+  const sample = new ServerResponse(new IncomingMessage(new Socket()))
+  setHeaders(sample.req, sample, error => {
+    if (error !== undefined) throw new Error('the headers for browsers are invalid', { cause: error })
+  })
+  return sample.getHeaders() as Record<string, string>
 }

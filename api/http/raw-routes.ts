@@ -1,13 +1,14 @@
+import { createHash } from 'node:crypto'
 import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
+import type { Sibling } from '../../model/siblings.ts'
 import { contentTypeFault, pairFault } from '../given-value.ts'
 import { isEmptyPayload } from '../json-text.ts'
 import { bufferOf, bytesType, jsonType } from '../json-value.ts'
 import { type Reading, readingOf, ttlSecondsOf } from '../reading.ts'
 import type { KeyDoor } from './door.ts'
 import { type HttpReply, type HttpRequest, type KeyRoute, pathParameters } from './exchange.ts'
-import { multipartOf } from './multipart.ts'
 import {
   headerOf,
   keyIn,
@@ -25,6 +26,39 @@ import { describeRaw } from './raw-schemas.ts'
 import { siblingsArray } from './store-replies.ts'
 import { bodyOf } from './store-routes.ts'
 import { deleteKey, givenContext, putValue } from './writing.ts'
+
+/**
+ * Siblings as one `multipart/mixed` body, newest first, each with its `Content-Type`, and `Carillon-TTL` if it expires.
+ * @returns the body, and a boundary that occurs in no value
+ * @see RFC 2046, section 5.1
+ */
+export function multipartOf(versions: readonly Sibling[], nowMs: number): { readonly boundary: string; readonly body: Buffer } {
+  const boundary = boundaryFor(versions)
+  const parts: Buffer[] = []
+  for (const version of versions) {
+    const ttlSeconds = ttlSecondsOf(version, nowMs)
+    const ttl = ttlSeconds === undefined ? '' : `Carillon-TTL: ${ttlSeconds}\r\n`
+    const head = `Content-Type: ${version.contentType}\r\n${ttl}Content-Length: ${version.value.length}`
+    parts.push(Buffer.from(`--${boundary}\r\n${head}\r\n\r\n`, 'latin1'))
+    parts.push(bufferOf(version.value), lineEnd)
+  }
+  parts.push(Buffer.from(`--${boundary}--\r\n`, 'latin1'))
+  return { boundary, body: Buffer.concat(parts) }
+}
+
+const lineEnd = Buffer.from('\r\n', 'latin1')
+
+/**
+ * Derived from the values, so that equal siblings give equal bodies. If a value contains the boundary, another one is derived.
+ */
+function boundaryFor(versions: readonly Sibling[]): string {
+  const hash = createHash('sha256')
+  for (const { value } of versions) hash.update(value)
+  for (let salt = 0; ; salt++) {
+    const boundary = `carillon-${hash.copy().update(String(salt)).digest('hex').slice(0, 32)}`
+    if (!versions.some(({ value }) => bufferOf(value).includes(boundary, 0, 'latin1'))) return boundary
+  }
+}
 
 const url = '/api/v1/buckets/:bucket/keys/:key'
 

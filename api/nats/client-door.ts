@@ -1,5 +1,12 @@
+import type {
+  PeekListRequest,
+  PeekRequest,
+  StoreReply,
+  RecallRequest,
+  StoreRequest
+} from '../../actors/coordinator/coordinator-protocol.ts'
 import { feedServerName, feedServerOf, type PullChanges } from '../../actors/feed/feed-protocol.ts'
-import type { PeekListRequest, PeekRequest, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { PeekedList, PeekReply } from '../../actors/vnode/peek-protocol.ts'
 import {
   refTo,
   type Address,
@@ -14,15 +21,14 @@ import {
   threadOf
 } from '../../bus/bus.ts'
 import { clientInbox } from '../../bus/subject.ts'
-import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { type Access, fullAccess } from '../../model/access/access.ts'
+import { LoadCounts, type LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics.ts'
 import { parseTraceparent } from '../../runtime/trace-context.ts'
 import { type ClientLimits, clientNameOf } from '../client-limits.ts'
-import { countRequest, isError, valueBytesOf } from './client-load.ts'
 import { clientRequestOf } from './client-request.ts'
 import { keysRefusal, refusalOf } from './request-keys.ts'
 
@@ -229,4 +235,33 @@ function isReplyAddress(address: Address): boolean {
   if (!replyAddress.test(address)) return false
   lastGood = address
   return true
+}
+
+/** Counts the requests in a message from a TypeScript client. Owners that only confirm a record do not count the get again. */
+function countRequest(request: StoreRequest | PeekRequest | PeekListRequest | RecallRequest, load: LoadCount): void {
+  switch (request.kind) {
+    case 'put':
+      return load.add(1, request.value.length)
+    case 'get':
+    case 'delete':
+      return load.add(1, 0)
+    case 'peek':
+      return load.add(request.isDigest ? 0 : 1, 0)
+    case 'peek-list':
+      for (const { isDigest } of request.asked) if (!isDigest) load.requests++
+      return
+    case 'recall':
+  }
+}
+
+/** Bytes of the values in a reply. */
+function valueBytesOf(message: Message): number {
+  const reply = message as StoreReply | PeekReply | PeekedList
+  if (reply.kind === 'peeked-list') return reply.answers.reduce((sum, { peeked }) => sum + peeked.siblings.length, 0)
+  return reply.kind === 'got' || reply.kind === 'peeked' ? reply.siblings.length : 0
+}
+
+/** Whether a reply means that the request failed. `unavailable` does not count, because the client then asks another host. */
+function isError(message: Message): boolean {
+  return message.kind === 'refused' && (message as Extract<StoreReply, { kind: 'refused' }>).fault.code !== 'unavailable'
 }

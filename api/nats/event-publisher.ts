@@ -1,15 +1,115 @@
 import type { NatsConnection, Subscription } from 'nats'
 import type { Accepted } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { Interest } from '../../bus/interest.ts'
-import { eventCountsSubject } from '../../bus/subject.ts'
+import { withHeaders } from '../../bus/nats-wire.ts'
+import { eventCountsSubject, eventSubject, keyHeader } from '../../bus/subject.ts'
 import { replySubject } from '../../bus/user-subject.ts'
+import { encodeContext } from '../../model/causal-context.ts'
 import { fault, isFault, type Fault } from '../../model/fault.ts'
-import { bucketFault, bucketOf } from '../../model/key.ts'
+import { bucketFault, bucketOf, keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { ActorSpec, Behaviour, Context } from '../../runtime/actor.ts'
-import { publishEvent } from './event-message.ts'
-import { EventNumbers } from './event-numbers.ts'
-import { faultReply, type KvReply, sendReply, textReply } from './kv-reply.ts'
+import { textOfKey } from '../key-text.ts'
+import type { DoorConnection } from './connection.ts'
+import { faultReply, type KvReply, sendReply, textReply, header } from './kv-reply.ts'
+
+/** Most buckets whose events one publisher numbers. Beyond it, the bucket that was added first is forgotten. */
+const bucketsMax = 10_000
+
+/**
+ * Numbers the events of each bucket from 1. A forgotten bucket continues with a higher number than it ever had. Watchers report
+ * the gap as lost events, which is a false alarm but never a missed loss.
+ */
+export class EventNumbers {
+  readonly #max: number
+  readonly #buckets = new Map<string, { last: number }>()
+  #total = 0
+  #hasForgotten = false
+
+  constructor(max = bucketsMax) {
+    this.#max = max
+  }
+
+  /** Number of events in all buckets. */
+  get total(): number {
+    return this.#total
+  }
+
+  next(bucket: string): number {
+    this.#total += 1
+    const known = this.#buckets.get(bucket)
+    if (known !== undefined) return (known.last += 1)
+    const last = this.#hasForgotten ? this.#total : 1
+    this.#add(bucket, { last })
+    return last
+  }
+
+  /**
+   * Number of the bucket's last event; 0 if it had none, undefined if it is unknown. This also makes the bucket the last to be
+   * forgotten.
+   */
+  lastOf(bucket: string): number | undefined {
+    const known = this.#buckets.get(bucket)
+    if (known === undefined) return this.#hasForgotten ? undefined : 0
+    this.#buckets.delete(bucket)
+    this.#buckets.set(bucket, known)
+    return known.last
+  }
+
+  #add(bucket: string, first: { last: number }): void {
+    if (this.#buckets.size >= this.#max) {
+      const [oldest] = this.#buckets.keys()
+      if (oldest !== undefined) this.#buckets.delete(oldest)
+      this.#hasForgotten = true
+    }
+    this.#buckets.set(bucket, first)
+  }
+}
+
+const ascii = /^[\x20-\x7e]*$/
+/** ASCII that needs no escaping in JSON. */
+const plain = /^[ !#-[\]-~]*$/
+
+export interface EventDestination {
+  readonly connection: DoorConnection
+  readonly cluster: string
+  /** Undefined: publish even if there are no subscribers. */
+  readonly interest: Pick<Interest, 'has'> | undefined
+}
+
+/**
+ * Publishes one accepted write on `<cluster>.event.<bucket>.<key>`. The payload is JSON:
+ * `{"bucket","key","op":"put"|"delete","content_type","context","publisher","number"}`, with `key_base64` instead of `key` if the
+ * key is not UTF-8. If the key cannot be part of a subject, the subject ends at the bucket and the header `Carillon-Key` holds
+ * the key.
+ * @param publisher the member `publisher` as JSON
+ * @param number increases by one with each event of this bucket from this publisher
+ * @throws {Error} the connection is closed
+ */
+function publishEvent(
+  { connection, cluster, interest }: EventDestination,
+  bucket: string,
+  { key, operation, contentType, context }: Accepted,
+  publisher: string,
+  number: number
+): void {
+  const binary = key.slice(bucket.length + 1)
+  // Most keys are ASCII. Then their binary string is already the text.
+  const text = ascii.test(binary) ? binary : textOfKey(keyBytesOf(key))
+  const { subject, hasKey } = eventSubject(cluster, bucket, text)
+  if (interest?.has(subject) === false) return
+  const shownKey = text === undefined ? `"key_base64":"${keyBytesOf(key).toString('base64')}"` : `"key":${quoted(text)}`
+  const type = operation === 'put' ? `,"content_type":${quoted(contentType)}` : ''
+  const payload = Buffer.from(
+    `{"bucket":"${bucket}",${shownKey},"op":"${operation}"${type},"context":"${encodeContext(context)}",${publisher},"number":${number}}`
+  )
+  connection.publish(subject, payload, withHeaders(hasKey ? '' : header(keyHeader, keyBytesOf(key).toString('base64url'))))
+}
+
+/** Text as JSON. Most texts only need quotes, which is faster. */
+function quoted(text: string): string {
+  return plain.test(text) ? `"${text}"` : JSON.stringify(text)
+}
 
 /** Most buckets in one request. */
 const bucketsAskedMax = 64

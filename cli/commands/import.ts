@@ -1,11 +1,9 @@
-import { type Command, Option } from 'commander'
+import { type Command, Option, InvalidArgumentError } from 'commander'
+import { bucketFault } from '../../model/key.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { DamagedDump } from '../dumps/byte-reader.ts'
 import { fileItems, type ImportFormat, importFormats } from '../dumps/file-items.ts'
 import type { TypedBuckets } from '../dumps/redis/redis-items.ts'
-import { type ImportFile, importFileOf } from '../pairs/import-file.ts'
-import { ifBucketIsUsed, type ImportItem, intoBucket, withPrefix } from '../pairs/import-item.ts'
-import { PairImport, type ImportMode, type Refusal } from '../pairs/import-pairs.ts'
 import { interruptible } from '../interruption.ts'
 import {
   addConnectionOptions,
@@ -18,13 +16,44 @@ import {
   type ConnectionFlags,
   type QuorumFlags
 } from '../options.ts'
-import { startProgress } from '../text/progress.ts'
-import { counted } from '../quantity.ts'
+import { type ImportFile, importFileOf } from '../pairs/import-file.ts'
+import { ifBucketIsUsed, type ImportItem, intoBucket, withPrefix } from '../pairs/import-item.ts'
+import { PairImport, type ImportMode, type Refusal } from '../pairs/import-pairs.ts'
 import { RefusalReport } from '../pairs/refusal-report.ts'
-import { jsonLine } from '../text/silent-host.ts'
-import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
-import { setBucketTypes, typedBucketsOption } from '../pairs/typed-buckets.ts'
 import { UnreadableForm } from '../pairs/unreadable-form.ts'
+import { counted } from '../quantity.ts'
+import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
+import { startProgress } from '../text/progress.ts'
+import { jsonLine } from '../text/silent-host.ts'
+
+type TypeName = keyof TypedBuckets
+
+const typeNames: readonly string[] = ['counter', 'set', 'map'] satisfies readonly TypeName[]
+
+/** `--to TYPE=BUCKET`, once for each type. */
+function typedBucketsOption(): Option {
+  return new Option(
+    '--to <TYPE=BUCKET>',
+    'store strings that are whole numbers (counter), sets (set) or hashes (map) in a bucket of that type, not as JSON in --bucket; repeatable'
+  )
+    .default({}, 'none')
+    .argParser((text: string, before: TypedBuckets) => {
+      const [, type = '', bucket = ''] = /^([a-z]+)=(.*)$/s.exec(text) ?? []
+      if (!typeNames.includes(type))
+        throw new InvalidArgumentError(`Expected ${typeNames.map(name => `${name}=BUCKET`).join(', ')}.`)
+      const wrong = bucketFault(bucket)
+      if (wrong !== undefined) throw new InvalidArgumentError(wrong.detail)
+      return { ...before, [type]: bucket }
+    })
+}
+
+/** Sets each bucket's type, unless it is already set. Rejects if a bucket holds data of another type. */
+async function setBucketTypes(cluster: Cluster, typed: TypedBuckets, timeoutMs: number): Promise<void> {
+  for (const [type, bucket] of Object.entries(typed)) {
+    const { type: present } = (await cluster.admin('bucket-get', { bucket }, timeoutMs)) as { readonly type?: string }
+    if (present !== type) await cluster.admin('bucket-set', { bucket, properties: { type } }, timeoutMs)
+  }
+}
 
 interface Flags extends ConnectionFlags, QuorumFlags {
   readonly bucket: string

@@ -1,26 +1,72 @@
-import type { ActorSystem } from '../../runtime/actor-system.ts'
-import type { ActorDescription } from '../../runtime/actor.ts'
-import type { MetricRegistry, MetricSnapshot } from '../../runtime/metrics.ts'
-import { prometheusText } from '../../runtime/prometheus.ts'
-import { systemClock } from '../../runtime/system-clock.ts'
+import type { HostConnections } from '../../actors/membership/host-protocol.ts'
+import { type PeerConnection, worstOfPeers } from '../../model/peer-connection.ts'
 import type { HostAudit } from '../../ops/audit/host-audit.ts'
-import type { HostSettings } from '../configuration/configuration-schema.ts'
-import type { DiskWatch } from '../disk/disk-watch.ts'
 import { BusiestWatch, type BusiestWatchOptions } from '../../ops/busiest/busiest-watch.ts'
 import { HostHistory } from '../../ops/history/host-history.ts'
 import { totalsOf } from '../../ops/history/total-metrics.ts'
-import { connectionsOf } from '../nats/host-connections.ts'
-import type { HostInspection } from './host-inspector.ts'
-import { HostOperations } from './host-operations.ts'
-import { HostProfiler } from '../../ops/profile/host-profiler.ts'
-import type { HostRoutes } from '../nats/host-routes.ts'
-import type { HostThreads } from '../host-threads.ts'
 import type { HostLog } from '../../ops/log/host-log.ts'
-import { machineFacts } from '../machine/machine-facts.ts'
+import { HostProfiler } from '../../ops/profile/host-profiler.ts'
 import { summaryOf } from '../../ops/profile/profile-summary.ts'
+import { profileThread } from '../../ops/profile/thread-profile.ts'
+import type { ActorDescription } from '../../runtime/actor.ts'
+import { ActorControl } from '../../runtime/actor-control.ts'
+import type { ActorSystem } from '../../runtime/actor-system.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { MetricRegistry, MetricSnapshot, Metrics } from '../../runtime/metrics.ts'
+import { prometheusText } from '../../runtime/prometheus.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
+import type { HostSettings } from '../configuration/configuration-schema.ts'
+import type { DiskWatch } from '../disk/disk-watch.ts'
+import type { HostThreads } from '../host-threads.ts'
+import { machineFacts } from '../machine/machine-facts.ts'
+import type { HostRoutes } from '../nats/host-routes.ts'
 import { type Actuator, scaled } from '../scale/actuator.ts'
 import { loadSampleOf } from '../scale/load-sample.ts'
-import { profileThread } from '../../ops/profile/thread-profile.ts'
+import { version } from '../version.ts'
+import { HostActors } from './host-actors.ts'
+import type { HostInspection } from './host-inspector.ts'
+import { HostRecorder } from './host-recorder.ts'
+
+export interface HostOperationsOptions {
+  readonly host: string
+  readonly threads: HostThreads
+  /** Returns the main thread's actor system. Called when the first order arrives. */
+  mainSystem(): ActorSystem
+  /** The main thread's part of the supervision tree. */
+  describeMain(): readonly ActorDescription[]
+  readonly log: Log
+  readonly metrics: Metrics
+}
+
+/** What an operator can do with the actors of a host. */
+export class HostOperations {
+  readonly actors: HostActors
+  readonly recorder: HostRecorder
+  #control: ActorControl | undefined
+
+  constructor({ host, threads, mainSystem, describeMain, log, metrics }: HostOperationsOptions) {
+    this.actors = new HostActors({
+      host,
+      describe: () => threads.describe(describeMain()),
+      order: async (thread, order) =>
+        thread === 'main' ? (this.#control ??= new ActorControl(mainSystem())).obey(order) : threads.orderActor(thread, order)
+    })
+    this.recorder = new HostRecorder({
+      host,
+      release: version,
+      threads: () => threads.names.filter(name => name !== 'api'),
+      order: (thread, order) => threads.record(thread, order),
+      clock: systemClock,
+      log,
+      metrics
+    })
+  }
+
+  close(): void {
+    this.#control?.close()
+    this.recorder.close()
+  }
+}
 
 export interface ReportedParts {
   readonly settings: HostSettings
@@ -100,4 +146,21 @@ export class HostReports {
       left: leave
     }
   }
+}
+
+/**
+ * How this host is connected to the others: by routes between the nats-servers, and by direct links between threads.
+ * @param includesOpen if false, only missing connections are returned
+ */
+async function connectionsOf(
+  threads: HostThreads,
+  routes: HostRoutes | undefined,
+  includesOpen: boolean
+): Promise<HostConnections> {
+  const shown = (connections: readonly PeerConnection[]) => connections.filter(({ isOpen }) => includesOpen || !isOpen)
+  const [routed, links] = await Promise.all([
+    routes?.connections().catch(() => undefined),
+    threads.answers<readonly PeerConnection[]>('links')
+  ])
+  return { routes: routed === undefined ? null : shown(routed), links: shown(worstOfPeers(links.flat())) }
 }

@@ -1,21 +1,52 @@
-import type { KeyClasses } from '../../actors/ring/key-classes.ts'
-import { classesHash, classesIn } from '../../actors/ring/key-classes.ts'
+import { type KeyClasses, classesHash, classesIn } from '../../actors/ring/key-classes.ts'
+import { errorOf } from '../../api/client/errors.ts'
+import { printable } from '../../api/printable.ts'
 import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
+import { levelOf, type MerkleTree } from '../../model/merkle-tree.ts'
 import { NodeSet } from '../../model/node-set.ts'
 import type { Pace } from '../../model/pace.ts'
+import { differingChildren, encodeChildren } from '../../model/tree-codec.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import type { CutBegun, PartitionOpened } from './backup.ts'
-import { errorOf } from '../../api/client/errors.ts'
 import { WorkFailure } from '../work-failure.ts'
-import { printable } from '../../api/printable.ts'
+import type { CutBegun, PartitionOpened, TreeShown } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { type CutRequests, isPassing, pause, pauseBetween } from './cut-requests.ts'
-import { differingNodes } from './differing-nodes.ts'
 import type { Manifest, PartCut } from './manifest.ts'
 import { recordsOfPart } from './part-records.ts'
 import { type PartBase, PartWriter } from './part-writer.ts'
-import { areRootsEqual, classesOfCut, RecordTrees } from './record-trees.ts'
+import { areRootsEqual, classesOfCut, RecordTrees, rootOf } from './record-trees.ts'
+
+/** With more differing nodes than this, a partition is read completely. */
+const nodesMax = 4_096
+
+/**
+ * Finds where an owner's tree differs from the one built from a cut's records.
+ * @param ours a tree of the same depth
+ * @param childrenOf asks the owner, in the format of `encodeChildren`
+ * @returns nodes that cover all differing keys; undefined if there are too many
+ */
+async function differingNodes(
+  theirs: TreeShown,
+  ours: MerkleTree,
+  childrenOf: (nodes: readonly number[]) => Promise<Uint8Array>
+): Promise<readonly number[] | undefined> {
+  if (rootOf(ours) === theirs.root) return []
+  const found: number[] = []
+  let nodes: readonly number[] = [0]
+  while (nodes.length > 0) {
+    if (levelOf(nodes[0]!) === theirs.depth) {
+      found.push(...nodes)
+      break
+    }
+    const { children, alike } = differingChildren(nodes, encodeChildren(ours, nodes), await childrenOf(nodes))
+    // Only half of each hash was compared, so a difference may be below nodes that seem equal.
+    found.push(...alike)
+    nodes = children
+    if (nodes.length + found.length > nodesMax) return undefined
+  }
+  return found
+}
 
 export interface PartTerms {
   readonly requests: CutRequests

@@ -1,17 +1,80 @@
-import { CountedLines } from './counted-lines.ts'
 import { limits } from '../../model/limits.ts'
-import { lineKind } from './line-kind.ts'
 import { isAtLeast, type LogLevel } from '../../model/log/log-level.ts'
 import type { LinesFound, LogQuery } from '../../model/log/log-line.ts'
 import { type LogPart, logPartOf } from '../../model/log/log-part.ts'
 import type { LogLevelsChange, PartLevel, PartLevels } from '../../model/log/part-levels.ts'
-import { RecentLines } from './recent-lines.ts'
-import type { Repetition } from './repeated-lines.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log, LogFields } from '../../runtime/log.ts'
 import { SharedLogLevel } from '../../runtime/shared-log-level.ts'
-import { ConcealedText } from './concealed-text.ts'
-import { cutText, jsonOfFields, keptFields } from './kept-fields.ts'
+import { CountedLines } from './counted-lines.ts'
+import { RecentLines } from './recent-lines.ts'
+import type { Repetition } from './repeated-lines.ts'
+
+/** Strings and numbers of a JSON text. */
+const tokens = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g
+const times = /^"\d{4}-\d\d-\d\dT[\d:.]+Z"$/
+/** Randomly generated ids. */
+const ids = /^"(?=[^"]*\d)[0-9a-f-]{16,}"$/
+const digits = /\d+/g
+
+/**
+ * A signature shared by lines that differ only in their figures. Names, such as those of hosts, actors and keys, are part of it.
+ * Numbers, times and random ids are not, whether they appear as values or within sentences.
+ * @param fields a JSON object
+ */
+export function lineKind(level: string, text: string, fields: string): string {
+  const names = fields.replace(tokens, token => {
+    if (!token.startsWith('"')) return '0'
+    if (/\s/.test(token)) return token.replace(digits, '0')
+    return times.test(token) || ids.test(token) ? '""' : token
+  })
+  return `${level} ${text.replace(digits, '0')} ${names}`
+}
+
+const hidden = '…'
+/** Shorter strings are not treated as secrets, because they would match everywhere. */
+const secretCharactersMin = 8
+
+/** Patterns that match credentials from any source: a URL, a header or a key file. */
+const forms: readonly (readonly [RegExp, string])[] = [
+  [/\/\/[^/@\s"\\]+@/g, `//${hidden}@`],
+  [/\b(bearer|basic) +[\w.~+/=-]{6,}/gi, `$1 ${hidden}`],
+  [/-----BEGIN [A-Z ]*PRIVATE KEY-----[^"]*/g, hidden]
+]
+
+/** A string or number in JSON. */
+const jsonScalar = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/g
+
+/** Removes secrets from text: this host's own secrets, and anything that looks like credentials. */
+export class ConcealedText {
+  readonly #secrets = new Set<string>()
+
+  /** Registers secrets. Short strings are ignored, including the empty string of an unset setting. */
+  add(secrets: readonly string[]): void {
+    for (const secret of secrets) if (secret.length >= secretCharactersMin) this.#secrets.add(secret)
+  }
+
+  /** Conceals each name and value by itself, so that the JSON stays valid even if a secret looks like a number or an escape. */
+  ofJson(json: string): string {
+    if (this.of(json) === json) return json
+    return json.replace(jsonScalar, scalar => {
+      const text = scalar.startsWith('"') ? (JSON.parse(scalar) as string) : scalar
+      const shown = this.of(text)
+      return shown === text ? scalar : JSON.stringify(shown)
+    })
+  }
+
+  of(text: string): string {
+    let shown = text
+    for (const secret of this.#secrets) {
+      shown = shown.replaceAll(secret, hidden)
+      const inJson = JSON.stringify(secret).slice(1, -1)
+      if (inJson !== secret) shown = shown.replaceAll(inJson, hidden)
+    }
+    for (const [form, replacement] of forms) shown = shown.replace(form, replacement)
+    return shown
+  }
+}
 
 /** Lines at this level and above are kept in memory, even if the configured level stops them from being written. */
 const keptLevel = 'info'
@@ -140,5 +203,42 @@ export class HostLog implements Log {
   #shareLevel(): void {
     const least = this.#levels.least(this.#clock.wallMs())
     this.threadLevel.set(isAtLeast(least, keptLevel) ? keptLevel : least)
+  }
+}
+
+/** The fields of a log line as a JSON object. Values that JSON cannot represent become strings. */
+function jsonOfFields(fields: LogFields): string {
+  try {
+    return JSON.stringify(fields)
+  } catch {
+    return JSON.stringify(Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, plainOf(value)])))
+  }
+}
+
+/** Fits JSON fields within the limits for a line kept in memory. Truncates or drops long values, and sets the field `cut`. */
+function keptFields(json: string): string {
+  if (json.length <= limits.logFieldCharactersMax) return json
+  const kept: Record<string, unknown> = { cut: true }
+  let characters = 0
+  for (const [name, value] of Object.entries(JSON.parse(json) as Record<string, unknown>)) {
+    const text = typeof value === 'string' ? value : JSON.stringify(value)
+    const isLong = text.length > limits.logFieldCharactersMax
+    const size = name.length + Math.min(text.length, limits.logFieldCharactersMax)
+    if (characters + size > limits.logFieldsCharactersMax) continue
+    characters += size
+    kept[name] = isLong ? cutText(text, limits.logFieldCharactersMax) : value
+  }
+  return JSON.stringify(kept)
+}
+
+function cutText(text: string, charactersMax: number): string {
+  return text.length > charactersMax ? `${text.slice(0, charactersMax)}…` : text
+}
+
+function plainOf(value: unknown): unknown {
+  try {
+    return JSON.stringify(value) === undefined ? undefined : value
+  } catch {
+    return String(value)
   }
 }

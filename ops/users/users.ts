@@ -1,20 +1,45 @@
+import { randomBytes } from 'node:crypto'
 import { setTimeout as wait } from 'node:timers/promises'
+import { genSalt, hash } from 'bcryptjs'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type UserKeeperMessage, type UserKeeperReply, userKeeperOf } from '../../actors/membership/user-keeper-protocol.ts'
 import { type HostView, hostsOfAll, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { digestOfToken } from '../../api/access/token-digest.ts'
+import { badRequest, errorOf } from '../../api/client/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { type Grant, givenGrant } from '../../model/access/grant.ts'
 import { isSameAccess, keptWarnings } from '../../model/access/grant-effect.ts'
 import { type Role, roles } from '../../model/access/role.ts'
 import { restoredRow } from '../../model/access/user-backup.ts'
 import type { UserChange } from '../../model/access/user-change.ts'
-import { mergeUsers, type UserRow, type UserTable } from '../../model/access/user-table.ts'
+import { mergeUsers, type UserRow, type UserTable, type UserSecret } from '../../model/access/user-table.ts'
 import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { wireOfUsers, wireSpoken } from '../../model/wire-version.ts'
-import { newUserToken } from './new-token.ts'
-import { badRequest, errorOf } from '../../api/client/errors.ts'
-import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { type Members, textOf } from '../request-members.ts'
+
+/** 192 bits cannot be guessed, however many attempts are made. */
+const secretBytes = 24
+/**
+ * The minimum that bcrypt allows. More rounds only protect secrets that can be guessed, and a nats-server would spend the time at
+ * each login.
+ */
+const bcryptRounds = 4
+
+export interface NewToken {
+  /** Shown once, and stored nowhere. */
+  readonly token: string
+  readonly proof: Pick<UserSecret, 'digest' | 'bcrypt'>
+}
+
+/** Generates a random token for a user. */
+export async function newUserToken(name: string): Promise<NewToken> {
+  const token = `cu_${name}.${randomBytes(secretBytes).toString('base64url')}`
+  return {
+    token,
+    proof: { digest: digestOfToken(token).toString('hex'), bcrypt: await hash(token, await genSalt(bcryptRounds)) }
+  }
+}
 
 /** How long to wait until the doors of all hosts know a change, and how often to ask them. */
 const spreadMsMax = 2_000

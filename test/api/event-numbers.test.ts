@@ -1,5 +1,5 @@
 import t from 'tap'
-import { EventNumbers } from '../../api/nats/event-numbers.ts'
+import { EventNumbers } from '../../api/nats/event-publisher.ts'
 
 t.test('event numbers: two buckets → each counts from 1', async t => {
   const numbers = new EventNumbers(10)

@@ -1,4 +1,4 @@
-import { newUserToken } from '../../ops/users/new-token.ts'
+import { newUserToken } from '../../ops/users/users.ts'
 import { Gate } from '../../api/access/gate.ts'
 import { grantOf } from '../../model/access/grant.ts'
 import type { Role } from '../../model/access/role.ts'

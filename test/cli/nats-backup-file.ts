@@ -1,4 +1,4 @@
-import { crc32c } from '../../cli/dumps/nats/crc32c.ts'
+import { crc32c } from '../../cli/dumps/nats/s2-stream.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 
 /** An S2 stream of blocks that are not compressed. */

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { connect as connectNats } from 'nats'
 import { connect } from '../../api/client/client.ts'
-import { scaleSubject } from '../../deploy/scale/event-actuator.ts'
+import { scaleSubject } from '../../deploy/scale/actuators.ts'
 import { ask, startCluster, until } from './cluster-rig.ts'
 
 /** @returns '' if the host has ended */

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { multipartOf } from '../../api/http/multipart.ts'
+import { multipartOf } from '../../api/http/raw-routes.ts'
 import { packJson, spreadJson } from '../../console/model/json-layout.ts'
 import { encodedKey, keyText, shownKey } from '../../console/model/key-name.ts'
 import { hexText, partsOf, type StoredValue, textOf, valueFrom } from '../../console/model/stored-value.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { secondsUntilFull } from '../../model/history/disk-forecast.ts'
+import { secondsUntilFull } from '../../model/history/figure-history.ts'
 
 const hour = Array.from({ length: 360 }, (_, at) => at * 10)
 

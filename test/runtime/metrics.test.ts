@@ -2,7 +2,7 @@ import t from 'tap'
 import { MetricRegistry, metricSeriesMax } from '../../runtime/metrics.ts'
 import { prometheusText } from '../../runtime/prometheus.ts'
 import { SeededRandom } from '../../runtime/random.ts'
-import { ThreadFigures } from '../../runtime/thread-figures.ts'
+import { ThreadFigures } from '../../runtime/worker-host.ts'
 import { newSpanContext, parseTraceparent, traceparentOf } from '../../runtime/trace-context.ts'
 import fc from '../properties.ts'
 

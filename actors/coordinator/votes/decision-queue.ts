@@ -1,7 +1,56 @@
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
+import type { Sibling } from '../../../model/siblings.ts'
+import type { DotClock } from '../../../storage/record-store.ts'
 import type { DecidedRequest } from './decided-request.ts'
-import { SettledKeys } from './settled-keys.ts'
+
+/**
+ * Tracks which values of consistent buckets this host has written with the votes of a majority. Until the host sees a higher
+ * round, it may write the next value without an intent. Only the exceptions are stored, since most writes win their vote.
+ */
+export class SettledKeys {
+  #ring = ''
+  #vnode = 0
+  /** Everything that was written up to this counter counts as unsettled. */
+  #since = 0
+  readonly #unsettled = new Set<Key>()
+
+  /** @param value the newest version that this host's replica holds @param ring see `ServedRing.voting` */
+  has(key: Key, value: Sibling, ring: string, dots: DotClock): boolean {
+    this.#restartIfChanged(ring, dots)
+    return value.vnode === this.#vnode && value.counter > this.#since && !this.#unsettled.has(key)
+  }
+
+  /** Call before a value is sent to the owners. Do not call `has` for its key until the votes are counted. */
+  begin(ring: string, dots: DotClock): void {
+    this.#restartIfChanged(ring, dots)
+  }
+
+  /**
+   * Call once the votes are counted.
+   * @param isSettled whether a majority has voted for the value, including this host's replica
+   */
+  counted(key: Key, isSettled: boolean, dots: DotClock): void {
+    if (isSettled) {
+      if (this.#unsettled.size > 0) this.#unsettled.delete(key)
+      return
+    }
+    if (this.#unsettled.size >= limits.unsettledKeysMax) this.#restart(this.#ring, dots)
+    this.#unsettled.add(key)
+  }
+
+  /** Starts over if the vnode id or the ring has changed, since a new ring means that other owners vote. */
+  #restartIfChanged(ring: string, dots: DotClock): void {
+    if (ring !== this.#ring || dots.vnode !== this.#vnode) this.#restart(ring, dots)
+  }
+
+  #restart(ring: string, dots: DotClock): void {
+    this.#ring = ring
+    this.#vnode = dots.vnode
+    this.#since = dots.counter
+    this.#unsettled.clear()
+  }
+}
 
 /** Shared empty list. Never mutated. */
 const none: DecidedRequest[] = []

@@ -1,23 +1,101 @@
 import type { Ref } from '../../../bus/bus.ts'
 import { type Held, heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
 import { neverWritten } from '../../../model/consistent/shown-value.ts'
-import type { Fault } from '../../../model/fault.ts'
+import { type Fault, fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { quorumOf } from '../../../model/quorum.ts'
 import { emptySiblings, type Sibling, type Siblings } from '../../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/siblings-codec.ts'
 import { CorruptRecord } from '../../../storage/record-store.ts'
+import type { ReplicaSet } from '../../ring/ring-index.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
-import type { CoordinatorContext, CoordinatorState, Route } from '../coordinator-state.ts'
-import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
-import { contentionTimeout, damaged, noOwner, overtaken, ringChangeTimeout, tooFewVotes, tooLate } from './decision-faults.ts'
-import { DecisionPause } from './decision-pause.ts'
-import { answerEffect, refuseDecided, release } from './decision-reply.ts'
+import {
+  type CoordinatorContext,
+  type CoordinatorState,
+  type Route,
+  begin,
+  end,
+  noteAnswer,
+  type RequestInFlight
+} from '../coordinator-state.ts'
+import type { ReplicaSlots } from '../replica-slots.ts'
 import { routeBy, routeOf } from '../request-route.ts'
 import type { RequestPart } from '../tracing/request-spans.ts'
+import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
+import { answerEffect, refuseDecided, release } from './decision-reply.ts'
 import { SentValues } from './sent-values.ts'
 import { VoteRound } from './vote-round.ts'
+
+/** Delays the next attempt of a decision, because another host is deciding the same key or the ring is changing. */
+export class DecisionPause implements RequestInFlight {
+  readonly id: number
+  readonly deadlineMs: number
+  readonly bytes = 0
+  readonly #onElapsed: (state: CoordinatorState, context: CoordinatorContext) => void
+
+  constructor(id: number, untilMs: number, onElapsed: (state: CoordinatorState, context: CoordinatorContext) => void) {
+    this.id = id
+    this.deadlineMs = untilMs
+    this.#onElapsed = onElapsed
+  }
+
+  start(state: CoordinatorState, context: CoordinatorContext): void {
+    begin(this, state, context)
+    noteAnswer(state)
+  }
+
+  expired(state: CoordinatorState, context: CoordinatorContext): void {
+    end(this, state)
+    this.#onElapsed(state, context)
+  }
+
+  replied(): void {}
+
+  missed(): void {}
+
+  overdue(): void {}
+
+  waitsFor(): readonly number[] {
+    return []
+  }
+}
+
+/** Too few owners have voted. Fallbacks cannot stand in for them. */
+function tooFewVotes({ present }: Pick<ReplicaSlots, 'present'>, set: ReplicaSet): Fault {
+  return votesFault(present.needed, present.acknowledgements, set)
+}
+
+/** This host does not own the key, and cannot reach any host that does. */
+function noOwner(set: ReplicaSet): Fault {
+  return votesFault(quorumOf(set.present), 0, set)
+}
+
+function votesFault(needed: number, answered: number, { present: n, replicas }: ReplicaSet): Fault {
+  const away = replicas.filter(({ isReachable }) => !isReachable).map(({ host }) => `${host.name} (${host.state})`)
+  const detail =
+    `the bucket is consistent, so the request needs the votes of ${needed} of the key's ${n} owners, and ${answered} voted` +
+    (away.length === 0 ? '' : `; away: ${away.join(', ')}`) +
+    '. Use a host that reaches most of the others, or try again'
+  return fault('quorum_unavailable', detail, { needed, answered })
+}
+
+const overtaken = fault(
+  'unavailable',
+  'another host has changed the key at the same time, perhaps after this change: read the key before you try again'
+)
+const damaged = fault('corrupt_record', 'the record on this host is damaged and is being repaired: try again')
+const tooLate = fault('timeout', 'the request timed out behind other requests for the same key: try again')
+/** Enough owners have answered, but each time another host had already started to change the key. */
+const contentionTimeout = fault(
+  'timeout',
+  'other hosts kept writing the same key until the time was up: try again, or allow more time'
+)
+const ringChangeTimeout = fault(
+  'timeout',
+  'the owners of the key are changing, and hosts did not agree on them until the time was up: try again'
+)
+for (const each of [overtaken, damaged, tooLate, contentionTimeout, ringChangeTimeout]) Object.freeze(each)
 
 type Continuation = (state: CoordinatorState, context: CoordinatorContext) => void
 type OnCounted = (votes: VoteRound, state: CoordinatorState, context: CoordinatorContext) => void

@@ -1,13 +1,67 @@
 import { keyFault } from '../../../model/key.ts'
 import type { ImportItem } from '../../pairs/import-item.ts'
-import { guessedType, keyText } from '../../text/pair-text.ts'
-import { counted } from '../../quantity.ts'
 import { UnreadableForm } from '../../pairs/unreadable-form.ts'
+import { counted } from '../../quantity.ts'
+import { guessedType, keyText } from '../../text/pair-text.ts'
+import { DamagedDump } from '../byte-reader.ts'
 import { secondsLeft } from '../time-left.ts'
 import { LastWrites } from './last-writes.ts'
-import { messageTtlMs } from './message-ttl.ts'
-import { SequenceSet } from './sequence-set.ts'
 import { backupRecords } from './stream-backup.ts'
+
+const bitsPerPage = 2 ** 16
+/** A page takes 8 KB, so this is at most 128 MB, enough for a billion consecutive sequence numbers. */
+const pagesMax = 16_384
+
+/** A set of sequence numbers, stored as one bit each, since they are mostly close together. */
+export class SequenceSet {
+  readonly #pages = new Map<number, Uint8Array>()
+
+  /** @throws {DamagedDump} the numbers are too far apart to be real */
+  add(sequence: number): void {
+    const number = Math.floor(sequence / bitsPerPage)
+    let page = this.#pages.get(number)
+    if (page === undefined) {
+      if (this.#pages.size === pagesMax) throw new DamagedDump('its deleted messages are too many to keep track of')
+      page = new Uint8Array(bitsPerPage / 8)
+      this.#pages.set(number, page)
+    }
+    const bit = sequence % bitsPerPage
+    page[bit >> 3]! |= 1 << (bit & 7)
+  }
+
+  has(sequence: number): boolean {
+    const bit = sequence % bitsPerPage
+    const byte = this.#pages.get(Math.floor(sequence / bitsPerPage))?.[bit >> 3] ?? 0
+    return (byte & (1 << (bit & 7))) !== 0
+  }
+}
+
+const unitsMs: Readonly<Record<string, number>> = {
+  h: 3_600_000,
+  m: 60_000,
+  s: 1_000,
+  ms: 1,
+  us: 0.001,
+  µs: 0.001,
+  ns: 0.000_001
+}
+/** No valid duration exceeds 64 characters. Without this limit, matching its parts could take minutes. */
+const ttlHeader = /^Nats-TTL: *(\S{1,64})(?!\S)/im
+const part = /(\d+(?:\.\d*)?|\.\d+)(ms|us|µs|ns|h|m|s)/g
+
+/**
+ * Time to live in the headers of a message, in milliseconds. The header holds seconds, or a duration such as `1h30m`.
+ * @returns Infinity for `never`; undefined if the message has no time to live of its own
+ */
+export function messageTtlMs(headers: string): number | undefined {
+  const text = ttlHeader.exec(headers)?.[1]
+  if (text === undefined) return undefined
+  if (text.toLowerCase() === 'never') return Infinity
+  if (/^\d+$/.test(text)) return Number(text) * 1_000
+  const parts = [...text.matchAll(part)]
+  if (parts.map(([all]) => all).join('') !== text) return undefined
+  return parts.reduce((sum, [, count, unit]) => sum + Number(count) * unitsMs[unit!]!, 0)
+}
 
 /** The result of the first pass. It is needed because a stream's files also contain values that were replaced or deleted. */
 interface Overview {

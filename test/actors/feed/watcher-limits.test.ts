@@ -1,5 +1,5 @@
 import t from 'tap'
-import { WatcherLimits } from '../../../actors/feed/watcher-limits.ts'
+import { WatcherLimits } from '../../../actors/feed/feed-server.ts'
 import { wireCodecs } from '../../../actors/wire.ts'
 import type { Message } from '../../../bus/bus.ts'
 import { codecRegistry, Reader, Writer } from '../../../bus/codec.ts'

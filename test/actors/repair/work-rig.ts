@@ -1,4 +1,4 @@
-import { endLease, renewLease } from '../../../actors/repair/work-lease.ts'
+import { endLease, renewLease } from '../../../actors/repair/worker.ts'
 import {
   type WorkArguments,
   type WorkItem,

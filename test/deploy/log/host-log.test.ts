@@ -1,6 +1,6 @@
 import t from 'tap'
 import { HostLog } from '../../../ops/log/host-log.ts'
-import { levelsOf } from '../../../deploy/configuration/configured-levels.ts'
+import { levelsOf } from '../../../deploy/host.ts'
 import { limits } from '../../../model/limits.ts'
 import type { LogQuery } from '../../../model/log/log-line.ts'
 import type { Log, LogFields } from '../../../runtime/log.ts'

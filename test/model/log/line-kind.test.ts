@@ -1,5 +1,5 @@
 import t from 'tap'
-import { lineKind } from '../../../ops/log/line-kind.ts'
+import { lineKind } from '../../../ops/log/host-log.ts'
 
 const kind = (text: string, fields: object, level = 'warn'): string => lineKind(level, text, JSON.stringify(fields))
 
