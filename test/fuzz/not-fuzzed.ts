@@ -36,7 +36,6 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'deploy/carillon.ts': own,
   'deploy/machine/host-question.ts': trusted,
   'ops/log/host-log.ts': own,
-  'ops/log/host-log.ts': own,
   'deploy/configuration/log-output.ts': own,
   'ops/profile/profile-job.ts': own,
   'deploy/disk/record-keys.ts': own,

@@ -73,8 +73,7 @@ export const importParsers: readonly FuzzedParser[] = [
       'cli/dumps/nats/message-block.ts',
       'cli/dumps/nats/nats-items.ts',
       'cli/dumps/nats/stream-backup.ts',
-      'cli/dumps/nats/tar-files.ts',
-      'cli/dumps/nats/message-ttl.ts'
+      'cli/dumps/nats/tar-files.ts'
     ],
     make: draw =>
       draw.chance(0.3)
