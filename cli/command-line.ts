@@ -2,6 +2,7 @@ import { Command, CommanderError } from 'commander'
 import { type CommandNeeds, explainNeeds } from './connection/command-needs.ts'
 import { sentenceOf } from './text/sentence.ts'
 import { CommandFailure, done, failed, usage, UsageError, type Status, type Terminal } from './terminal.ts'
+import { wrapped } from './text/wrapping.ts'
 
 /** A command's name and summary, for the list. Its module, with options and action, is loaded when the command is called. */
 export interface CommandEntry {
@@ -15,6 +16,11 @@ export interface CommandEntry {
 }
 
 export interface CommandModule {
+  /**
+   * Formats, limits and exit statuses, shown below the options in `--help`; by name if the command has subcommands. Paragraphs
+   * are wrapped again for the screen, unless they are indented.
+   */
+  readonly notes?: string | Readonly<Record<string, string>>
   /** Adds arguments, options and the action, which may throw UsageError, CommandFailure or a StoreError. */
   define(command: Command, terminal: Terminal): void
 }
@@ -42,7 +48,7 @@ export async function runCommandLine(
   }
 }
 
-/** Every command with all its options, for the test of docs/cli.md. */
+/** Every command with all its options, for docs/cli.md. */
 export async function wholeProgram(entries: readonly CommandEntry[], terminal: Terminal): Promise<Command> {
   const program = new Command('carillon')
   for (const entry of entries) (await entry.load()).define(program.command(entry.name).summary(entry.summary), terminal)
@@ -56,6 +62,7 @@ async function programOf(
   terminal: Terminal,
   texts: Promise<void>[]
 ): Promise<Command> {
+  const helpWidth = terminal.output.columns === 0 ? 120 : terminal.output.columns
   const program = new Command('carillon')
     .description('A leaderless key-value store. For help on a command: carillon COMMAND --help')
     .usage('COMMAND [options]')
@@ -63,7 +70,7 @@ async function programOf(
     .helpOption('-h, --help', 'print this help')
     .helpCommand('help [command]', 'print the help of a command')
     .exitOverride()
-    .configureHelp({ helpWidth: terminal.output.columns === 0 ? 120 : terminal.output.columns })
+    .configureHelp({ helpWidth })
     .configureOutput({
       writeOut: text => void texts.push(terminal.output.write(text)),
       writeErr: text => void texts.push(terminal.errors.write(text)),
@@ -76,7 +83,9 @@ async function programOf(
     // Copies the program's settings. Without them, a usage error in a subcommand would end the process.
     command.copyInheritedSettings(program)
     if (entry.name !== called) continue
-    ;(await entry.load()).define(command, terminal)
+    const module = await entry.load()
+    module.define(command, terminal)
+    addNotes(command, module.notes, helpWidth)
     explainNeeds(command, entry.needs)
     if (entry.isPrivate === true) terminal.output.makePrivate?.()
   }
@@ -85,6 +94,13 @@ async function programOf(
     throw new CommanderError(usage, 'carillon.noCommand', '')
   }
   return program
+}
+
+function addNotes(command: Command, notes: CommandModule['notes'], width: number): void {
+  if (typeof notes === 'object') for (const each of command.commands) addNotes(each, notes[each.name()], width)
+  if (typeof notes !== 'string') return
+  const fitted = (text: string): string => (text.startsWith(' ') ? text : wrapped(text.replaceAll('\n', ' '), width).join('\n'))
+  command.addHelpText('after', () => `\n${notes.trim().split('\n\n').map(fitted).join('\n\n')}`)
 }
 
 function calledCommand(words: readonly string[]): string | undefined {

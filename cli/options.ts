@@ -39,6 +39,7 @@ export interface QuorumFlags extends QuorumOptions {
 export const defaultServers: readonly string[] = Object.freeze([7420, 7421, 7422, 7423].map(port => `nats://127.0.0.1:${port}`))
 const connectTimeoutMsDefault = 2_000
 const serversMax = 64
+const shownBoundMax = 1_000_000
 
 /** Adds `--servers --token --cluster --connect-timeout --json`, for every command that talks to a cluster. */
 export function addConnectionOptions(command: Command): Command {
@@ -96,9 +97,9 @@ export function oneMore(text: string, before: readonly string[] = []): readonly 
   return [...before, text]
 }
 
-/** An option that takes a whole number within bounds. */
+/** An option that takes a whole number within bounds. The help shows them, unless they are too wide to matter. */
 export function wholeOption(flags: string, description: string, min: number, max: number): Option {
-  return new Option(flags, description).argParser(text => {
+  return new Option(flags, max > shownBoundMax ? description : `${description} [${min} to ${max}]`).argParser(text => {
     const value = /^[0-9]{1,15}$/.test(text) ? Number(text) : Number.NaN
     if (!(value >= min && value <= max)) throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`)
     return value

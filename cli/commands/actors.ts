@@ -21,6 +21,11 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
 }
 
+export const notes = {
+  restart: 'Meanwhile they take no new work, and clients use other hosts. The restart does not count as a failure.',
+  suspend: 'It also ends when the actor restarts. gossip-agent is never suspended, because its host would be considered down.'
+}
+
 /** `actors` means `actors list`. */
 export function define(command: Command, terminal: Terminal): void {
   command.description('Show a host’s tree of actors, or a single actor. The default subcommand is list.')

@@ -34,6 +34,10 @@ interface Flags extends ConnectionFlags {
 /** Minimum timeout for `--verify`, which has to read files. */
 const verifyMs = 15_000
 
+export const notes = `
+With --verify, the exit status is 1 if a file was changed or a host does not answer. --json prints an object for each entry,
+with the members of /api/v1/audit.`
+
 /** Shows operator actions and refused requests. */
 export function define(command: Command, terminal: Terminal): void {
   command

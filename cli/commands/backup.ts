@@ -35,6 +35,17 @@ export const inFlightDefault = 4
 export const rateDefault = 32
 const megabyte = 1024 * 1024
 
+export const notes = {
+  create: `
+If a partition could not be read, or the command was interrupted, there is no cut, and the exit status is 1.
+
+--json prints {id, parent, cluster, cluster_id, bucket, began, ended, partitions, records, tombstones, bytes, proven_partitions,
+unread, is_partial, users, unchanged_partitions, records_read, bytes_read}.`,
+  verify: `
+--json prints {cuts, segments, records, bytes, unused_segments, damages: [{cut, partition, file, what}], interrupted}.`,
+  list: '--json prints {cuts}, each as carillon backup create prints it, without the counts of what was read.'
+}
+
 /** `backup DIR` means `backup create DIR`. `backup verify DIR` and `backup list DIR` only read the directory. */
 export function define(command: Command, terminal: Terminal): void {
   command.description('Back up the cluster to a directory, verify a backup, or list its cuts. The default subcommand is create.')

@@ -56,6 +56,22 @@ const hostsDefault = 3
 const hostsMax = 16
 const connectionFlags = ['--token', '--token-file', '--tls-ca', '--tls-cert', '--tls-key', '--cluster', '--connect-timeout']
 
+export const notes = `
+Failed operations are counted by code, and make the exit status 1. CPU covers only processes on this machine. A peer whose
+program is missing is skipped (Debian: redis-server, etcd-server, nats-server). If a peer does not start, it is skipped too, and
+the exit status is 1.
+
+--json prints {run, machine, value_bytes, keys, zipf, seconds, rounds, systems: [{system, version, less}], rows: [{system, door,
+mode, promise, op, in_flight, rate, throughput, p50_ms, p90_ms, p99_ms, p999_ms, max_ms, cpu_us_per_op: {client, hosts, nats,
+peer}, operations, errors, errors_by_code, throughput_of_rounds, figures_of_rounds}]}. run is full, quick or sustained. mode is
+empty for the usual way to use a system. A peer has a door only if it was asked over HTTP. Unknown figures are null.
+
+--peers adds skipped: [{peer, reason, is_failure}], ratios: [{door, peer, peer_door, peer_mode, op, in_flight, rate, throughput,
+p50, p99, cpu, spread}] and targets: [{what, in_flight, figure, wanted, must, goal, ratio, min, max, outcome, why}].
+
+--sustained adds to each row sustained: {seconds, interval_seconds, intervals: [{from_s, throughput, p50_ms, p99_ms, max_ms,
+errors}], median, slowest, rest: {seconds, is_reached}, cpu_us_per_op_after_load}.`
+
 export function define(command: Command, terminal: Terminal): void {
   command.description(
     'Measure throughput, latency and CPU per operation. Without --servers, it starts a temporary cluster and removes it afterwards.'
@@ -154,12 +170,7 @@ function addStoreOptions(command: Command): void {
         askedNames
       )
     )
-    .addOption(
-      new Option(
-        '--acks-from <WHO>',
-        'what counts the acknowledgements of puts: the client, from the owners, or a coordinator (default: coordinator)'
-      ).choices(askedNames)
-    )
+    .addOption(new Option('--acks-from <WHO>', 'accepted, and without effect').choices(askedNames))
     .addOption(bucketOption().default('bench'))
     .addOption(wholeOption('--hosts <N>', 'hosts of the temporary cluster', 1, hostsMax).default(hostsDefault))
     .addOption(

@@ -18,6 +18,10 @@ interface BucketsShown {
 
 const timeoutMsDefault = 10_000
 
+export const notes = `
+Replicas count once. The command reads all records, which takes some seconds for each million; hosts keep the result for ten
+seconds.`
+
 export function define(command: Command, terminal: Terminal): void {
   addConnectionOptions(command.addOption(timeoutOption().default(timeoutMsDefault))).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {

@@ -46,6 +46,11 @@ const defaultedOptions: readonly (readonly [
   ['networkUse', '--network-use <SHARE>', 'most network bandwidth in use, as a share', 'share', '']
 ]
 
+export const notes = `
+Numbers may have units: 10M, 16GB, 512MiB, 1Gbit, 30%. The exit status is 1 if no cluster is large enough.
+
+--json prints {hosts, decided_by, partitions, per_host, use: {cpu, memory, disk, network}, plan, formulae, constants}.`
+
 /** Contacts no cluster. Exits with status 1 if even the largest cluster is too small. */
 export function define(command: Command, terminal: Terminal): void {
   command.description('Estimate how many hosts a load needs, and the disk, memory, CPU and network of each. Contacts no cluster.')

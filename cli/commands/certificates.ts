@@ -15,6 +15,10 @@ interface Flags {
 const daysDefault = 365
 const daysMax = 3_650
 
+export const notes = `
+Existing files are not overwritten: the command fails. The certificate of a host is also valid for localhost, 127.0.0.1 and ::1.
+A new authority is valid for 20 years.`
+
 /** `certificates DIR`: creates what a cluster needs for TLS, for operators who have no certificate authority of their own. */
 export function define(command: Command, terminal: Terminal): void {
   command

@@ -16,6 +16,10 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
 }
 
+export const notes = `
+Standard error ends with the position at which --since continues. --json prints {op, key, value, context, position} for each
+change.`
+
 /** Prints changes with their values, and finally the position from which another run can continue. */
 export function define(command: Command, terminal: Terminal): void {
   command

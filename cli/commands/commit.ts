@@ -20,6 +20,10 @@ const pollMs = 1_000
 const finalPollsMax = 5
 const withinSecondsDefault = 86_400
 
+export const notes = `
+With --wait, the exit status is 1 if a change failed, and --json prints {seconds, moved: {replicas, bytes}, changes}. If you
+interrupt the command, the hosts continue.`
+
 /** With `--wait`, exits with status 1 if a change did not complete. */
 export function define(command: Command, terminal: Terminal): void {
   command

@@ -11,13 +11,24 @@ import { type Terminal, UsageError } from '../terminal.ts'
 const connectTimeoutMs = 500
 const answerTimeoutMs = 700
 
+const notes = `
+carillon has to be on the PATH. Install the script once:
+
+  bash  add to ~/.bashrc: source <(carillon completion bash)
+  zsh   add to ~/.zshrc, after compinit: source <(carillon completion zsh)
+  fish  carillon completion fish > ~/.config/fish/completions/carillon.fish
+
+Names come from the cluster that the command line or the environment names, if it answers within half a second. Secrets are
+never completed.`
+
 /** `completion`: prints a shell's completion script, or answers a query from that script. @param entries all commands */
 export function completionCommand(entries: () => readonly CommandEntry[]): CommandModule {
   return {
+    notes,
     define(command, terminal) {
       command
         .description(
-          'Print a script that lets a shell complete commands, options, and names of hosts and buckets. The script asks this program each time, so it never has to be renewed. See docs/cli.md.'
+          'Print a script that lets a shell complete commands, options, and names of hosts and buckets. The script asks this program each time, so it never has to be renewed.'
         )
         .addArgument(command.createArgument('SHELL', 'the shell').choices(shells))
         .argument('[-]', 'complete the words of a command line, read from standard input, one a line')

@@ -13,6 +13,11 @@ interface Flags {
   readonly json?: boolean
 }
 
+export const notes = {
+  print: '--json prints {settings: [{key, value, source}]}.',
+  check: '--json prints {ok, problems: [{key, source, text}], ignored_variables}.'
+}
+
 /** `config print` and `config check`. */
 export function define(command: Command, terminal: Terminal): void {
   command.description(

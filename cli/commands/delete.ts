@@ -24,6 +24,8 @@ interface Flags extends ConnectionFlags, QuorumFlags {
   readonly json?: boolean
 }
 
+export const notes = 'The exit status is 0 even if a key had no value.'
+
 /** Deleting a missing key succeeds: exit status 0. */
 export function define(command: Command, terminal: Terminal): void {
   command

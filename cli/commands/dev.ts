@@ -22,6 +22,8 @@ const basePortDefault = 7070
 /** The highest port of a host is base + 850 + its number. */
 const basePortMax = 65_535 - 850 - hostsMax * datacentersMax
 
+export const notes = 'Hosts that die are restarted. With several datacenters, --hosts counts those of each.'
+
 /** This is what `npm start` runs. */
 export function define(command: Command, terminal: Terminal): void {
   command

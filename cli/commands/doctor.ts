@@ -12,6 +12,27 @@ interface Flags extends DoctorFlags {
   readonly json?: boolean
 }
 
+export const notes = `
+It changes nothing. A warning alone leaves the exit status at 0. If no host of the cluster runs on this machine, it also checks
+whether one could.
+
+  CHECKED       PROBLEM                                        WARNING
+  partitions    no quorum, or none if one more host fails      the same, although all hosts are up
+  hosts         down, silent, not ready, or cut off            waiting for a plan; no direct links
+  versions      no common wire version                         different releases
+  clocks        more than 500 ms apart
+  disks         95 %, over high water, or full within a day    85 %, or full within a week
+  certificates  expire within 14 days                          within 21 days
+  memory        under 5 % available                            under 10 %, or the host is swapped
+  limits        80 % of open files; under 1 GiB of addresses   60 %, or under 4096 files allowed
+  kernel        under 1 GiB left with vm.overcommit_memory=2   net.core.somaxconn below 512
+  hints         over 10 minutes old, for a host that is up     for one that is down
+  actors                                                       3 restarts, the last within the hour
+  buckets       r or w above the number of hosts that are up   n above the number of hosts, or changing
+
+--json prints {ok, findings: [{severity, code, hosts, detail, remedy}]}. hosts is empty if the finding concerns the whole
+cluster or this machine. Later releases may add codes.`
+
 /** Changes nothing. Exits with status 1 if there are problems; warnings alone leave it at 0. */
 export function define(command: Command, terminal: Terminal): void {
   command

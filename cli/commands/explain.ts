@@ -26,6 +26,8 @@ interface Flags extends ConnectionFlags {
 
 const headings = ['HOST', 'ROLE', 'STATE', 'FOUND', 'DOTS', 'SIBLINGS', 'TOMBSTONE', 'DIGEST', 'BYTES']
 
+export const notes = 'It repairs nothing. --json also has tombstone_waits: why the tombstone of a deleted key is still there.'
+
 export function define(command: Command, terminal: Terminal): void {
   command.argument('KEY', 'the key').addOption(bucketOption()).addOption(keyEncodingOption()).addOption(timeoutOption())
   addConnectionOptions(command).action((text: string, flags: Flags) =>

@@ -31,6 +31,15 @@ interface Flags extends ConnectionFlags, QuorumFlags {
 
 const inFlightDefault = 256
 
+export const notes = `
+carillon import restores the same keys, bytes and content types. Each value is read separately, so the export is not a snapshot.
+ttl is the remaining time, or 0 for a pair that never expires although its bucket has a ttl. Without --siblings, only the newest
+of concurrent values is exported. An import stores all siblings, unless you have changed value.
+
+The exit status is 1 if keys may be missing: some could not be read, or fewer than a majority of a partition’s owners listed its
+keys. With --consistency one, one owner is enough. Counts go to standard error, with --json as {exported, failed, with_siblings,
+coverage, interrupted}.`
+
 /** NDJSON goes to standard output; counts go to standard error, as JSON with `--json`. */
 export function define(command: Command, terminal: Terminal): void {
   command

@@ -26,6 +26,13 @@ interface Flags extends ConnectionFlags, QuorumFlags {
   readonly json?: boolean
 }
 
+export const notes = `
+A pipe or file gets the exact bytes of the value. If a key has no value, the exit status is 1. Of concurrent values the newest
+is printed, and standard error names the context that a put needs to replace them.
+
+--json prints {message, key, value, context, etag, consistency}, with siblings and receipt if there are any. A value that is
+neither JSON nor text is base64, with "encoding": "base64".`
+
 /**
  * The value's bytes go to standard output, unchanged unless it is a terminal; notes about them to standard error. Several keys are requested at once, and each
  * value gets a line with its key.

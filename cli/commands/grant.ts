@@ -8,6 +8,8 @@ interface Flags extends Omit<UserFlags, 'readOnly'> {
   readonly revoke?: boolean
 }
 
+export const notes = 'If --revoke or --read-only would take nothing away, the exit status is 1.'
+
 /** `grant USER KEYS…`: lets a user read and write more keys, or takes that back. */
 export function define(command: Command, terminal: Terminal): void {
   command

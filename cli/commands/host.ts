@@ -7,6 +7,10 @@ import { letHeapsDouble } from '../../deploy/threads/heap-growth.ts'
 import { HostStartError } from '../../deploy/host-start-error.ts'
 import { watchLauncher } from '../../deploy/machine/launcher-watch.ts'
 
+export const notes = `
+SIGINT and SIGTERM stop the host gracefully, with exit status 0. SIGHUP reloads its certificate. Exit status 3 means that it has
+left the cluster or was removed: do not start it again with this directory.`
+
 /** Runs until SIGINT or SIGTERM, then stops cleanly with exit status 0. */
 export function define(command: Command, terminal: Terminal): void {
   command.description(

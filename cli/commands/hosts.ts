@@ -11,6 +11,8 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
 }
 
+export const notes = '--json prints {wire, hosts}. wire is the version of the wire format that all hosts use.'
+
 export function define(command: Command, terminal: Terminal): void {
   addConnectionOptions(command.addOption(timeoutOption())).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {

@@ -77,6 +77,24 @@ const ignoredNamedMax = 10
 const ttlMax = 2 ** 31 - 1
 const databaseMax = 2 ** 31 - 1
 
+export const notes = `
+Pairs look like this:
+
+  {"key": "session:1", "value": {"user": "alice"}, "ttl": 3600, "bucket": "sessions"}
+  {"key_base64": "/wE=", "value_base64": "iVBORw==", "content_type": "image/png"}
+
+value is any JSON, and numbers keep all their digits. A ttl of 0 or -1 means no expiry. Other members get a warning. The text is
+UTF-8 or UTF-16, and may be larger than the memory. A pair may span several lines, and have up to 4 MiB. If all pairs name other
+buckets than --bucket, nothing is imported. A NATS backup goes to the bucket of its own name by default. Keys from etcd whose
+lease is not in the file are refused without --lease-ttl.
+
+Existing values are replaced, siblings included, so you can import a file again. Pairs of one key are stored in order. Temporary
+errors are retried up to five times; with --blind or --create only if the pair certainly was not stored. The import starts with
+64 pairs in flight, and adds more while the cluster answers within 250 ms.
+
+Invalid and refused pairs are named on standard error, and all others are stored. The exit status is 0 only if all were stored.
+Ctrl-C completes the writes in flight. --json prints {stored, refused, interrupted}, and an object for each refusal.`
+
 /** Counts go to standard output, refusals and progress to standard error. */
 export function define(command: Command, terminal: Terminal): void {
   command

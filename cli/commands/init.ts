@@ -17,6 +17,11 @@ const directoryDefault = 'carillon-cluster'
 /** The configuration that `init` writes keeps the default ports. */
 const [natsPort, routePort] = [7420, 7620]
 
+export const notes = `
+The token goes to standard output, the next steps to standard error. git and npm leave the directory out.
+
+--json prints {token, hosts: [{address, name, folder}], authority}.`
+
 /** `init [DIR]`: creates authority, certificates, secrets and settings for a new cluster. */
 export function define(command: Command, terminal: Terminal): void {
   command

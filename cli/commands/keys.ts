@@ -28,6 +28,12 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
 }
 
+export const notes = `
+Keys are listed in the order of their bytes, and commands accept each line as KEY. A key is shown as base64:… if it is not text,
+contains control characters, begins or ends with white space, or begins with base64:.
+
+--json prints {keys, cursor, coverage}, with {key_base64} for a key that is not text.`
+
 export function define(command: Command, terminal: Terminal): void {
   command
     .addOption(bucketOption())

@@ -31,6 +31,12 @@ interface Flags extends ConnectionFlags {
 
 const followMs = 1_000
 
+export const notes = {
+  list: '--json prints an object for each line, with the members of /api/v1/log.',
+  level: `
+--for is at most 7 days. The exit status is 1 if a host does not answer. --json prints the reply of /api/v1/log/levels.`
+}
+
 /** `log` means `log list`. */
 export function define(command: Command, terminal: Terminal): void {
   command.description('Show recent log lines, or change log levels. The default subcommand is list.')

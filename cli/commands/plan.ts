@@ -3,6 +3,8 @@ import { addConnectionOptions, timeoutOption, withCluster } from '../options.ts'
 import { describePlan, type PlanFlags, printPlan } from '../text/plan-text.ts'
 import type { Terminal } from '../terminal.ts'
 
+export const notes = '--json prints the plan as GET /api/v1/plan does, or {"plan": null}.'
+
 export function define(command: Command, terminal: Terminal): void {
   command.description(
     'Show the staged or running plan: the data that it moves, the estimated time, and the lowest quorum margin during it.'

@@ -27,6 +27,12 @@ interface Flags extends ConnectionFlags {
 const pollMs = 200
 const pollsMax = 150
 
+export const notes = `
+A host takes one profile at a time, and completes it even if you interrupt the command.
+
+--json prints {host, id, thread, seconds, file, duration_ms, samples, idle_share, busy_ms, garbage_share, native_share,
+functions_seen, functions}.`
+
 /**
  * Takes a CPU profile of one thread and prints it; `--out` saves the file as well. The host finishes the profile if the command
  * is interrupted.

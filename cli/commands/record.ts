@@ -28,6 +28,10 @@ interface Flags extends ConnectionFlags {
 const lookMs = 1_000
 const megabyte = 1024 * 1024
 
+export const notes = `
+A recording lasts at most 60 minutes; interrupt the command to end it earlier. Treat the file like a backup. --json prints
+{host, file, bytes, actors, ended}.`
+
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(

@@ -2,6 +2,9 @@ import type { Command } from 'commander'
 import { defineChange } from '../host-change.ts'
 import type { Terminal } from '../terminal.ts'
 
+export const notes = `
+--json prints {host, stands, waits_for}, as carillon leave --now does, or with --datacenter {datacenter, removed}.`
+
 /** Removes a host or a whole datacenter. The command returns at once, or with `--wait` when the host is removed. */
 export function define(command: Command, terminal: Terminal): void {
   defineChange(command, terminal, {

@@ -22,6 +22,12 @@ const pollMs = 250
 const askAgainMs = 10_000
 const withinSecondsDefault = 3_600
 
+export const notes = `
+With --wait, the exit status is 1 if the repair did not complete in time, something could not be repaired, or a host did not
+answer.
+
+--json prints {begun, away}, or with --wait {pieces, through, repaired, delivered, failed, bytes, away, interrupted}.`
+
 /** Reports what was started. With `--wait` it reports the result, and exits with status 1 if anything failed. */
 export function define(command: Command, terminal: Terminal): void {
   command

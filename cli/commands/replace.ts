@@ -3,6 +3,8 @@ import { addConnectionOptions, timeoutOption, withCluster } from '../options.ts'
 import { type PlanFlags, stageChange } from '../text/plan-text.ts'
 import type { Terminal } from '../terminal.ts'
 
+export const notes = 'Both hosts must be in the same zone.'
+
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(

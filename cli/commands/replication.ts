@@ -15,6 +15,10 @@ interface Flags extends ConnectionFlags {
 
 const keysPerPage = 1_000
 
+export const notes = `
+--json prints {pairs: [{from, to, keys, oldest_seconds}], hosts: [{host, dc, reached, created, delivered, superseded,
+pending}]}, or with --keys a line {host, bucket, key_base64, seconds} for each key.`
+
 /** Prints what each datacenter still owes the others. With `--keys DC` it prints each write that DC lacks, one per line. */
 export function define(command: Command, terminal: Terminal): void {
   command

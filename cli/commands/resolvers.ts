@@ -16,6 +16,10 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
 }
 
+export const notes = {
+  try: 'The exit status is 1 if the function fails for a key, takes too long, or returns different results for the same values.'
+}
+
 /** `resolvers try FILE`: shows what a merge function would do, and writes nothing. */
 export function define(command: Command, terminal: Terminal): void {
   command.description('Try merge functions for concurrent values.')

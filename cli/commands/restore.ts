@@ -33,6 +33,13 @@ const megabyte = 1024 * 1024
 /** Maximum number of unrestored keys that are listed; the rest are only counted. */
 const refusalsShown = 100
 
+export const notes = `
+Standard error names the first hundred keys that were not restored. The exit status is 1 if a record failed, the cut is damaged,
+or the command was interrupted.
+
+--json prints {cut, dry_run, records, bytes, merged, known, deleted, obsolete, minted, failed, new, buckets_set, buckets_kept,
+unreached, users: {restored, known, taken, unneeded}}, or with --close {closed, unreached}.`
+
 /** Counts go to standard output; keys that are not restored and progress go to standard error. */
 export function define(command: Command, terminal: Terminal): void {
   command

@@ -2,6 +2,11 @@ import type { Command } from 'commander'
 import { interruptible } from '../interruption.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 
+export const notes = `
+Hosts need version 2.9 or newer. apt-get is used as root, or if sudo needs no password. The pinned release is for Linux, and
+goes to ~/.local/share/carillon/bin. carillon dev does the same before it starts; carillon host and startHost install nothing.
+If CARILLON_NATS_SERVER is set, only that program is checked.`
+
 /** `setup`: does what `npm start` does in a checkout, for users of the installed package. */
 export function define(command: Command, terminal: Terminal): void {
   command

@@ -53,6 +53,17 @@ const drawingFlags = [
   ...['--operations', '--pause', '--faults', '--workload', '--course']
 ]
 
+export const notes = `
+The exit status is 1 if an invariant was violated, or if a replay differs.
+
+--json prints {seed, events, operations, acknowledged, refused, indeterminate, undecided, trace_hash, healed_ms, violations:
+[{invariant, at_ms, key, text}]}. undecided counts keys of consistent buckets whose histories allow too many orders to check; it
+should be 0. --course adds course: {grown_ms, shrunk_ms, under_load}. Many runs print {runs, events, operations, acknowledged,
+undecided, seconds, failures}, and with --course the count under_load.
+
+--replay --json prints {host, release, began, seconds, ended, steps, skipped, differences, crashes, violations,
+first_differences, first_violations, states}.`
+
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(

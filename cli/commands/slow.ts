@@ -17,6 +17,11 @@ interface Flags extends ConnectionFlags {
 
 const limitDefault = 20
 
+export const notes = `
+Hosts keep requests that took longer than the setting slowRequestMs, and those that failed for lack of time, replicas or disks.
+Each data thread keeps the latest 64 slow ones, the latest 32 that failed, and the 16 slowest of the last hour, until its
+process ends. Gets that a client makes without a coordinator are not among them. --json prints the reply of /api/v1/slow.`
+
 /** Slow and failed requests, or the steps of a single one. */
 export function define(command: Command, terminal: Terminal): void {
   command

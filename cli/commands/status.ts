@@ -25,6 +25,14 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
 }
 
+export const notes = `
+The cluster is healthy if every partition has a quorum, every host is up and answers, and clocks agree within 500 ms. The exit
+status is 1 if a partition has no quorum of its owners.
+
+--json prints {cluster, epoch, healthy, reasons: [{code, host, detail}], partitions, replicas, fewest_reachable_replicas,
+partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, hosts}. Each host has clock_offset_ms (positive: ahead of
+the others) and clock_error_ms.`
+
 /** One screen with the cluster's health and its hosts. Exits with status 1 if a partition lacks a quorum. */
 export function define(command: Command, terminal: Terminal): void {
   addConnectionOptions(command.addOption(timeoutOption())).action((flags: Flags) =>

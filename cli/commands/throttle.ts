@@ -5,6 +5,8 @@ import type { Terminal } from '../terminal.ts'
 
 const powers: Readonly<Record<string, number>> = Object.freeze({ '': 1, k: 1024, m: 1024 ** 2, g: 1024 ** 3 })
 
+export const notes = 'The lowest limit is 1k.'
+
 export function define(command: Command, terminal: Terminal): void {
   command
     .description('Limit how fast each host fetches data for the plan.')

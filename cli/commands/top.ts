@@ -29,6 +29,16 @@ const busiestKey = 'b'
 /** Keys that end the command. In raw mode, Ctrl-C and Ctrl-D arrive as characters. */
 const quitKeys: readonly string[] = ['q', 'Q', '\u0003', '\u0004']
 
+export const notes = `
+The picture is renewed every 2 seconds. The key b shows the busiest clients, buckets and keys, and q ends. Without a terminal,
+one table is printed.
+
+GET/s and PUT/s are averages of the latest 2 to 12 seconds; deletes count as puts. GET ms and PUT ms are 99th percentiles. ERR/s
+counts failed and refused requests. CPU is in cores, DISK the share in use, and HINTS what the host keeps for others.
+
+--json prints a line {at, cluster, healthy, attention, hosts: [{name, state, silent, figures}]} each time. figures are those of
+/api/v1/history, or null if the host is silent. --busiest adds busiest, as in /api/v1/busiest.`
+
 /** The load of all hosts, live. */
 export function define(command: Command, terminal: Terminal): void {
   command

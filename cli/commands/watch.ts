@@ -21,6 +21,8 @@ const reasons: Readonly<Record<GapReason, string>> = {
   'host-silent': 'no answer'
 }
 
+export const notes = 'Each event is delivered at most once. If some may be missing, standard error says so.'
+
 /** Prints accepted writes as they happen, and a note on standard error when some may be missing. */
 export function define(command: Command, terminal: Terminal): void {
   command

@@ -3,6 +3,8 @@ import { addConnectionOptions, timeoutOption, withCluster } from '../options.ts'
 import { type PlanFlags, stageChange } from '../text/plan-text.ts'
 import type { Terminal } from '../terminal.ts'
 
+export const notes = 'A weight is from 0.01 to 1000, and overrides the host’s configuration.'
+
 export function define(command: Command, terminal: Terminal): void {
   command
     .description('Stage a new weight for a host: its share of the ring, relative to the other hosts’ weights.')

@@ -11,7 +11,7 @@ const shrinkRunsMax = 400
 const traceTailLines = 60
 const violationsShown = 5
 
-/** The outcome for JSON output. Tools rely on its fields: see docs/cli.md. */
+/** The outcome for JSON output. Tools rely on its fields: see the notes of the command. */
 export function reportOf({ traceHash, healedMs, violations, course, ...figures }: Outcome): Record<string, unknown> {
   return {
     ...figures,

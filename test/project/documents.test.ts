@@ -1,4 +1,8 @@
 import t from 'tap'
+import { allCommands } from '../../cli/all-commands.ts'
+import { leafCommands } from '../../cli/command-document.ts'
+import { wholeProgram } from '../../cli/command-line.ts'
+import type { Terminal } from '../../cli/terminal.ts'
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { faultStatus } from '../../model/fault.ts'
@@ -54,26 +58,18 @@ t.test('documents: each npm command and each linked file → it exists', async t
   for (const script of ['start', 'test', 'build', 'lint', 'format']) t.ok(scripts.includes(script), script)
 })
 
-t.test('documents: each carillon command shown → docs/cli.md describes it, with its options', async t => {
-  const sections = read('docs/cli.md')
-    .split(/^## (?=`carillon )/m)
-    .slice(1)
-  const words = (text: string) => text.split(/ +/).filter(word => /^[a-z]+$/.test(word))
-  const known = sections.map(section => words(/^`carillon ([^`]+)`/.exec(section)?.[1] ?? ''))
-  const shared = read('docs/cli.md').split(/^# Hosts$/m)[0] ?? ''
-  const settings = read('docs/configuration.md')
+t.test('documents: each carillon command shown → exists, with its options', async t => {
+  const known = leafCommands(await wholeProgram(allCommands, {} as Terminal))
   for (const name of markdownFiles().filter(name => !name.startsWith('docs/decisions'))) {
     for (const [, line = ''] of read(name).matchAll(/^(?: {4})?(?:npx )?carillon ([a-z][^#\n|]*)/gm)) {
-      const shown = line.trim().split(/ +/)
-      const at = known.findIndex(command =>
-        command.every((word, index) => shown[index] === word || (index === 1 && ['create', 'list'].includes(word)))
-      )
-      t.ok(at >= 0, `${name}: carillon ${line}`)
+      const [first, second] = line.trim().split(/ +/)
+      const command = [`${first} ${second}`, first, `${first} create`, `${first} list`]
+        .map(words => known.find(([each]) => each === words)?.[1])
+        .find(each => each !== undefined)
+      t.ok(command !== undefined, `${name}: carillon ${line}`)
+      const options = ['--help', ...(command?.options.map(({ long }) => long) ?? [])]
       for (const [option] of line.matchAll(/--[a-z][a-z-]+/g))
-        t.ok(
-          [sections[at] ?? '', shared, settings].some(text => text.includes(option)),
-          `${name}: ${option} of carillon ${line}`
-        )
+        t.ok(options.includes(option), `${name}: ${option} of carillon ${line}`)
     }
   }
 })

@@ -1,0 +1,85 @@
+import { writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { Command } from 'commander'
+import { allCommands } from './all-commands.ts'
+import { wholeProgram } from './command-line.ts'
+import { addConnectionOptions, addQuorumOptions } from './options.ts'
+import type { Terminal } from './terminal.ts'
+
+const introduction = `# The command line
+
+<!-- Generated: change the commands or cli/command-document.ts, build, and run node build/cli/command-document.js -->
+
+\`carillon\` runs hosts and manages clusters; in a checkout, write \`npx carillon\`. \`carillon COMMAND --help\` has a command's
+options, limits and formats, and the role that it needs.
+
+Results go to standard output; notes, progress and errors go to standard error. Tables fit the screen, so use \`--json\` for
+programs. A terminal gets colours, unless \`NO_COLOR\` is set, and control characters as escapes such as \`\\x1b\`. A pipe or file
+gets the exact bytes. If the output of \`export\`, \`token\`, \`user\` or \`init\` goes to an empty file, only its owner can read it.
+
+KEY is text, or a line that \`carillon keys\` printed. Put a KEY or VALUE that begins with \`-\` after \`--\`: \`carillon put -- key -5\`.
+
+## Exit statuses
+
+| status | meaning |
+|---|---|
+| 0 | done |
+| 1 | failed: one sentence on standard error says why, with the code and figures of [errors.md](errors.md) |
+| 2 | invalid command line, such as an option that would have no effect: nothing was done |
+| 3 | \`carillon host\`: the host has left the cluster or was removed, and must not be started again with this directory |`
+
+const silentHosts = `A host is silent if it cannot be reached, or accepts the connection and does not answer. Commands then ask the next one, from
+\`--servers\` or from the addresses that a server or the ring names. Give several \`--servers\`: a host that is frozen together with
+its server cannot name the others.
+
+- A silent host costs about half a second, and standard error names it. With \`--json\`, commands that print one object about the
+  cluster or a key add \`"silent":[{"server","why"}]\`.
+- Read requests go to another host if the first is slow. A change is sent to only one host, which has just answered. Without a
+  reply the command ends with status 1 and \`outcome indeterminate\`: check whether the change was made before you repeat it.`
+
+/** The text of docs/cli.md. */
+export async function commandDocument(): Promise<string> {
+  // No command runs, so none uses the terminal.
+  const program = await wholeProgram(allCommands, {} as Terminal)
+  const commands = leafCommands(program).map(([name, command]) => `| \`${usageOf(name, command)}\` | ${command.summary()} |`)
+  return `${[
+    introduction,
+    '## Commands',
+    ['| command | what it does |', '|---|---|', ...commands].join('\n'),
+    '## Connection',
+    `For every command that talks to a cluster. Flags override the environment. Files may be UTF-8 or UTF-16.`,
+    optionTable(addConnectionOptions(new Command())),
+    '## Silent hosts',
+    silentHosts,
+    '## Reading',
+    'For `get` and, without `--receipt`, for `export`. A number overrides `--consistency`; the defaults are the bucket’s.',
+    optionTable(addQuorumOptions(new Command(), 'read', true)),
+    '## Writing',
+    'For `put` and `delete` and, without `--receipt`, for `update` and `import`. A `flushed` write survives a power failure,\na `committed` one the death of the process.',
+    optionTable(addQuorumOptions(new Command(), 'write', true))
+  ].join('\n\n')}\n`
+}
+
+/** The commands that can be called, each with its full name, such as `backup verify`. */
+export function leafCommands(parent: Command, prefix = ''): (readonly [name: string, command: Command])[] {
+  return parent.commands.flatMap(command => {
+    const name = `${prefix}${command.name()}`
+    return command.commands.length === 0 ? [[name, command] as const] : leafCommands(command, `${name} `)
+  })
+}
+
+function usageOf(name: string, { registeredArguments }: Command): string {
+  const words = registeredArguments.map(each => {
+    const word = `${each.name()}${each.variadic ? '...' : ''}`
+    return each.required ? word : `[${word}]`
+  })
+  return [name, ...words].join(' ')
+}
+
+function optionTable(command: Command): string {
+  const help = command.createHelp()
+  const rows = command.options.map(option => `| \`${option.flags}\` | ${help.optionDescription(option).replaceAll('"', '`')} |`)
+  return ['| option | meaning |', '|---|---|', ...rows].join('\n')
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) writeFileSync('docs/cli.md', await commandDocument())
