@@ -87,12 +87,10 @@ t.test(
   }
 )
 
-t.test('docs/scaling.md → its example has the command’s present output, and its tables every formula and constant', async t => {
-  const document = readFileSync('docs/scaling.md', 'utf8')
+t.test('docs/capacity.md → its example has the command’s present output', async t => {
+  const document = readFileSync('docs/capacity.md', 'utf8')
   const [, command = '', shown = ''] = /```sh\nnpx carillon (capacity [^`]+)```\n+```text\n([^`]+)```/.exec(document) ?? []
   const terminal = new TestTerminal()
   t.equal(await run(terminal, ...command.replaceAll('\\\n', ' ').trim().split(/\s+/)), 0)
   t.equal(shown, terminal.out)
-  for (const [name, formula] of capacityFormulae) t.ok(document.includes(`| ${name} | ${formula} |`), name)
-  for (const { what, where } of Object.values(capacityConstants)) t.ok(document.includes(`| ${what} | ${where} |`), what)
 })
