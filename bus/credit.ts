@@ -46,7 +46,7 @@ export class CreditAccount {
   peer = 0
   seen = 0
   /** The value of `seen` that was last acknowledged to the other side. */
-  told = 0
+  acknowledged = 0
   /** The other side has asked for an acknowledgement. */
   isAsked = false
   isOwing = false
@@ -141,14 +141,14 @@ export class CreditLedger {
 
   /** Whether to acknowledge now; smaller amounts wait for the next regular frame. */
   isOwed(account: CreditAccount): boolean {
-    return account.isAsked || (account.seen - account.told) >>> 0 >= this.#tellAfterBytes
+    return account.isAsked || (account.seen - account.acknowledged) >>> 0 >= this.#tellAfterBytes
   }
 
   /** The other thread has restarted, or this is its first note. Whatever was sent before no longer counts as in flight. */
   #resetPeer(account: CreditAccount, id: number, sent: number): void {
     account.peer = id
     account.seen = sent
-    account.told = 0
+    account.acknowledged = 0
     account.taken = account.sent
     account.isMutual = true
     account.progress++

@@ -24,9 +24,11 @@ export interface LinkAddress {
 }
 
 /** Parses the address that a thread announced. @returns undefined if it is not a valid address */
-export function addressSaid(said: Uint8Array): LinkAddress | undefined {
+export function announcedAddress(announcement: Uint8Array): LinkAddress | undefined {
   try {
-    const { url, user, password, logins } = (JSON.parse(Buffer.from(said).toString()) ?? {}) as Partial<Record<string, unknown>>
+    const { url, user, password, logins } = (JSON.parse(Buffer.from(announcement).toString()) ?? {}) as Partial<
+      Record<string, unknown>
+    >
     const isAddress = typeof url === 'string' && [user, password].every(each => each === undefined || typeof each === 'string')
     if (!isAddress) return undefined
     return { url, user, password, ...(logins === 'none' || logins === 'tokens' ? { logins } : {}) } as LinkAddress

@@ -163,7 +163,7 @@ export class EndpointConnection implements LinkCommands {
   }
 
   pong(): void {
-    for (const told of this.#asking.splice(0)) told()
+    for (const answer of this.#asking.splice(0)) answer()
   }
 
   subscribe(subject: string, _queue: string | undefined, id: string): void {

@@ -1,4 +1,5 @@
-import type { Bus, BusFigures, Envelope, Receiver, ThreadAddress } from './bus.ts'
+import type { Bus, Envelope, Receiver, ThreadAddress } from './bus.ts'
+import { WrappedBus } from './wrapped-bus.ts'
 
 /** Joins two buses that are used on one thread. Messages between them are handed over as they are, without the network. */
 export function joinedBuses(one: Bus, other: Bus): readonly [Bus, Bus] {
@@ -7,8 +8,7 @@ export function joinedBuses(one: Bus, other: Bus): readonly [Bus, Bus] {
   return [first, second]
 }
 
-class JoinedBus implements Bus {
-  readonly #bus: Bus
+class JoinedBus extends WrappedBus {
   readonly #otherPrefix: string
   readonly #other: () => JoinedBus
   #receiver: Receiver | undefined
@@ -16,36 +16,24 @@ class JoinedBus implements Bus {
   #queued: Envelope[] = []
 
   constructor(bus: Bus, otherThread: ThreadAddress, other: () => JoinedBus) {
-    this.#bus = bus
+    super(bus)
     this.#otherPrefix = `${otherThread}.`
     this.#other = other
   }
 
-  get thread(): ThreadAddress {
-    return this.#bus.thread
-  }
-
-  get connected(): boolean {
-    return this.#bus.connected
-  }
-
-  get isShort(): boolean {
-    return this.#bus.isShort === true
-  }
-
-  listen(receiver: Receiver): void {
+  override listen(receiver: Receiver): void {
     this.#receiver = receiver
-    this.#bus.listen(receiver)
+    super.listen(receiver)
   }
 
-  send(envelope: Envelope): boolean {
-    if (!envelope.to.address.startsWith(this.#otherPrefix)) return this.#bus.send(envelope)
+  override send(envelope: Envelope): boolean {
+    if (!envelope.to.address.startsWith(this.#otherPrefix)) return super.send(envelope)
     this.#queued.push(envelope)
     return true
   }
 
-  flush(number?: number): void {
-    this.#bus.flush(number)
+  override flush(number?: number): void {
+    super.flush(number)
     const batch = this.#queued
     if (batch.length === 0) return
     this.#queued = []
@@ -57,12 +45,8 @@ class JoinedBus implements Bus {
     })
   }
 
-  figures(): BusFigures {
-    return this.#bus.figures()
-  }
-
-  close(): Promise<void> {
+  override close(): Promise<void> {
     this.flush()
-    return this.#bus.close()
+    return super.close()
   }
 }

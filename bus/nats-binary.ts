@@ -76,14 +76,14 @@ export function isExecutable(path: string): boolean {
 }
 
 async function checked(path: string): Promise<NatsBinary> {
-  const said = await new Promise<string>((resolve, reject) => {
+  const output = await new Promise<string>((resolve, reject) => {
     execFile(path, ['--version'], { timeout: answerMsMax }, (error, stdout, stderr) => {
       if (error === null) resolve(stdout + stderr)
       else reject(new Error(`${path} does not run as nats-server: ${error.message}`))
     })
   })
-  const found = /v?(\d+)\.(\d+)\.(\d+)/.exec(said)
-  if (found === null) throw new Error(`${path} does not report a nats-server version: ${said.slice(0, 200)}`)
+  const found = /v?(\d+)\.(\d+)\.(\d+)/.exec(output)
+  if (found === null) throw new Error(`${path} does not report a nats-server version: ${output.slice(0, 200)}`)
   const [major, minor] = [Number(found[1]), Number(found[2])]
   if (major < versionMin[0] || (major === versionMin[0] && minor < versionMin[1])) {
     throw new Error(`${path} is nats-server ${found[0]}; ${versionMin.join('.')} or later is needed`)

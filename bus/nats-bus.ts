@@ -6,7 +6,7 @@ import { type Bus, type BusFigures, type Envelope, hostOf, type Receiver, type T
 import type { Codec, Writer } from './codec.ts'
 import { connectionName } from './connection-name.ts'
 import { HomeConnection, type HomeStatus } from './home-connection.ts'
-import { addressSaid, DirectLinks, type DirectOptions, type LinkAddress } from './direct-links.ts'
+import { announcedAddress, DirectLinks, type DirectOptions, type LinkAddress } from './direct-links.ts'
 import type { Endpoint } from './endpoint.ts'
 import type { EndpointAccount, EndpointRequests, EndpointUser } from './endpoint-account.ts'
 import { Inbox } from './inbox.ts'
@@ -78,7 +78,7 @@ export class NatsBus implements Bus {
   readonly thread: ThreadAddress
   /** Set by `connect` before the bus is used. */
   #homeConnection!: HomeConnection
-  readonly #direct: DirectLinks | undefined
+  readonly #links: DirectLinks | undefined
   #endpoint: Endpoint | undefined
   /** Reply to requests for the endpoint's address. */
   #linkAddress: Buffer | undefined
@@ -128,8 +128,8 @@ export class NatsBus implements Bus {
     })
     this.#inbox = new Inbox(thread, codec, onMalformed, scheme.door === 'c' && !isClient, this.#outbox.ledger)
     this.#deliver = envelope => this.#receiver?.deliver(envelope)
-    this.#direct = direct && this.#directLinks(direct)
-    this.#routes = new Routes(scheme, thread, this.#direct)
+    this.#links = direct && this.#directLinks(direct)
+    this.#routes = new Routes(scheme, thread, this.#links)
   }
 
   #directLinks(direct: DirectOptions): DirectLinks {
@@ -261,7 +261,7 @@ export class NatsBus implements Bus {
       const server = serverOf?.(hostOf(to))
       return server && { ...server, isServer: true }
     }
-    const address = addressSaid(reply)
+    const address = announcedAddress(reply)
     return address && reach(address)
   }
 
@@ -299,7 +299,7 @@ export class NatsBus implements Bus {
   /** @returns whether a connection accepted the frame */
   #publish(to: ThreadAddress, route: Route, frame: Writer, messages: number): boolean {
     const { subject, slot } = route
-    const link = slot === undefined ? undefined : this.#direct?.linkFor(slot, this.#nowMs)
+    const link = slot === undefined ? undefined : this.#links?.linkFor(slot, this.#nowMs)
     try {
       const isFull = link !== undefined && link.unread >= limits.linkPendingBytesMax
       const via = link === undefined || isFull ? this.#home : link
@@ -362,14 +362,14 @@ export class NatsBus implements Bus {
       malformed: this.#inbox.malformed,
       reconnects: this.#homeConnection.reconnects,
       heldBytes: this.#outbox.heldBytes,
-      pendingBytes: this.#home.unread + (this.#direct?.unread ?? 0),
-      directLinks: this.#direct?.size ?? 0
+      pendingBytes: this.#home.unread + (this.#links?.unread ?? 0),
+      directLinks: this.#links?.size ?? 0
     }
   }
 
   /** Direct connections that this thread opened to other hosts, or could not open. */
   connections(): readonly PeerConnection[] {
-    return this.#direct?.connections(performance.now()) ?? []
+    return this.#links?.connections(performance.now()) ?? []
   }
 
   close(): Promise<void> {
@@ -379,8 +379,8 @@ export class NatsBus implements Bus {
 
   async #close(): Promise<void> {
     // Messages that still arrive are refused, and their senders are told.
-    await Promise.all([this.#homeConnection.stopHearing(closeMsMax), this.#direct?.stopHearing(closeMsMax)])
+    await Promise.all([this.#homeConnection.stopHearing(closeMsMax), this.#links?.stopHearing(closeMsMax)])
     this.flush()
-    await Promise.all([this.#homeConnection.close(closeMsMax), this.#direct?.close(closeMsMax)])
+    await Promise.all([this.#homeConnection.close(closeMsMax), this.#links?.close(closeMsMax)])
   }
 }

@@ -4,9 +4,55 @@ import { type Codec, Writer } from './codec.ts'
 import { costOf, type CreditAccount, CreditLedger, reserveNote, writeNote } from './credit.ts'
 import { writeEnvelope } from './envelope.ts'
 import { flagsAt, hasNote, isAsking, isPiece, magic, senderBytes, version } from './frame.ts'
-import { HeldMessages } from './held-messages.ts'
 import { pieceCountOf, writePiece } from './pieces.ts'
 import { SpareWriters } from './spare-writers.ts'
+
+/** An encoded message that waits for credit. */
+interface Held {
+  readonly bytes: Buffer
+  readonly replyTo: Ref | undefined
+  /** When the message times out. */
+  readonly untilMs: number
+}
+
+/** Messages to one thread that wait for credit, oldest first. */
+export class HeldMessages {
+  #items: Held[] = []
+  #head = 0
+
+  get length(): number {
+    return this.#items.length - this.#head
+  }
+
+  /** @param budgetMs how long the sender waits for the message; 0: unspecified */
+  push(bytes: Buffer, replyTo: Ref | undefined, budgetMs: number, nowMs: number): void {
+    const waitMs = budgetMs > 0 ? Math.min(budgetMs, limits.creditWaitMsMax) : limits.creditWaitMsMax
+    this.#items.push({ bytes, replyTo, untilMs: nowMs + waitMs })
+  }
+
+  /** Bytes of the oldest message, which stays in the queue. */
+  peek(): Buffer | undefined {
+    return this.#items[this.#head]?.bytes
+  }
+
+  /** Removes the oldest message. */
+  shift(): Held | undefined {
+    const item = this.#items[this.#head]
+    if (item === undefined) return undefined
+    this.#head++
+    if (this.#head > 64 && this.#head * 2 > this.#items.length) {
+      this.#items = this.#items.slice(this.#head)
+      this.#head = 0
+    }
+    return item
+  }
+
+  /** Whether the oldest message has timed out. */
+  isOver(nowMs: number): boolean {
+    const item = this.#items[this.#head]
+    return item !== undefined && item.untilMs <= nowMs
+  }
+}
 
 /** Maximum number of cached threads and addresses. The caches are cleared above it, since clients come and go. */
 const destinationsMax = 4096
@@ -237,7 +283,7 @@ export class Outbox {
     if (writer === undefined) return
     if (account !== undefined) {
       account.sent = (account.sent + cost) >>> 0
-      account.told = account.seen
+      account.acknowledged = account.seen
       account.isAsked = false
     }
     writeNote(writer.buffer, this.#noteAt, account)

@@ -27,13 +27,13 @@ export interface Route {
 export class Routes {
   readonly #scheme: SubjectScheme
   readonly #thread: ThreadAddress
-  readonly #direct: DirectLinks | undefined
+  readonly #links: DirectLinks | undefined
   readonly #routes = new Map<ThreadAddress, Route>()
 
-  constructor(scheme: SubjectScheme, thread: ThreadAddress, direct: DirectLinks | undefined) {
+  constructor(scheme: SubjectScheme, thread: ThreadAddress, links: DirectLinks | undefined) {
     this.#scheme = scheme
     this.#thread = thread
-    this.#direct = direct
+    this.#links = links
   }
 
   to(thread: ThreadAddress): Route {
@@ -45,7 +45,7 @@ export class Routes {
     const host = hostOf(to)
     // Some receivers of a broadcast are always away, so nothing is reported.
     const reply = host === everyHost ? '' : undeliveredSubject(this.#scheme, this.#thread, to)
-    const slot = host === everyHost || host === clientHost ? undefined : this.#direct?.slotOf(to)
+    const slot = host === everyHost || host === clientHost ? undefined : this.#links?.slotOf(to)
     const subject = inboxSubject(this.#scheme, to)
     const route = { subject, reply, slot, askedAtMs: Number.NEGATIVE_INFINITY, isSplit: false }
     this.#routes.set(to, route)
@@ -59,9 +59,9 @@ export class Routes {
  * @param isHome whether the batch goes through a nats-server
  */
 export function replyOf(route: Route, flush: number, nowMs: number, isHome: boolean): string {
-  const isWhole = flush > 0 && !route.isSplit
+  const isOnlyBatch = flush > 0 && !route.isSplit
   route.isSplit = flush === 0
   if (route.reply === '' || (!isHome && nowMs < route.askedAtMs + askIntervalMs)) return ''
   route.askedAtMs = nowMs
-  return isWhole ? `${route.reply}.${flush}` : route.reply
+  return isOnlyBatch ? `${route.reply}.${flush}` : route.reply
 }

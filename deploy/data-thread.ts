@@ -1,50 +1,82 @@
 import type { NatsConnection } from 'nats'
-import type { DoorTraces } from '../api/door-traces.ts'
+import { dataTree } from '../actors/tree.ts'
+import type { HostRoom } from '../actors/vnode/host-room.ts'
+import { type StoreResources, storeResources } from '../actors/vnode/store-resources.ts'
 import { ClientLimits } from '../api/client-limits.ts'
+import type { DoorTraces } from '../api/door-traces.ts'
 import { ClientDoor } from '../api/nats/client-door.ts'
 import { eventPublisherSpec } from '../api/nats/event-publisher.ts'
-import type { NatsDoorArguments } from '../api/nats/nats-door-state.ts'
 import { natsDoorSpec } from '../api/nats/nats-door.ts'
+import type { NatsDoorArguments } from '../api/nats/nats-door-state.ts'
 import type { Bus } from '../bus/bus.ts'
 import { Interest } from '../bus/interest.ts'
 import type { NatsBus } from '../bus/nats-bus.ts'
 import type { TlsMaterial } from '../bus/nats-tls.ts'
 import { clientHost } from '../bus/subject.ts'
-import type { HostRoom } from '../actors/vnode/host-room.ts'
-import { type StoreResources, storeResources } from '../actors/vnode/store-resources.ts'
-import { dataTree } from '../actors/tree.ts'
 import type { User } from '../model/access/user-table.ts'
 import type { LoadCounts } from '../model/busiest/load-counts.ts'
 import type { RequestLoads } from '../model/busiest/request-loads.ts'
-import { ActorSystem, type ActorSystemOptions } from '../runtime/actor-system.ts'
+import { auditOf } from '../ops/audit/thread-audit.ts'
+import { dataThreadLoad, withHttpLoad } from '../ops/busiest/thread-load.ts'
+import { logOf, logOfActors } from '../ops/log/log-parts.ts'
 import type { SupervisorSpec } from '../runtime/actor.ts'
+import { ActorSystem, type ActorSystemOptions } from '../runtime/actor-system.ts'
 import type { Log } from '../runtime/log.ts'
 import { durationBounds, MetricRegistry, type Metrics } from '../runtime/metrics.ts'
 import { systemRandom } from '../runtime/random.ts'
 import { systemClock } from '../runtime/system-clock.ts'
-import { requestPrefixOf } from './nats/host-gateway.ts'
 import { runThread, type Seat } from '../runtime/worker-thread.ts'
 import { spareAddressSpace } from '../storage/address-space.ts'
 import { CountingDotClock } from '../storage/dot-clock.ts'
 import { diskOperations } from '../storage/file-operations.ts'
 import { LmdbStore } from '../storage/lmdb-store.ts'
-import { timedFlushes } from '../storage/timed-flushes.ts'
 import { connectTableWriter } from '../storage/table-writer-protocol.ts'
-import { observeThread } from './threads/data-thread-metrics.ts'
+import { timedFlushes } from '../storage/timed-flushes.ts'
+import { ThreadEncryption } from './disk/thread-encryption.ts'
+import { ThreadOperations } from './inspection/thread-operations.ts'
+import { requestPrefixOf } from './nats/host-gateway.ts'
+import { ThreadUsers } from './security/thread-users.ts'
 import { closeFlushed, doorConnection } from './threads/door-connection.ts'
-import { auditOf } from '../ops/audit/thread-audit.ts'
 import { epochSource } from './threads/epoch-port.ts'
-import { dataThreadLoad, withHttpLoad } from '../ops/busiest/thread-load.ts'
 import { type Fault, FaultyBus, FaultyStore } from './threads/fault-injection.ts'
 import type { KeyPort } from './threads/http-port.ts'
-import { logOf, logOfActors } from '../ops/log/log-parts.ts'
 import { threadBus } from './threads/thread-bus.ts'
-import { ThreadEncryption } from './disk/thread-encryption.ts'
 import { ThreadEndpoint } from './threads/thread-endpoint.ts'
-import { ThreadOperations } from './inspection/thread-operations.ts'
 import { type DataThreadSettings, renewTls } from './threads/thread-settings.ts'
-import { ThreadUsers } from './security/thread-users.ts'
 import { threadTraces } from './traces/thread-traces.ts'
+
+/** The parts of a data thread that have figures of their own. */
+interface ThreadParts {
+  readonly store: Pick<LmdbStore, 'figures'>
+  readonly opened: LmdbStore
+  readonly bus: NatsBus
+  readonly clients: NatsBus
+  readonly endpoint: ThreadEndpoint | undefined
+}
+
+function observeThread(metrics: Metrics, { store, opened, bus, clients, endpoint }: ThreadParts): void {
+  const figure = (name: string, help: string, read: () => number) => metrics.observe(name, help, read)
+  figure('memory_table_bytes', 'Bytes written but not in the table yet', () => store.figures().memoryTableBytes)
+  figure('commit_log_bytes', 'Bytes of log segments', () => store.figures().logBytes)
+  figure('store_writes_total', 'Records written', () => store.figures().writes)
+  figure('store_flushes_total', 'Flushes of the commit log', () => store.figures().flushes)
+  figure('store_reads_total', 'Records read', () => store.figures().reads)
+  figure('hot_cache_bytes', 'Bytes of the hot-value cache', () => opened.cacheFigures().bytes)
+  figure('hot_cache_hits_total', 'Reads served by the hot-value cache', () => opened.cacheFigures().hits)
+  figure('hot_cache_misses_total', 'Reads that missed the hot-value cache', () => opened.cacheFigures().misses)
+  const links = (): number => bus.figures().directLinks + (endpoint?.connections ?? 0)
+  figure('bus_direct_links', 'Connections to and from other threads and clients', links)
+  figure('bus_near_links', 'Earlier name of bus_direct_links', links)
+  figure('bus_messages_out_total', 'Messages sent to other threads and hosts', () => bus.figures().messagesOut)
+  figure('bus_batches_out_total', 'Batches sent to other threads and hosts', () => bus.figures().batchesOut)
+  figure(
+    'bus_held_bytes',
+    'Bytes that wait because their receivers are behind',
+    () => bus.figures().heldBytes + clients.figures().heldBytes
+  )
+  figure('bus_refused_total', 'Messages that the bus refused', () => bus.figures().refused)
+  figure('bus_malformed_total', 'Messages that could not be decoded', () => bus.figures().malformed + clients.figures().malformed)
+}
 
 /** A key that is overwritten within this time is written to the table only once. After a crash, this much log has to be read. */
 const sealAfterMs = 5_000

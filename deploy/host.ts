@@ -25,24 +25,11 @@ import { secretsOf, withSecrets } from './security/host-secrets.ts'
 import { hostTlsOf } from './security/host-tls.ts'
 import { version } from './version.ts'
 
+export type { Host } from './running-host.ts'
+
 /** How long a host that was just killed may keep its lock, in milliseconds. */
 const lockMsMax = 2_000
 const lockPollMs = 50
-
-/** @throws {Error} another host keeps using the directory */
-async function lockData(directory: string): Promise<DirectoryLock> {
-  const deadlineMs = systemClock.now() + lockMsMax
-  for (;;) {
-    try {
-      return DirectoryLock.take(directory)
-    } catch (error) {
-      if (systemClock.now() > deadlineMs) throw error
-      await wait(lockPollMs)
-    }
-  }
-}
-
-export type { Host } from './running-host.ts'
 
 /** Settings by name, as listed in `docs/configuration.md`. Omitted ones have their default. */
 export type HostOptions = { readonly [P in SettingName]?: HostSettings[P] } & {
@@ -135,4 +122,17 @@ export function levelsOf({ logLevel, logParts }: Pick<HostSettings, 'logLevel' |
     if (level !== undefined) overrides[logPartOf(part)] = level
   }
   return new PartLevels(logLevel, overrides)
+}
+
+/** @throws {Error} another host keeps using the directory */
+async function lockData(directory: string): Promise<DirectoryLock> {
+  const deadlineMs = systemClock.now() + lockMsMax
+  for (;;) {
+    try {
+      return DirectoryLock.take(directory)
+    } catch (error) {
+      if (systemClock.now() > deadlineMs) throw error
+      await wait(lockPollMs)
+    }
+  }
 }

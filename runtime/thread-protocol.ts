@@ -40,7 +40,7 @@ export type ThreadNews =
   | { readonly kind: 'log'; readonly level: LogLevel; readonly fields: LogFields; readonly text: string }
   | { readonly kind: 'crash'; readonly report: CrashReport }
   /** For the program of the main thread. */
-  | { readonly kind: 'told'; readonly name: string; readonly argument: unknown }
+  | { readonly kind: 'event'; readonly name: string; readonly argument: unknown }
   /** The thread is exiting, and waits for `mayExit`. Then its sockets close, and the main thread is notified of the exit. */
   | { readonly kind: 'exiting' }
   /** The thread's final counters, sent before it ends. */

@@ -254,7 +254,7 @@ export class WorkerHost {
 
   #onNews(news: ThreadNews): void {
     if (news.kind === 'log') this.#options.log[news.level](news.fields, news.text)
-    else if (news.kind === 'told') this.#options.onTold?.(news.name, news.argument)
+    else if (news.kind === 'event') this.#options.onTold?.(news.name, news.argument)
     else if (news.kind === 'crash') {
       this.#crashes.push(news.report)
       if (this.#crashes.length > limits.crashHistoryMax) this.#crashes.shift()

@@ -71,7 +71,7 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
     name: birth.name,
     incarnationBase: birth.incarnationBase,
     log: forwardingLog(birth, tell),
-    tell: (name, argument) => tell({ kind: 'told', name, argument }),
+    tell: (name, argument) => tell({ kind: 'event', name, argument }),
     crashed: report => tell({ kind: 'crash', report: { ...report, summary: cloneable(report.summary) } }),
     gaveUp: error => tell({ kind: 'gave-up', error: errorText(error), stack: error.stack ?? '' })
   }

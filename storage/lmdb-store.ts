@@ -1,24 +1,41 @@
-import { performance } from 'node:perf_hooks'
 import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { performance } from 'node:perf_hooks'
 import type { Transaction } from 'lmdb'
 import { fault, type Fault } from '../model/fault.ts'
 import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import { CommitLog } from './commit-log.ts'
 import type { CommitLogOwner, SealedSegment } from './commit-log-owner.ts'
+import { endOfPairs } from './fence.ts'
 import { diskOperations, type FileOperations } from './file-operations.ts'
 import { HotCache, type HotCacheFigures } from './hot-cache.ts'
 import { logExtension, segmentNameOf } from './log-segment.ts'
 import { Entry, MemoryTable, type Generation } from './memory-table.ts'
-import { plainFrames, type RecordFrames } from './record.ts'
 import { type OutdatedPage, outdatedPage, partitionsIn } from './outdated-records.ts'
+import { plainFrames, type RecordFrames } from './record.ts'
+import {
+  type Completion,
+  type Durability,
+  type RecordStore,
+  type StoreFigures,
+  type StorePage,
+  CorruptRecord,
+  scanPageBytesMax,
+  type StoredPair
+} from './record-store.ts'
 import { RefusedWrites } from './refused-writes.ts'
-import { mergedPage } from './scan-page.ts'
-import type { Completion, Durability, RecordStore, StoreFigures, StorePage } from './record-store.ts'
-import { CorruptRecord } from './record-store.ts'
+import {
+  logDirectory,
+  openTableForReading,
+  tableMapOf,
+  tableRecord,
+  type Table,
+  type TableSync,
+  tablePrefix,
+  tablePrefixCharacters
+} from './table.ts'
 import type { TableWriterPort } from './table-writer-protocol.ts'
-import { logDirectory, openTableForReading, tableMapOf, tableRecord, type Table, type TableSync } from './table.ts'
 
 export interface LmdbStoreOptions {
   /** The host's data directory, which contains `table/` and `log/`. */
@@ -327,5 +344,67 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#memory.drop(segment.number)
     // No writes since: keep one file for the next, since reuse is quicker than appending, and free the others.
     if (this.#moving === 0 && this.#memory.pairs === 0) this.#log.dropSpares(sparesIdle)
+  }
+}
+
+/**
+ * Reads one page of a partition, in which entries of the memory table override those of the table.
+ * @param newer the memory table's entries after `after`, sorted by key
+ */
+function mergedPage(
+  table: Table,
+  newer: readonly Entry[],
+  partition: number,
+  after: Key | undefined,
+  pairsMax: number,
+  frames: RecordFrames
+): StorePage {
+  const prefix = tablePrefix(partition)
+  const range = table.getRange({
+    start: after === undefined ? prefix : `${prefix}${after}\0`,
+    end: endOfPairs(partition)
+  })
+  const older = range[Symbol.iterator]()
+  const pairs: StoredPair[] = []
+  const corrupt: Key[] = []
+  let last: Key | undefined
+  let bytes = 0
+  let at = 0
+  let stored = older.next()
+  try {
+    for (;;) {
+      const newest = newer[at]
+      const storedKey = stored.done === true ? undefined : (stored.value.key.slice(tablePrefixCharacters) as Key)
+      if (newest === undefined && storedKey === undefined) return { pairs, corrupt, next: undefined }
+      if (pairs.length + corrupt.length >= pairsMax || bytes >= scanPageBytesMax) return { pairs, corrupt, next: last }
+      const fromMemory = newest !== undefined && (storedKey === undefined || newest.key <= storedKey)
+      if (fromMemory) {
+        at++
+        last = newest.key
+        if (newest.record !== undefined) {
+          bytes += newest.record.length
+          pairs.push({ key: newest.key, record: newest.record })
+        }
+      } else if (stored.done !== true) {
+        last = storedKey!
+        const framed = stored.value.value
+        bytes += framed.length
+        const record = verified(framed, partition, last, corrupt, frames)
+        if (record !== undefined) pairs.push({ key: last, record })
+      }
+      if (storedKey === last && stored.done !== true) stored = older.next()
+    }
+  } finally {
+    older.return?.()
+  }
+}
+
+function verified(framed: Buffer, partition: number, key: Key, corrupt: Key[], frames: RecordFrames): Uint8Array | undefined {
+  try {
+    return frames.read(framed, framed.length, partition, key)
+  } catch (error) {
+    if (!(error instanceof CorruptRecord)) throw error
+    corrupt.push(key)
+    return undefined
   }
 }

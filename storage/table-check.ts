@@ -103,14 +103,16 @@ export function walkTable(directory: string): Promise<string | undefined> {
     const child = spawn(process.execPath, [program, directory], { stdio: ['ignore', 'ignore', 'pipe'] })
     const size = tableFile(directory)?.size ?? 0
     const timer = setTimeout(() => child.kill('SIGKILL'), Math.max(walkMsMin, size / walkBytesPerMs))
-    let said = ''
+    let errorText = ''
     child.stderr.on('data', (chunk: Buffer) => {
-      if (said.length < 2000) said += chunk.toString()
+      if (errorText.length < 2000) errorText += chunk.toString()
     })
     child.on('error', error => resolve(`the check of the table could not be started: ${error.message}`))
     child.on('close', (code, signal) => {
       clearTimeout(timer)
-      const why = [signal === null ? `status ${code}` : `signal ${signal}`, said.trim().slice(0, 500)].filter(Boolean).join(': ')
+      const why = [signal === null ? `status ${code}` : `signal ${signal}`, errorText.trim().slice(0, 500)]
+        .filter(Boolean)
+        .join(': ')
       resolve(code === 0 ? undefined : `the check of the table in ${directory} ended with ${why}`)
     })
   })

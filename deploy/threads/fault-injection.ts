@@ -1,4 +1,5 @@
-import type { Bus, BusFigures, Envelope, Receiver, ThreadAddress } from '../../bus/bus.ts'
+import type { Envelope } from '../../bus/bus.ts'
+import { WrappedBus } from '../../bus/wrapped-bus.ts'
 import type { Key } from '../../model/key.ts'
 import type { Completion, Durability, RecordStore, StoreFigures, StorePage } from '../../storage/record-store.ts'
 
@@ -73,44 +74,11 @@ export class FaultyStore implements RecordStore {
 }
 
 /** A thread's side of the bus that can be made to lose outgoing messages. */
-export class FaultyBus implements Bus {
-  readonly #bus: Bus
+export class FaultyBus extends WrappedBus {
   isMute = false
 
-  constructor(bus: Bus) {
-    this.#bus = bus
-  }
-
-  get thread(): ThreadAddress {
-    return this.#bus.thread
-  }
-
-  get connected(): boolean {
-    return this.#bus.connected
-  }
-
-  get isShort(): boolean {
-    return this.#bus.isShort === true
-  }
-
-  listen(receiver: Receiver): void {
-    this.#bus.listen(receiver)
-  }
-
-  send(envelope: Envelope): boolean {
-    return this.isMute || this.#bus.send(envelope)
-  }
-
-  flush(): void {
-    this.#bus.flush()
-  }
-
-  figures(): BusFigures {
-    return this.#bus.figures()
-  }
-
-  close(): Promise<void> {
-    return this.#bus.close()
+  override send(envelope: Envelope): boolean {
+    return this.isMute || super.send(envelope)
   }
 }
 

@@ -4,12 +4,12 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'n
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
-import t, { type Test } from 'tap'
 import { findNatsServer, ownNatsFolder } from '../../bus/nats-binary.ts'
-import { installRelease, releaseFor } from '../../deploy/nats/nats-release.ts'
-import { type InstallWay, readyNatsServer } from '../../deploy/nats/nats-setup.ts'
 import { programRunner } from '../../deploy/machine/program-run.ts'
+import { type InstallWay, readyNatsServer, installRelease, releaseFor } from '../../deploy/nats/nats-setup.ts'
 import { until } from '../cluster/cluster-rig.ts'
+
+import t, { type Test } from 'tap'
 
 /** Creates a program that reports this version of nats-server. */
 function fakeServer(path: string, version: string): string {

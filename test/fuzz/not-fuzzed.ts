@@ -38,7 +38,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'ops/log/host-log.ts': own,
   'deploy/configuration/log-output.ts': own,
   'ops/profile/profile-job.ts': own,
-  'deploy/disk/record-keys.ts': own,
+  'deploy/disk/host-encryption.ts': own,
   'deploy/scale/kubernetes-actuator.ts': trusted,
   'deploy/traces/otlp-receiver.ts': trusted,
   'deploy/version.ts': own,

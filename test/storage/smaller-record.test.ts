@@ -8,7 +8,7 @@ import { merge, type Sibling, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, haveEqualHeaders } from '../../model/siblings-codec.ts'
 import { deflated, plainVersions } from '../../model/value-coding.ts'
 import { frameRecord, recordHeaderBytes, unframeRecord } from '../../storage/record.ts'
-import { smallerRecord } from '../../storage/smaller-record.ts'
+import { smallerRecord } from '../../storage/table-compression.ts'
 import fc from '../properties.ts'
 
 const partition = 7

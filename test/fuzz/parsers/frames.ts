@@ -6,7 +6,7 @@ import { sampleEnvelopes } from '../../../bench/sample-messages.ts'
 import { addressOf, type Envelope, type Message, threadAddressOf, type ThreadAddress } from '../../../bus/bus.ts'
 import { type Codec, codecRegistry, MalformedFrame, Reader, Writer } from '../../../bus/codec.ts'
 import { CreditLedger, reserveNote, writeNote } from '../../../bus/credit.ts'
-import { addressSaid } from '../../../bus/direct-links.ts'
+import { announcedAddress } from '../../../bus/direct-links.ts'
 import { writeEnvelope } from '../../../bus/envelope.ts'
 import { hasNote, isAsking, isPiece, magic, version } from '../../../bus/frame.ts'
 import { Inbox } from '../../../bus/inbox.ts'
@@ -84,7 +84,7 @@ export const frameParsers: readonly FuzzedParser[] = [
     name: 'address of a thread',
     covers: ['bus/direct-links.ts'],
     make: draw => jsonLike(draw, { url: 'nats://127.0.0.1:7420', user: 'a', password: 'b' }),
-    call: text => addressSaid(Buffer.from(text))
+    call: text => announcedAddress(Buffer.from(text))
   })
 ]
 
