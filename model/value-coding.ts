@@ -1,12 +1,11 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
+import type { BucketProperties } from './bucket-properties.ts'
 import { MalformedBytes, readVarint, varintLength, writeVarint, type Cursor } from './dot-codec.ts'
 import { limits } from './limits.ts'
 import type { Sibling } from './siblings.ts'
 
 /** How a bucket compresses its values before they are stored. */
-export type Compression = 'none' | 'deflate'
-
-export const compressions: readonly Compression[] = Object.freeze(['none', 'deflate'])
+export type Compression = BucketProperties['compression']
 
 /** A value with its content type, either as received or as stored. */
 export interface TypedValue {

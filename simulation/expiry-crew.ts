@@ -1,7 +1,7 @@
 import type { CoordinatorMessage, StoreReply } from '../actors/coordinator/coordinator-protocol.ts'
 import type { BucketReply, GossipMessage } from '../actors/membership/gossip-protocol.ts'
-import type { BucketProperties } from '../actors/ring/bucket-table.ts'
 import { addressOf, refTo, threadAddressOf } from '../bus/bus.ts'
+import type { BucketProperties } from '../model/bucket-properties.ts'
 import type { CausalContext } from '../model/causal-context.ts'
 import { isErased, nextExpiryOf } from '../model/erasure.ts'
 import { bucketOf, type Key, keyOfText, keyText } from '../model/key.ts'

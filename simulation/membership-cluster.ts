@@ -6,6 +6,7 @@ import { wireCodecs } from '../actors/wire.ts'
 import { threadAddressOf } from '../bus/bus.ts'
 import { codecRegistry } from '../bus/codec.ts'
 import { type LinkWeather, type MemoryBus, MemoryNetwork } from '../bus/memory-bus.ts'
+import { bucketDefaults } from '../model/bucket-properties.ts'
 import { versionWithRange } from '../model/wire-version.ts'
 import type { HostState, Member } from '../model/membership.ts'
 import { arrivalOf, membershipEpoch, movingNow } from '../model/ring-change.ts'
@@ -152,7 +153,7 @@ export class MembershipCluster {
       self: rowOf(host, 1),
       birthShape: { partitions: shape.partitions, replicas: shape.replicas },
       joins: name !== 'h1',
-      defaults: { n: 3, r: 0, w: 0, resolver: 'siblings', ttl: 0, durability: 'flushed', rate: 0 },
+      defaults: bucketDefaults,
       clusterFile: {
         load: () => host.saved,
         save: state => {

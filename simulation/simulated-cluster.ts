@@ -1,4 +1,3 @@
-import type { BucketProperties } from '../actors/ring/bucket-table.ts'
 import type { ClusterState } from '../actors/membership/gossip-protocol.ts'
 import type { HostRoom } from '../actors/vnode/host-room.ts'
 import { type StoreResources, storeResources } from '../actors/vnode/store-resources.ts'
@@ -10,6 +9,7 @@ import { wireCodecs } from '../actors/wire.ts'
 import type { WorkBehaviours } from '../actors/repair/work-keeper.ts'
 import { codecRegistry } from '../bus/codec.ts'
 import type { LinkWeather, MemoryNetwork } from '../bus/memory-bus.ts'
+import { bucketDefaults, type BucketProperties } from '../model/bucket-properties.ts'
 import { versionWithRange } from '../model/wire-version.ts'
 import { type RunHistory, withRun, withTick } from '../model/host-run.ts'
 import type { Key } from '../model/key.ts'
@@ -351,7 +351,7 @@ export class SimulatedCluster {
   }
 
   #defaults(): BucketProperties {
-    return { n: 3, r: 0, w: 0, resolver: 'siblings', ttl: 0, durability: 'flushed', rate: 0, ...this.#options.defaults }
+    return { ...bucketDefaults, ...this.#options.defaults }
   }
 
   #startSystem(machine: Machine): void {

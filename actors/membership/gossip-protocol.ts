@@ -1,4 +1,5 @@
 import type { Ref, ThreadAddress } from '../../bus/bus.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { ClockOffset } from '../../model/clock-offset.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { HostRun, RunHistory } from '../../model/host-run.ts'
@@ -7,7 +8,7 @@ import type { HostState, Member } from '../../model/membership.ts'
 import type { Promised } from '../../model/ring-change.ts'
 import type { DescribeReach } from './reach-protocol.ts'
 import type { HintsListed } from '../coordinator/coordinator-protocol.ts'
-import type { BucketProperties, BucketTable } from '../ring/bucket-table.ts'
+import type { BucketTable } from '../ring/bucket-table.ts'
 
 /** Properties of a cluster that are fixed when it is founded. */
 export interface ClusterShape {

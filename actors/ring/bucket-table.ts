@@ -1,43 +1,9 @@
-import { fault, type Fault, isFault } from '../../model/fault.ts'
+import { bucketDefaults, type BucketProperties } from '../../model/bucket-properties.ts'
 import { hash32 } from '../../model/hash.ts'
 import { hexWord } from '../../model/hex-word.ts'
-import { limits } from '../../model/limits.ts'
-import { type BucketType, bucketTypes, isMergeable } from '../../model/mergeable/bucket-type.ts'
-import { resolverNameFault } from '../../model/resolver-name.ts'
-import { isWhole } from '../../model/value-checks.ts'
-import { type Compression, compressions } from '../../model/value-coding.ts'
-import type { Durability } from '../../storage/record-store.ts'
-import type { Resolver } from '../vnode/vnode-protocol.ts'
+import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { classesFrom, type KeyClasses } from './key-classes.ts'
 import { joinResizes, type Replication, type Resize, united } from './resize.ts'
-
-/** Properties of a bucket. They apply unless the request sets its own. */
-export interface BucketProperties {
-  readonly n: number
-  /** R; 0 means a quorum: n / 2 rounded down, plus 1. */
-  readonly r: number
-  readonly w: number
-  readonly resolver: Resolver
-  /** Time to live, in seconds; 0: values do not expire. */
-  readonly ttl: number
-  readonly durability: Durability
-  /** Requests per second that each host coordinates for the bucket. Any more are refused as `rate_limited`. 0: no limit. */
-  readonly rate: number
-  /** Bytes of keys and values per second, in both directions, at each host. 0 or undefined: no limit. */
-  readonly bandwidth?: number
-  /** Requests for the bucket that each host has in flight. 0 or undefined: no limit. */
-  readonly concurrency?: number
-  /** Change feeds of the bucket that each host serves. 0 or undefined: no limit. */
-  readonly watchers?: number
-  /** How values are compressed before they are stored; undefined: they are not. */
-  readonly compression?: Compression
-  /** What the bucket's values are; undefined: `plain`. It can be changed only while the bucket is empty. */
-  readonly type?: BucketType
-  /** Set with the type `consistent`: the datacenter whose hosts vote. */
-  readonly home?: string
-  /** Name of the merge function that clients apply to siblings, if they have it; undefined or '': none. Hosts do not use it. */
-  readonly merge?: string
-}
 
 /**
  * The properties by which a bucket is served. While its n changes, `n`, `r` and `w` are those of the highest n in use, so that all
@@ -132,8 +98,7 @@ export function replicationsOf(
 
 /** As `replicationsOf`, for callers that need only the values of n. */
 export function replicaCountsOf(entry: BucketEntry | undefined, replicas: number): readonly number[] {
-  const defaults = { n: replicas, r: 0, w: 0, resolver: 'siblings', ttl: 0, durability: 'flushed', rate: 0 } as const
-  return replicationsOf(entry, defaults).map(({ n }) => n)
+  return replicationsOf(entry, { ...bucketDefaults, n: replicas }).map(({ n }) => n)
 }
 
 /** Cache for `keyClassesOf`, which is called for each partition. */
@@ -231,140 +196,4 @@ function laterOf(a: BucketEntry, b: BucketEntry): BucketEntry {
   if (a.writer !== b.writer) return a.writer > b.writer ? a : b
   const resize = joinResizes(a.resize, b.resize)
   return resize === a.resize ? a : resize === undefined ? b : { ...a, resize }
-}
-
-const propertyNames: readonly (keyof BucketProperties)[] = [
-  'n',
-  'r',
-  'w',
-  'resolver',
-  'ttl',
-  'durability',
-  'rate',
-  'bandwidth',
-  'concurrency',
-  'watchers',
-  'compression',
-  'type',
-  'merge'
-]
-
-const presets: Readonly<Record<string, (n: number) => { r: number; w: number }>> = Object.freeze({
-  'read-fast': n => ({ r: 1, w: n }),
-  'write-fast': n => ({ r: n, w: 1 }),
-  balanced: () => ({ r: 0, w: 0 })
-})
-
-/** A user's changes to a bucket's properties. */
-export interface BucketChange {
-  readonly properties: Partial<BucketProperties>
-  /** Properties that return to the cluster's defaults. */
-  readonly cleared: readonly (keyof BucketProperties)[]
-}
-
-/**
- * Validates properties sent by a user; null clears one.
- * @param before the bucket's current properties, or the cluster's defaults
- * @returns a fault that names the first invalid one
- */
-export function bucketChangeOf(input: unknown, before: BucketProperties, defaults: BucketProperties): BucketChange | Fault {
-  if (typeof input !== 'object' || input === null || Array.isArray(input))
-    return fault('bad_request', 'bucket properties must be a JSON object')
-  const given = Object.entries(input)
-  const cleared: (keyof BucketProperties)[] = []
-  for (const [name] of given.filter(([, value]) => value === null)) {
-    if (name === 'preset') cleared.push('r', 'w')
-    else if (isPropertyName(name)) cleared.push(name)
-    else return unknownProperty(name)
-  }
-  const n = cleared.includes('n') ? defaults.n : before.n
-  const properties = givenProperties(Object.fromEntries(given.filter(([, value]) => value !== null)), n)
-  return isFault(properties) ? properties : { properties, cleared }
-}
-
-const bucketLimits = Object.freeze({
-  rate: { max: limits.requestsPerSecondMax, of: 'requests per second' },
-  bandwidth: { max: limits.bytesPerSecondMax, of: 'bytes per second' },
-  concurrency: { max: limits.requestsInFlightMax, of: 'requests in flight' },
-  watchers: { max: limits.watchersMax, of: 'open change feeds' }
-})
-
-function givenProperties(given: Readonly<Record<string, unknown>>, defaultN: number): Partial<BucketProperties> | Fault {
-  const properties: { -readonly [P in keyof BucketProperties]?: BucketProperties[P] } = {}
-  const n = given['n'] ?? defaultN
-  if (!isWhole(n, 1, limits.replicasMax)) return bad('n', n, `a whole number from 1 to ${limits.replicasMax}`)
-  for (const [name, value] of Object.entries(given)) {
-    switch (name) {
-      case 'n':
-        properties.n = n
-        break
-      case 'r':
-      case 'w':
-        if (!isWhole(value, 0, n)) return bad(name, value, `a whole number from 1 to n (${n}), or 0 for a quorum`)
-        properties[name] = value
-        break
-      case 'preset': {
-        const preset = typeof value === 'string' && Object.hasOwn(presets, value) ? presets[value] : undefined
-        if (preset === undefined) return bad(name, value, Object.keys(presets).join(' or '))
-        Object.assign(properties, preset(n))
-        break
-      }
-      case 'resolver':
-        if (value !== 'siblings' && value !== 'last-write-wins') return bad(name, value, 'siblings or last-write-wins')
-        properties.resolver = value
-        break
-      case 'ttl':
-        if (!isWhole(value, 0, 2 ** 31)) return bad(name, value, 'a whole number of seconds, or 0 for none')
-        properties.ttl = value
-        break
-      case 'durability':
-        if (value !== 'flushed' && value !== 'committed') return bad(name, value, 'flushed or committed')
-        properties.durability = value
-        break
-      case 'rate':
-      case 'bandwidth':
-      case 'concurrency':
-      case 'watchers': {
-        const { max, of } = bucketLimits[name]
-        if (!isWhole(value, 0, max))
-          return bad(name, value, `a whole number of ${of} for each host, from 1 to ${max}, or 0 for no limit`)
-        properties[name] = value
-        break
-      }
-      case 'compression': {
-        const compression = compressions.find(each => each === value)
-        if (compression === undefined) return bad(name, value, compressions.join(' or '))
-        properties.compression = compression
-        break
-      }
-      case 'type': {
-        const type = bucketTypes.find(each => each === value)
-        if (type === undefined) return bad(name, value, bucketTypes.join(' or '))
-        properties.type = type
-        break
-      }
-      case 'merge': {
-        const wrong = resolverNameFault(value)
-        if (wrong !== undefined) return { ...wrong, detail: `bucket property merge: ${wrong.detail}` }
-        properties.merge = value as string
-        break
-      }
-      default:
-        return unknownProperty(name)
-    }
-  }
-  return properties
-}
-
-function isPropertyName(name: string): name is keyof BucketProperties {
-  return propertyNames.some(each => each === name)
-}
-
-function unknownProperty(name: string): Fault {
-  const known = 'n, r, w, preset, resolver, ttl, durability, rate, bandwidth, concurrency, watchers, compression, type, merge'
-  return fault('bad_request', `bucket property ${JSON.stringify(name.slice(0, 64))} is unknown: use one of ${known}`)
-}
-
-function bad(name: string, value: unknown, allowed: string): Fault {
-  return fault('bad_request', `bucket property ${name} is ${JSON.stringify(value)?.slice(0, 80)}: expected ${allowed}`)
 }

@@ -1,4 +1,5 @@
 import type { Ref } from '../../bus/bus.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
@@ -21,7 +22,7 @@ import type { WriteCondition } from './write-condition.ts'
  * How a bucket resolves concurrent values: `siblings` keeps them all for the reader, `last-write-wins` keeps the one with the
  * latest timestamp.
  */
-export type Resolver = 'siblings' | 'last-write-wins'
+export type Resolver = BucketProperties['resolver']
 
 /** All messages that a vnode handles. */
 export type VnodeMessage =

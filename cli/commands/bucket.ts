@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { hintOf, propertyNames, propertyRows } from '../../model/bucket-properties.ts'
 import { addConnectionOptions, bucketName, type ConnectionFlags, timeoutOption, withCluster } from '../options.ts'
 import { tableOf } from '../text/table.ts'
 import { UsageError, type Terminal } from '../terminal.ts'
@@ -10,9 +11,7 @@ interface Flags extends ConnectionFlags {
 
 /** `bucket get NAME`, `bucket set NAME PROPERTY=VALUE…` and `bucket reset NAME [PROPERTY…]`. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description(
-    'Get or set the properties of a bucket: n, r, w, preset, resolver, ttl, durability, rate, bandwidth, concurrency, watchers, compression, type, merge.'
-  )
+  command.description(`Get or set the properties of a bucket: ${propertyNames.join(', ')}.`)
   const get = command
     .command('get')
     .summary('print a bucket’s properties')
@@ -30,7 +29,7 @@ export function define(command: Command, terminal: Terminal): void {
     .argument('NAME', 'name of the bucket', bucketName)
     .argument(
       'PROPERTY=VALUE...',
-      'n, r, w (0: a quorum), preset (read-fast, write-fast, balanced), resolver (siblings, last-write-wins), ttl (seconds), durability (flushed, committed), rate (requests per second at each host, 0: no limit), bandwidth (bytes per second), concurrency (requests in flight), watchers (open change feeds), compression (none, deflate), type (plain, consistent, counter, set, map, register, flag), merge (name of a merge function of your programs)'
+      propertyRows.map(({ name, type }) => (hintOf(type) === '' ? name : `${name} (${hintOf(type)})`)).join(', ')
     )
   addConnectionOptions(set.addOption(timeoutOption())).action((bucket: string, words: string[], flags: Flags) => {
     const properties = propertiesOf(words)
@@ -43,10 +42,7 @@ export function define(command: Command, terminal: Terminal): void {
     .summary('reset a bucket’s properties, all or some')
     .description('Reset the named properties of a bucket, or all of them, to the cluster’s defaults. The stored values stay.')
     .argument('NAME', 'name of the bucket', bucketName)
-    .argument(
-      '[PROPERTY...]',
-      'n, r, w, preset (r and w), resolver, ttl, durability, rate, bandwidth, concurrency, watchers, compression, type, merge; default: all'
-    )
+    .argument('[PROPERTY...]', `${propertyNames.join(', ')}; default: all`)
   addConnectionOptions(reset.addOption(timeoutOption())).action((bucket: string, names: string[], flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const properties = Object.fromEntries(names.map(name => [name, null]))

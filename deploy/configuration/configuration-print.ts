@@ -1,4 +1,5 @@
 import { stringify } from 'yaml'
+import { allowedValues, propertyRows } from '../../model/bucket-properties.ts'
 import type { Configuration } from './configuration.ts'
 import { settings, textOf, type Setting } from './configuration-schema.ts'
 
@@ -53,6 +54,14 @@ ${settings.map(row).join('\n')}
 
 ${settings.map(paragraph).join('\n')}
 
+## Bucket properties
+
+\`carillon bucket set NAME PROPERTY=VALUE…\` and \`PUT /api/v1/buckets/NAME\` set these for one bucket. A setting above replaces the default.
+
+| property | allowed | default | meaning |
+|---|---|---|---|
+${propertyRows.map(propertyRow).join('\n')}
+
 ## Example
 
 \`\`\`yaml
@@ -91,6 +100,11 @@ For the credentials that each port requires, and files for systemd, Compose and 
 function row(setting: Setting): string {
   const byDefault = setting.defaultText === '' ? 'empty' : `\`${setting.defaultText}\``
   return `| \`${setting.key}\` | \`${setting.variable}\` | \`${setting.flag}\` | ${setting.default === undefined ? setting.defaultText : byDefault} | ${setting.allowed.replaceAll('|', '\\|')} |`
+}
+
+function propertyRow({ name, type, default: usual, setting, about, more = '' }: (typeof propertyRows)[number]): string {
+  const byDefault = usual === undefined ? 'none' : `\`${usual}\`${setting === undefined ? '' : `, or \`${setting}\``}`
+  return `| \`${name}\` | ${allowedValues(type)} | ${byDefault} | ${`${about}. ${more}`.trimEnd()} |`
 }
 
 function paragraph(setting: Setting): string {

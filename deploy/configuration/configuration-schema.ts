@@ -1,4 +1,5 @@
 import type { Static, TSchema } from '@sinclair/typebox'
+import { bucketDefaults, type BucketProperties, bucketSchema } from '../../model/bucket-properties.ts'
 import { limits } from '../../model/limits.ts'
 import { autoscaleSettings } from './configuration-autoscale.ts'
 import { clientLimits } from './configuration-limits.ts'
@@ -184,7 +185,7 @@ export const hostSettingsSchema = Type.Object(
       description: 'Equal parts of the ring. Set when a cluster is created, the same on every host, and never changed.'
     }),
     replicas: Type.Integer({
-      default: 3,
+      default: bucketDefaults.n,
       minimum: 1,
       maximum: limits.replicasMax,
       description:
@@ -198,7 +199,7 @@ export const hostSettingsSchema = Type.Object(
         'Number of hosts, in each datacenter, that a new cluster starts with. Until the ring has had that many, reads and writes need the quorum of the full cluster, so that no write is acknowledged with a single copy. A request can ask for fewer replicas. Only the host that creates the cluster reads this setting. 0 or 1: the first host serves alone.'
     }),
     readQuorum: Type.Integer({
-      default: 0,
+      default: bucketDefaults.r,
       minimum: 0,
       maximum: limits.replicasMax,
       allowed: 'a whole number from 1 to `replicas`, or 0 for a quorum',
@@ -206,24 +207,24 @@ export const hostSettingsSchema = Type.Object(
         'R: replicas that a read waits for, unless the bucket or the request sets it. 0: a quorum, N / 2 rounded down, plus 1.'
     }),
     writeQuorum: Type.Integer({
-      default: 0,
+      default: bucketDefaults.w,
       minimum: 0,
       maximum: limits.replicasMax,
       allowed: 'a whole number from 1 to `replicas`, or 0 for a quorum',
       description:
         'W: replicas that a write waits for, unless the bucket or the request sets it. 0: a quorum, N / 2 rounded down, plus 1.'
     }),
-    durability: Type.Unsafe<'flushed' | 'committed'>({
+    durability: Type.Unsafe<BucketProperties['durability']>({
       type: 'string',
-      enum: ['flushed', 'committed'],
-      default: 'flushed',
+      enum: [...bucketSchema.durability.type.values],
+      default: bucketDefaults.durability,
       description:
         'What a replica does before it acknowledges a write, unless the bucket or the request sets it. A `flushed` write survives power loss; a `committed` one survives a crash of the process.'
     }),
-    resolver: Type.Unsafe<'siblings' | 'last-write-wins'>({
+    resolver: Type.Unsafe<BucketProperties['resolver']>({
       type: 'string',
-      enum: ['siblings', 'last-write-wins'],
-      default: 'siblings',
+      enum: [...bucketSchema.resolver.type.values],
+      default: bucketDefaults.resolver,
       description:
         'How concurrent versions are resolved, unless the bucket sets it. `siblings` keeps them until a client merges them; `last-write-wins` keeps the newest and drops the others.'
     }),

@@ -4,6 +4,7 @@ import type { LeafPort } from '../../bus/interest.ts'
 import type { Credentials } from '../../bus/nats-config.ts'
 import type { TlsMaterial } from '../../bus/nats-tls.ts'
 import type { User } from '../../model/access/user-table.ts'
+import { bucketDefaults } from '../../model/bucket-properties.ts'
 import type { Epoch } from '../../storage/dot-clock.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 
@@ -67,5 +68,5 @@ export interface ApiThreadSettings extends CommonSettings {
 /** Defaults for buckets that do not set these properties. */
 export function bucketDefaultsOf(host: HostSettings) {
   const { replicas, readQuorum, writeQuorum, resolver, durability } = host
-  return { n: replicas, r: readQuorum, w: writeQuorum, resolver, ttl: 0, durability, rate: 0, compression: 'none' as const }
+  return { ...bucketDefaults, n: replicas, r: readQuorum, w: writeQuorum, resolver, durability }
 }

@@ -1,16 +1,11 @@
 import type { CoordinatorMessage, HintsListed } from '../../actors/coordinator/coordinator-protocol.ts'
-import {
-  type BucketEntry,
-  type BucketProperties,
-  bucketsWithProperties,
-  propertiesOf,
-  keyClassesOf
-} from '../../actors/ring/bucket-table.ts'
+import { type BucketEntry, bucketsWithProperties, keyClassesOf, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type HostView, isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import { classesHash, classesIn } from '../../actors/ring/key-classes.ts'
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { fault } from '../../model/fault.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import { quorumOf } from '../../model/quorum.ts'

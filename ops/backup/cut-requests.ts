@@ -1,5 +1,5 @@
-import type { BucketProperties } from '../../actors/ring/bucket-table.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { limits } from '../../model/limits.ts'
 import { type Key, keyBase64Of } from '../../model/key.ts'
 import { faultStatus } from '../../model/fault.ts'

@@ -1,5 +1,5 @@
-import type { BucketProperties } from '../../actors/ring/bucket-table.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { digestOfText } from '../../model/text-digest.ts'

@@ -1,5 +1,5 @@
+import { changeSchemas, propertySchemas } from '../../model/bucket-properties.ts'
 import { limits } from '../../model/limits.ts'
-import { bucketTypes } from '../../model/mergeable/bucket-type.ts'
 import { batchOps } from '../../api/batch/batch-operation.ts'
 import {
   anyJson,
@@ -15,46 +15,6 @@ import {
 
 const tags = ['buckets']
 
-const properties = {
-  n: { type: 'integer', minimum: 1, maximum: limits.replicasMax, description: 'Replicas of a key' },
-  r: { type: 'integer', minimum: 0, description: 'Replicas that have to answer a read; 0: a quorum' },
-  w: { type: 'integer', minimum: 0, description: 'Replicas that have to acknowledge a write; 0: a quorum' },
-  resolver: { type: 'string', enum: ['siblings', 'last-write-wins'] },
-  ttl: { type: 'integer', minimum: 0, description: 'Seconds; 0: for ever' },
-  durability: { type: 'string', enum: ['flushed', 'committed'] },
-  rate: {
-    type: 'integer',
-    minimum: 0,
-    maximum: limits.requestsPerSecondMax,
-    description: 'Requests per second at each host; 0: no limit'
-  },
-  bandwidth: {
-    type: 'integer',
-    minimum: 0,
-    maximum: limits.bytesPerSecondMax,
-    description: 'Bytes of keys and values per second at each host, read and written; 0: no limit'
-  },
-  concurrency: {
-    type: 'integer',
-    minimum: 0,
-    maximum: limits.requestsInFlightMax,
-    description: 'Requests in flight at each host; 0: no limit'
-  },
-  watchers: {
-    type: 'integer',
-    minimum: 0,
-    maximum: limits.watchersMax,
-    description: 'Change feeds open at each host; 0: no limit'
-  },
-  compression: { type: 'string', enum: ['none', 'deflate'], description: 'Compression of stored values' },
-  type: {
-    type: 'string',
-    enum: bucketTypes,
-    description: 'What the values are; it can be changed while the bucket is empty, but a consistent bucket stays so'
-  },
-  merge: { type: 'string', description: 'Name of the merge function that TypeScript clients apply to concurrent values' }
-}
-
 const resizing = {
   type: 'object',
   description: 'Only while n changes',
@@ -64,10 +24,6 @@ const resizing = {
     hosts: { type: 'integer' },
     waits_for: { type: 'array', items: { type: 'string' } }
   }
-}
-
-function orNull(of: Readonly<Record<string, object>>): Readonly<Record<string, object>> {
-  return Object.fromEntries(Object.entries(of).map(([name, schema]) => [name, { anyOf: [schema, { type: 'null' }] }]))
 }
 
 /** For the OpenAPI document. */
@@ -101,17 +57,14 @@ export const describeBucket = {
     tags,
     summary: "A bucket's properties",
     params: bucketInPath,
-    response: { 200: jsonReply('Properties', { ...properties, resizing }), 400: problem }
+    response: { 200: jsonReply('Properties', { ...propertySchemas, resizing }), 400: problem }
   },
   put: {
     tags,
     summary: "Change some properties of a bucket; null resets one to the cluster's default",
     params: bucketInPath,
-    body: {
-      type: 'object',
-      properties: orNull({ ...properties, preset: { type: 'string', enum: ['read-fast', 'write-fast', 'balanced'] } })
-    },
-    response: { 200: jsonReply('All properties after the change', { ...properties, resizing }), 400: problem }
+    body: { type: 'object', properties: changeSchemas },
+    response: { 200: jsonReply('All properties after the change', { ...propertySchemas, resizing }), 400: problem }
   },
   delete: {
     tags,

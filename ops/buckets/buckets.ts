@@ -2,8 +2,6 @@ import { setTimeout as wait } from 'node:timers/promises'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { type RingKeeperReply, ringKeeperOf } from '../../actors/membership/ring-keeper-protocol.ts'
 import {
-  bucketChangeOf,
-  type BucketProperties,
   bucketsWithProperties,
   chosenProperties,
   entryOf,
@@ -14,6 +12,7 @@ import {
 import { progressOf } from '../../actors/ring/resize.ts'
 import { type HostView, hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { bucketChangeOf, type BucketProperties } from '../../model/bucket-properties.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'

@@ -1,6 +1,6 @@
-import type { BucketChange, BucketProperties } from '../../actors/ring/bucket-table.ts'
 import { type HostView, hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import type { BucketChange, BucketProperties } from '../../model/bucket-properties.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'

@@ -1,16 +1,4 @@
-import type { BucketProperties } from '../../actors/ring/bucket-table.ts'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-
-/** Properties of a bucket that sets none itself. */
-export const bucketDefaults: BucketProperties = {
-  n: 3,
-  r: 0,
-  w: 0,
-  resolver: 'siblings',
-  ttl: 0,
-  durability: 'flushed',
-  rate: 0
-}
 
 /** A healthy host with one data thread, as rings show it. */
 export function hostViewOf(name: string, uid: number, change: Partial<HostView> = {}): HostView {

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { bucketDefaults } from '../../model/bucket-properties.ts'
 import { withHostChanges } from '../actors/host-views.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
@@ -84,16 +85,7 @@ t.test('work: one of three hosts is dead → the work of the others, and `reache
 
 t.test('buckets: properties → read, changed one by one, and refused by name if wrong', async t => {
   const { ask } = await httpRig(t)
-  t.same((await ask('GET', '/api/v1/buckets/b')).json(), {
-    bucket: 'b',
-    n: 3,
-    r: 0,
-    w: 0,
-    resolver: 'siblings',
-    ttl: 0,
-    durability: 'flushed',
-    rate: 0
-  })
+  t.same((await ask('GET', '/api/v1/buckets/b')).json(), { bucket: 'b', ...bucketDefaults })
   t.equal((await ask('PUT', '/api/v1/buckets/b', { w: 3 })).json().w, 3)
   const after = await ask('PUT', '/api/v1/buckets/b', { ttl: 60, resolver: 'last-write-wins' })
   t.match(after.json(), { n: 3, w: 3, ttl: 60, resolver: 'last-write-wins' })

@@ -14,6 +14,7 @@ import type {
 } from '../../actors/coordinator/coordinator-protocol.ts'
 import { wireCodecs } from '../../actors/wire.ts'
 import type { Page } from '../../actors/vnode/vnode-protocol.ts'
+import { bucketDefaults } from '../../model/bucket-properties.ts'
 import { Admin } from '../../ops/admin.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { actorOf, type Bus, type Envelope, type Message, threadAddressOf } from '../../bus/bus.ts'
@@ -34,7 +35,7 @@ import { contextAfterWrite, emptySiblings, isDeleted, live, merge, type Siblings
 import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
-import { bucketDefaults, hostViewOf, ringViewOf, withHostChanges } from '../actors/host-views.ts'
+import { hostViewOf, ringViewOf, withHostChanges } from '../actors/host-views.ts'
 
 type UserQuestion = Message & Extract<UserKeeperMessage, { kind: 'change-user' | 'describe-users' }>
 type LevelsQuestion = Message & Extract<HostMessage, { kind: 'change-log-levels' }>

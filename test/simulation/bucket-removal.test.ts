@@ -1,7 +1,8 @@
 import t from 'tap'
-import type { BucketProperties, BucketTable } from '../../actors/ring/bucket-table.ts'
+import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import type { Ref } from '../../bus/bus.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { limits } from '../../model/limits.ts'
 import { MembershipCluster } from '../../simulation/membership-cluster.ts'
 

@@ -5,6 +5,7 @@ import { type StoreResources, storeResources } from '../../actors/vnode/store-re
 import { dataTree } from '../../actors/tree.ts'
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo, addressOf, type Envelope, hostOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
+import { bucketDefaults } from '../../model/bucket-properties.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { encodeSiblings } from '../../model/siblings-codec.ts'
 import { vnodeIdOf } from '../../model/version-vector.ts'
@@ -101,15 +102,7 @@ export class BusyThread {
         ['h3', gateway]
       ]),
       resources: storeResources(store, new CountingDotClock({ vnode: vnodeIdOf(1_001, 1), counter: 0 }), {
-        defaults: {
-          n: peers === 'none' ? 1 : 3,
-          r: 0,
-          w: 0,
-          resolver: 'last-write-wins',
-          ttl: 0,
-          durability: 'flushed',
-          rate: 0
-        },
+        defaults: { ...bucketDefaults, n: peers === 'none' ? 1 : 3, resolver: 'last-write-wins' },
         pairBytesMax: 10_240,
         requestTimeoutMs: 2_000,
         hedgeMs: 50,

@@ -1,10 +1,11 @@
 import type { Ref } from '../../../bus/bus.ts'
+import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import type { Fault } from '../../../model/fault.ts'
 import { bucketOf, keyLengthOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { excessFault, type LimitKind, UseLimits } from '../../../model/use-limits.ts'
 import type { Context } from '../../../runtime/actor.ts'
-import { type BucketProperties, bucketsMax } from '../../ring/bucket-table.ts'
+import { bucketsMax } from '../../ring/bucket-table.ts'
 import { LimitNotes } from '../../ring/limit-notes.ts'
 import type { CoordinatorMessage, PeekRequest, StoreReply, StoreRequest } from '../coordinator-protocol.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { BucketProperties } from '../../../actors/ring/bucket-table.ts'
+import type { BucketProperties } from '../../../model/bucket-properties.ts'
 import { CoordinatorRig, recordBy } from './coordinator-rig.ts'
 
 /** The bucket of the rig's key has these properties. */

@@ -24,6 +24,7 @@ import {
   threadAddressOf,
   type UndeliveredReason
 } from '../../../bus/bus.ts'
+import { bucketDefaults } from '../../../model/bucket-properties.ts'
 import { hintKeyOf } from '../../../model/hint.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
@@ -42,7 +43,7 @@ import { VirtualClock } from '../../../runtime/virtual-clock.ts'
 import { CountingDotClock } from '../../../storage/dot-clock.ts'
 import { MemoryStore } from '../../../storage/memory-store.ts'
 import { VirtualDisk } from '../../../storage/virtual-disk.ts'
-import { bucketDefaults, hostViewOf, ringViewOf } from '../host-views.ts'
+import { hostViewOf, ringViewOf } from '../host-views.ts'
 import { recordOf } from '../records.ts'
 
 /** A message from the coordinator to a vnode on another host. */

@@ -4,6 +4,7 @@ import type { WorkArguments, WorkMessage } from '../../../actors/repair/work-pro
 import type { HostView } from '../../../actors/ring/ring-view.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import type { Envelope, Message, Ref, UndeliveredReason } from '../../../bus/bus.ts'
+import { bucketDefaults } from '../../../model/bucket-properties.ts'
 import type { Behaviour } from '../../../runtime/actor.ts'
 import { ActorSystem } from '../../../runtime/actor-system.ts'
 import { silentLog } from '../../../runtime/log.ts'
@@ -11,7 +12,7 @@ import { silentMetrics } from '../../../runtime/metrics.ts'
 import { SeededRandom } from '../../../runtime/random.ts'
 import { undeliveredMessage } from '../../../runtime/signal.ts'
 import { VirtualClock } from '../../../runtime/virtual-clock.ts'
-import { bucketDefaults, ringViewOf } from '../host-views.ts'
+import { ringViewOf } from '../host-views.ts'
 
 export type SentMessage = Message & { readonly replyTo?: Ref }
 export type WorkDone = Extract<WorkMessage, { kind: 'done' }>

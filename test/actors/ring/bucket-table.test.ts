@@ -1,10 +1,10 @@
 import t from 'tap'
+import { bucketChangeOf, bucketDefaults, propertyRows } from '../../../model/bucket-properties.ts'
 import { isFault } from '../../../model/fault.ts'
 import {
   type BucketEntry,
-  type BucketTable,
-  bucketChangeOf,
   bucketsWithProperties,
+  type BucketTable,
   defaultsIn,
   keptProperties,
   keyClassesOf,
@@ -12,7 +12,6 @@ import {
   propertiesOf
 } from '../../../actors/ring/bucket-table.ts'
 import fc from '../../properties.ts'
-import { bucketDefaults } from '../host-views.ts'
 
 const marks = fc
   .uniqueArray(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max: 2 }), fc.constantFrom('', 'r1', 'r2')), {
@@ -77,6 +76,17 @@ t.test('bucket change: null → clears a known property; an unknown one is refus
   const own: BucketTable = { a: { version: 1, writer: 'h1', properties: { n: 5, ttl: 60 } } }
   t.same(keptProperties(own, 'a', ['ttl']), { n: 5 })
   t.same(keptProperties(own, 'a', 'all'), {})
+})
+
+t.test('bucket change: each property of the schema → its default and its limits are taken, and nothing beyond them', async t => {
+  const change = (name: string, value: unknown) => bucketChangeOf({ [name]: value }, bucketDefaults, bucketDefaults)
+  for (const { name, type, default: usual } of propertyRows) {
+    const max = type.kind === 'whole' ? (type.max === 'n' ? bucketDefaults.n : type.max) : 0
+    const allowed = type.kind === 'choice' ? type.values : type.kind === 'whole' ? [1, max] : ['a-name']
+    for (const value of [...allowed, usual ?? null]) t.notOk(isFault(change(name, value)), `${name}=${value}`)
+    for (const value of [-1, 1.5, max + 1, 'no such', true, []])
+      t.match(change(name, value), { code: 'bad_request', detail: `bucket property ${name}` }, `${name}=${JSON.stringify(value)}`)
+  }
 })
 
 t.test('bucket properties: n is changing → served and classed by the highest n, each n with its own quorums', async t => {

@@ -1,0 +1,230 @@
+import { fault, type Fault } from './fault.ts'
+import { limits } from './limits.ts'
+import { bucketTypes } from './mergeable/bucket-type.ts'
+import { resolverNameFault } from './resolver-name.ts'
+import { isObject, isWhole } from './value-checks.ts'
+
+/*
+ * The properties of a bucket. Their type, defaults, checks, JSON schemas, help and documentation are derived from `bucketSchema`.
+ * To add a property, add a row, and read it where it applies. The console may import this file, so it must not need Node.
+ */
+
+export type PropertyType =
+  | {
+      readonly kind: 'whole'
+      /** `n`: the bucket's number of replicas. */
+      readonly max: number | 'n'
+      readonly unit?: string
+      /** What 0 means. Without this, the lowest value is 1. */
+      readonly zero?: string
+      /** Replaces the usual words after "expected" in an error. */
+      readonly expected?: string
+    }
+  | { readonly kind: 'choice'; readonly values: readonly string[] }
+  | { readonly kind: 'name'; readonly check: (name: unknown) => Fault | undefined }
+
+export interface PropertyRow {
+  readonly type: PropertyType
+  /** Applies unless the bucket or `setting` gives a value. */
+  readonly default?: number | string
+  /** The setting of a host that replaces the default. */
+  readonly setting?: string
+  /** Set if replies and `BucketProperties` lack the property until a user sets it. */
+  readonly isOptional?: true
+  /** One line, for OpenAPI and the manual. */
+  readonly about: string
+  /** Further sentences for the manual, in Markdown. */
+  readonly more?: string
+}
+
+const presets = {
+  'read-fast': (n: number) => ({ r: 1, w: n }),
+  'write-fast': (n: number) => ({ r: n, w: 1 }),
+  balanced: () => ({ r: 0, w: 0 })
+}
+
+const quorum = { kind: 'whole', max: 'n', zero: 'a quorum' } as const
+const oneOf = <const V extends string>(...values: V[]) => ({ kind: 'choice', values }) as const
+const limit = (unit: string, max: number) =>
+  ({ type: { kind: 'whole', max, unit: `${unit} for each host`, zero: 'no limit' }, default: 0 }) as const
+
+export const bucketSchema = {
+  n: {
+    type: { kind: 'whole', max: limits.replicasMax },
+    default: 3,
+    setting: 'replicas',
+    about: 'Replicas of a key',
+    more: 'While it [changes](growing.md#change-the-n-of-a-bucket), replies have the member `resizing`.'
+  },
+  r: { type: quorum, default: 0, setting: 'readQuorum', about: 'Replicas that have to answer a read' },
+  w: { type: quorum, default: 0, setting: 'writeQuorum', about: 'Replicas that have to acknowledge a write' },
+  preset: {
+    type: oneOf(...(Object.keys(presets) as (keyof typeof presets)[])),
+    about: 'Sets r and w: to 1 and n, to n and 1, or both to a quorum'
+  },
+  resolver: {
+    type: oneOf('siblings', 'last-write-wins'),
+    default: 'siblings',
+    setting: 'resolver',
+    about: 'Whether concurrent values are all kept, or only the newest'
+  },
+  ttl: {
+    type: { kind: 'whole', max: 2 ** 31, unit: 'seconds', zero: 'none', expected: 'a whole number of seconds, or 0 for none' },
+    default: 0,
+    about: 'Time to live of values that are written without one'
+  },
+  durability: {
+    type: oneOf('flushed', 'committed'),
+    default: 'flushed',
+    setting: 'durability',
+    about: 'What a replica does before it acknowledges a write'
+  },
+  rate: {
+    ...limit('requests per second', limits.requestsPerSecondMax),
+    about: 'Limit on requests',
+    more: "It is divided among a host's data threads, and a burst may use a second's worth. Further requests get 429 `rate_limited`: see [limits](security.md#limits)."
+  },
+  bandwidth: {
+    ...limit('bytes per second', limits.bytesPerSecondMax),
+    isOptional: true,
+    about: 'Limit on keys and values, read and written'
+  },
+  concurrency: {
+    ...limit('requests in flight', limits.requestsInFlightMax),
+    isOptional: true,
+    about: 'Limit on concurrent requests'
+  },
+  watchers: { ...limit('open change feeds', limits.watchersMax), isOptional: true, about: 'Limit on change feeds' },
+  compression: {
+    type: oneOf('none', 'deflate'),
+    default: 'none',
+    about: 'Compression of new values, before they are sent to the replicas',
+    more: 'It applies from 512 bytes to 64 KB, if it saves at least an eighth, and clients never see it. It is worth the CPU time for text of a few KB, or with a slow network. With `none`, hosts compress values later, on their disks.'
+  },
+  type: {
+    type: oneOf(...bucketTypes),
+    default: 'plain',
+    isOptional: true,
+    about: 'What the values are; it can be changed while the bucket is empty, but a consistent bucket stays so',
+    more: 'See [consistent buckets](http.md#consistent-buckets) and [values that merge](http.md#counters-sets-maps).'
+  },
+  merge: {
+    type: { kind: 'name', check: resolverNameFault },
+    isOptional: true,
+    about: 'Name of the merge function that TypeScript clients apply to concurrent values',
+    more: 'Hosts and other clients do not use it: see [merge functions](typescript.md#merge-functions).'
+  }
+} as const satisfies Readonly<Record<string, PropertyRow>>
+
+type Schema = typeof bucketSchema
+type ValueOf<T> = T extends { values: readonly (infer V)[] } ? V : T extends { kind: 'whole' } ? number : string
+/** A preset is only a way to set other properties. */
+type Values = { readonly [P in Exclude<keyof Schema, 'preset'>]: ValueOf<Schema[P]['type']> }
+type OptionalName = { [P in keyof Values]: Schema[P] extends { isOptional: true } ? P : never }[keyof Values]
+
+/** Properties of a bucket. They apply unless the request sets its own. */
+export interface BucketProperties extends Omit<Values, OptionalName>, Partial<Pick<Values, OptionalName>> {
+  /** Set with the type `consistent`: the datacenter whose hosts vote. Users neither set it nor see it. */
+  readonly home?: string
+}
+
+/** All that a user can set, in the order in which it is shown. */
+export const propertyRows = Object.entries<PropertyRow>(bucketSchema).map(([name, row]) => ({ name, ...row }))
+export const propertyNames = propertyRows.map(({ name }) => name)
+
+/** The properties of a bucket if neither it nor the host's settings give any. */
+export const bucketDefaults = Object.freeze(
+  Object.fromEntries(
+    propertyRows.filter(row => row.default !== undefined && row.isOptional !== true).map(row => [row.name, row.default])
+  )
+) as unknown as BucketProperties
+
+/** Completes "expected …" in an error. @param n the bucket's n, if it is known */
+export function allowedValues(type: PropertyType, n?: number): string {
+  if (type.kind !== 'whole') return type.kind === 'choice' ? type.values.join(' or ') : 'a name'
+  const { max, unit, zero, expected } = type
+  const range = `from 1 to ${max === 'n' && n !== undefined ? `n (${n})` : max}${zero === undefined ? '' : `, or 0 for ${zero}`}`
+  return expected ?? `a whole number ${unit === undefined ? '' : `of ${unit}, `}${range}`
+}
+
+/** A few words on the values of a property, for help; '' if there is nothing to say. */
+export function hintOf(type: PropertyType): string {
+  if (type.kind !== 'whole') return type.kind === 'choice' ? type.values.join(', ') : 'a name'
+  return [type.unit ?? [], type.zero === undefined ? [] : `0: ${type.zero}`].flat().join(', ')
+}
+
+function jsonSchemaOf({ type, about }: PropertyRow): object {
+  if (type.kind !== 'whole') return { type: 'string', ...(type.kind === 'choice' && { enum: type.values }), description: about }
+  const description = hintOf(type) === '' ? about : `${about} (${hintOf(type)})`
+  return {
+    type: 'integer',
+    minimum: type.zero === undefined ? 1 : 0,
+    ...(type.max !== 'n' && { maximum: type.max }),
+    description
+  }
+}
+
+/** JSON schemas of the members of a reply. */
+export const propertySchemas = Object.fromEntries(
+  propertyRows.filter(({ name }) => name !== 'preset').map(row => [row.name, jsonSchemaOf(row)])
+)
+
+/** JSON schemas of the members of a change. */
+export const changeSchemas = Object.fromEntries(
+  propertyRows.map(row => [row.name, { anyOf: [jsonSchemaOf(row), { type: 'null' }] }])
+)
+
+/** A user's changes to a bucket's properties. */
+export interface BucketChange {
+  readonly properties: Partial<BucketProperties>
+  /** Properties that return to the cluster's defaults. */
+  readonly cleared: readonly (keyof BucketProperties)[]
+}
+
+/**
+ * Validates properties sent by a user; null clears one.
+ * @param before the bucket's current properties, or the cluster's defaults
+ * @returns a fault that names the first invalid one
+ */
+export function bucketChangeOf(input: unknown, before: BucketProperties, defaults: BucketProperties): BucketChange | Fault {
+  if (!isObject(input)) return fault('bad_request', 'bucket properties must be a JSON object')
+  const cleared: (keyof BucketProperties)[] = []
+  for (const name of Object.keys(input).filter(each => input[each] === null)) {
+    if (!propertyNames.includes(name)) return unknownProperty(name)
+    if (name === 'preset') cleared.push('r', 'w')
+    else cleared.push(name as keyof Values)
+  }
+  // The limits of other properties depend on n, so it is checked first.
+  const n = (input['n'] ?? (cleared.includes('n') ? defaults : before).n) as number
+  const invalid = valueFault('n', n, n)
+  if (invalid !== undefined) return invalid
+  const properties = {}
+  for (const [name, value] of Object.entries(input).filter(([, each]) => each !== null)) {
+    const wrong = propertyNames.includes(name) ? valueFault(name as keyof Schema, value, n) : unknownProperty(name)
+    if (wrong !== undefined) return wrong
+    Object.assign(properties, name === 'preset' ? presets[value as keyof typeof presets](n) : { [name]: value })
+  }
+  return { properties, cleared }
+}
+
+function valueFault(name: keyof Schema, value: unknown, n: number): Fault | undefined {
+  const { type }: PropertyRow = bucketSchema[name]
+  if (type.kind === 'name') {
+    const wrong = type.check(value)
+    return wrong && { ...wrong, detail: `bucket property ${name}: ${wrong.detail}` }
+  }
+  const fits =
+    type.kind === 'choice'
+      ? type.values.includes(value as string)
+      : isWhole(value, type.zero === undefined ? 1 : 0, type.max === 'n' ? n : type.max)
+  if (fits) return undefined
+  return fault(
+    'bad_request',
+    `bucket property ${name} is ${JSON.stringify(value)?.slice(0, 80)}: expected ${allowedValues(type, n)}`
+  )
+}
+
+function unknownProperty(name: string): Fault {
+  const shown = JSON.stringify(name.slice(0, 64))
+  return fault('bad_request', `bucket property ${shown} is unknown: use one of ${propertyNames.join(', ')}`)
+}
