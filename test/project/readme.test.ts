@@ -5,6 +5,21 @@ import { read, root } from './checkout.ts'
 
 const documents = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).filter(name => name.endsWith('.md'))
 
+const rooms =
+  'actors api bench bus chaos cli console deploy docs examples model ops runtime scripts simulation storage test'.split(' ')
+const files = [
+  ...readdirSync(root),
+  ...rooms.flatMap(room => readdirSync(join(root, room), { recursive: true, encoding: 'utf8' }).map(name => join(room, name)))
+].filter(name => !name.includes('node_modules'))
+const markdown = files.filter(name => name.endsWith('.md'))
+
+interface Link {
+  /** The file that has the link. */
+  readonly name: string
+  readonly target: string
+  readonly anchor?: string | undefined
+}
+
 interface Package {
   readonly scripts: Readonly<Record<string, string>>
   readonly bin: Readonly<Record<string, string>>
@@ -12,13 +27,30 @@ interface Package {
 }
 const project = JSON.parse(read('package.json')) as Package
 
-t.test('documents: a link to a heading → the heading exists', async t => {
-  for (const name of ['README.md', 'CONTRIBUTING.md', ...documents.map(name => join('docs', name))]) {
-    for (const [link, file = '', anchor = ''] of read(name).matchAll(/\]\((?![a-z]+:)([^)#\s]*)#([^)\s]+)\)/g)) {
-      const target = file === '' ? name : join(dirname(name), file)
-      t.ok(existsSync(join(root, target)) && anchorsOf(read(target)).has(anchor), `${name}: ${link}`)
-    }
-  }
+t.test('Markdown: a link → its file and its heading exist', async t => {
+  const links = markdown.flatMap(name =>
+    [...withoutCode(read(name)).matchAll(/\]\((?![a-z]+:)([^)#\s]*)(?:#([^)\s]+))?\)/g)].map(([, file = '', anchor]) => ({
+      name,
+      target: file === '' ? name : join(dirname(name), file),
+      anchor
+    }))
+  )
+  t.ok(links.length > 100, `${links.length} links`)
+  t.same(deadAmong(links), [])
+})
+
+t.test('source: a page of the manual is named → it exists, with the heading', async t => {
+  const links = files
+    .filter(name => /\.(?:tsx?|mjs|yaml|service)$/.test(name) && !name.startsWith('test/'))
+    .flatMap(name =>
+      [...read(name).matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)].map(([, target = '', anchor]) => ({
+        name,
+        target,
+        anchor
+      }))
+    )
+  t.ok(links.length > 20, `${links.length} mentions`)
+  t.same(deadAmong(links), [])
 })
 
 t.test('docs/README.md: lists every document', async t => {
@@ -26,12 +58,20 @@ t.test('docs/README.md: lists every document', async t => {
   for (const name of documents.filter(name => name !== 'README.md')) t.ok(index.includes(`](${name})`), name)
 })
 
-t.test('documents: a source or test file is named → it exists', async t => {
-  const folders = '(?:model|bus|storage|runtime|actors|api|deploy|test|bench|examples|scripts)'
-  const path = new RegExp(`\`(${folders}/[a-z0-9./-]+\\.(?:ts|mjs))\``, 'g')
-  for (const name of ['README.md', 'CONTRIBUTING.md', ...documents.map(name => join('docs', name))]) {
-    for (const [, file = ''] of read(name).matchAll(path)) t.ok(existsSync(join(root, file)), `${name}: ${file}`)
-  }
+t.test('Markdown: a file or folder of the checkout is named → it exists', async t => {
+  // A path has a file's extension or ends with a slash, which leaves out names such as `carillon/runtime`.
+  const path = new RegExp(
+    `(?<![\\w./-])(?:build/)?((?:${rooms.join('|')})/(?:[\\w.-]+/)*(?:[\\w.-]+\\.[a-z]+)?)(?![\\w*<{/-]|\\.\\w)`,
+    'g'
+  )
+  const links = markdown.flatMap(name =>
+    [...read(name).matchAll(path)].map(([, file = '']) => ({
+      name,
+      target: existsSync(join(root, file)) ? file : sourceOf(file)
+    }))
+  )
+  t.ok(links.length > 100, `${links.length} paths`)
+  t.same(deadAmong(links.filter(({ target }) => !/[A-Z]{4}\.ts$/.test(target))), [], 'apart from placeholders, such as NAME.ts')
 })
 
 t.test('package.json: each command, program and export → its source exists', async t => {
@@ -53,9 +93,21 @@ function sourceOf(built: string): string {
   return built.replace(/^(\.\/)?build\//, '').replace(/\.js$/, '.ts')
 }
 
+function deadAmong(links: readonly Link[]): string[] {
+  return links
+    .filter(
+      ({ target, anchor }) => !existsSync(join(root, target)) || (anchor !== undefined && !anchorsOf(read(target)).has(anchor))
+    )
+    .map(({ name, target, anchor }) => `${name}: ${target}${anchor === undefined ? '' : `#${anchor}`}`)
+}
+
+function withoutCode(text: string): string {
+  return text.replace(/^```[\s\S]*?^```/gm, '')
+}
+
 /** Anchors as Git hosting sites form them: lower case, hyphens for spaces, no punctuation. */
-function anchorsOf(markdown: string): Set<string> {
-  const headings = [...markdown.replace(/^```[\s\S]*?^```/gm, '').matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) => heading)
+function anchorsOf(text: string): Set<string> {
+  const headings = [...withoutCode(text).matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) => heading)
   return new Set(
     headings.map(heading =>
       heading
