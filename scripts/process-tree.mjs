@@ -2,7 +2,9 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as wait } from 'node:timers/promises'
 
 const settleMs = 2_000
+const graceMs = 2_000
 const pollMs = 50
+const ticksPerSecond = 100
 const hasProc = existsSync('/proc/self/environ')
 
 /**
@@ -20,8 +22,8 @@ export async function strayProcesses(tree) {
   }
 }
 
-/** Stops all processes of the tree with SIGTERM, and kills those that still run after `graceMs`. */
-export async function endTree(tree, graceMs) {
+/** Stops all processes of the tree with SIGTERM, and kills those that still run two seconds later. */
+export async function endTree(tree) {
   signalTree(tree, 'SIGTERM')
   const deadline = performance.now() + graceMs
   while (performance.now() < deadline && list(tree).length > 0) await wait(pollMs)
@@ -35,11 +37,7 @@ export function signalTree(tree, signal) {
 
 /** Sends a signal to a process and all its descendants. On systems without /proc, only to the process itself. */
 export function signalWithChildren(pid, signal) {
-  const parents = new Map()
-  for (const name of hasProc ? readdirSync('/proc').filter(each => /^[0-9]+$/.test(each)) : []) {
-    const stat = read(`/proc/${name}/stat`)
-    parents.set(Number(name), Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1]))
-  }
+  const parents = new Map(allPids().map(each => [each, Number(statusOf(each)[1])]))
   const end = process => {
     for (const [child, parent] of parents) if (parent === process) end(child)
     send(process, signal)
@@ -47,12 +45,26 @@ export function signalWithChildren(pid, signal) {
   end(pid)
 }
 
+/** CPU time of a process and of its children that have ended, in seconds; NaN if the system does not say. */
+export function cpuSecondsOf(pid) {
+  const [user, system, childrenUser, childrenSystem] = statusOf(pid).slice(11).map(Number)
+  return (user + system + childrenUser + childrenSystem) / ticksPerSecond
+}
+
+/** The fields of /proc/PID/stat after the name of the program, which may contain anything. */
+function statusOf(pid) {
+  const stat = read(`/proc/${pid}/stat`)
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+}
+
+function allPids() {
+  return hasProc ? readdirSync('/proc').map(Number).filter(Number.isInteger) : []
+}
+
 function list(tree) {
   if (!hasProc) return send(-tree.group, 0) ? [{ pid: tree.group, command: '(process group)' }] : []
   const found = []
-  for (const name of readdirSync('/proc')) {
-    const pid = Number(name)
-    if (!Number.isInteger(pid) || pid === process.pid) continue
+  for (const pid of allPids()) {
     const marks = /(?:^|\0)CARILLON_TEST_MARK=([^\0]*)/.exec(read(`/proc/${pid}/environ`))?.[1]
     if (marks === undefined || !marks.split(',').includes(tree.mark)) continue
     found.push({ pid, command: read(`/proc/${pid}/cmdline`).replaceAll('\0', ' ').trim() })

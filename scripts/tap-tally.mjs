@@ -1,154 +1,133 @@
 import { Parser } from 'tap-parser'
+import { stringify } from 'yaml'
 
-const stderrCharactersShown = 4_000
-const otherCharactersShown = 2_000
-/** Name of the empty test that ends the results of a file in a process that runs several files. */
+const outputCharactersMax = 6_000
+/** Name of the empty test that ends the results of a file in a shared process. */
 export const fileEnd = 'end of the file'
 
 /**
- * Reads the TAP output of one test file, and counts its tests.
+ * Reads the TAP output of a process, and counts its tests.
  *
  * A `t.test()` without inner blocks is one test. A block with inner blocks counts only if it fails outside of them. An assertion
  * outside of all blocks is one test. Todo tests count as skipped.
  */
 export class TapTally {
-  passed = 0
-  failed = 0
-  skipped = 0
-  /** @type {{ name: string, message: string, diagnosis?: object }[]} */
-  failures = []
+  #counts = noCounts()
   #parser = new Parser({ strict: false })
-  #otherOutput = ''
+  #results = new Promise(resolve => this.#parser.on('complete', resolve))
   #sawTap = false
-  #bailedOut
-  #ended
   #onFileEnd
 
-  /** @param onFileEnd called when all results of a file are counted, if the process runs several */
-  constructor(onFileEnd) {
-    this.#onFileEnd = onFileEnd
-    this.#watch(this.#parser, [], { blocks: 0 })
-    this.#parser.on('extra', text => {
-      this.#otherOutput = (this.#otherOutput + text).slice(-otherCharactersShown)
-    })
-    this.#parser.on('bailout', reason => {
-      this.#bailedOut = reason
-    })
-    this.#ended = new Promise(resolve => this.#parser.on('complete', resolve))
+  constructor() {
+    this.#watch(this.#parser, [])
+    this.#parser.on('extra', text => this.addOutput(text))
   }
 
   write(chunk) {
     this.#parser.write(chunk)
   }
 
-  /** Returns the counts since the last call, for one file of several. @param stderr what the process printed meanwhile */
-  take(stderr) {
-    if (this.failed === 0 && this.passed + this.skipped === 0) this.#fail('', 'it ran no tests')
-    if (this.failed > 0) this.#addOutput(stderr)
-    const { passed, failed, skipped, failures } = this
-    this.passed = this.failed = this.skipped = 0
-    this.failures = []
-    this.#otherOutput = ''
-    return { passed, failed, skipped, failures }
+  /** Keeps the end of what the process prints besides its results. It is shown if a test fails. */
+  addOutput(text) {
+    this.#counts.output = (this.#counts.output + text).slice(-outputCharactersMax)
+  }
+
+  /** @returns the counts of the next file of a shared process, once it is complete */
+  nextFile() {
+    return new Promise(resolve => {
+      this.#onFileEnd = () => resolve(this.#take())
+    })
   }
 
   /**
-   * Completes the count after the process has exited.
-   * @param ending.status exit status; null if a signal killed the process
-   * @param ending.problem a failure that the runner found, such as a timeout
-   * @param ending.stderr the last part of its stderr
+   * Completes the counts after the process has exited.
+   * @param problem a failure that the runner found, such as a timeout
    */
-  async finish(ending) {
+  async finish(ending, problem) {
     this.#parser.end()
-    const results = await this.#ended
-    const failedBefore = this.failed
-    if (ending.problem !== undefined) this.#fail('', ending.problem)
-    if (this.#bailedOut !== undefined) this.#fail('', `bailed out: ${this.#bailedOut}`)
-    const clean = ending.problem === undefined && this.failed === 0
-    if (!this.#sawTap && clean) this.#fail('', `it printed no test results (${describeEnd(ending)})`)
-    else if (clean && ending.status !== 0) this.#fail('', `all tests passed, but the process failed: ${describeEnd(ending)}`)
-    else if (clean && !results.ok) this.#fail('', tapErrors(results))
-    else if (clean && this.passed + this.skipped === 0) this.#fail('', 'it ran no tests')
-    if (this.failed > failedBefore || this.failed > 0) this.#addOutput(ending.stderr)
+    const { ok, bailout, failures } = await this.#results
+    if (problem !== undefined) this.#fail(problem)
+    if (bailout) this.#fail(`bailed out: ${bailout}`)
+    if (this.#counts.failed > 0) return this.#take()
+    const errors = failures.map(failure => failure.tapError ?? failure.name).filter(Boolean)
+    if (!this.#sawTap) this.#fail(`it printed no test results (${ending.text})`)
+    else if (ending.status !== 0) this.#fail(`all tests passed, but the process failed: ${ending.text}`)
+    else if (!ok) this.#fail(errors.length === 0 ? 'its results are incomplete' : `its results are invalid: ${errors.join('; ')}`)
+    return this.#take()
   }
 
-  #watch(parser, path, block) {
-    let child
-    const isFileEnd = ({ name }) => name === fileEnd && path.length === 0 && this.#onFileEnd !== undefined
-    parser.on('child', childParser => {
-      // Its own result is not parsed before the next line comes.
-      if (isFileEnd(childParser)) {
-        this.#onFileEnd()
-        return
-      }
-      block.blocks++
-      child = { parser: childParser, block: { blocks: 0, failed: 0 } }
-      this.#watch(childParser, [...path, childParser.name], child.block)
+  #take() {
+    const counts = this.#counts
+    if (counts.passed + counts.failed + counts.skipped === 0) this.#fail('it ran no tests')
+    this.#counts = noCounts()
+    return counts
+  }
+
+  /** @returns what is known of the block that this parser reads, which grows as its results arrive */
+  #watch(parser, path) {
+    const block = { hasBlocks: false, hasFailedAssertion: false, hasFailedBlock: false }
+    const isFileEnd = ({ name }) => name === fileEnd && path.length === 0
+    let open
+    parser.on('child', child => {
+      // The result of that test is not parsed until the next line arrives, so its start is used.
+      if (isFileEnd(child)) this.#onFileEnd?.()
+      else open = this.#watch(child, [...path, child.name])
     })
     parser.on('assert', result => {
       this.#sawTap = true
-      const closed = child
-      child = undefined
-      if (isFileEnd(result)) return
-      if (closed === undefined) this.#assertion(result, path, block)
-      else this.#blockEnd(result, path, block, closed.block)
+      if (!isFileEnd(result)) this.#count(result, path, block, open)
+      open = undefined
     })
+    return block
   }
 
-  #assertion(result, path, block) {
-    if (isSkipped(result)) {
-      this.skipped++
-      block.blocks++
-    } else if (!result.ok) {
-      block.failed = (block.failed ?? 0) + 1
-      this.failures.push({
-        name: [...path, ''].join(' › ') + result.name,
-        message: result.name,
-        diagnosis: result.diag ?? undefined
-      })
-      if (path.length === 0) this.failed++
-    } else if (path.length === 0) this.passed++
+  /** @param closed the inner block that this result closes; undefined if the result is an assertion */
+  #count(result, path, block, closed) {
+    const counts = this.#counts
+    const isSkipped = Boolean(result.skip || result.todo)
+    const failure = message => ({ path: [...path, result.name], message, diagnosis: result.diag })
+    if (closed !== undefined || isSkipped) block.hasBlocks = true
+    if (isSkipped) {
+      if (!closed?.hasBlocks) counts.skipped++
+    } else if (closed === undefined) {
+      if (path.length === 0) counts[result.ok ? 'passed' : 'failed']++
+      if (!result.ok) counts.failures.push(failure())
+      block.hasFailedAssertion ||= !result.ok
+    } else if (closed.hasFailedAssertion || !result.ok) {
+      block.hasFailedBlock = true
+      if (closed.hasFailedAssertion || !closed.hasFailedBlock) counts.failed++
+      if (!closed.hasFailedAssertion && !closed.hasFailedBlock) counts.failures.push(failure('the test did not complete'))
+    } else if (!closed.hasBlocks) counts.passed++
   }
 
-  /** Counts a block when its closing test point arrives. */
-  #blockEnd(result, path, parent, block) {
-    const isLeaf = block.blocks === 0
-    const name = [...path, result.name].join(' › ')
-    if (isSkipped(result)) {
-      if (isLeaf) this.skipped++
-    } else if (block.failed > 0) {
-      this.failed++
-      parent.childFailed = true
-    } else if (!result.ok && !block.childFailed) {
-      this.failed++
-      parent.childFailed = true
-      this.failures.push({ name, message: 'the test did not complete', diagnosis: result.diag ?? undefined })
-    } else if (!result.ok) parent.childFailed = true
-    else if (isLeaf) this.passed++
-  }
-
-  #fail(name, message) {
-    this.failed++
-    this.failures.push({ name, message })
-  }
-
-  #addOutput(stderr) {
-    const last = this.failures.at(-1)
-    if (last === undefined) return
-    const output = [this.#otherOutput, stderr.slice(-stderrCharactersShown)].filter(text => text.trim() !== '').join('\n')
-    if (output !== '') last.output = output
+  #fail(message) {
+    this.#counts.failed++
+    this.#counts.failures.push({ path: [], message })
   }
 }
 
-function isSkipped(result) {
-  return Boolean(result.skip) || Boolean(result.todo)
+function noCounts() {
+  return { passed: 0, failed: 0, skipped: 0, failures: [], output: '' }
 }
 
-function describeEnd(ending) {
-  return ending.status === null ? `ended by ${ending.signal}` : `exit status ${ending.status}`
+/** `N passed, N failed`, with `, N skipped` if there are any. */
+export function countsText({ passed, failed, skipped }) {
+  return `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`
 }
 
-function tapErrors(results) {
-  const errors = (results.failures ?? []).map(failure => failure.tapError ?? failure.name).filter(Boolean)
-  return errors.length === 0 ? 'its results are incomplete' : `its results are invalid: ${errors.join('; ')}`
+export function failureHeading(file, failure) {
+  return `✗ ${[file, ...failure.path].join(' › ')}`
+}
+
+/** All details about the failures of a file. */
+export function failureReport({ name, failures, output }) {
+  const indent = text => text.trimEnd().replace(/^(?=.)/gm, '    ')
+  const parts = failures.map(failure => {
+    const { at, ...diagnosis } = failure.diagnosis ?? {}
+    const place = at?.fileName === undefined ? at : `${at.fileName}:${at.lineNumber}:${at.columnNumber}`
+    const details = [failure.message, failure.diagnosis && stringify({ at: place, ...diagnosis }, { lineWidth: 0 })]
+    return [`\n${failureHeading(name, failure)}`, ...details.filter(Boolean).map(indent)].join('\n')
+  })
+  if (output.trim() !== '') parts.push(indent(`output:\n${indent(output)}`))
+  return `${parts.join('\n')}\n`
 }
