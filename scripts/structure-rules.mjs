@@ -78,21 +78,19 @@ export const adapters = [
   'runtime/prometheus.ts'
 ]
 
-export const impurities = [
-  { pattern: /(?<![\w$.])Date\s*\.\s*now\b/g, name: 'Date.now' },
-  { pattern: /(?<![\w$.])(?:Date\s*\(\s*\)|new\s+Date\b(?!\s*\())/g, name: 'Date() without a time' },
-  { pattern: /(?<![\w$.])Math\s*\.\s*random\b/g, name: 'Math.random' },
-  { pattern: /(?<![\w$.])performance\s*\.\s*now\b/g, name: 'performance.now' },
-  {
-    pattern: /(?<![\w$.])(?:globalThis\s*\.\s*)?(?:setTimeout|setInterval|setImmediate|queueMicrotask)\s*\(/g,
-    name: 'a platform timer'
-  },
-  { pattern: /(?<![\w$.])process\s*\.\s*\w/g, name: 'process' },
-  {
-    pattern: /(?<![\w$.])(?:crypto\s*\.\s*)?(?:randomUUID|randomBytes|randomInt|getRandomValues)\s*\(/g,
-    name: 'randomness from crypto'
-  },
-  { pattern: /(?<![\w$.])fetch\s*\(/g, name: 'fetch', unless: /(?<![\w$.])(?:function|const)\s+fetch\b/ }
+export const impureMembers = /^(?:Date\.now|Math\.random|performance\.now|process\..+)$/
+
+/** Also as members of `globalThis` or `crypto`. A file may declare a function of its own with such a name. */
+export const impureCalls = [
+  'setTimeout',
+  'setInterval',
+  'setImmediate',
+  'queueMicrotask',
+  'randomUUID',
+  'randomBytes',
+  'randomInt',
+  'getRandomValues',
+  'fetch'
 ]
 
 export const impureModules =

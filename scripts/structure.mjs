@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import { importsOf, lineAt, stripSource } from './source-text.mjs'
+import { parseSync, visitorKeys } from 'oxc-parser'
 import * as rules from './structure-rules.mjs'
 
 const skippedFolders = new Set(['node_modules', 'build', 'coverage', 'data', 'dist'])
@@ -12,16 +12,18 @@ const sourceEnding = /(?:\.test|\.fixture|\.d)?\.(?:ts|tsx|mjs)$/
  * @returns {{ errors: Finding[], warnings: Finding[] }} each `{ rule, file, line, message }`
  */
 export function checkStructure(root) {
-  const files = new Map(listSources(root, '').map(name => [name, readSource(root, name)]))
+  const files = new Map()
   const errors = []
   const warnings = []
-  for (const [name, source] of files) {
+  for (const name of listSources(root, '')) {
+    const text = readFileSync(join(root, name), 'utf8')
+    const lines = text.trimEnd().split('\n').length
+    if (lines > rules.linesWarned) add(warnings, 'length', name, 1, `${lines} lines; does it have a second job?`)
     checkName(name, errors)
-    checkLength(name, source, warnings)
-    checkBarrel(name, source, errors)
-    checkPurity(name, source, errors)
-    checkWords(name, source, errors)
-    for (const edge of source.edges) {
+    files.set(name, checkFile(name, text, errors))
+  }
+  for (const [name, edges] of files) {
+    for (const edge of edges) {
       checkDirection(name, edge, errors)
       checkRoom(name, edge, errors)
       checkBehaviour(name, edge, files, errors)
@@ -42,14 +44,34 @@ function listSources(root, folder) {
   return found.sort()
 }
 
-function readSource(root, name) {
-  const text = readFileSync(join(root, name), 'utf8')
-  const { code, withStrings } = stripSource(text)
-  const imports = importsOf(withStrings)
-  const edges = imports
-    .filter(({ specifier }) => specifier.startsWith('.'))
-    .map(found => ({ ...found, target: posix.normalize(posix.join(posix.dirname(name), found.specifier)) }))
-  return { code, imports, edges, lines: text.split('\n').length - (text.endsWith('\n') ? 1 : 0) }
+/** Checks the code of one file, with oxlint's parser: TypeScript 7 has no stable API. @returns its imports of other files */
+function checkFile(name, text, errors) {
+  const { program, errors: syntaxErrors } = parseSync(name, text, { sourceType: 'module' })
+  const lineOf = node => text.slice(0, node.start).split('\n').length
+  const report = (rule, node, message) => add(errors, rule, name, lineOf(node), message)
+  for (const { labels, message } of syntaxErrors) report('syntax', labels[0] ?? program, message)
+  const nodes = nodesOf(program, [])
+  const imports = nodes.filter(node => typeof node.source?.value === 'string')
+  checkBarrel(name, program.body, report)
+  checkPurity(name, nodes, imports, report)
+  checkWords(nodes, report)
+  return imports
+    .filter(node => node.source.value.startsWith('.'))
+    .map(node => ({
+      target: posix.join(posix.dirname(name), node.source.value),
+      line: lineOf(node),
+      dynamic: !node.type.endsWith('Declaration')
+    }))
+}
+
+/** Appends a node and all below it. */
+function nodesOf(node, nodes) {
+  nodes.push(node)
+  for (const key of visitorKeys[node.type]) {
+    const value = node[key]
+    for (const child of Array.isArray(value) ? value : [value]) if (child) nodesOf(child, nodes)
+  }
+  return nodes
 }
 
 function checkName(name, errors) {
@@ -62,46 +84,41 @@ function checkName(name, errors) {
   }
 }
 
-function checkLength(name, source, warnings) {
-  if (source.lines > rules.linesWarned) add(warnings, 'length', name, 1, `${source.lines} lines; does it have a second job?`)
-}
-
 /** Finds barrels: files that contain only re-exports. */
-function checkBarrel(name, source, errors) {
-  if (rules.barrels.includes(name) || !/\.tsx?$/.test(name)) return
-  const reexport = source.imports.find(found => found.reexport)
-  if (reexport === undefined) return
-  const own = source.code
-    .replace(/(?<![\w$.])(?:import|export)\b[^;'"]*?\bfrom\s*(['"])\s*\1/g, '')
-    .replace(/(?<![\w$.])import\s*(['"])\s*\1/g, '')
-  if (!/\S/.test(own.replaceAll(';', '')))
-    add(errors, 'barrel', name, reexport.line, 'the file only re-exports: remove it, and import from the original files')
+function checkBarrel(name, statements, report) {
+  if (rules.barrels.includes(name) || !/\.tsx?$/.test(name) || !statements.every(statement => statement.source)) return
+  const reexport = statements.find(statement => statement.type.startsWith('Export'))
+  if (reexport !== undefined)
+    report('barrel', reexport, 'the file only re-exports: remove it, and import from the original files')
 }
 
-function checkPurity(name, source, errors) {
+function checkPurity(name, nodes, imports, report) {
   if (!rules.pureFolders.some(folder => name.startsWith(folder)) || rules.adapters.includes(name)) return
-  for (const { pattern, name: what, unless } of rules.impurities) {
-    if (unless?.test(source.code)) continue
-    for (const match of source.code.matchAll(pattern)) {
-      add(errors, 'purity', name, lineAt(source.code, match.index), `${what} is not allowed here: use the context or a port`)
-    }
+  const refuse = (node, what) => report('purity', node, `${what} is not allowed here: use the context or a port`)
+  const declared = new Set(nodes.map(node => node.id?.name))
+  for (const node of nodes) {
+    const member = node.object?.name === undefined ? '' : `${node.object.name}.${node.property.name}`
+    if (rules.impureMembers.test(member)) refuse(node, member)
+    const { callee } = node
+    const called = ['globalThis', 'crypto'].includes(callee?.object?.name) ? callee.property.name : callee?.name
+    if (called === 'Date' && node.arguments.length === 0) refuse(node, 'Date() without a time')
+    else if (rules.impureCalls.includes(called) && !declared.has(called)) refuse(node, `${called}()`)
   }
-  for (const { specifier, line, typeOnly } of source.imports) {
-    if (!typeOnly && rules.impureModules.test(specifier))
-      add(errors, 'purity', name, line, `${specifier} is not allowed here: use the context or a port`)
+  for (const node of imports) {
+    const isType = node.type === 'TSImportType' || (node.importKind ?? node.exportKind) === 'type'
+    if (!isType && rules.impureModules.test(node.source.value)) refuse(node, node.source.value)
   }
 }
 
 /** Retired words in identifiers. Each identifier is reported once a file. */
-function checkWords(name, source, errors) {
+function checkWords(nodes, report) {
   const seen = new Set()
-  for (const { 0: identifier, index } of source.code.matchAll(/[A-Za-z$][A-Za-z0-9$]*/g)) {
-    if (seen.has(identifier)) continue
-    seen.add(identifier)
-    const words = ` ${identifier.replace(/([a-z0-9])(?=[A-Z])/g, '$1 ').toLowerCase()} `
+  for (const node of nodes) {
+    if (!node.type.endsWith('Identifier') || seen.has(node.name)) continue
+    seen.add(node.name)
+    const words = ` ${node.name.replace(/([a-z0-9])(?=[A-Z])/g, '$1 ').toLowerCase()} `.replaceAll('_', ' _ ')
     for (const [word, instead] of rules.retiredWords) {
-      if (words.includes(` ${word} `))
-        add(errors, 'word', name, lineAt(source.code, index), `${identifier}: '${word}' is retired, write ${instead}`)
+      if (words.includes(` ${word} `)) report('word', node, `${node.name}: '${word}' is retired, write ${instead}`)
     }
   }
 }
@@ -147,7 +164,7 @@ function checkCycles(files, errors) {
   const visit = name => {
     state.set(name, 'open')
     path.push(name)
-    for (const edge of files.get(name).edges) {
+    for (const edge of files.get(name)) {
       if (edge.dynamic || !files.has(edge.target)) continue
       if (state.get(edge.target) === 'open') {
         const cycle = [...path.slice(path.indexOf(edge.target)), edge.target]

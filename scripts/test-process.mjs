@@ -98,7 +98,9 @@ class TestProcess {
     if (counts?.failed === 0) return { ...counts, cpuSeconds }
     await endTree(this.#tree)
     running.delete(this.#tree)
-    return counts ?? this.#tally.finish(await this.#exit, this.#problem ?? 'it ended the process that it shares with other test files')
+    return (
+      counts ?? this.#tally.finish(await this.#exit, this.#problem ?? 'it ended the process that it shares with other test files')
+    )
   }
 
   /** Ends a shared process. @returns undefined if it exited cleanly */
@@ -145,7 +147,9 @@ async function exitOf(child) {
   const closed = new Promise(resolve => child.on('close', resolve))
   const ending = await new Promise(resolve => {
     child.on('error', error => resolve({ status: 127, text: error.message }))
-    child.on('exit', (status, signal) => resolve({ status, text: status === null ? `ended by ${signal}` : `exit status ${status}` }))
+    child.on('exit', (status, signal) =>
+      resolve({ status, text: status === null ? `ended by ${signal}` : `exit status ${status}` })
+    )
   })
   // Processes left behind may keep the pipes open.
   await Promise.race([closed, wait(drainMs, undefined, { ref: false })])

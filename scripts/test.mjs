@@ -84,7 +84,9 @@ async function main(options) {
   const completed = result => {
     const { name, failed, seconds = 0, cpuSeconds } = result
     const cpu = cpuSeconds >= 1 ? `, ${cpuSeconds.toFixed(1)} s of CPU` : ''
-    console.log(`${failed > 0 ? 'FAIL' : 'ok  '} ${name}  ${countsText(result).replace(', 0 failed', '')}  ${seconds.toFixed(1)} s${cpu}`)
+    console.log(
+      `${failed > 0 ? 'FAIL' : 'ok  '} ${name}  ${countsText(result).replace(', 0 failed', '')}  ${seconds.toFixed(1)} s${cpu}`
+    )
     if (failed > 0) {
       // Report at once, so that an interrupted run shows failures too. The file keeps them until another run fails.
       const report = failureReport(result)
