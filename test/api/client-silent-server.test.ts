@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { ClusterConnection } from '../../api/client/cluster-connection.ts'

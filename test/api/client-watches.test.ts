@@ -1,4 +1,4 @@
-// test: seconds 180
+// test: slow, seconds 180
 import t, { type Test } from 'tap'
 import { ClusterConnection } from '../../api/client/cluster-connection.ts'
 import type { WatchGap } from '../../api/client/watch.ts'

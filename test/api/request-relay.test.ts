@@ -1,3 +1,4 @@
+// test: slow
 import { connect, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'
 import type { HostView } from '../../actors/ring/ring-view.ts'

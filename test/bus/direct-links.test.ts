@@ -1,3 +1,4 @@
+// test: slow
 import { connect, createServer, type Socket } from 'node:net'
 import { connect as connectNats, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'

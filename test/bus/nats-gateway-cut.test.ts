@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import type { NatsServer } from '../../bus/nats-server.ts'
 import { freeBasePort, until } from '../cluster/cluster-rig.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect } from 'nats'

@@ -1,3 +1,4 @@
+// test: slow
 import t, { type Test } from 'tap'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { NatsBus, type NatsBusOptions } from '../../bus/nats-bus.ts'

@@ -1,3 +1,4 @@
+// test: slow
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { connect } from 'nats'

@@ -1,4 +1,4 @@
-// test: seconds 180
+// test: quick, seconds 180
 import t from 'tap'
 import { CarillonProcess } from './carillon-process.ts'
 import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'

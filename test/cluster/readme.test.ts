@@ -1,4 +1,4 @@
-// test: alone
+// test: quick, alone
 import t from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'

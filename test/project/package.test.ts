@@ -1,4 +1,4 @@
-// test: own process, seconds 300
+// test: slow, own process, seconds 300
 import { execFile, spawnSync } from 'node:child_process'
 import {
   cpSync,

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { mkdirSync, truncateSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'

@@ -122,6 +122,14 @@ const violations: readonly [setting: string, rule: string, where: string, files:
   ['a manager', 'name', 'actors/manager.ts:1', { 'actors/manager.ts': lines(1) }],
   ['test helpers', 'name', 'test/model/helpers.ts:1', { 'test/model/helpers.ts': lines(1) }],
   ['a retired word in a name', 'word', 'model/a.ts:2', { 'model/a.ts': "// desk\nexport const vnodeDesk = 'desk'\n" }],
+  ['a file that cannot be parsed', 'syntax', 'model/a.ts:2', { 'model/a.ts': '// why\nexport const = 1\n' }],
+  [
+    'model names a type of bus with import()',
+    'direction',
+    'model/a.ts:1',
+    { 'model/a.ts': "export type A = import('../bus/bus.ts').Bus\n" }
+  ],
+  ['fetch in actors', 'purity', 'actors/a.ts:1', { 'actors/a.ts': "export const x = globalThis.fetch('x')\n" }],
   ['the wall clock in model', 'purity', 'model/a.ts:2', { 'model/a.ts': '// now\nexport const now = Date.now()\n' }],
   ['new Date() in actors', 'purity', 'actors/a.ts:1', { 'actors/a.ts': 'export const now = new Date()\n' }],
   ['randomness in runtime', 'purity', 'runtime/a.ts:1', { 'runtime/a.ts': 'export const x = Math.random()\n' }],

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { spawn } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
@@ -5,12 +6,16 @@ import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import { root, runScript, writeTree } from './checkout.ts'
 
+const hasProc = existsSync('/proc/self/environ')
 const say = (...rows: string[]) => rows.map(row => `console.log(${JSON.stringify(row)})`).join('\n')
 const passing = say('TAP version 14', '# Subtest: one', '    ok 1 - a', '    ok 2 - b', '    1..2', 'ok 1 - one', '1..1')
 
 /** Runs the suite on files with these sources. @returns the exit status, the output and its last line */
 async function runSuite(top: string, files: Record<string, string>, args: readonly string[] = []) {
-  writeTree(join(top, 'test'), Object.fromEntries(Object.entries(files).map(([name, text]) => [`${name}.test.js`, text])))
+  for (const [name, text] of Object.entries(files)) {
+    // A file that prints its results without tap cannot share a process.
+    writeTree(top, { [`test/${name}.test.js`]: text.includes("from 'tap'") ? text : `// test: own process\n${text}` })
+  }
   writeTree(top, { 'package.json': '{"type":"module"}' })
   const { status, stdout, stderr } = await runScript('test.mjs', ['--build', top, ...args])
   return { status, stdout, stderr, last: stdout.trimEnd().split('\n').at(-1) }
@@ -83,7 +88,7 @@ t.test('runner: an assertion fails → reported in full with its place, counted 
   t.equal(last, '1 passed, 1 failed')
   t.match(stdout, '✗ test/failing.test.ts › outer › ring is even › shares differ')
   t.match(stdout, 'at: test/ring.test.ts:12:5')
-  t.match(stdout, /diff:\n\s+-1\n\s+\+2/)
+  t.match(stdout, /diff: \|\n\s+-1\n\s+\+2/)
   t.match(stdout, 'said on stderr')
 })
 
@@ -171,9 +176,40 @@ t.test('runner: only skipped tests, or no matching file → no test ran, exit 1'
   t.equal(none.last, '0 passed, 0 failed')
 })
 
-t.test('runner: words as arguments → only files whose path contains one of them run', async t => {
-  const { last } = await runSuite(t.testdir(), { 'one/a': passing, 'two/b': passing, 'three/c': passing }, ['one', 'two'])
-  t.equal(last, '2 passed, 0 failed')
+t.test('runner: slow files and long ones → left to --all and --soak, unless a word names them', async t => {
+  const top = t.testdir()
+  const files = {
+    'bus/plain': passing,
+    'bus/slow': `// test: slow\n${passing}`,
+    'cluster/plain': passing,
+    'cluster/quick': `// test: quick, seconds 60\n${passing}`,
+    'cluster/long': `// test: soak\n${passing}`
+  }
+  const ran = async (...args: string[]) => {
+    const { stdout } = await runSuite(top, files, args)
+    const names = stdout.match(/(?<=^ok +test\/)[^.]+/gm)?.sort()
+    return [names?.join(' '), /did not run: (\d+)/.exec(stdout)?.[1]]
+  }
+  t.strictSame(await ran(), ['bus/plain cluster/quick', '2'])
+  t.strictSame(await ran('--all'), ['bus/plain bus/slow cluster/plain cluster/quick', undefined])
+  t.strictSame(await ran('--soak'), ['bus/plain bus/slow cluster/long cluster/plain cluster/quick', undefined])
+  t.strictSame(await ran('long', 'slow'), ['bus/slow cluster/long', undefined])
+})
+
+t.test('runner: a misspelled mark → named with its file, exit 1', async t => {
+  const { status, stderr } = await runSuite(t.testdir(), { a: `// test: quik\n${passing}` })
+  t.equal(status, 1)
+  t.match(stderr, 'test/a.test.ts has the unknown mark "quik"')
+})
+
+t.test('runner: a file of a shared process leaves a process behind → the run fails', { skip: !hasProc }, async t => {
+  const leaving = `import t from 'tap'
+    import { spawn } from 'node:child_process'
+    spawn(process.execPath, ['-e', 'setTimeout(() => {}, 60_000)'], { stdio: 'ignore', detached: true }).unref()
+    t.test('a', async t => t.ok(true))`
+  const { last, stdout } = await runSuite(t.testdir(), { leaving })
+  t.equal(last, '1 passed, 1 failed')
+  t.match(stdout, /✗ the process of test\/leaving[^]*it left 1 process behind/)
 })
 
 t.test('runner: --bail → no file starts after a failure', async t => {
@@ -208,7 +244,7 @@ t.test('runner: a file exceeds its time and ignores SIGTERM → killed with its 
 
 t.test(
   'runner: a file leaves a detached process behind → the process is killed, and the file fails',
-  { skip: !existsSync('/proc/self/environ') },
+  { skip: !hasProc },
   async t => {
     const top = t.testdir()
     const pidFile = join(top, 'pid')
@@ -230,7 +266,8 @@ t.test('runner: stopped with SIGTERM → the files it started are killed, exit 1
   const top = t.testdir()
   const pidFile = join(top, 'pid')
   writeTree(join(top, 'test'), {
-    'a.test.js': `import { writeFileSync } from 'node:fs'
+    'a.test.js': `// test: own process
+      import { writeFileSync } from 'node:fs'
       process.on('SIGTERM', () => {})
       setInterval(() => {}, 1e6)
       writeFileSync(${JSON.stringify(pidFile)}, String(process.pid))`

@@ -1,3 +1,4 @@
+// test: slow
 import t from 'tap'
 import { type Log, type LogFields, silentLog } from '../../runtime/log.ts'
 import { SharedLogLevel } from '../../runtime/shared-log-level.ts'

@@ -1,3 +1,4 @@
+// test: quick
 import t from 'tap'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { Store } from '../../api/client/store.ts'

@@ -1,5 +1,4 @@
-// test: own process
-// test: seconds 240
+// test: own process, seconds 240
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// test: quick
 import t from 'tap'
 import { membersIn } from '../../model/datacenter.ts'
 import { ringOf } from '../../model/ring.ts'

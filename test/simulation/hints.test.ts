@@ -1,3 +1,4 @@
+// test: quick
 import t from 'tap'
 import { keyOfText } from '../../model/key.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'

@@ -1,3 +1,4 @@
+// test: quick
 import t from 'tap'
 import { ringOf } from '../../model/ring.ts'
 import { hintsOnDisk } from '../../simulation/hint-check.ts'

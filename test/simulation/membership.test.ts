@@ -1,3 +1,4 @@
+// test: quick
 import t, { type Test } from 'tap'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import type { LinkWeather } from '../../bus/memory-bus.ts'

@@ -1,3 +1,4 @@
+// test: quick
 import t, { type Test } from 'tap'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { isDeleted } from '../../model/siblings.ts'

@@ -1,4 +1,4 @@
-// test: own process
+// test: slow, own process
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

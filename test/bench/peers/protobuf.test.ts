@@ -1,3 +1,4 @@
+// test: quick
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { isLeader, putRequest, rangeRequest, valueOfRange } from '../../../bench/peers/etcd-messages.ts'

@@ -1,3 +1,4 @@
+// test: quick
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { plotSvg } from '../../../bench/peers/plot.ts'
