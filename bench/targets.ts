@@ -1,21 +1,17 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { release, tmpdir, totalmem, type } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { flagValue } from './flag-value.ts'
 import type { Row } from './question.ts'
 import { type Answer, answerOf } from './targets/answer.ts'
-import { targetTable, withTable } from './targets/target-table.ts'
 
 /*
- * `node build/bench/targets.js [--quick] [--write] [--json] [--only growth,cost] [--pairs 1000000] [--seconds 3] [--rounds 3]`
+ * `node build/bench/targets.js [--quick] [--json] [--only growth,cost] [--pairs 1000000] [--seconds 3] [--rounds 3]`
  * Checks all targets that `carillon bench --peers` does not check. Questions run one after the other, each in its own process,
- * and share the stored pairs. Prints a Markdown table; `--write` also puts it between the markers in docs/performance.md. The
- * exit status is 1 if a target could not be measured.
+ * and share the stored pairs. Prints a Markdown table. The exit status is 1 if a target could not be measured.
  */
-const questions = ['runtime', 'idle', 'prototype', 'growth', 'cost', 'repair', 'latency', 'listing', 'join']
+const questions = ['runtime', 'idle', 'growth', 'cost', 'repair', 'latency', 'join']
 const forwardedFlags = ['--pairs', '--seconds', '--rounds']
-const document = fileURLToPath(new URL('../../docs/performance.md', import.meta.url))
 
 const args = process.argv.slice(2)
 const selected = flagValue('--only')?.split(',') ?? questions
@@ -53,5 +49,26 @@ const isComplete = !stop.signal.aborted && rows.every(({ outcome }) => outcome !
 const conditions = `${machine?.cores} × ${machine?.cpu}, ${Math.round(totalmem() / 2 ** 30)} GB, ${type()} ${release()}, Node ${machine?.node}; ${minutes()} minutes.`
 const table = `${conditions}\n\n${targetTable(rows)}`
 process.stdout.write(args.includes('--json') ? `${JSON.stringify({ machine, rows })}\n` : `${table}\n`)
-if (args.includes('--write') && !stop.signal.aborted) writeFileSync(document, withTable(readFileSync(document, 'utf8'), table))
 process.exitCode = isComplete ? 0 : 1
+
+/** Formats the rows as a Markdown table: target, requirement, result and further figures. */
+function targetTable(rows: readonly Row[]): string {
+  const lines = rows.map(({ what, wanted, measured, outcome, operations: _operations, cpu_ns: _ns, ...figures }) => {
+    const details = Object.entries(figures).filter(([, value]) => value !== undefined)
+    return [what, wanted, measured, outcome, details.map(([name, value]) => `${nameText(name)} ${valueText(value)}`).join(', ')]
+  })
+  return [['target', 'required', 'measured', 'outcome', 'details'], ['---', '--:', '--:', '---', '---'], ...lines]
+    .map(cells => `| ${cells.map(cell => String(cell ?? '').replaceAll('|', '\\|')).join(' | ')} |`)
+    .join('\n')
+}
+
+/** `at_rest_ms` → `at rest (ms)`. */
+function nameText(name: string): string {
+  const unit = /_(ms|s|us|mb|kb|bytes)$/.exec(name)?.[1]
+  const words = (unit === undefined ? name : name.slice(0, -unit.length - 1)).replaceAll('_', ' ')
+  return unit === undefined ? words : `${words} (${{ us: 'µs', mb: 'MB', kb: 'KB' }[unit] ?? unit})`
+}
+
+function valueText(value: string | number | undefined): string {
+  return typeof value === 'number' ? Number(value.toPrecision(3)).toLocaleString('en') : String(value)
+}

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { cpus } from 'node:os'
-import { median } from '../bench/allocation.ts'
+import { median } from '../bench/peers/figures.ts'
 import { diskBytes, memoryMb } from '../bench/targets/processes.ts'
 import type { ChaosHost } from './chaos-host.ts'
 import type { Report } from './report.ts'

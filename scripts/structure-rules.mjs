@@ -22,7 +22,7 @@ const ports = ['bus/bus.ts', 'storage/record-store.ts']
 
 /**
  * Folders (`model/`) and single files that each folder may import, besides its own files. Folders that are not listed may import
- * anything: test, chaos, examples, and the rest of bench.
+ * anything: test, chaos and examples.
  */
 export const layers = {
   model: [],
@@ -41,7 +41,8 @@ export const layers = {
   simulation: ['actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   deploy: ['simulation/', 'ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   cli: ['deploy/', 'simulation/', 'bench/peers/', 'ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
-  'bench/peers': ['cli/terminal.ts', 'deploy/', 'api/', 'runtime/', 'bus/', 'model/']
+  'bench/peers': ['deploy/', 'ops/', 'api/', 'runtime/', 'bus/', 'model/'],
+  bench: ['deploy/', 'simulation/', 'ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/']
 }
 
 /** The entry point of the command line. Installed services refer to this path, so it must not move. */

@@ -21,3 +21,8 @@ export function medianBy<T>(list: readonly T[], figure: (each: T) => number): T 
 export function percentileMs(latencies: Histogram, percentile: number): number {
   return latencies.totalCount === 0 ? 0 : Math.round(latencies.getValueAtPercentile(percentile)) / 1000
 }
+
+/** The upper of the middle two if the count is even; NaN if there are no values. */
+export function median(values: readonly number[]): number {
+  return values.toSorted((one, other) => one - other)[values.length >> 1] ?? Number.NaN
+}

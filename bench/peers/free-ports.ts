@@ -1,5 +1,5 @@
 import { createServer, type Server } from 'node:net'
-import { CommandFailure } from '../../cli/terminal.ts'
+import { WorkFailure } from '../../ops/work-failure.ts'
 
 const attemptsMax = 200
 /** Ports stay below those that Linux uses for outgoing connections, which could take a host's port while it restarts. */
@@ -13,7 +13,7 @@ const step = 10
 /**
  * Finds a base port for which all ports of a cluster are free. They stay reserved until this process exits, even while no host is
  * listening. To reserve them, the process listens on the first port at each offset, which hosts do not use.
- * @throws {CommandFailure} no such base port was found
+ * @throws {WorkFailure} no such base port was found
  */
 export async function claimBasePort(hosts: number): Promise<number> {
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
@@ -23,7 +23,7 @@ export async function claimBasePort(hosts: number): Promise<number> {
     if (!claims.includes(undefined) && (await Promise.all(wanted.map(isFree))).every(Boolean)) return base
     for (const claim of claims) claim?.close()
   }
-  throw new CommandFailure(
+  throw new WorkFailure(
     `found no ${hosts * offsets.length} free ports for a cluster in ${attemptsMax} attempts: measure a running cluster with --servers`
   )
 }

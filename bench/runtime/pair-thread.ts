@@ -2,7 +2,6 @@ import type { MessagePort } from 'node:worker_threads'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { codecRegistry, type MessageCodec } from '../../bus/codec.ts'
 import { NatsBus } from '../../bus/nats-bus.ts'
-import { Endpoint } from '../../bus/endpoint.ts'
 import { subjectScheme } from '../../bus/subject.ts'
 import type { AnyBehaviour, Behaviour } from '../../runtime/actor.ts'
 import { ActorSystem } from '../../runtime/actor-system.ts'
@@ -19,14 +18,7 @@ export interface PairThreadConfig {
   readonly other: { readonly host: string; readonly thread: string }
   readonly bus:
     | { readonly kind: 'port'; readonly port: MessagePort }
-    | {
-        readonly kind: 'nats'
-        readonly url: string
-        readonly user: string
-        readonly password: string
-        /** Connects the threads to each other directly, not through the nats-servers. */
-        readonly isDirect: boolean
-      }
+    | { readonly kind: 'nats'; readonly url: string; readonly user: string; readonly password: string }
 }
 
 type Ping = { readonly kind: 'ping'; readonly replyTo?: Ref<Ping>; readonly body: Uint8Array }
@@ -52,7 +44,6 @@ const responder: Behaviour<{ handled: number }, Ping> = {
 
 runThread<PairThreadConfig>(async ({ host, other, bus: busConfig }, seat) => {
   const thread = threadAddressOf(host, seat.name)
-  let endpoint: Endpoint | undefined
   const bus = busConfig.kind === 'port' ? new PortBus(thread, busConfig.port) : await natsBus(busConfig)
   const system = new ActorSystem({
     host,
@@ -83,7 +74,6 @@ runThread<PairThreadConfig>(async ({ host, other, bus: busConfig }, seat) => {
     async stop() {
       await system.stop()
       await bus.close()
-      await endpoint?.close()
     },
     command(name, argument) {
       if (name === 'figures') return bus.figures()
@@ -93,31 +83,7 @@ runThread<PairThreadConfig>(async ({ host, other, bus: busConfig }, seat) => {
     }
   }
 
-  async function natsBus({
-    url,
-    user,
-    password,
-    isDirect
-  }: Extract<PairThreadConfig['bus'], { kind: 'nats' }>): Promise<NatsBus> {
-    const natsBus = await NatsBus.connect({
-      servers: url,
-      user,
-      password,
-      scheme: subjectScheme(),
-      thread,
-      codec: codecRegistry([pingCodec]),
-      ...(isDirect ? { direct: { linksMax: 1, reach: address => address } } : {})
-    })
-    if (isDirect) {
-      endpoint = await Endpoint.open({
-        name: thread,
-        bindHost: '127.0.0.1',
-        port: 0,
-        onError: error => seat.log.warn({}, error.message)
-      })
-      const credentials = { user, password }
-      natsBus.receiveAt(endpoint, { url: `nats://127.0.0.1:${endpoint.port}`, ...credentials }, credentials)
-    }
-    return natsBus
+  function natsBus({ url, user, password }: Extract<PairThreadConfig['bus'], { kind: 'nats' }>): Promise<NatsBus> {
+    return NatsBus.connect({ servers: url, user, password, scheme: subjectScheme(), thread, codec: codecRegistry([pingCodec]) })
   }
 })

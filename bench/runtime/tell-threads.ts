@@ -25,7 +25,7 @@ await ask('What does it cost to send a message to an actor in another thread, by
     const { url, pid, internal } = server!
     for (const inFlight of [1, 64, 1_024]) {
       const configure = (thread: string): ThreadConfig => ({
-        config: { host, other: other(thread), bus: { kind: 'nats', url, ...internal, isDirect: false } }
+        config: { host, other: other(thread), bus: { kind: 'nats', url, ...internal } }
       })
       await measureThreadPair(bench, 'NATS', inFlight, configure, [pid])
     }

@@ -1,39 +1,46 @@
 import { setTimeout as wait } from 'node:timers/promises'
+import type { Ref } from '../../bus/bus.ts'
+import type { AnyBehaviour, Behaviour } from '../../runtime/actor.ts'
+import { ActorSystem } from '../../runtime/actor-system.ts'
+import { silentLog } from '../../runtime/log.ts'
+import { MetricRegistry } from '../../runtime/metrics.ts'
+import { SeededRandom } from '../../runtime/random.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
-import { VirtualClock } from '../../runtime/virtual-clock.ts'
 import { ask, cpuNs } from '../question.ts'
-import { ping, startPairs } from './bench-system.ts'
 
-/* `node --expose-gc build/bench/runtime/tell.js [--ms 100] [--seconds 1] [--json]` */
-await ask('What does it cost to send a message to an actor in the same thread, and to handle it?', async bench => {
-  for (const [pairs, inFlight] of [
-    [1, 1],
-    [1, 100],
-    [500, 2]
-  ] as const) {
-    const clock = new VirtualClock()
-    const { system, countdown, actors } = startPairs(clock, pairs)
-    bench.measure(`${pairs * 2} actors, ${inFlight} messages each in flight`, operations => {
-      countdown.left = operations
-      for (const to of actors) for (let each = 0; each < inFlight; each++) system.send(to, ping)
-      clock.advance(1)
-      if (countdown.left > 0) throw new Error(`${countdown.left} messages were not handled`)
-    })
+/* `node build/bench/runtime/tell.js [--seconds 1] [--json]` lets two actors send pings to each other, on the event loop. */
+const warmUpMs = 300
+const ping = { kind: 'ping' } as const
+type Other = () => Ref<typeof ping>
+
+const player: Behaviour<{ readonly other: Other }, typeof ping, Other> = {
+  kind: 'player',
+  start: other => ({ other }),
+  receive(state, _, context) {
+    context.send(state.other(), ping)
   }
-  const clock = new VirtualClock()
-  const { system, countdown, actors } = startPairs(clock, 1)
-  bench.measure('2 actors, each replies to `replyTo`', operations => {
-    countdown.left = operations
-    system.send(actors[0]!, { kind: 'ping', replyTo: actors[1]! })
-    clock.advance(1)
-  })
-  // The same with real time, where the event loop runs between turns.
+}
+
+await ask('What does it cost to send a message to an actor in the same thread, and to handle it?', async bench => {
   for (const inFlight of [1, 100]) {
-    const { system, countdown, actors } = startPairs(systemClock, 1)
-    countdown.left = Number.POSITIVE_INFINITY
-    for (const to of actors) for (let each = 0; each < inFlight; each++) system.send(to, ping)
+    const system = new ActorSystem<undefined>({
+      host: 'bench',
+      thread: 't',
+      clock: systemClock,
+      random: new SeededRandom(1),
+      resources: undefined,
+      log: silentLog,
+      metrics: new MetricRegistry()
+    })
+    const names = ['one', 'two']
+    const children = names.map(
+      (name, at) => ({ type: 'actor', name, behaviour: player as AnyBehaviour, args: () => players[1 - at]! }) as const
+    )
+    system.start({ type: 'supervisor', name: 'root', strategy: 'one-for-one', intensity: 0, periodMs: 1_000, children })
+    const players = names.map(name => system.lookup<typeof ping>(name)!)
+    for (const to of players) for (let each = 0; each < inFlight; each++) system.send(to, ping)
     const handled = (): number => system.describe().children.reduce((sum, { mailbox }) => sum + mailbox.handled, 0)
-    await wait(300)
+    await wait(warmUpMs)
     const [before, used] = [handled(), cpuNs()]
     await wait(bench.option('seconds', 1) * 1_000)
     const operations = handled() - before

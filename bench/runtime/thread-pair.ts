@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { setTimeout as wait } from 'node:timers/promises'
 import type { BusFigures } from '../../bus/bus.ts'
 import { silentLog } from '../../runtime/log.ts'
@@ -6,22 +5,11 @@ import { systemClock } from '../../runtime/system-clock.ts'
 import { incarnationsFrom, ThreadGroup } from '../../runtime/thread-group.ts'
 import type { ThreadConfig, ThreadSpec } from '../../runtime/worker-host.ts'
 import { type Bench, cpuNs } from '../question.ts'
+import { cpuUs } from '../targets/processes.ts'
 
 const module = new URL('./pair-thread.js', import.meta.url)
 const warmUpMs = 700
 const secondsDefault = 2
-/** Length of a clock tick in /proc. Linux has 100 ticks per second on all platforms. */
-const nsPerTick = 10_000_000
-
-/** CPU that another process has used so far, in ns. NaN on systems without /proc. */
-function cpuNsOf(pid: number | undefined): number {
-  try {
-    const fields = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1]?.split(' ') ?? []
-    return (Number(fields[11]) + Number(fields[12])) * nsPerTick
-  } catch {
-    return Number.NaN
-  }
-}
 
 /**
  * Measures two threads that send pings to each other over the bus. Adds one row: CPU of both threads per message, from sending to
@@ -51,7 +39,7 @@ export async function measureThreadPair(
   }
   await first.command('serve', inFlight)
   await wait(warmUpMs)
-  const serversNs = (): number => servers.reduce<number>((sum, pid) => sum + cpuNsOf(pid), 0)
+  const serversNs = (): number => cpuUs(servers.filter(pid => pid !== undefined)) * 1_000
   const before = await sent()
   const [used, serversUsed, since] = [cpuNs(), serversNs(), performance.now()]
   await wait(bench.option('seconds', secondsDefault) * 1_000)

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { drive, type Work } from '../peers/load.ts'
-import { median } from '../allocation.ts'
+import { median } from '../peers/figures.ts'
 import { atMost, judged, short } from './judgement.ts'
 import { type StoredPairs, storedPairs } from './pairs.ts'
 import { cpuUs } from './processes.ts'

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import { drive } from '../peers/load.ts'
-import { median } from '../allocation.ts'
+import { median } from '../peers/figures.ts'
 import { atMost, judged, short } from './judgement.ts'
 import { rawBytes, type StoredPairs, storedPairs } from './pairs.ts'
 import { diskBytes, memoryMb } from './processes.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
-import { median } from '../allocation.ts'
+import { median } from '../peers/figures.ts'
 import { atMost, judged } from './judgement.ts'
 import { memoryMb } from './processes.ts'
 import { askTargets, say } from './setting.ts'

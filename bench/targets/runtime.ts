@@ -9,7 +9,7 @@ import { askTargets } from './setting.ts'
 const nsPerUs = 1_000
 
 await askTargets('What does a message cost in the runtime alone?', async (bench, { seconds }) => {
-  const args = ['--seconds', String(seconds), '--ms', String(seconds * 20)]
+  const args = ['--seconds', String(seconds)]
   const tell = await answerOf('runtime/tell.js', args)
   const sameThread = '2 actors, 100 each, on the event loop'
   bench.row(

@@ -11,6 +11,9 @@ function constant(value: number, unit: string, what: string, where: string): Con
   return Object.freeze({ value, unit, what, where })
 }
 
+const batchMetrics = 'carillon_bus_messages_out_total ÷ carillon_bus_batches_out_total, 256 in flight'
+const idleMeshes = 'meshes of 12 and 30 bare nats-servers'
+
 /**
  * Every measured or counted figure of the capacity estimate. The command, its documentation and the cross-check all use these
  * values. Times depend on the machine on which they were measured; replace them with your own.
@@ -98,19 +101,14 @@ export const capacityConstants = Object.freeze({
     'model/limits.ts: memoryTableBytesMax'
   ),
   treeBytes: constant(16, 'B', 'a key’s part of its partition’s Merkle tree', 'bench/targets/growth.ts'),
-  routeBytes: constant(370_000, 'B', 'a route of a nats-server', 'docs/scaling.md, Measured: times'),
-  putUs: constant(163, 'µs', 'CPU of a put, hosts and nats-servers, N=3, 100-byte values', 'decision 11, docs/scaling.md'),
-  getUs: constant(50, 'µs', 'CPU of a get, the same, R=2', 'decision 11, docs/scaling.md'),
-  putMessagesPerBatch: constant(
-    7.6,
-    '',
-    'bus messages in a NATS message when that was measured, puts',
-    'docs/scaling.md, Measured: times'
-  ),
-  getMessagesPerBatch: constant(9.2, '', 'the same, gets', 'docs/scaling.md, Measured: times'),
-  batchUs: constant(54, 'µs', 'one NATS message more: 30 of hosts, 24 of nats-servers', 'docs/scaling.md, Measured: times'),
-  routedUs: constant(8, 'µs', 'more for one that goes by a route', 'docs/scaling.md, Measured: times'),
-  nearHosts: constant(8, '', 'near connections of a thread, which take no route', 'bench/scaling/service-times.ts'),
+  routeBytes: constant(370_000, 'B', 'a route of a nats-server', idleMeshes),
+  putUs: constant(201, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
+  getUs: constant(105, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
+  putMessagesPerBatch: constant(7.6, '', 'bus messages in a NATS message on 3 hosts, puts', batchMetrics),
+  getMessagesPerBatch: constant(9.2, '', 'the same, gets', batchMetrics),
+  batchUs: constant(54, 'µs', 'one NATS message more: 30 of hosts, 24 of nats-servers', 'carillon bench on 3 and on 6 hosts'),
+  routedUs: constant(8, 'µs', 'more for one that goes by a route', 'decision 11'),
+  nearHosts: constant(8, '', 'near connections of a thread, which take no route', 'decision 11'),
   putByteUs: constant(
     0.017,
     'µs/B',
@@ -118,18 +116,13 @@ export const capacityConstants = Object.freeze({
     'docs/storage.md, Measured: 5.5 and 21 µs at 256 in flight'
   ),
   getByteUs: constant(0.0026, 'µs/B', 'the same, for each replica that a get asks', 'docs/storage.md, Measured: 3.5 and 5.8 µs'),
-  routeSecondUs: constant(85, 'µs/s', 'CPU of a route that nothing passes', 'docs/scaling.md, Measured: times'),
-  askAllShare: constant(1 / 16, '', 'share of gets that ask all owners', 'docs/scaling.md, Counted: messages'),
-  putBytes: constant(655, 'B', 'that a put sends, N=3, three values of 100 bytes included', 'bench/scaling/request-load.ts'),
-  getBytes: constant(342, 'B', 'that a get sends, R=2, one value of 100 bytes included', 'bench/scaling/request-load.ts'),
-  natsBytes: constant(90, 'B', 'that NATS adds to a message', 'bench/scaling/request-load.ts'),
-  gossipBytes: constant(437, 'B/s', 'gossip of a host', 'docs/scaling.md, Counted: messages'),
-  loadFactor: constant(
-    1.1,
-    '',
-    'a host holds at most this multiple of its share, plus one partition',
-    'decision 2, docs/scaling.md'
-  ),
+  routeSecondUs: constant(85, 'µs/s', 'CPU of a route that nothing passes', idleMeshes),
+  askAllShare: constant(1 / 16, '', 'share of gets that ask all owners', 'decision 16'),
+  putBytes: constant(655, 'B', 'that a put sends, N=3, three values of 100 bytes included', 'counted in the simulator'),
+  getBytes: constant(342, 'B', 'that a get sends, R=2, one value of 100 bytes included', 'counted in the simulator'),
+  natsBytes: constant(90, 'B', 'that NATS adds to a message', 'its protocol lines, with subjects'),
+  gossipBytes: constant(437, 'B/s', 'gossip of a host', 'bench/membership.ts'),
+  loadFactor: constant(1.1, '', 'a host holds at most this multiple of its share, plus one partition', 'decision 2'),
   shareWanted: constant(30, '', 'partitions that a host should hold at least', 'decision 2')
 })
 

@@ -8,7 +8,6 @@ import { atLeast, atMost, judged } from '../../bench/targets/judgement.ts'
 import { PacedLoad } from '../../bench/targets/paced-load.ts'
 import { diskBytes, memoryMb } from '../../bench/targets/processes.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
-import { tableBegin, tableEnd, targetTable, withTable } from '../../bench/targets/target-table.ts'
 import { until } from '../../bench/targets/waiting.ts'
 import { hasProc, processesWith } from '../cluster/processes.ts'
 
@@ -19,17 +18,6 @@ t.test('targets: a figure at its bound → met; beyond it → missed; no figure 
   t.match(judged('x', 49, atLeast(50, 'MB/s')), { outcome: 'missed' })
   for (const missing of [undefined, Number.NaN])
     t.match(judged('x', missing, atMost(2, '×')), { measured: '–', outcome: 'not measured' })
-})
-
-t.test('targets: a new table replaces the old one between the markers', async t => {
-  const table = (measured: number): string => targetTable([judged('a | b', measured, atMost(2, 's'), { at_rest_ms: 1.2345 })])
-  const document = `before\n${tableBegin}\n${tableEnd}\nafter\n`
-  const once = withTable(document, table(1))
-  t.match(once, /^before\n[^]*\n\| a \\\| b \| ≤ 2 s \| 1 s \| met \| at rest \(ms\) 1\.23 \|\n[^]*\nafter\n$/)
-  t.equal(withTable(once, table(1)), once)
-  t.match(withTable(once, table(3)), /missed/)
-  t.throws(() => withTable('no comments', table(1)), /must have the markers/)
-  t.throws(() => withTable(document + document, table(1)), /once each/)
 })
 
 t.test('targets: a paced load keeps its rate, and counts failures by error code', async t => {

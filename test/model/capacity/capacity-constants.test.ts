@@ -1,5 +1,4 @@
 import t from 'tap'
-import { nearHosts, serviceTimes } from '../../../bench/scaling/service-times.ts'
 import { capacityConstants as known } from '../../../model/capacity/capacity-constants.ts'
 import { tablePages } from '../../../model/capacity/table-pages.ts'
 import { limits } from '../../../model/limits.ts'
@@ -37,15 +36,6 @@ t.test('capacity: each constant equals the value in the code that it describes',
   t.equal(known.hotCacheBytesMin.value, limits.hotCacheBytesDefault)
   t.equal(known.memoryTableBytesMax.value, limits.memoryTableBytesMax)
   t.equal(known.youngHeapBytes.value, (limits.youngHeapMbMax * 2 ** 20 * 2) / 3)
-  t.equal(known.nearHosts.value, nearHosts)
-  t.equal(known.putUs.value, serviceTimes.put.hosts + serviceTimes.put.nats)
-  t.equal(known.getUs.value, serviceTimes.get.hosts + serviceTimes.get.nats)
-  t.equal(known.putMessagesPerBatch.value, serviceTimes.put.messagesPerBatch)
-  t.equal(known.getMessagesPerBatch.value, serviceTimes.get.messagesPerBatch)
-  t.equal(known.batchUs.value, serviceTimes.batch.hosts + serviceTimes.batch.nats)
-  t.equal(known.routedUs.value, serviceTimes.route)
-  t.equal(known.routeSecondUs.value, serviceTimes.routeSecond)
-  t.equal(known.routeBytes.value, serviceTimes.routeBytes)
 })
 
 t.test('capacity: pairs of 100 bytes → within 15 % of the leaf pages measured in docs/storage.md', async t => {

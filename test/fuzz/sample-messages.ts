@@ -1,14 +1,11 @@
-import { wireCodecs } from '../actors/wire.ts'
-import { addressOf, type Envelope, type Message, threadAddressOf } from '../bus/bus.ts'
-import { type Codec, codecRegistry } from '../bus/codec.ts'
-import { keyOfText } from '../model/key.ts'
-import { digestOf, encodeSiblings } from '../model/siblings-codec.ts'
-import { vnodeIdOf } from '../model/version-vector.ts'
+import { addressOf, type Envelope, type Message, threadAddressOf } from '../../bus/bus.ts'
+import { keyOfText } from '../../model/key.ts'
+import { digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
+import { vnodeIdOf } from '../../model/version-vector.ts'
 
 /** The messages that real hosts send between two threads for a put and a get of 100 bytes. */
-export const sender = threadAddressOf('host-1', 'data-0')
-export const receiver = threadAddressOf('host-2', 'data-0')
-export const hostCodec: Codec = codecRegistry(wireCodecs)
+const sender = threadAddressOf('host-1', 'data-0')
+const receiver = threadAddressOf('host-2', 'data-0')
 
 const key = keyOfText('default', 'user:1000042:profile')
 const value = Buffer.alloc(100, 'v')
