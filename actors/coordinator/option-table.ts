@@ -1,9 +1,10 @@
+import { bucketSchema } from '../../model/bucket-properties.ts'
 import { limits } from '../../model/limits.ts'
 import { consistencyLevels } from '../../model/quorum.ts'
 
 /*
- * The options of a request. Parsers, checks, codec, OpenAPI document, command line and shared reads are derived from this file.
- * To add an option, add a row, and let the coordinator act on it.
+ * The options of a request. Types, parsers, checks, codec, OpenAPI document, command line and shared reads are derived from this
+ * file. To add an option, add a row, and let the coordinator act on it.
  */
 
 export type OptionType =
@@ -66,7 +67,7 @@ const table = {
     shares: 'nothing'
   },
   durability: {
-    type: { kind: 'choice', values: ['flushed', 'committed'] },
+    type: bucketSchema.durability.type,
     write: { name: 'durability', about: 'what a replica does before it acknowledges' },
     wire: { shift: 6, codes: [undefined, 'committed', 'flushed'] },
     shares: 'read'
@@ -108,8 +109,10 @@ type ValueOf<T> = T extends { readonly values: readonly (infer V)[] } ? V : T ex
 export type OptionMember = keyof Table
 export type OptionValue = string | number | boolean
 export type OptionValues = { readonly [M in keyof Table]?: ValueOf<Table[M]['type']> | undefined }
-/** The names that users write on one side. */
-export type OptionName<S extends Side> = Extract<Table[OptionMember], Record<S, Spelling>>[S]['name']
+/** The options of one side, under the names that users write. */
+export type NamedOptions<S extends Side> = {
+  readonly [M in OptionMember as Table[M] extends Record<S, { name: infer N extends string }> ? N : never]?: OptionValues[M]
+}
 
 /** Shared by all requests without options, so that each layer recognises them with one comparison. */
 export const noOptions: OptionValues = Object.freeze({})

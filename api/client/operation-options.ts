@@ -2,8 +2,8 @@ import type { QuorumOptions } from '../../actors/coordinator/coordinator-protoco
 import {
   expectedOf,
   fits,
+  type NamedOptions,
   noOptions,
-  type OptionName,
   optionsBySide,
   optionsFrom,
   type OptionType,
@@ -12,40 +12,21 @@ import {
   ttlOption
 } from '../../actors/coordinator/option-table.ts'
 import { limits } from '../../model/limits.ts'
-import type { ConsistencyLevel } from '../../model/quorum.ts'
 import { parseTraceparent } from '../../runtime/trace-context.ts'
-import type { Durability } from '../../storage/record-store.ts'
 import { badRequest } from './errors.ts'
 
 interface CommonOptions {
-  /** A named level. An explicit number of replicas overrides it. */
-  readonly consistency?: ConsistencyLevel | undefined
-  /** Whether fallbacks may stand in for primaries; default true. */
-  readonly sloppy?: boolean | undefined
-  /** Whether the result includes which hosts acknowledged; default false. */
-  readonly receipt?: boolean | undefined
   /** Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined
   /** W3C trace context of the caller's span: `00-TRACE-SPAN-FLAGS`. The hosts' spans become its children. */
   readonly traceparent?: string | undefined
 }
 
-export interface ReadOptions extends CommonOptions {
-  /** Replicas that must answer; default: the bucket's own. */
-  readonly r?: number | undefined
-  /** How many of them must be primaries. */
-  readonly pr?: number | undefined
-}
+/** For the quorum, a number of replicas overrides a named level, and the defaults are the bucket's: see docs/consistency.md. */
+export interface ReadOptions extends CommonOptions, NamedOptions<'read'> {}
 
-export interface WriteOptions extends CommonOptions {
-  /** Replicas that must acknowledge; default: the bucket's own. */
-  readonly w?: number | undefined
-  /** How many of them must be primaries. */
-  readonly pw?: number | undefined
-  /** How many of them must have flushed the write to disk. */
-  readonly dw?: number | undefined
-  /** What a replica must do before it acknowledges; default: the bucket's own. */
-  readonly durability?: Durability | undefined
+/** For the quorum and the durability, the defaults are the bucket's: see docs/consistency.md. */
+export interface WriteOptions extends CommonOptions, NamedOptions<'write'> {
   /**
    * Context from the last read of the key. The write replaces what that read returned. Without it, the write is concurrent with
    * existing values. In a consistent bucket, the write is refused if the key has changed since.
@@ -67,13 +48,7 @@ export interface PutBytesOptions extends PutOptions {
   readonly contentType?: string | undefined
 }
 
-/** The interfaces above document the options for users. This does not compile if they lack one of the table. */
-type Documented<S extends Side> = (S extends 'read' ? keyof ReadOptions : keyof WriteOptions) & string
-const namesOn = <S extends Side>(side: S & ([OptionName<S>] extends [Documented<S>] ? unknown : never)): readonly string[] => [
-  ...optionsBySide[side].map(({ name }) => name),
-  'timeoutMs',
-  'traceparent'
-]
+const namesOn = (side: Side): readonly string[] => [...optionsBySide[side].map(({ name }) => name), 'timeoutMs', 'traceparent']
 
 const writing = namesOn('write')
 const replacing = [...writing, 'context', 'ifMatch'] as const
