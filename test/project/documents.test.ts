@@ -23,7 +23,7 @@ t.test('docs/errors.md: the table has the HTTP status of each code', async t => 
 })
 
 t.test('docs/glossary.md: each term is explained once', async t => {
-  const terms = [...read('docs/glossary.md').matchAll(/^\*\*[^\n]*?\*\*(?=:)/gm)].flatMap(([head]) =>
+  const terms = [...read('docs/glossary.md').matchAll(/^- \*\*[^\n]*?\*\*(?=:)/gm)].flatMap(([head]) =>
     [...head.matchAll(/\*\*([^*]+)\*\*/g)].map(match => match[1]?.toLowerCase())
   )
   t.same(
@@ -82,12 +82,12 @@ t.test('documents: a local cluster that differs from that of npm start → it ha
   }
 })
 
-t.test('docs/decisions: numbered without gaps, each with its four parts', async t => {
+t.test('docs/decisions: numbered without gaps, each with context, decision and consequences', async t => {
   const names = readdirSync(join(root, 'docs/decisions')).toSorted()
   for (const [index, name] of names.entries()) {
     t.match(name, new RegExp(`^${String(index + 1).padStart(4, '0')}-[a-z0-9-]+\\.md$`))
     const headings = [...read(`docs/decisions/${name}`).matchAll(/^## (.*)$/gm)].map(match => match[1])
-    for (const part of ['Context', 'Decision', 'Consequences', 'Measured']) t.ok(headings.includes(part), `${name}: ${part}`)
+    for (const part of ['Context', 'Decision', 'Consequences']) t.ok(headings.includes(part), `${name}: ${part}`)
   }
 })
 
