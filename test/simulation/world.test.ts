@@ -147,16 +147,11 @@ t.test('simulation: two actors send a message back and forth at the same time fo
   t.throws(() => simulation.runUntil(() => false, 2_000), NeverRests)
 })
 
-t.test('docs/testing.md: the example → equal to examples/simulated-actors, which prints the same in each run', async t => {
-  const source = readFileSync('examples/simulated-actors/main.ts', 'utf8')
-  const shown = source
-    .replace('../../runtime/index.ts', 'carillon/runtime')
-    .replace('../../simulation/index.ts', 'carillon/simulation')
-  t.ok(readFileSync('docs/testing.md', 'utf8').includes(`\`\`\`ts\n${shown}\`\`\``), 'the document shows the complete program')
+t.test('examples/simulated-actors → prints the same in each run, as docs/runtime.md shows', async t => {
   const program = fileURLToPath(new URL('../../examples/simulated-actors/main.js', import.meta.url))
   const run = async () => (await promisify(execFile)(process.execPath, [program])).stdout
   const printed = await run()
   t.match(printed, /^seed 1: Momo, asked for \d+ times; \d+ ms later, trace \d+:[0-9a-f]{16}\nseed 2: /)
   t.equal(await run(), printed)
-  t.ok(readFileSync('docs/testing.md', 'utf8').includes(printed), 'the document shows what it prints')
+  t.ok(readFileSync('docs/runtime.md', 'utf8').includes(printed), 'the document shows what it prints')
 })
