@@ -50,7 +50,7 @@ t.test('package.json and the lockfile: exact versions and checksums', async t =>
 })
 
 t.test('licenses of all installed packages → listed', async t => {
-  const listed = / have the licenses (.+?)\. /.exec(page)![1]!.split(/, | and /)
+  const listed = / have the licenses (.+?)\. /.exec(page.replaceAll('\n', ' '))![1]!.split(/, | and /)
   for (const [path] of locked) {
     // Packages for other platforms are not installed.
     if (!existsSync(join(root, path, 'package.json'))) continue
