@@ -10,7 +10,7 @@ import { exampleMsMax, examplesOf, ofThisBuild, patternOf, run } from './documen
 /** HTTP port of the first host in the README. */
 const httpPortPrinted = 7071
 
-t.test('README.md: its examples run in order on three hosts → they print what it shows', async t => {
+t.test('README.md, docs/http.md: their examples run in order on three hosts → they print what the pages show', async t => {
   const cluster = await startCluster(t)
   const [first] = cluster.hosts
   if (first === undefined) throw new Error('the cluster has no hosts')
@@ -22,7 +22,9 @@ t.test('README.md: its examples run in order on three hosts → they print what 
     examples.map(example => example.language),
     ['sh', 'sh', 'js', 'wire', 'js']
   )
-  for (const [index, { language, code, printed }] of examples.entries()) {
+  const overHttp = examplesOf(readFileSync(join(root, 'docs', 'http.md'), 'utf8')).filter(example => example.printed !== '')
+  t.equal(overHttp.length, 4)
+  for (const [index, { language, code, printed }] of [...examples, ...overHttp].entries()) {
     const name = `example ${index + 1} (${language}), ${code.split('\n')[0]}`
     const runnable = moved(code)
     if (language === 'wire') {

@@ -53,9 +53,13 @@ t.test('source: a page of the manual is named → it exists, with the heading', 
   t.same(deadAmong(links), [])
 })
 
-t.test('docs/README.md: lists every document', async t => {
-  const index = read('docs/README.md')
-  for (const name of documents.filter(name => name !== 'README.md')) t.ok(index.includes(`](${name})`), name)
+t.test('README.md: links every page of the manual', async t => {
+  const readme = read('README.md')
+  const pages = documents.filter(name => !name.startsWith('decisions'))
+  t.same(
+    pages.filter(name => !readme.includes(`](docs/${name})`)),
+    []
+  )
 })
 
 t.test('Markdown: a file or folder of the checkout is named → it exists', async t => {
