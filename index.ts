@@ -69,4 +69,5 @@ export {
 } from './api/client/errors.ts'
 export type { Fault, FaultCode, FaultFigures } from './model/fault.ts'
 export type { Acknowledgement, Receipt, Strength } from './actors/coordinator/coordinator-protocol.ts'
+export type { AdminName, AdminReply, AdminRequest } from './ops/operations.ts'
 export type { RingView } from './actors/ring/ring-view.ts'

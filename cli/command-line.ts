@@ -86,7 +86,7 @@ async function programOf(
     const module = await entry.load()
     module.define(command, terminal)
     addNotes(command, module.notes, helpWidth)
-    explainNeeds(command, entry.needs)
+    await explainNeeds(command, entry.needs)
     if (entry.isPrivate === true) terminal.output.makePrivate?.()
   }
   if (words.length === 0) {

@@ -14,10 +14,10 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
     load: () => import('./commands/update.ts')
   },
   { name: 'delete', needs: 'keys', summary: 'delete a key', load: () => import('./commands/delete.ts') },
-  { name: 'keys', needs: 'range', summary: 'list the keys of a bucket', load: () => import('./commands/keys.ts') },
+  { name: 'keys', needs: 'admin.keys', summary: 'list the keys of a bucket', load: () => import('./commands/keys.ts') },
   {
     name: 'buckets',
-    needs: 'operator',
+    needs: 'admin.buckets',
     summary: 'list the buckets with their sizes',
     load: () => import('./commands/buckets.ts')
   },
@@ -36,100 +36,130 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
   },
   {
     name: 'export',
-    needs: 'range',
+    needs: 'admin.keys',
     isPrivate: true,
     summary: 'print all pairs of a bucket as NDJSON',
     load: () => import('./commands/export.ts')
   },
   {
     name: 'backup',
-    needs: { create: 'data', verify: 'nothing', list: 'nothing' },
+    needs: { create: 'admin.backup-begin', verify: 'nothing', list: 'nothing' },
     summary: 'back up the cluster to a directory',
     load: () => import('./commands/backup.ts')
   },
-  { name: 'restore', needs: 'admin', summary: 'merge a backup into a cluster', load: () => import('./commands/restore.ts') },
+  {
+    name: 'restore',
+    needs: 'admin.restore-records',
+    summary: 'merge a backup into a cluster',
+    load: () => import('./commands/restore.ts')
+  },
   {
     name: 'status',
-    needs: 'reader',
+    needs: 'admin.cluster',
     summary: 'show the health of the cluster on one screen',
     load: () => import('./commands/status.ts')
   },
-  { name: 'top', needs: 'reader', summary: 'show the load of all hosts, live', load: () => import('./commands/top.ts') },
+  { name: 'top', needs: 'admin.history', summary: 'show the load of all hosts, live', load: () => import('./commands/top.ts') },
   {
     name: 'slow',
-    needs: 'operator',
+    needs: 'admin.slow',
     summary: 'show slow and failed requests, and what they waited for',
     load: () => import('./commands/slow.ts')
   },
   {
     name: 'doctor',
-    needs: 'reader',
+    needs: 'admin.checkup',
     summary: 'check the cluster and this machine, with a remedy for each finding',
     load: () => import('./commands/doctor.ts')
   },
-  { name: 'log', needs: 'operator', summary: 'show recent log lines of the hosts', load: () => import('./commands/log.ts') },
-  { name: 'audit', needs: 'operator', summary: 'show what operators did', load: () => import('./commands/audit.ts') },
-  { name: 'hosts', needs: 'reader', summary: 'list the hosts', load: () => import('./commands/hosts.ts') },
-  { name: 'join', needs: 'operator', summary: 'stage the join of a waiting host', load: () => import('./commands/join.ts') },
-  { name: 'leave', needs: 'operator', summary: 'stage the departure of a host', load: () => import('./commands/leave.ts') },
-  { name: 'replace', needs: 'operator', summary: 'stage the replacement of a host', load: () => import('./commands/replace.ts') },
-  { name: 'weight', needs: 'operator', summary: 'stage a new weight for a host', load: () => import('./commands/weight.ts') },
+  { name: 'log', needs: 'admin.log', summary: 'show recent log lines of the hosts', load: () => import('./commands/log.ts') },
+  { name: 'audit', needs: 'admin.audit', summary: 'show what operators did', load: () => import('./commands/audit.ts') },
+  { name: 'hosts', needs: 'admin.cluster', summary: 'list the hosts', load: () => import('./commands/hosts.ts') },
+  {
+    name: 'join',
+    needs: 'admin.plan.stage',
+    summary: 'stage the join of a waiting host',
+    load: () => import('./commands/join.ts')
+  },
+  {
+    name: 'leave',
+    needs: 'admin.plan.stage',
+    summary: 'stage the departure of a host',
+    load: () => import('./commands/leave.ts')
+  },
+  {
+    name: 'replace',
+    needs: 'admin.plan.stage',
+    summary: 'stage the replacement of a host',
+    load: () => import('./commands/replace.ts')
+  },
+  {
+    name: 'weight',
+    needs: 'admin.plan.stage',
+    summary: 'stage a new weight for a host',
+    load: () => import('./commands/weight.ts')
+  },
   {
     name: 'plan',
-    needs: 'reader',
+    needs: 'admin.plan',
     summary: 'show the staged changes and their effect',
     load: () => import('./commands/plan.ts')
   },
-  { name: 'commit', needs: 'operator', summary: 'carry out the staged changes', load: () => import('./commands/commit.ts') },
-  { name: 'pause', needs: 'operator', summary: 'pause the plan', load: () => import('./commands/pause.ts') },
-  { name: 'resume', needs: 'operator', summary: 'resume the paused plan', load: () => import('./commands/resume.ts') },
+  {
+    name: 'commit',
+    needs: 'admin.plan.commit',
+    summary: 'carry out the staged changes',
+    load: () => import('./commands/commit.ts')
+  },
+  { name: 'pause', needs: 'admin.plan.pause', summary: 'pause the plan', load: () => import('./commands/pause.ts') },
+  { name: 'resume', needs: 'admin.plan.resume', summary: 'resume the paused plan', load: () => import('./commands/resume.ts') },
   {
     name: 'throttle',
-    needs: 'operator',
+    needs: 'admin.plan.throttle',
     summary: 'limit how fast hosts fetch data for a plan',
     load: () => import('./commands/throttle.ts')
   },
   {
     name: 'abort',
-    needs: 'operator',
+    needs: 'admin.plan.abort',
     summary: 'drop the staged changes, or undo what is not done yet',
     load: () => import('./commands/abort.ts')
   },
   {
     name: 'remove',
-    needs: 'operator',
+    needs: 'admin.remove',
     summary: 'remove a host that is down for good',
     load: () => import('./commands/remove.ts')
   },
-  { name: 'ring', needs: 'reader', summary: 'show which hosts own what', load: () => import('./commands/ring.ts') },
-  { name: 'actors', needs: 'operator', summary: 'show a host’s tree of actors', load: () => import('./commands/actors.ts') },
+  { name: 'ring', needs: 'admin.ring', summary: 'show which hosts own what', load: () => import('./commands/ring.ts') },
+  { name: 'actors', needs: 'admin.actors', summary: 'show a host’s tree of actors', load: () => import('./commands/actors.ts') },
   {
     name: 'replication',
-    needs: 'reader',
+    needs: 'admin.replication',
     summary: 'show which writes datacenters still owe each other',
     load: () => import('./commands/replication.ts')
   },
   {
     name: 'repair',
-    needs: 'operator',
+    needs: 'admin.repair',
     summary: 'compare all replicas and repair what differs',
     load: () => import('./commands/repair.ts')
   },
   {
     name: 'profile',
-    needs: 'operator',
+    needs: 'admin.profile-begin',
     summary: 'show where a thread of a host spends its time',
     load: () => import('./commands/profile.ts')
   },
   {
     name: 'record',
-    needs: 'data',
+    needs: 'admin.recording-begin',
     summary: 'record what actors of a host receive, to replay it',
     load: () => import('./commands/record.ts')
   },
   {
     name: 'explain',
-    needs: 'operator',
+    needs: 'admin.explain',
     summary: 'show what each replica holds for a key',
     load: () => import('./commands/explain.ts')
   },
@@ -141,7 +171,7 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
   },
   {
     name: 'bucket',
-    needs: { get: 'bucket', set: 'operator', reset: 'operator' },
+    needs: { get: 'admin.bucket-get', set: 'admin.bucket-set', reset: 'admin.bucket-remove' },
     summary: 'get or set the properties of a bucket',
     load: () => import('./commands/bucket.ts')
   },
@@ -153,10 +183,15 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
   },
   {
     name: 'user',
-    needs: 'admin',
+    needs: 'admin.users',
     isPrivate: true,
     summary: 'add, list, change and remove users',
     load: () => import('./commands/user.ts')
   },
-  { name: 'grant', needs: 'admin', summary: 'let a user read and write more keys', load: () => import('./commands/grant.ts') }
+  {
+    name: 'grant',
+    needs: 'admin.user-grant',
+    summary: 'let a user read and write more keys',
+    load: () => import('./commands/grant.ts')
+  }
 ])

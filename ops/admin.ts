@@ -1,5 +1,4 @@
 import type { ChangeOrder, ChangeReply, DatacenterReply, GossipMessage } from '../actors/membership/gossip-protocol.ts'
-import type { HostMessage, HostReply } from '../actors/membership/host-protocol.ts'
 import type { RingKeeperMessage, RingKeeperReply } from '../actors/membership/ring-keeper-protocol.ts'
 import { propertiesOf } from '../actors/ring/bucket-table.ts'
 import { hostsOfAll, type HostView, type RingView } from '../actors/ring/ring-view.ts'
@@ -11,11 +10,10 @@ import { fault } from '../model/fault.ts'
 import { bucketFault, keyFault, keyOf } from '../model/key.ts'
 import { isGone } from '../model/membership.ts'
 import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../model/wire-version.ts'
-import type { ActorDescription } from '../runtime/actor.ts'
 import { ActorAdmin } from './actors/actors.ts'
 import { RecordingAdmin } from './actors/recording.ts'
 import { AuditAdmin } from './audit/audit.ts'
-import { BackupAdmin } from './backup/backups.ts'
+import { BackupAdmin } from './backup/backup-requests.ts'
 import type { BucketSizes } from './buckets/bucket-sizes.ts'
 import { BucketAdmin } from './buckets/buckets.ts'
 import { type BusiestOfHosts, busiestOfHosts } from './busiest/busiest.ts'
@@ -26,14 +24,17 @@ import { type OwedKeysPage, owedKeys, type ReplicationShown, replicationOf } fro
 import { type RingShown, ringShown } from './cluster/ring-shown.ts'
 import { readinessOfHosts, unreadyOf } from './cluster/serving.ts'
 import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
+import { askHost } from './host-questions.ts'
 import { type Explanation, explainKey } from './keys/explain.ts'
-import type { KeysPage } from './keys/keys.ts'
+import { keysQueryOf, type KeysShown, type KeysWanted, pageJson } from './keys/keys-request.ts'
+import { checkedLimit, type KeysPage } from './keys/keys.ts'
 import { listOverNats, OrderedKeys, type OrderedQuery } from './keys/ordered-keys.ts'
 import { LogAdmin } from './log/log.ts'
 import { PlanAdmin, type PlanBrief } from './plans/plan.ts'
 import { ProfileAdmin } from './profile/profile.ts'
 import { type ReachOfHosts, reachOfHosts } from './reach/reach.ts'
 import { beginRepair, onlyRepair, type WorkShown, workOfHosts } from './repair/work.ts'
+import type { JsonText, Members } from './request-members.ts'
 import { type SlowQuery, type SlowShown, slowRequestsOf } from './slow/slow.ts'
 import { UserAdmin } from './users/users.ts'
 
@@ -142,9 +143,9 @@ export class Admin {
     this.buckets = new BucketAdmin(options.core, options.host, this.#timeoutMs, timeoutMs => this.#describe(timeoutMs))
     this.audit = new AuditAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     this.log = new LogAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
-    this.backup = new BackupAdmin(options.core, () => this.#describe())
     const { core, host, isOpen = false } = options
     this.users = new UserAdmin(core, { host, timeoutMs: this.#timeoutMs, isOpen }, () => this.#describe())
+    this.backup = new BackupAdmin(core, this.users, () => this.#describe())
   }
 
   async cluster(): Promise<ClusterShown> {
@@ -216,17 +217,9 @@ export class Admin {
     )
   }
 
-  /** @param host default: the door's own */
-  async actors(host?: string): Promise<{ readonly host: string; readonly tree: ActorDescription }> {
-    const name = this.hostNamed(host)
-    const reply = await this.#ask<HostMessage, HostReply>(name, 'main', 'host', { kind: 'describe-host' }, this.#timeoutMs)
-    if (reply.kind !== 'host-description') throw unexpected(reply)
-    return { host: reply.host, tree: reply.tree }
-  }
-
-  /** Figures of the last hour. @param host default: the door's own */
-  history(host: string | undefined, query: HistoryQuery): Promise<HostHistoryShown> {
-    return historyOf(this.#core, this.hostNamed(host), query, this.#timeoutMs)
+  /** Figures of the last hour. */
+  history(host: string, query: HistoryQuery): Promise<HostHistoryShown> {
+    return historyOf(this.#core, host, query, this.#timeoutMs)
   }
 
   /** Requests that were slow or failed, with what each replica did. @param host default: all hosts */
@@ -242,7 +235,7 @@ export class Admin {
   /** Which hosts cannot reach each other. @param host if set, lists all connections of this host instead */
   reach(host: string | undefined): Promise<ReachOfHosts> {
     const hosts = hostsOfAll(this.#view()).filter(({ state }) => state !== 'down' && !isGone(state))
-    return reachOfHosts(this.#core, hosts, host === undefined ? undefined : this.hostNamed(host), this.#surveyMs, Date.now())
+    return reachOfHosts(this.#core, hosts, host, this.#surveyMs, Date.now())
   }
 
   /** The repair work of every host. */
@@ -263,7 +256,7 @@ export class Admin {
 
   /** The keys of all writes that a datacenter lacks, one page at a time. */
   owedKeys(query: { readonly to: string; readonly cursor: string; readonly limit: number }): Promise<OwedKeysPage> {
-    return owedKeys(this.#core, this.#view(), query, this.#timeoutMs)
+    return owedKeys(this.#core, this.#view(), { ...query, limit: checkedLimit(query.limit) }, this.#timeoutMs)
   }
 
   /**
@@ -281,14 +274,7 @@ export class Admin {
 
   /** Metrics of this host, in the Prometheus text format, without the series of buckets that the caller may not see. */
   async metrics(access: Access): Promise<string> {
-    const reply = await this.#ask<HostMessage, HostReply>(
-      this.#host,
-      'main',
-      'host',
-      { kind: 'collect-metrics' },
-      metricsTimeoutMs
-    )
-    if (reply.kind !== 'host-metrics') throw unexpected(reply)
+    const reply = await askHost(this.#core, this.#host, { kind: 'collect-metrics' }, 'host-metrics', metricsTimeoutMs)
     return reply.text.replaceAll(bucketSeries, (line, bucket: string) => (knowsBucket(access, bucket) ? line : ''))
   }
 
@@ -334,11 +320,10 @@ export class Admin {
   }
 
   /** One page of keys for a request over NATS: see `listOverNats`. */
-  async keys(query: OrderedQuery): Promise<KeysPage> {
-    return listOverNats(this.#core, this.#ordered, {
-      ...query,
-      replicas: await this.buckets.filledOwners(query.bucket, query.timeoutMs)
-    })
+  async keys(wanted: KeysWanted, request: Members): Promise<JsonText<KeysShown>> {
+    const query = keysQueryOf(wanted, request)
+    const replicas = await this.buckets.filledOwners(query.bucket, query.timeoutMs)
+    return pageJson(wanted, await listOverNats(this.#core, this.#ordered, { ...query, replicas }))
   }
 
   /** The sizes are cached for ten seconds, because counting reads every record. */
@@ -358,8 +343,7 @@ export class Admin {
 
   /** @param host default: all hosts */
   #hostsNamed(host: string | undefined): readonly HostView[] {
-    const name = host === undefined ? undefined : this.hostNamed(host)
-    return hostsOfAll(this.#view()).filter(each => name === undefined || each.name === name)
+    return hostsOfAll(this.#view()).filter(({ name }) => host === undefined || name === host)
   }
 
   #view(): RingView {

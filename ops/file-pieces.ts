@@ -30,3 +30,8 @@ async function* piecesFrom(
     at += bytes.length
   }
 }
+
+/** A piece as a reply over NATS. */
+export function pieceShown(host: string, { id, offset, size, bytes }: ProfilePiece) {
+  return { host, id, offset, size, bytes_base64: Buffer.from(bytes).toString('base64') }
+}

@@ -1,7 +1,17 @@
-import { badRequest } from '../api/client/errors.ts'
+import { type Fault, isFault } from '../model/fault.ts'
+import { badRequest, errorOf } from '../api/client/errors.ts'
 
 /** The JSON object of an admin request. */
 export type Members = Readonly<Record<string, unknown>>
+
+/** A reply that is already JSON text, with a value of this type. */
+export type JsonText<Value> = string & { readonly value?: Value }
+
+/** @throws {StoreError} the argument is a fault */
+export function valid<T>(value: T | Fault): T {
+  if (isFault(value)) throw errorOf(value)
+  return value
+}
 
 /** @throws {BadRequest} the request has a member that would have no effect */
 export function checkMembers(request: object, known: readonly string[]): void {
@@ -40,4 +50,11 @@ export function flagOf(request: Members, name: string): boolean {
   const value = request[name] ?? false
   if (typeof value !== 'boolean') throw badRequest(`"${name}" is ${JSON.stringify(value).slice(0, 64)}: expected true or false`)
   return value
+}
+
+/** @param name of the member, for the error @throws {BadRequest} */
+export function base64BytesOf(encoded: string, name: string): Buffer {
+  const bytes = Buffer.from(encoded, 'base64')
+  if (bytes.toString('base64') !== encoded && bytes.toString('base64url') !== encoded) throw badRequest(`${name} is not base64`)
+  return bytes
 }

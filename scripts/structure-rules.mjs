@@ -30,7 +30,8 @@ export const layers = {
   storage: ['model/'],
   runtime: ['model/', ...ports],
   actors: ['runtime/', 'model/', ...ports, 'bus/codec.ts'],
-  'api/client': ['actors/', 'runtime/', 'model/', 'bus/', 'storage/record-store.ts', 'api/'],
+  // Of the operations only the types, for `store.admin`.
+  'api/client': ['actors/', 'runtime/', 'model/', 'bus/', 'storage/record-store.ts', 'api/', 'ops/operations.ts'],
   // These two doors also serve the operations.
   'api/nats': ['actors/', 'runtime/', 'model/', 'bus/', 'storage/record-store.ts', 'api/', 'ops/'],
   'api/http': ['actors/', 'runtime/', 'model/', ...ports, 'bus/codec.ts', 'api/', 'ops/'],

@@ -3,6 +3,7 @@ import { isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { Session as SeenSession } from '../../model/session/session.ts'
 import { isSessionToken, sessionOf } from '../../model/session/session-token.ts'
+import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { Bucket } from './bucket.ts'
 import type { BucketPorts } from './bucket-ports.ts'
@@ -162,7 +163,10 @@ export class Store implements Session {
     return { ...this.#ports.core.figures(), merged, mergesFailed: failed }
   }
 
-  /** Sends a request to `<cluster>.admin.<name>`; needs admin rights. @throws {StoreError} */
+  /** Sends a request to `<cluster>.admin.<name>`. docs/admin.md lists the requests and their rights. @throws {StoreError} */
+  admin<Name extends AdminName>(name: Name, request?: AdminRequest<Name>, timeoutMs?: number): Promise<AdminReply<Name>>
+  /** For requests and members that this release does not know. */
+  admin(name: string, request?: Readonly<Record<string, unknown>>, timeoutMs?: number): Promise<unknown>
   async admin(name: string, request: Readonly<Record<string, unknown>> = {}, timeoutMs?: number): Promise<unknown> {
     if (!/^[a-z][a-z0-9-]{0,63}(\.[a-z][a-z0-9-]{0,63})?$/.test(name))
       throw badRequest(`${JSON.stringify(name)} is not an admin request`)

@@ -2,14 +2,41 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { type Access, fullAccess } from '../../model/access/access.ts'
-import { type Named, needRefusal } from '../../model/access/need.ts'
+import { type Named, type Need, needRefusal } from '../../model/access/need.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Gate } from '../access/gate.ts'
 import { forbidden, tokenIn, trustedCaller, userCaller } from './caller.ts'
 import { accessIn, certificateIn } from './client-certificate.ts'
 import type { HttpRequest, Step } from './exchange.ts'
 import { problemOf, sendFault } from './problem.ts'
-import { type RouteNeed, routeNeeds } from './route-access.ts'
+
+/** `open`: no credentials are needed. */
+export type RouteNeed = Need | 'open'
+
+/**
+ * The access that each route requires, unless it is an operation of `ops/operations.ts`. A route that is in neither fails at
+ * startup. Routes with `keys` must get their keys from `keyIn`, which checks them. HEAD needs the same as GET.
+ */
+export const routeNeeds: Readonly<Record<string, RouteNeed>> = Object.freeze({
+  'GET /console': 'open',
+  'GET /console/': 'open',
+  'GET /console/:file': 'open',
+  'GET /openapi.json': 'reader',
+  'GET /docs': 'reader',
+  'GET /docs/*': 'reader',
+  'GET /api/v1/store/:key': 'keys',
+  'POST /api/v1/store': 'keys',
+  'PUT /api/v1/store': 'keys',
+  'PUT /api/v1/store/:key': 'keys',
+  'DELETE /api/v1/store': 'keys',
+  'DELETE /api/v1/store/:key': 'keys',
+  'GET /api/v1/buckets/:bucket/keys/:key': 'keys',
+  'PUT /api/v1/buckets/:bucket/keys/:key': 'keys',
+  'POST /api/v1/buckets/:bucket/keys/:key': 'keys',
+  'DELETE /api/v1/buckets/:bucket/keys/:key': 'keys',
+  'POST /api/v1/buckets/:bucket/batch': 'keys',
+  'GET /api/v1/buckets/:bucket/changes': 'range'
+})
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -38,7 +65,7 @@ export function declareNeeds(app: FastifyInstance): void {
     const name = `${method === 'HEAD' ? 'GET' : method} ${route.url}`
     const need = route.config?.need ?? (Object.hasOwn(routeNeeds, name) ? routeNeeds[name] : undefined)
     if (need === undefined)
-      throw new Error(`the route ${name} does not say who may use it: add it to routeNeeds in api/http/route-access.ts`)
+      throw new Error(`the route ${name} does not say who may use it: add it to routeNeeds in api/http/authentication.ts`)
     route.config = { ...route.config, need }
   })
 }

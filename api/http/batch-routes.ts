@@ -3,17 +3,75 @@ import type { Got, Written } from '../../actors/coordinator/coordinator-protocol
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { batchMembers, batchOperationOf, type BatchTerms, operationTextsOf } from '../batch/batch-operation.ts'
+import { batchOps, batchMembers, batchOperationOf, type BatchTerms, operationTextsOf } from '../batch/batch-operation.ts'
 import { addFault, addReply, BatchResults } from '../batch/batch-results.ts'
 import { StoreError } from '../client/errors.ts'
 import type { KeyStore } from '../client/store-core.ts'
 import type { KvAction } from '../nats/kv-request.ts'
-import { describeBatch } from '../../ops/buckets/bucket-schemas.ts'
 import type { KeyDoor } from './door.ts'
 import { noteUnreadable } from './failures.ts'
 import { type OperationTerms, operationOf, storeFor, tellSession } from './operation.ts'
 import { sendFault } from './problem.ts'
 import { bodyOf } from './store-routes.ts'
+import {
+  anyJson,
+  bucketInPath,
+  contextToken,
+  jsonReply,
+  problem,
+  sessionHeader,
+  valueEncoding,
+  valueType,
+  writeQuery
+} from './schema-parts.ts'
+
+const describeBatch = {
+  tags: ['buckets'],
+  summary: 'Run many operations, with one result each; not a transaction',
+  params: bucketInPath,
+  headers: sessionHeader,
+  querystring: writeQuery,
+  body: {
+    type: 'object',
+    properties: {
+      operations: {
+        type: 'array',
+        maxItems: limits.batchOperationsMax,
+        items: {
+          type: 'object',
+          properties: {
+            op: { type: 'string', enum: [...batchOps] },
+            key: { type: 'string' },
+            value: anyJson,
+            context: contextToken,
+            if_match: { type: 'string', description: 'Of a put or delete: the ETag that the value must have, or * for any' },
+            ttl: { type: 'integer', minimum: 0, description: 'Seconds to live, instead of the parameter ttl' },
+            encoding: valueEncoding,
+            content_type: valueType,
+            increment: anyJson,
+            add: anyJson,
+            remove: anyJson,
+            set: anyJson,
+            id: { type: 'string', description: 'An update with it counts once, even if it is sent again' }
+          },
+          required: ['op', 'key']
+        }
+      },
+      keys: {
+        type: 'array',
+        maxItems: limits.batchOperationsMax,
+        items: { type: 'string' },
+        description: 'Instead of operations: keys to read'
+      }
+    }
+  },
+  response: {
+    200: jsonReply('Results, in the order of the operations', { results: { type: 'array', items: { type: 'object' } } }),
+    400: problem,
+    413: problem,
+    415: problem
+  }
+}
 
 /**
  * Many operations in one request. They are sent together, so that each host gets those for its keys at once. They succeed or fail

@@ -8,9 +8,9 @@ import { limits } from '../../model/limits.ts'
 import { changeText } from '../change-text.ts'
 import { StoreError } from '../client/errors.ts'
 import { FeedReader } from '../client/feed-reader.ts'
-import { describeChanges } from '../../ops/buckets/bucket-schemas.ts'
 import type { Door } from './door.ts'
 import { sendFault } from './problem.ts'
+import { bucketInPath, problem } from './schema-parts.ts'
 import type { Query } from './unused-input.ts'
 
 /** How often an idle stream is sent its position. This also keeps proxies from closing it. */
@@ -24,6 +24,31 @@ const initialFailuresMax = 4
  * If a position is longer than this, only the last change of a reply gets an id. The others keep the id of the previous reply.
  */
 const idCharactersMax = 2_000
+
+const describeChanges = {
+  tags: ['buckets'],
+  summary: 'Changes of keys with their values, as server-sent events',
+  params: bucketInPath,
+  querystring: {
+    type: 'object',
+    properties: {
+      since: {
+        type: 'string',
+        description: 'Id of the last event that was handled; `first` for all keys and then their changes. Default: begin now'
+      },
+      prefix: { type: 'string', description: 'Only keys with this prefix' }
+    }
+  },
+  response: {
+    200: {
+      description:
+        'Events with {"op","key","value","context"}, whose id is the position after them; `gap` if changes cannot be replayed and all keys follow, and `current` after these',
+      content: { 'text/event-stream': { schema: { type: 'string' } } }
+    },
+    400: problem,
+    503: problem
+  }
+}
 
 type InBucket = { Params: { bucket: string } }
 

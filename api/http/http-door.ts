@@ -6,22 +6,11 @@ import helmet from 'helmet'
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { limits } from '../../model/limits.ts'
-import { actorRoutes } from '../../ops/actors/actor-routes.ts'
-import { recordingRoutes } from '../../ops/actors/recording-routes.ts'
 import type { Admin } from '../../ops/admin.ts'
-import { auditRoutes } from '../../ops/audit/audit-routes.ts'
+import { operationRoutes } from '../../ops/admin-routes.ts'
 import { type Audit, noAudit } from '../../ops/audit/audit-trail.ts'
-import { bucketRoutes } from '../../ops/buckets/bucket-routes.ts'
-import { busiestRoutes } from '../../ops/busiest/busiest-routes.ts'
-import { clusterRoutes } from '../../ops/cluster/cluster-routes.ts'
-import { eventRoutes } from '../../ops/cluster/event-routes.ts'
 import { EventFeed } from '../../ops/cluster/events.ts'
 import { readinessOf } from '../../ops/cluster/readiness.ts'
-import { logRoutes } from '../../ops/log/log-routes.ts'
-import { planRoutes } from '../../ops/plans/plan-routes.ts'
-import { profileRoutes } from '../../ops/profile/profile-routes.ts'
-import { reachRoutes } from '../../ops/reach/reach-routes.ts'
-import { userRoutes } from '../../ops/users/user-routes.ts'
 import { type Log, silentLog } from '../../runtime/log.ts'
 import { type Metrics, silentMetrics, durationBounds, type Histogram, metricSeriesMax } from '../../runtime/metrics.ts'
 import { Gate } from '../access/gate.ts'
@@ -32,7 +21,6 @@ import { credentialsMissing, declareNeeds, requireAccess } from './authenticatio
 import { batchRoutes } from './batch-routes.ts'
 import { BrokenRequests } from './broken-requests.ts'
 import { withoutByteOrderMark } from './byte-order-mark.ts'
-import { certificateRoutes } from './certificate-routes.ts'
 import { changeRoutes } from './change-routes.ts'
 import { accessIn } from './client-certificate.ts'
 import { ConnectionLimit } from './connection-limit.ts'
@@ -198,24 +186,12 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
 }
 
 function addOtherRoutes(app: FastifyInstance, keyDoor: KeyDoor, admin: Admin, gate: Gate, options: HttpOptions): void {
-  const { core, settings, wallMs } = keyDoor
+  const { core, wallMs } = keyDoor
   const feed = options.feed ?? new EventFeed(wallMs)
   const readiness = options.readiness ?? (() => readinessOf(core.view, admin.hostNamed()))
-  const door: Door = { admin, feed, readiness, ...keyDoor }
-  bucketRoutes(app, door)
+  const door: Door = { admin, gate, feed, readiness, ...keyDoor }
   changeRoutes(app, door)
-  clusterRoutes(app, door)
-  actorRoutes(app, door)
-  busiestRoutes(app, door)
-  reachRoutes(app, door)
-  planRoutes(app, door)
-  eventRoutes(app, door)
-  profileRoutes(app, door)
-  recordingRoutes(app, door)
-  logRoutes(app, door)
-  auditRoutes(app, door)
-  userRoutes(app, door)
-  certificateRoutes(app, gate, settings.cluster)
+  operationRoutes(app, door)
   consoleRoutes(app)
 }
 

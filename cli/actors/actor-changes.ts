@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
-import { type ActorNamed, suspensionSeconds } from '../../ops/actors/actors.ts'
+import { suspensionSeconds } from '../../ops/actors/actor-operations.ts'
+import type { ActorNamed } from '../../ops/actors/actors.ts'
 import { shaped } from '../../ops/reply-shape.ts'
 import { printable } from '../../api/printable.ts'
 import { limits } from '../../model/limits.ts'

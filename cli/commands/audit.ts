@@ -1,11 +1,6 @@
 import { type Command, Option } from 'commander'
-import {
-  type AuditChecked,
-  auditEntriesDefault,
-  type AuditEntryShown,
-  auditKinds,
-  type AuditShown
-} from '../../ops/audit/audit.ts'
+import { auditEntriesDefault, auditKinds } from '../../ops/audit/audit-operations.ts'
+import type { AuditChecked, AuditEntryShown, AuditShown } from '../../ops/audit/audit.ts'
 import { callerText } from '../../ops/audit/caller-text.ts'
 import { shaped } from '../../ops/reply-shape.ts'
 import { printable } from '../../api/printable.ts'

@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander'
-import type { LogLineShown, LogSearch, LogShown } from '../../ops/log/log.ts'
-import { logLinesDefault } from '../../ops/log/log.ts'
+import type { LogLineShown, LogShown } from '../../ops/log/log.ts'
+import { logLinesDefault } from '../../ops/log/log-operations.ts'
+import type { AdminRequest } from '../../ops/operations.ts'
 import { shaped } from '../../ops/reply-shape.ts'
 import { FollowedLog } from '../../ops/log/followed-log.ts'
 import { printable } from '../../api/printable.ts'
@@ -79,7 +80,7 @@ async function follow(terminal: Terminal, cluster: Cluster, flags: Flags): Promi
     while (!signal.aborted) {
       const askedMs = terminal.clock.now()
       const ageMs = followed.ageMs(askedMs)
-      const later = { since: `${Math.ceil((ageMs ?? 0) / 1_000)}s`, limit: String(limits.logLinesShownMax) }
+      const later = { since: `${Math.ceil((ageMs ?? 0) / 1_000)}s`, limit: limits.logLinesShownMax }
       const answer = await search(cluster, flags, ageMs === undefined ? {} : later)
       await print(terminal, flags, followed.take(answer, askedMs, ageMs))
       if (answer.more && ageMs !== undefined) await note(terminal, 'some lines were left out, because there are too many')
@@ -91,7 +92,7 @@ async function follow(terminal: Terminal, cluster: Cluster, flags: Flags): Promi
   })
 }
 
-async function search(cluster: Cluster, flags: Flags, more: LogSearch): Promise<LogShown> {
+async function search(cluster: Cluster, flags: Flags, more: AdminRequest<'log'>): Promise<LogShown> {
   const { host, since, until, level, part, grep, limit, timeout } = flags
   const wanted = { host, since, until, level, part, text: grep, limit: String(limit), ...more }
   const given = Object.fromEntries(Object.entries(wanted).filter(([, value]) => value !== undefined))

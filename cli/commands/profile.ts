@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { limits } from '../../model/limits.ts'
-import { profileDefaults } from '../../ops/profile/profile.ts'
+import { profileDefaults } from '../../ops/profile/profile-operations.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { type ProfileShown } from '../connection/cluster-shapes.ts'
 import { shaped } from '../../ops/reply-shape.ts'

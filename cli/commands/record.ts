@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { recordingDefaults, type RecordingShown } from '../../ops/actors/recording.ts'
+import { recordingDefaults } from '../../ops/actors/actor-operations.ts'
+import type { RecordingShown } from '../../ops/actors/recording.ts'
 import { shaped } from '../../ops/reply-shape.ts'
 import { printable } from '../../api/printable.ts'
 import { limits } from '../../model/limits.ts'

@@ -1,13 +1,17 @@
 import type { Command } from 'commander'
 import type { Need } from '../../model/access/need.ts'
+import type { AdminName } from '../../ops/operations.ts'
 
-/** `nothing`: the command does not contact a cluster. */
-export type CommandNeed = Need | 'nothing'
+/**
+ * `admin.NAME`: the right of this admin request, which is the most that the command needs. `keys`, `range`: the command uses the
+ * doors for data. `nothing`: it does not contact a cluster.
+ */
+export type CommandNeed = `admin.${AdminName}` | 'keys' | 'range' | 'nothing'
 
 /** The permission that a command requires if the cluster has users. It is given per subcommand if the subcommands differ. */
 export type CommandNeeds = CommandNeed | Readonly<Record<string, CommandNeed>>
 
-const words: Readonly<Record<Exclude<CommandNeed, 'nothing'>, string>> = Object.freeze({
+const words: Readonly<Record<Need, string>> = Object.freeze({
   reader: 'any role',
   writer: 'the role writer',
   operator: 'the role operator',
@@ -19,15 +23,18 @@ const words: Readonly<Record<Exclude<CommandNeed, 'nothing'>, string>> = Object.
 })
 
 /** @returns undefined if the command or subcommand declares no requirement */
-export function needOf(needs: CommandNeeds | undefined, subcommand: string): CommandNeed | undefined {
-  return typeof needs === 'object' ? needs[subcommand] : needs
+export async function needOf(needs: CommandNeeds | undefined, subcommand: string): Promise<Need | 'nothing' | undefined> {
+  const need = typeof needs === 'object' ? needs[subcommand] : needs
+  if (need === undefined || need === 'keys' || need === 'range' || need === 'nothing') return need
+  // Loaded here, since the other commands do not need the table.
+  const { requests } = await import('../../ops/operations.ts')
+  return requests.get(need.slice('admin.'.length))?.right
 }
 
 /** Appends the required permission to the help of a command, or to that of each subcommand. */
-export function explainNeeds(command: Command, needs: CommandNeeds | undefined): void {
-  const explain = (each: Command, need: CommandNeed | undefined): void => {
+export async function explainNeeds(command: Command, needs: CommandNeeds | undefined): Promise<void> {
+  for (const each of command.commands.length === 0 ? [command] : command.commands) {
+    const need = await needOf(needs, each.name())
     if (need !== undefined && need !== 'nothing') each.addHelpText('after', `\nIn a cluster with users, it needs ${words[need]}.`)
   }
-  if (command.commands.length === 0) return explain(command, needOf(needs, ''))
-  for (const each of command.commands) explain(each, needOf(needs, each.name()))
 }

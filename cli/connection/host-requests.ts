@@ -1,8 +1,8 @@
 import { fault } from '../../model/fault.ts'
 import { errorOf, StoreError } from '../../api/client/errors.ts'
+import type { Members } from '../../ops/request-members.ts'
 import type { HostContact } from './host-contact.ts'
 import type { HostSearch } from './host-search.ts'
-import { type Members, mayRepeat } from './repeatable-requests.ts'
 
 /**
  * First pause before a request is sent again, in milliseconds and as a share of its timeout; it doubles each time. Higher: a
@@ -36,7 +36,9 @@ export class HostRequests {
   }
 
   /** @returns the JSON of the reply @throws {StoreError} */
-  ask(name: string, request: Members, timeoutMs: number): Promise<unknown> {
+  async ask(name: string, request: Members, timeoutMs: number): Promise<unknown> {
+    // Loaded here, since commands that only read and write keys do not need the table.
+    const { mayRepeat } = await import('../../ops/operations.ts')
     return mayRepeat(name, request) ? this.#askInTurn(name, request, timeoutMs) : this.#askOnce(name, request, timeoutMs)
   }
 

@@ -6,3 +6,6 @@ export type LogLevel = (typeof logLevels)[number]
 export function isAtLeast(level: LogLevel, least: LogLevel): boolean {
   return logLevels.indexOf(level) >= logLevels.indexOf(least)
 }
+
+/** Stands for the configured level, when levels are changed. */
+export const configuredLevel = 'default'

@@ -1,11 +1,10 @@
 import { fault } from '../../model/fault.ts'
-import { limits } from '../../model/limits.ts'
+import type { ActorDescription } from '../../runtime/actor.ts'
 import type { ActorAnswer, ActorChanged, ActorOrder, ActorShown } from '../../runtime/actor-order.ts'
 import type { WatchShown } from '../../runtime/message-watch.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { askHost } from '../host-questions.ts'
-import { wholeParameter } from '../whole-parameter.ts'
 
 /** The actor that an answer is about. */
 export interface ActorNamed {
@@ -13,10 +12,6 @@ export interface ActorNamed {
   /** `THREAD.NAME` */
   readonly actor: string
 }
-
-export const watchDefaults = Object.freeze({ seconds: 10, messages: 100 })
-/** Default length of a suspension. */
-export const suspensionSeconds = 10
 
 /** Inspects and controls individual actors on any host. Every method may reject with a `StoreError`. */
 export class ActorAdmin {
@@ -28,54 +23,29 @@ export class ActorAdmin {
     this.#timeoutMs = timeoutMs
   }
 
-  show(host: string, actor: string): Promise<ActorNamed & ActorShown> {
-    return this.#order(host, actor, { what: 'show' }, 'actor')
+  async tree(host: string): Promise<{ readonly host: string; readonly tree: ActorDescription }> {
+    const reply = await askHost(this.#core, host, { kind: 'describe-host' }, 'host-description', this.#timeoutMs)
+    return { host: reply.host, tree: reply.tree }
   }
 
-  /** Starts watching the actor's messages. `seconds` and `messages` are raw user input; undefined selects the default. */
-  async watch(
-    host: string,
-    actor: string,
-    seconds: string | undefined,
-    messages: string | undefined
-  ): Promise<ActorNamed & WatchShown> {
-    const order = {
-      what: 'watch',
-      seconds: wholeParameter('seconds', seconds, watchDefaults.seconds, 1, limits.watchSecondsMax),
-      messages: wholeParameter('messages', messages, watchDefaults.messages, 0, limits.watchedMessagesMax)
-    } as const
-    return this.#order(host, actor, order, 'watch')
+  show(named: ActorNamed): Promise<ActorNamed & ActorShown> {
+    return this.#order(named, { what: 'show' }, 'actor')
   }
 
-  /**
-   * What the last watch has seen.
-   * @param after number of the last message that the caller has, as raw user input
-   */
-  async watched(host: string, actor: string, after: string | undefined): Promise<ActorNamed & WatchShown> {
-    const known = wholeParameter('after', after, 0, 0, limits.watchedMessagesMax)
-    return this.#order(host, actor, { what: 'read-watch', after: known }, 'watch')
+  /** Starts watching the actor's messages, or returns what the last watch has seen. */
+  watch(named: ActorNamed, order: Extract<ActorOrder, { what: 'watch' | 'read-watch' }>): Promise<ActorNamed & WatchShown> {
+    return this.#order(named, order, 'watch')
   }
 
-  restart(host: string, actor: string): Promise<ActorNamed & ActorChanged> {
-    return this.#order(host, actor, { what: 'restart' }, 'changed')
-  }
-
-  /**
-   * @param seconds raw user input
-   * @param isForced whether to suspend the actor even if others depend on it
-   */
-  async suspend(host: string, actor: string, seconds: string | undefined, isForced: boolean): Promise<ActorNamed & ActorChanged> {
-    const length = wholeParameter('seconds', seconds, suspensionSeconds, 1, limits.suspensionSecondsMax)
-    return this.#order(host, actor, { what: 'suspend', seconds: length, isForced }, 'changed')
-  }
-
-  resume(host: string, actor: string): Promise<ActorNamed & ActorChanged> {
-    return this.#order(host, actor, { what: 'resume' }, 'changed')
+  change(
+    named: ActorNamed,
+    order: Exclude<ActorOrder, { what: 'show' | 'watch' | 'read-watch' }>
+  ): Promise<ActorNamed & ActorChanged> {
+    return this.#order(named, order, 'changed')
   }
 
   async #order<T extends ActorAnswer['shown']>(
-    host: string,
-    actor: string,
+    { host, actor }: ActorNamed,
     order: ActorOrder,
     kind: ActorAnswer['kind']
   ): Promise<ActorNamed & T> {

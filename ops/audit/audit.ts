@@ -1,17 +1,19 @@
 import type { HostView } from '../../actors/ring/ring-view.ts'
-import type { AuditKind, AuditNote, AuditQuery } from '../../model/audit/audit-note.ts'
-import { limits } from '../../model/limits.ts'
+import type { AuditNote, AuditQuery } from '../../model/audit/audit-note.ts'
 import { ageOf } from '../age-text.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
-import { oneOf, wholeNumber } from '../../api/request-options.ts'
-import { valid } from '../valid-value.ts'
+import { valid } from '../request-members.ts'
 import { answered, askHost } from '../host-questions.ts'
 
-/** Search criteria, as raw user input. */
-export type AuditSearch = Readonly<Partial<Record<(typeof auditSearchMembers)[number], string | undefined>>>
-export const auditSearchMembers = ['host', 'since', 'until', 'kind', 'text', 'limit'] as const
-export const auditKinds: readonly AuditKind[] = ['act', 'refusal']
-export const auditEntriesDefault = 100
+export interface AuditSearch extends Pick<AuditQuery, 'kind'> {
+  /** Name of the host to search; undefined for all hosts. */
+  readonly host: string | undefined
+  /** Durations or times: see `ageOf`. */
+  readonly since: string | undefined
+  readonly until: string | undefined
+  readonly text: string | undefined
+  readonly limit: number
+}
 
 /** An entry as `/api/v1/audit` shows it. */
 export interface AuditEntryShown extends Omit<AuditNote, 'atMs' | 'firstMs' | 'repeated'> {
@@ -50,7 +52,7 @@ export class AuditAdmin {
   readonly #hosts: (named: string | undefined) => readonly HostView[]
   readonly #timeoutMs: number
 
-  /** @param hosts returns the named host, or all hosts; throws if the name is unknown */
+  /** @param hosts returns the named host, or all hosts */
   constructor(core: StoreCore, hosts: (named: string | undefined) => readonly HostView[], timeoutMs: number) {
     this.#core = core
     this.#hosts = hosts
@@ -96,13 +98,13 @@ export class AuditAdmin {
   }
 }
 
-function queryOf({ since, until, kind = '', text = '', limit }: AuditSearch, nowMs: number): AuditQuery {
+function queryOf({ since, until, kind, text = '', limit }: AuditSearch, nowMs: number): AuditQuery {
   return {
     oldestMs: since === undefined ? Number.MAX_SAFE_INTEGER : valid(ageOf('since', since, nowMs)),
     newestMs: until === undefined ? -Number.MAX_SAFE_INTEGER : valid(ageOf('until', until, nowMs)),
-    kind: kind === '' ? '' : valid(oneOf('kind', kind, auditKinds)),
+    kind,
     text,
-    entriesMax: limit === undefined ? auditEntriesDefault : valid(wholeNumber('limit', limit, 1, limits.auditEntriesShownMax))
+    entriesMax: limit
   }
 }
 

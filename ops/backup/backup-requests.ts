@@ -1,3 +1,5 @@
+import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { isUserTable } from '../../model/access/user-backup.ts'
 import { isFault } from '../../model/fault.ts'
 import { bucketFault, bucketOf, type Key, keyBase64Of, keyFault, keyLengthOf, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -5,63 +7,114 @@ import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { MalformedBytes } from '../../model/dot-codec.ts'
 import { decodeWords } from '../../model/tree-codec.ts'
 import { isWhole } from '../../model/value-checks.ts'
-import type { Admin } from '../admin.ts'
-import type { RestoreRecord } from './restore.ts'
 import { badRequest } from '../../api/client/errors.ts'
-
-type Members = Readonly<Record<string, unknown>>
+import type { StoreCore } from '../../api/client/store-core.ts'
+import { flagOf, type Members, requiredTextOf, textOf } from '../request-members.ts'
+import type { UserAdmin, UsersRestored } from '../users/users.ts'
+import { beginCut, childrenOf, type CutBegun, openPartition, type PartitionOpened } from './backup.ts'
+import { cutPage } from './cut-page.ts'
+import { closeRestore, openRestore, type RestoreRecord, restoreRecords } from './restore.ts'
 
 const hintSourcesMax = 4_096
 
-/** Requests of `carillon backup` and `carillon restore`: see `admin-requests`. Keys and records are sent as base64. */
-export const backupRequests: Readonly<Record<string, (admin: Admin, request: Members) => Promise<string>>> = Object.freeze({
-  'backup-begin': async admin => JSON.stringify(await admin.backup.begin()),
-  'backup-open': async (admin, request) => JSON.stringify(await admin.backup.open(wholeOf(request, 'partition'))),
-  'backup-nodes': async (admin, request) => {
+/**
+ * A host's part in `carillon backup` and `carillon restore`. It keeps no state between requests, so any host can answer the next
+ * one. Keys and records are sent as base64.
+ */
+export class BackupAdmin {
+  readonly #core: StoreCore
+  readonly #users: UserAdmin
+  readonly #describe: () => Promise<RingKeeperReply>
+
+  constructor(core: StoreCore, users: UserAdmin, describe: () => Promise<RingKeeperReply>) {
+    this.#core = core
+    this.#users = users
+    this.#describe = describe
+  }
+
+  async begin(): Promise<CutBegun> {
+    return beginCut(this.#core, await this.#describe())
+  }
+
+  async open(request: Members): Promise<PartitionOpened> {
+    const partition = wholeOf(request, 'partition')
+    return openPartition(this.#core, await this.#described([partition]), partition)
+  }
+
+  async nodes(request: Members): Promise<{ readonly children: string }> {
     const query = {
       partition: wholeOf(request, 'partition'),
       n: wholeOf(request, 'n'),
-      host: textOf(request, 'host'),
+      host: stringOf(request, 'host'),
       nodes: wordsOf(request, 'nodes') ?? []
     }
-    return JSON.stringify({ children: Buffer.from(await admin.backup.children(query)).toString('base64') })
-  },
-  'backup-page': async (admin, request) => {
-    const page = await admin.backup.page({
+    const { view } = await this.#described([query.partition])
+    return { children: Buffer.from(await childrenOf(this.#core, view, query)).toString('base64') }
+  }
+
+  async page(request: Members) {
+    const query = {
       partition: wholeOf(request, 'partition'),
-      epoch: textOf(request, 'epoch'),
-      after: request['after'] === undefined ? undefined : keyOfText(textOf(request, 'after')),
+      epoch: stringOf(request, 'epoch'),
+      after: request['after'] === undefined ? undefined : keyOfText(stringOf(request, 'after')),
       from: listOf(request, 'from').map(String),
       hints: listOf(request, 'hints').map(hintOf),
-      bucket: request['bucket'] === undefined ? undefined : textOf(request, 'bucket'),
+      bucket: request['bucket'] === undefined ? undefined : stringOf(request, 'bucket'),
       below: wordsOf(request, 'below')
-    })
-    return JSON.stringify({
+    }
+    const page = await cutPage(this.#core, await this.#described([query.partition]), query)
+    return {
       pairs: page.pairs.flatMap(({ key, siblings }) => [keyBase64Of(key), Buffer.from(siblings).toString('base64')]),
       next: page.next === undefined ? null : keyBase64Of(page.next),
       corrupt: page.corrupt,
       oversized: page.oversized.map(keyBase64Of)
-    })
-  },
-  'restore-open': async (admin, request) => {
-    await admin.backup.openRestore(textOf(request, 'id'), partitionsOf(request))
-    return '{}'
-  },
-  'restore-close': async (admin, request) =>
-    JSON.stringify({ unreached: await admin.backup.closeRestore(textOf(request, 'id'), partitionsOf(request)) }),
-  'restore-records': async (admin, request) => {
+    }
+  }
+
+  async users(request: Members) {
+    return { users: await this.#users.rowsAfter(textOf(request, 'after') ?? '') }
+  }
+
+  async openRestore(request: Members): Promise<object> {
+    const [id, partitions] = [stringOf(request, 'id'), partitionsOf(request)]
+    await openRestore(this.#core, await this.#described(partitions), id, partitions)
+    return {}
+  }
+
+  async restoreRecords(request: Members) {
     const records = recordsOf(request)
-    const outcomes = await admin.backup.restore(records, {
+    const terms = {
       isDry: request['dry'] === true,
       asNew: request['as_new'] === true,
       isForeign: request['foreign'] === true,
       buckets: listOf(request, 'buckets').map(bucketEntryOf)
-    })
-    return JSON.stringify({
-      outcomes: outcomes.map(({ outcome, why, mayRetry }) => (why === '' ? outcome : [outcome, why, mayRetry]))
-    })
+    }
+    const outcomes = await restoreRecords(this.#core, await this.#describe(), records, terms)
+    return { outcomes: outcomes.map(({ outcome, why, mayRetry }) => (why === '' ? outcome : [outcome, why, mayRetry])) }
   }
-})
+
+  async restoreUsers(request: Members): Promise<UsersRestored> {
+    const [rows, id] = [request['users'], requiredTextOf(request, 'id')]
+    if (!isUserTable(rows) || Object.keys(rows).length > limits.backupUsersMax)
+      throw badRequest(`"users" is not valid: expected at most ${limits.backupUsersMax} users, as backup-users returns them`)
+    if (!/^[\w-]{1,64}$/.test(id)) throw badRequest('"id" is not valid: expected the id of the cluster that was backed up')
+    return this.#users.restore(rows, id, flagOf(request, 'dry'))
+  }
+
+  async closeRestore(request: Members): Promise<{ readonly unreached: readonly string[] }> {
+    const [id, partitions] = [stringOf(request, 'id'), partitionsOf(request)]
+    const { view } = await this.#described(partitions)
+    return { unreached: await closeRestore(this.#core, view, id, partitions) }
+  }
+
+  /** @throws {StoreError} bad_request: the partition does not exist */
+  async #described(partitions: readonly number[]): Promise<RingKeeperReply> {
+    const described = await this.#describe()
+    const beyond = partitions.find(partition => partition >= described.view.partitions)
+    if (beyond === undefined) return described
+    throw badRequest(`there is no partition ${beyond}: the cluster has ${described.view.partitions}, from 0`)
+  }
+}
 
 function wholeOf(request: Members, name: string): number {
   const value = request[name]
@@ -69,7 +122,7 @@ function wholeOf(request: Members, name: string): number {
   throw badRequest(`"${name}" is ${JSON.stringify(value)?.slice(0, 64)}: expected a whole number`)
 }
 
-function textOf(request: Members, name: string): string {
+function stringOf(request: Members, name: string): string {
   const value = request[name]
   if (typeof value === 'string') return value
   throw badRequest(`"${name}" is ${JSON.stringify(value)?.slice(0, 64)}: expected a string`)
@@ -84,7 +137,7 @@ function listOf(request: Members, name: string): readonly unknown[] {
 /** Reads 32-bit numbers in the format of `encodeWords`. */
 function wordsOf(request: Members, name: string): readonly number[] | undefined {
   if (request[name] === undefined) return undefined
-  const words = decodeWords(Buffer.from(textOf(request, name), 'base64'))
+  const words = decodeWords(Buffer.from(stringOf(request, name), 'base64'))
   if (words.every(word => word < nodesEnd)) return words
   throw badRequest(`"${name}" names a node that does not exist: use one of the partition's tree`)
 }

@@ -1,14 +1,14 @@
 import type { HostView } from '../../actors/ring/ring-view.ts'
-import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { type LogLevel, logLevels } from '../../model/log/log-level.ts'
+import { configuredLevel, type LogLevel, logLevels } from '../../model/log/log-level.ts'
 import { type LogPart, logParts } from '../../model/log/log-part.ts'
 import type { LogLevelsChange, PartLevel, WrittenLevel } from '../../model/log/part-levels.ts'
 import { ageOf } from '../age-text.ts'
-import { badRequest, errorOf } from '../../api/client/errors.ts'
+import { badRequest } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { oneOf } from '../../api/request-options.ts'
 import { answered, askHost } from '../host-questions.ts'
+import { valid } from '../request-members.ts'
 
 /** The level of one part of a host, as `/api/v1/log/levels` shows it. */
 export interface PartLevelShown {
@@ -30,9 +30,7 @@ export interface LogLevelsShown {
 }
 
 /** The part name that selects all parts. */
-export const everyPart = 'all'
-/** The level name that restores the configured level. */
-export const configuredLevel = 'default'
+const everyPart = 'all'
 
 /** An empty change. */
 export const noLevels: LogLevelsChange = Object.freeze({ levels: {}, forMs: null })
@@ -49,11 +47,11 @@ export function levelsChangeOf(levels: unknown, duration: string | undefined): L
   const parts = Object.keys(logParts) as LogPart[]
   const wanted: Partial<Record<LogPart, LogLevel | null>> = {}
   for (const [name, value] of Object.entries(levels)) {
-    const part = oneOf('a part in "levels"', name, [everyPart, ...parts])
+    const part = valid(oneOf<LogPart | typeof everyPart>('a part in "levels"', name, [everyPart, ...parts]))
     const text = typeof value === 'string' ? value : JSON.stringify(value)
-    const level = oneOf(`the level of ${name.slice(0, 64)}`, text, [...logLevels, configuredLevel])
-    if (isFault(part)) throw errorOf(part)
-    if (isFault(level)) throw errorOf(level)
+    const level = valid(
+      oneOf<LogLevel | typeof configuredLevel>(`the level of ${name.slice(0, 64)}`, text, [...logLevels, configuredLevel])
+    )
     for (const each of part === everyPart ? parts : [part]) wanted[each] = level === configuredLevel ? null : level
   }
   return { levels: wanted, forMs: duration === undefined ? null : durationOf(duration) }

@@ -1,30 +1,23 @@
 import type { HostView } from '../../actors/ring/ring-view.ts'
 import { limits } from '../../model/limits.ts'
-import { type LogLevel, logLevels } from '../../model/log/log-level.ts'
+import type { LogLevel } from '../../model/log/log-level.ts'
 import type { LogLine, LogQuery } from '../../model/log/log-line.ts'
-import { type LogPart, logParts } from '../../model/log/log-part.ts'
-import type { LogLevelsChange } from '../../model/log/part-levels.ts'
-import { changeLogLevels, type LogLevelsShown } from './log-levels.ts'
+import type { LogPart } from '../../model/log/log-part.ts'
+import { changeLogLevels, levelsChangeOf, type LogLevelsShown, noLevels } from './log-levels.ts'
 import { ageOf } from '../age-text.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
-import { oneOf, wholeNumber } from '../../api/request-options.ts'
-import { valid } from '../valid-value.ts'
+import { valid } from '../request-members.ts'
 import { answered, askHost } from '../host-questions.ts'
 
-/** Search criteria, as raw user input. */
-export interface LogSearch {
+export interface LogSearch extends Pick<LogQuery, 'level' | 'part'> {
   /** Name of the host to search; undefined for all hosts. */
-  readonly host?: string | undefined
+  readonly host: string | undefined
   /** Durations or times: see `ageOf`. */
-  readonly since?: string | undefined
-  readonly until?: string | undefined
-  readonly level?: string | undefined
-  readonly part?: string | undefined
-  readonly text?: string | undefined
-  readonly limit?: string | undefined
+  readonly since: string | undefined
+  readonly until: string | undefined
+  readonly text: string | undefined
+  readonly limit: number
 }
-
-export const logSearchMembers = ['host', 'since', 'until', 'level', 'part', 'text', 'limit'] as const
 
 /** A log line as `/api/v1/log` shows it. */
 export interface LogLineShown {
@@ -47,8 +40,6 @@ export interface LogShown {
   /** The hosts that were asked, and whether they answered. */
   readonly hosts: readonly { readonly host: string; readonly reached: boolean }[]
 }
-
-export const logLinesDefault = 200
 
 /**
  * Searches the latest log lines of one host or of all. A host that is down or does not answer is named, and the others' lines are
@@ -81,7 +72,7 @@ export class LogAdmin {
   readonly #hosts: (named: string | undefined) => readonly HostView[]
   readonly #timeoutMs: number
 
-  /** @param hosts returns the named host, or all hosts; throws if the name is unknown */
+  /** @param hosts returns the named host, or all hosts */
   constructor(core: StoreCore, hosts: (named: string | undefined) => readonly HostView[], timeoutMs: number) {
     this.#core = core
     this.#hosts = hosts
@@ -92,24 +83,26 @@ export class LogAdmin {
     return searchLog(this.#core, this.#hosts(search.host), search, this.#timeoutMs)
   }
 
-  /**
-   * @param host undefined for all hosts
-   * @param change pass `noLevels` to read the levels without changing them
-   */
-  async levels(host: string | undefined, change: LogLevelsChange): Promise<LogLevelsShown> {
-    return changeLogLevels(this.#core, this.#hosts(host), change, this.#timeoutMs)
+  /** @param host undefined for all hosts */
+  async levels(host: string | undefined): Promise<LogLevelsShown> {
+    return changeLogLevels(this.#core, this.#hosts(host), noLevels, this.#timeoutMs)
+  }
+
+  /** The parameters are those of `levelsChangeOf`. */
+  async changeLevels(host: string | undefined, levels: unknown, duration: string | undefined): Promise<LogLevelsShown> {
+    return changeLogLevels(this.#core, this.#hosts(host), levelsChangeOf(levels, duration), this.#timeoutMs)
   }
 }
 
-function queryOf({ since, until, level = 'debug', part = '', text = '', limit }: LogSearch, nowMs: number): LogQuery {
+function queryOf({ since, until, level, part, text = '', limit }: LogSearch, nowMs: number): LogQuery {
   return {
     oldestMs: since === undefined ? Number.MAX_SAFE_INTEGER : valid(ageOf('since', since, nowMs)),
     // If a host's clock is behind, its lines can seem to come from the future.
     newestMs: until === undefined ? -Number.MAX_SAFE_INTEGER : valid(ageOf('until', until, nowMs)),
-    level: valid(oneOf('level', level, logLevels)),
-    part: part === '' ? '' : valid(oneOf('part', part, Object.keys(logParts) as LogPart[])),
+    level,
+    part,
     text,
-    linesMax: limit === undefined ? logLinesDefault : valid(wholeNumber('limit', limit, 1, limits.logLinesShownMax))
+    linesMax: limit
   }
 }
 

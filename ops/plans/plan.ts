@@ -13,7 +13,7 @@ import { isWhole } from '../../model/value-checks.ts'
 import { type PartitionSize, sizesOf } from '../buckets/partition-sizes.ts'
 import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
-import { checkMembers } from '../request-members.ts'
+import { checkMembers, type Members } from '../request-members.ts'
 
 /** One change of a plan, with host names. */
 export interface ChangeStaged {
@@ -112,9 +112,14 @@ export class PlanAdmin {
     return this.#shown(await this.#order({ what: 'tell' }))
   }
 
-  /** @returns the plan including the change, as `shown` */
-  async stage(change: WantedChange): Promise<PlanShown | null> {
-    return this.#shown(await this.#order({ what: 'stage', change }))
+  /** @param given a change as a user sent it @returns the plan including the change, as `shown` */
+  async stage(given: Members): Promise<PlanShown | null> {
+    return this.#shown(await this.#order({ what: 'stage', change: wantedChangeOf(given) }))
+  }
+
+  /** @param given bytes per second as a user sent them */
+  async throttle(given: unknown): Promise<PlanBrief | null> {
+    return this.order({ what: 'throttle', bytesPerSecond: throttleOf(given) })
   }
 
   /** @returns null after an abort */
@@ -240,10 +245,8 @@ function figuresOf(
 }
 
 /** A change as a user sent it: `{"change","host","replaces"?,"weight"?}`. @throws {StoreError} names the invalid member */
-export function wantedChangeOf(input: unknown): WantedChange {
-  if (typeof input !== 'object' || input === null || Array.isArray(input))
-    throw badRequest('the change is not a JSON object: send {"change","host","replaces"?,"weight"?}')
-  const { change, host, replaces, weight } = input as Record<string, unknown>
+function wantedChangeOf(input: Members): WantedChange {
+  const { change, host, replaces, weight } = input
   checkMembers(input, ['change', 'host', ...(change === 'replace' ? ['replaces'] : change === 'weight' ? ['weight'] : [])])
   const name = nameOf('host', host)
   switch (change) {
@@ -268,8 +271,7 @@ function nameOf(field: string, value: unknown): string {
   throw badRequest(`${field} is ${JSON.stringify(value)?.slice(0, 80)}: expected the name of a host`)
 }
 
-/** Bytes per second as a user sent them. @throws {StoreError} */
-export function throttleOf(input: unknown): number {
+function throttleOf(input: unknown): number {
   if (isWhole(input, 0, Number.POSITIVE_INFINITY)) return input
   throw badRequest(
     `bytes_per_second is ${JSON.stringify(input)?.slice(0, 80)}: expected a whole number of bytes per second for each host, or 0 for no limit`

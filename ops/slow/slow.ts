@@ -2,21 +2,17 @@ import type { CoordinatorMessage } from '../../actors/coordinator/coordinator-pr
 import type { ListSlow, RequestSpan, SlowListed, SlowOrder, SlowRequest } from '../../actors/coordinator/tracing/slow-protocol.ts'
 import type { HostView } from '../../actors/ring/ring-view.ts'
 import { type Address, actorOf, addressOf, hostOf, refTo, threadAddressOf } from '../../bus/bus.ts'
-import { isFault } from '../../model/fault.ts'
 import { bucketOf, keyBytesOf } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
-import { badRequest, errorOf } from '../../api/client/errors.ts'
+import { badRequest } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { textOfKey } from '../../api/key-text.ts'
-import { oneOf, wholeNumber } from '../../api/request-options.ts'
 import { answered } from '../host-questions.ts'
 
-/** What to list, as raw user input. */
 export interface SlowQuery {
-  readonly order?: string | undefined
-  readonly limit?: string | undefined
-  /** Id of a single request. */
-  readonly id?: string | undefined
+  readonly order: SlowOrder
+  readonly requestsMax: number
+  /** Id of a single request; '' for all. */
+  readonly id: string
 }
 
 export interface SpanShown {
@@ -67,9 +63,7 @@ export interface SlowHost {
   readonly slow_request_ms: number | null
 }
 
-const listedDefault = 20
 const idCharactersMax = 64
-const orders: readonly SlowOrder[] = ['latest', 'slowest']
 
 /**
  * Asks all coordinators in parallel, so that a silent host does not hold up the others. The result names silent hosts.
@@ -78,18 +72,14 @@ const orders: readonly SlowOrder[] = ['latest', 'slowest']
 export async function slowRequestsOf(
   core: StoreCore,
   hosts: readonly HostView[],
-  { order = 'latest', limit, id = '' }: SlowQuery,
+  { order, requestsMax, id }: SlowQuery,
   timeoutMs: number
 ): Promise<SlowShown> {
-  const by = oneOf('order', order, orders)
-  if (isFault(by)) throw errorOf(by)
-  const requestsMax = limit === undefined ? listedDefault : wholeNumber('limit', limit, 1, limits.slowRequestsListedMax)
-  if (isFault(requestsMax)) throw errorOf(requestsMax)
   if (id.length > idCharactersMax) throw badRequest(`the id has ${id.length} characters, over the limit of ${idCharactersMax}`)
-  const question: WithoutReplyTo<ListSlow> = { kind: 'list-slow', order: by, requestsMax, id }
+  const question: WithoutReplyTo<ListSlow> = { kind: 'list-slow', order, requestsMax, id }
   const answers = await Promise.all(hosts.map(host => askHost(core, host, question, timeoutMs)))
   const requests = answers.flatMap(({ requests }) => requests)
-  requests.sort((one, other) => (by === 'latest' ? other.at.localeCompare(one.at) : other.ms - one.ms))
+  requests.sort((one, other) => (order === 'latest' ? other.at.localeCompare(one.at) : other.ms - one.ms))
   return { requests: requests.slice(0, requestsMax), hosts: answers.map(({ about }) => about) }
 }
 

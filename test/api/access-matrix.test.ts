@@ -1,9 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
 import { feedServerName } from '../../actors/feed/feed-protocol.ts'
-import { requests } from '../../ops/admin-requests.ts'
-import { requestNeeds } from '../../ops/request-needs.ts'
-import { routeNeeds } from '../../api/http/route-access.ts'
+import { operations, requests } from '../../ops/operations.ts'
+import { routeNeeds } from '../../api/http/authentication.ts'
 import { ClientDoor } from '../../api/nats/client-door.ts'
 import type { clientRequestOf } from '../../api/nats/client-request.ts'
 import { addressOf, type Bus, type Envelope, refTo, threadAddressOf } from '../../bus/bus.ts'
@@ -26,6 +25,10 @@ import { limitsOf } from './client-allowance.ts'
 
 const everybody = await people()
 const key = 'eu-1'
+const operationNeeds = Object.values(operations).flatMap(({ routes, right }) =>
+  routes.map(({ route }) => [route, right] as const)
+)
+const allNeeds = [...operationNeeds, ...Object.entries(routeNeeds)]
 
 /** Bodies of routes whose keys are in the body. A new route with `keys` needs one, unless its key is in the path. */
 const bodies: Readonly<Record<string, unknown>> = {
@@ -53,9 +56,9 @@ async function statusesOf(answer: Promise<{ statusCode: number; body: string }>,
 
 t.test('I25: every HTTP route × role × grant × bucket → only what its declaration allows; a stranger gets 401', async t => {
   const { ask, app } = await httpRig(t, { settings: { token: clusterToken }, gate: gateFor(...everybody) })
-  const strangers = Object.keys(routeNeeds).filter(route => routeNeeds[route] === 'open')
+  const strangers = allNeeds.filter(([, need]) => need === 'open').map(([route]) => route)
   t.same(strangers, ['GET /healthz', 'GET /console', 'GET /console/', 'GET /console/:file'], 'a probe, and files without data')
-  const checks = Object.entries(routeNeeds).flatMap(([route, need]) => {
+  const checks = allNeeds.flatMap(([route, need]) => {
     const [method = '', path = ''] = route.split(' ')
     t.ok(app.hasRoute({ method, url: path }), `${route} exists: remove it from routeNeeds otherwise`)
     return (path.includes(':bucket') || need === 'keys' ? ['mine', 'other'] : ['mine']).map(async bucket => {
@@ -75,67 +78,6 @@ t.test('I25: every HTTP route × role × grant × bucket → only what its decla
   await Promise.all(checks)
 })
 
-/** Routes that do the same as an admin request; undefined: there is none. */
-const routesOf: Readonly<Record<string, string | undefined>> = {
-  ...Object.fromEntries(
-    ['cluster', 'ring', 'actors', 'history', 'log', 'slow', 'busiest', 'audit', 'reach', 'work', 'replication', 'plan'].map(
-      name => [name, `GET /api/v1/${name}`]
-    )
-  ),
-  ...Object.fromEntries(['profile', 'recording', 'buckets', 'users'].map(name => [name, `GET /api/v1/${name}`])),
-  ...Object.fromEntries(
-    ['commit', 'pause', 'resume', 'abort', 'throttle'].map(name => [`plan.${name}`, `POST /api/v1/plan/${name}`])
-  ),
-  'actor-show': 'GET /api/v1/actors/:actor',
-  'actor-watch': 'POST /api/v1/actors/:actor/watch',
-  'actor-watched': 'GET /api/v1/actors/:actor/watch',
-  'actor-restart': 'POST /api/v1/actors/:actor/restart',
-  'actor-suspend': 'POST /api/v1/actors/:actor/suspension',
-  'actor-resume': 'DELETE /api/v1/actors/:actor/suspension',
-  'audit-check': 'GET /api/v1/audit/check',
-  'log-levels-get': 'GET /api/v1/log/levels',
-  'log-levels-set': 'PUT /api/v1/log/levels',
-  'replication-keys': 'GET /api/v1/replication/keys',
-  repair: 'POST /api/v1/repair',
-  leave: 'POST /api/v1/hosts/:host/leave',
-  remove: 'POST /api/v1/hosts/:host/removal',
-  'remove-datacenter': 'POST /api/v1/datacenters/:datacenter/removal',
-  'plan.stage': 'POST /api/v1/plan',
-  metrics: 'GET /metrics',
-  'profile-begin': 'POST /api/v1/profile',
-  'profile-piece': 'GET /api/v1/profile/:id',
-  'recording-begin': 'POST /api/v1/recording',
-  'recording-end': 'DELETE /api/v1/recording',
-  'recording-piece': 'GET /api/v1/recording/:id',
-  explain: 'GET /api/v1/explain/:bucket/:key',
-  'bucket-get': 'GET /api/v1/buckets/:bucket',
-  'bucket-set': 'PUT /api/v1/buckets/:bucket',
-  'bucket-remove': 'DELETE /api/v1/buckets/:bucket',
-  keys: 'GET /api/v1/buckets/:bucket/keys',
-  'user-add': 'POST /api/v1/users',
-  'user-change': 'PUT /api/v1/users/:user',
-  'user-remove': 'DELETE /api/v1/users/:user',
-  'user-rotate': 'POST /api/v1/users/:user/token',
-  'user-grant': 'POST /api/v1/users/:user/grants',
-  'user-revoke': 'DELETE /api/v1/users/:user/grants',
-  checkup: undefined,
-  'backup-users': undefined,
-  'restore-users': undefined,
-  ...Object.fromEntries(
-    ['backup-begin', 'backup-open', 'backup-nodes', 'backup-page', 'restore-open', 'restore-records', 'restore-close'].map(
-      name => [name, undefined]
-    )
-  )
-}
-
-t.test('I25: every admin request says what it needs, which is the same over NATS and HTTP', async t => {
-  const names = Object.keys(requests).toSorted()
-  t.same(Object.keys(requestNeeds).toSorted(), names)
-  t.same(Object.keys(routesOf).toSorted(), names, 'each has its route in routesOf, or undefined')
-  for (const [name, route] of Object.entries(routesOf))
-    if (route !== undefined) t.equal(requestNeeds[name], routeNeeds[route], `${name} and ${route}`)
-})
-
 t.test('I25: every NATS operation and admin request × role × grant × bucket → only what its declaration allows', async t => {
   const { ask, subjects } = await memoryDoors(t, gateFor(...everybody))
   const payloads: Readonly<Record<string, unknown>> = {
@@ -149,7 +91,7 @@ t.test('I25: every NATS operation and admin request × role × grant × bucket �
   for (const person of everybody) {
     const { user } = person
     const admin = `carillon.admin.@${user.name}`
-    const checks: Promise<unknown>[] = Object.entries(requestNeeds).flatMap(([name, need]) =>
+    const checks: Promise<unknown>[] = [...requests].flatMap(([name, { right: need }]) =>
       (need === 'range' || need === 'bucket' ? ['mine', 'other'] : ['mine']).map(async bucket => {
         const outcome = await ask(user, `${admin}.${name}`, { bucket, prefix: 'eu-', host: 'zz', user: 'zz', limit: 1 })
         t.equal(!isRefused(outcome), isAllowed(person, need, { bucket, key }), `${name} of ${bucket}, ${user.name}: ${outcome}`)

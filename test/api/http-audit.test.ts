@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
-import { readings } from '../../ops/admin-readings.ts'
-import { adminAnswer, requests } from '../../ops/admin-requests.ts'
+import { adminAnswer } from '../../ops/admin-requests.ts'
+import { requests } from '../../ops/operations.ts'
 import type { Act, Audit, Refusal } from '../../ops/audit/audit-trail.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import { httpRig } from './http-rig.ts'
@@ -56,10 +56,10 @@ t.test('audit: every admin request over NATS → noted, unless it is one that on
     return ask(to, message, timeoutMs)
   }
   const members = { host: 'a', actor: 'vnode-1', bucket: 'b', key: 'k', id: 'i', partition: 0, n: 3, to: 'dc1' }
-  for (const name of Object.keys(requests)) {
+  for (const [name, { effect }] of requests) {
     const noted: string[] = []
     sent.clear()
-    const isReading = readings.has(name)
+    const isReading = effect === 'reads'
     const answer = adminAnswer(store.admin, name, Buffer.from(JSON.stringify(members)), ({ act }) => noted.push(act))
     const ended = answer.catch((error: unknown) => {
       if (!(error instanceof StoreError)) throw error

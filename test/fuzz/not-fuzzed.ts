@@ -18,7 +18,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'api/client/value-codec.ts': 'it returns the error of JSON.parse to the program that reads the value',
   'api/client/watch.ts': trusted,
   'api/client/watches.ts': trusted,
-  'ops/buckets/bucket-routes.ts': 'HTTP requests reach it',
+  'ops/buckets/bucket-operations.ts': 'HTTP requests reach it',
   'api/http/noted-acts.ts': 'HTTP requests reach it',
   'api/nats/change-requests.ts': 'it reads one small JSON object, and test/cluster/door-changes.ts sends it others',
   'api/nats/event-publisher.ts': 'it reads one small JSON object, and refuses all others',

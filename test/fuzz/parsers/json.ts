@@ -21,7 +21,7 @@ const terms = { bucket: 'users', encoding: 'utf8', pairBytesMax: limits.pairByte
 export const jsonParsers: readonly FuzzedParser[] = [
   fuzzed<string>({
     name: 'JSON body',
-    covers: ['api/json-text.ts', 'api/given-value.ts', 'api/json-value.ts', 'api/http/json-body.ts'],
+    covers: ['api/json-text.ts', 'api/given-value.ts', 'api/json-value.ts', 'ops/admin-routes.ts'],
     make: draw =>
       draw.chance(0.5) ? hostileJson(draw) : jsonLike(draw, { value: 'AAEC', encoding: 'base64', content_type: 'image/png' }),
     call(given) {

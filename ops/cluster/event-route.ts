@@ -1,7 +1,6 @@
-import type { FastifyInstance } from 'fastify'
+import type { FastifyInstance, RouteOptions } from 'fastify'
 import { fault } from '../../model/fault.ts'
 import type { SeenEvent } from './events.ts'
-import { describeCluster } from './cluster-schemas.ts'
 import type { Door } from '../../api/http/door.ts'
 import { sendFault } from '../../api/http/problem.ts'
 
@@ -14,10 +13,10 @@ const unreadBytesMax = 256 * 1024
  * `/api/v1/events`: changes of the cluster, as server-sent events.
  * @see WHATWG HTML, section 9.2
  */
-export function eventRoutes(app: FastifyInstance, { feed, settings }: Door): void {
+export function eventRoute(app: FastifyInstance, { feed, settings }: Door): Pick<RouteOptions, 'handler' | 'exposeHeadRoute'> {
   const streams = new Set<() => void>()
 
-  app.get('/api/v1/events', { schema: describeCluster.events, exposeHeadRoute: false }, (request, reply) => {
+  const handler: RouteOptions['handler'] = (request, reply) => {
     if (streams.size >= settings.eventStreamsMax) {
       const detail = `${streams.size} event streams are open, which is the limit: close one`
       return sendFault(reply, fault('overloaded', detail, { limit: settings.eventStreamsMax, size: streams.size }))
@@ -46,12 +45,13 @@ export function eventRoutes(app: FastifyInstance, { feed, settings }: Door): voi
     if (gap !== undefined) write(`event: gap\ndata: ${JSON.stringify({ at: new Date().toISOString(), ...gap })}\n\n`)
     for (const seen of events) write(frameOf(seen))
     return reply
-  })
+  }
 
   app.addHook('preClose', done => {
     for (const end of [...streams]) end()
     done()
   })
+  return { handler, exposeHeadRoute: false }
 }
 
 /** @returns undefined if the reader has seen no event; −1 if the id was not created here */

@@ -1,0 +1,56 @@
+import { writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import type { HttpOperation, Operation } from './operation.ts'
+import { operations } from './operations.ts'
+
+const introduction = `# Admin operations
+
+<!-- Generated from ops/operations.ts by: node build/ops/admin-document.js -->
+
+\`\`\`sh
+nats request carillon.admin.explain '{"bucket":"users","key":"alice"}'   # or store.admin('explain', {…}) in TypeScript
+curl http://HOST:PORT/api/v1/explain/users/alice
+\`\`\`
+
+- **NATS**: \`carillon.admin.NAME\` takes and returns a JSON object. A user sends to \`carillon.admin.@USER.NAME\`. Members with \`?\`
+  are optional, and unknown ones are refused.
+- **HTTP**: paths without a leading slash are below \`/api/v1/\`. A host describes the parameters, limits and replies of each route
+  at \`/docs\` and in \`/openapi.json\`.
+- **Right**: the lowest [role](security.md). \`bucket\` needs a grant for keys of the bucket, \`range\` one for all keys listed, and
+  \`data\` an operator with a grant for every bucket.
+- **!** marks a change. After a timeout, check whether it was carried out before you repeat it. **=** marks a change that may be
+  repeated. All changes are audited.
+- \`host\` asks another host. A host with \`reached: false\`, or in \`silent\`, did not answer or runs an earlier release. A key that
+  is not text is in \`key_base64\`.
+
+| request | HTTP | right | purpose |
+|---|---|---|---|
+`
+
+/** The text of docs/admin.md. */
+export function adminDocument(): string {
+  const rows = Object.entries(operations).map(([name, operation]) => {
+    const request = 'handle' in operation ? requestText(name, operation) : ''
+    return `| ${request} | ${routesText(operation)} | ${operation.right} | ${operation.summary} |\n`
+  })
+  return introduction + rows.join('')
+}
+
+function requestText(name: string, { parameters, effect }: Operation): string {
+  const mark = effect === 'reads' ? '' : effect === 'idempotent' ? ' =' : ' !'
+  const members = Object.entries(parameters).map(([member, { isRequired }]) => ` ${member}${isRequired === true ? '' : '?'}`)
+  return `\`${name}\`${mark}${members.join('')}`
+}
+
+/** Methods with the same path are listed together. */
+function routesText({ routes }: Operation | HttpOperation): string {
+  const methods = new Map<string, string[]>()
+  for (const { route } of routes) {
+    const [method = '', path = ''] = route.replace('/api/v1/', '').split(' ')
+    methods.set(path, [...(methods.get(path) ?? []), method])
+  }
+  return [...methods].map(([path, names]) => `${names.join(', ')} ${path}`).join('; ')
+}
+
+// After a build, run from the root of the checkout.
+if (process.argv[1] === fileURLToPath(import.meta.url)) writeFileSync('docs/admin.md', adminDocument())

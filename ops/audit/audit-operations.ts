@@ -1,0 +1,60 @@
+import type { AuditKind } from '../../model/audit/audit-note.ts'
+import { limits } from '../../model/limits.ts'
+import { operation } from '../operation.ts'
+import { parameter, takingNumbers } from '../parameter.ts'
+import { askedHost, json, schema } from '../schema.ts'
+
+const { text, texts, whole, flag, choice, object, objects, orNull } = schema
+
+export const auditKinds: readonly AuditKind[] = ['act', 'refusal']
+export const auditEntriesDefault = 100
+
+export const auditOperations = {
+  audit: operation({
+    summary: 'What operators did, and who was refused, on all hosts, newest first',
+    route: 'GET /api/v1/audit',
+    right: 'operator',
+    effect: 'reads',
+    parameters: takingNumbers({
+      host: parameter.hostOrAll(),
+      since: parameter.text('Age of the oldest entry: a duration such as 10m, or a time in ISO 8601'),
+      until: parameter.text('Age of the newest entry'),
+      kind: parameter.choice(auditKinds, ''),
+      text: parameter.text('Text that the entry contains, in any case'),
+      limit: parameter.whole(1, limits.auditEntriesShownMax, auditEntriesDefault)
+    }),
+    reply: json('Entries', {
+      entries: objects({
+        at: text(),
+        host: text('The host at whose door it happened'),
+        kind: choice(auditKinds),
+        door: text(),
+        act: text('What was asked for'),
+        arguments: object(),
+        outcome: text('`done`, or the code of the error'),
+        address: orNull(text('Address of the client, if the door knows it')),
+        identity: choice(['token', 'certificate', 'none']),
+        user: orNull(text()),
+        count: whole('Equal entries that this one stands for'),
+        first: text('Time of the first of them')
+      }),
+      more: flag('Whether older entries were left out'),
+      hosts: objects(askedHost)
+    }),
+    errors: [400, 404],
+    handle: (admin, search) => admin.audit.search(search)
+  }),
+  'audit-check': operation({
+    summary: 'Whether the files of the audit were changed',
+    route: 'GET /api/v1/audit/check',
+    right: 'operator',
+    effect: 'reads',
+    parameters: { host: parameter.hostOrAll() },
+    reply: json('Result', {
+      intact: flag('Whether all hosts answered and found no fault'),
+      hosts: objects({ ...askedHost, entries: whole(), faults: texts() })
+    }),
+    errors: [404],
+    handle: (admin, { host }) => admin.audit.check(host)
+  })
+}

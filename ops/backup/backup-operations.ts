@@ -1,0 +1,56 @@
+import { operation } from '../operation.ts'
+
+/* Only `carillon backup` and `carillon restore` send these. Their members are in `backup-requests.ts`. */
+
+const backup = { right: 'data', effect: 'reads', checksMembers: true } as const
+/** A restore can write any key. */
+const restore = { right: 'admin', effect: 'idempotent', audit: 'counted', checksMembers: true } as const
+
+export const backupOperations = {
+  'backup-begin': operation({
+    ...backup,
+    summary: 'Begin `carillon backup`, which also sends the next four',
+    // It exports all data.
+    audit: 'always',
+    handle: admin => admin.backup.begin()
+  }),
+  'backup-open': operation({ ...backup, summary: 'Open a partition', handle: (admin, _, { body }) => admin.backup.open(body) }),
+  'backup-nodes': operation({
+    ...backup,
+    summary: 'Nodes of its tree',
+    handle: (admin, _, { body }) => admin.backup.nodes(body)
+  }),
+  'backup-page': operation({
+    ...backup,
+    summary: 'A page of its records',
+    handle: (admin, _, { body }) => admin.backup.page(body)
+  }),
+  'backup-users': operation({
+    ...backup,
+    summary: 'A page of users',
+    handle: (admin, _, { body }) => admin.backup.users(body)
+  }),
+  'restore-open': operation({
+    ...restore,
+    summary: 'Open partitions for `carillon restore`, which also sends the next three',
+    handle: (admin, _, { body }) => admin.backup.openRestore(body)
+  }),
+  'restore-records': operation({
+    ...restore,
+    summary: 'Merge records, or write them as new values',
+    effect: request => (request['as_new'] === true ? 'changes' : 'idempotent'),
+    handle: (admin, _, { body }) => admin.backup.restoreRecords(body)
+  }),
+  'restore-users': operation({
+    summary: 'Merge users',
+    right: 'admin',
+    effect: 'idempotent',
+    checksMembers: true,
+    handle: (admin, _, { body }) => admin.backup.restoreUsers(body)
+  }),
+  'restore-close': operation({
+    ...restore,
+    summary: 'Close the partitions',
+    handle: (admin, _, { body }) => admin.backup.closeRestore(body)
+  })
+}

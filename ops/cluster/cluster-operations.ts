@@ -1,0 +1,93 @@
+import { httpOperation, operation } from '../operation.ts'
+import { parameter } from '../parameter.ts'
+import { json, schema } from '../schema.ts'
+
+const { any, text, texts, whole, flag, list, object, objects, orNull } = schema
+
+export const clusterOperations = {
+  alive: httpOperation({
+    summary:
+      'Whether the host is alive. With the parameter ready: whether it can serve requests, regardless of other hosts. Needs no credentials',
+    route: 'GET /healthz',
+    tag: 'health',
+    right: 'open',
+    parameters: { ready: parameter.text() },
+    reply: json('Alive, or ready', { status: text() }),
+    errors: [json('Not ready', { status: text() }, 503)]
+  }),
+  ready: httpOperation({
+    summary: 'Whether this host is a member of the ring, answers requests and reaches a quorum of every partition',
+    route: 'GET /readyz',
+    tag: 'health',
+    right: 'reader',
+    reply: json('Ready', { status: text() }),
+    errors: [json('Not ready', { status: text(), missing: texts() }, 503)]
+  }),
+  metrics: operation({
+    summary: 'Prometheus metrics of this host',
+    route: 'GET /metrics',
+    tag: 'health',
+    right: 'reader',
+    effect: 'reads',
+    reply: { status: 200, description: 'Metrics', body: ['text/plain', text()] },
+    handle: (admin, _, { sender }) => admin.metrics(sender)
+  }),
+  cluster: operation({
+    summary: 'The hosts of the cluster',
+    route: 'GET /api/v1/cluster',
+    right: 'reader',
+    effect: 'reads',
+    reply: json('Cluster', {
+      cluster: text(),
+      epoch: text(),
+      datacenters: texts(),
+      wire: orNull(whole('Version of the wire protocol that all hosts support')),
+      hosts: objects(),
+      plan: any(),
+      health: object(
+        { healthy: flag(), reasons: objects({ code: text(), host: orNull(text()), detail: text() }) },
+        'True if and only if there are no reasons'
+      )
+    }),
+    handle: admin => admin.cluster()
+  }),
+  ring: operation({
+    summary: 'The hosts that own each partition',
+    route: 'GET /api/v1/ring',
+    right: 'reader',
+    effect: 'reads',
+    reply: json('Ring', { epoch: text(), partitions: whole(), replicas: whole(), owners: list(texts()) }),
+    handle: admin => admin.ring()
+  }),
+  events: httpOperation({
+    summary: 'Changes of the cluster as server-sent events',
+    route: 'GET /api/v1/events',
+    right: 'reader',
+    reply: { status: 200, description: 'Events', body: ['text/event-stream', text()] }
+  }),
+  checkup: operation({
+    summary: 'Machine, connections, crashes and hints of every host, for `carillon doctor`',
+    right: 'reader',
+    effect: 'reads',
+    handle: (admin, _, { sender }) => admin.checkup(sender)
+  }),
+  replication: operation({
+    summary: 'Writes that each datacenter still owes the others: the number of keys, and the age of the oldest',
+    route: 'GET /api/v1/replication',
+    right: 'reader',
+    effect: 'reads',
+    reply: json('Replication', { pairs: objects(), hosts: objects() }),
+    handle: admin => admin.replication()
+  }),
+  'replication-keys': operation({
+    summary: 'Keys whose latest write a datacenter lacks, one page at a time',
+    notes: 'Continue until `cursor` is null.',
+    route: 'GET /api/v1/replication/keys',
+    right: 'operator',
+    effect: 'reads',
+    parameters: { to: parameter.text(), cursor: parameter.text(), limit: parameter.text('Keys per page; default 100') },
+    reply: json('Page', { keys: objects(), cursor: any() }),
+    errors: [400],
+    handle: (admin, { to = '', cursor = '', limit = '100' }) => admin.owedKeys({ to, cursor, limit: Number(limit) })
+  })
+}

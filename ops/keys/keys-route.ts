@@ -1,0 +1,92 @@
+import { isUtf8 } from 'node:buffer'
+import type { RouteOptions } from 'fastify'
+import { type Fault, fault, isFault } from '../../model/fault.ts'
+import { limits } from '../../model/limits.ts'
+import type { Door } from '../../api/http/door.ts'
+import { revalidated } from '../../api/http/etags.ts'
+import type { Query } from '../../api/http/unused-input.ts'
+import { listedMembers } from '../../api/reading.ts'
+import { oneOf, wholeNumber } from '../../api/request-options.ts'
+import { valid } from '../request-members.ts'
+import { keysPerPageDefault } from './key-operations.ts'
+import type { KeysPage } from './keys.ts'
+
+/** Most bytes of keys and values in one page. */
+const pageBytesMax = 4 * 1024 * 1024
+
+/** Lists the keys of a bucket over HTTP. */
+export function keysRoute({ admin, wallMs }: Door): Pick<RouteOptions, 'handler'> {
+  return {
+    async handler(request, reply) {
+      const { bucket } = request.params as { readonly bucket: string }
+      const query = valid(keysQueryOf(request.query as Query))
+      const page = await admin.keysInOrder({ bucket, ...query, bytesMax: pageBytesMax })
+      const shown = page.pairs.map(pair => shownPair(pair, query, wallMs())).filter(text => text !== undefined)
+      reply.header('content-type', 'application/json; charset=utf-8').header('cache-control', revalidated)
+      const cursor = page.cursor === undefined ? 'null' : JSON.stringify(page.cursor)
+      const list = query.values ? 'pairs' : 'keys'
+      return reply.send(`{"bucket":"${bucket}","${list}":[${shown.join(',')}],"cursor":${cursor},"coverage":${page.coverage}}`)
+    }
+  }
+}
+
+interface KeysParameters {
+  readonly prefix: Uint8Array
+  readonly from: Uint8Array | undefined
+  readonly to: Uint8Array | undefined
+  readonly cursor: string
+  readonly limit: number
+  readonly strict: boolean
+  readonly values: boolean
+  readonly timeoutMs: number | undefined
+  readonly encoding: 'utf8' | 'base64url'
+}
+
+function keysQueryOf(query: Query): KeysParameters | Fault {
+  const { prefix = '', from, to, cursor = '', timeout } = query
+  const timeoutMs =
+    timeout === undefined
+      ? undefined
+      : wholeNumber('the parameter timeout', timeout, 1, limits.requestTimeoutMsMax, 'milliseconds ')
+  if (isFault(timeoutMs)) return timeoutMs
+  const limit = wholeNumber('the parameter limit', query['limit'] ?? String(keysPerPageDefault), 1, limits.listPageMax)
+  const strict = oneOf('the parameter strict', query['strict'] ?? 'false', ['true', 'false'])
+  const values = oneOf('the parameter values', query['values'] ?? 'false', ['true', 'false'])
+  const encoding = oneOf('the parameter encoding', query['encoding'] ?? 'utf8', ['utf8', 'base64url'])
+  for (const checked of [limit, strict, values, encoding]) if (isFault(checked)) return checked
+  const bytesOf = (text: string): Buffer => Buffer.from(text, encoding === 'base64url' ? 'base64url' : 'utf8')
+  for (const [name, text = ''] of [
+    ['prefix', prefix],
+    ['from', from],
+    ['to', to]
+  ] as const) {
+    const [size, limit] = [bytesOf(text).length, limits.keyBytesMax]
+    if (size > limit)
+      return fault('too_large', `${name} has ${size} bytes, over the limit of ${limit} for a key: shorten it`, { limit, size })
+  }
+  return {
+    prefix: bytesOf(prefix),
+    from: from === undefined || from === '' ? undefined : bytesOf(from),
+    to: to === undefined || to === '' ? undefined : bytesOf(to),
+    cursor,
+    limit: limit as number,
+    strict: strict === 'true',
+    values: values === 'true',
+    timeoutMs,
+    encoding: encoding as 'utf8' | 'base64url'
+  }
+}
+
+/** @returns undefined if values are requested and the key was deleted or has expired */
+function shownPair(pair: KeysPage['pairs'][number], { values, encoding }: KeysParameters, nowMs: number): string | undefined {
+  const { key } = pair
+  if (!values) return shownKey(key, encoding)
+  const members = listedMembers(pair.siblings, nowMs)
+  return members === undefined ? undefined : `{"key":${shownKey(key, encoding)},${members}}`
+}
+
+/** A key that is not text is shown as an object, so that it cannot be mistaken for another key. */
+function shownKey(key: Buffer, encoding: 'utf8' | 'base64url'): string {
+  if (encoding === 'base64url') return `"${key.toString('base64url')}"`
+  return isUtf8(key) ? JSON.stringify(key.toString('utf8')) : `{"key_base64":"${key.toString('base64')}"}`
+}

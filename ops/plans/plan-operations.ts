@@ -1,0 +1,150 @@
+import type { ChangeOrder } from '../../actors/membership/gossip-protocol.ts'
+import { limits } from '../../model/limits.ts'
+import { badRequest } from '../../api/client/errors.ts'
+import { operation, type Route, route } from '../operation.ts'
+import { type Parameter, parameter } from '../parameter.ts'
+import { textOf } from '../request-members.ts'
+import { json, schema } from '../schema.ts'
+
+const { any, text, texts, whole, number, choice } = schema
+
+const planReply = (status?: number) => json('Plan, or null', { plan: any() }, status)
+const errors = [400, 404]
+const changes = ['join', 'leave', 'replace', 'weight'] as const
+const orders = ['begin', 'give-up', 'tell'] as const
+
+function planOrder(what: 'commit' | 'pause' | 'resume' | 'abort', summary: string, ...routes: readonly Route[]) {
+  return operation({
+    summary,
+    route: `POST /api/v1/plan/${what}`,
+    right: 'operator',
+    effect: 'changes',
+    reply: planReply(),
+    errors,
+    handle: async admin => ({ plan: await admin.plans.order({ what }) }),
+    routes
+  })
+}
+
+const changeOrder: Parameter<ChangeOrder | undefined, ChangeOrder> = {
+  schema: choice(orders),
+  read(members, name) {
+    const order = textOf(members, name) ?? 'begin'
+    const known = orders.find(each => each === order)
+    if (known === undefined) throw badRequest(`"order" is ${JSON.stringify(order.slice(0, 64))}: expected ${orders.join(', ')}`)
+    return known
+  }
+}
+
+/** A change of one host without a plan. Over HTTP the method is the order. */
+function hostChange(change: 'leave' | 'remove', path: string, summary: string, summaries: Readonly<Record<ChangeOrder, string>>) {
+  const host = parameter.requiredText('Name of the host')
+  const routeOf = (method: 'POST' | 'DELETE' | 'GET', order: ChangeOrder, description: string, status?: number) =>
+    route({
+      route: `${method} /api/v1/hosts/:host/${path}`,
+      summary: summaries[order],
+      parameters: { host },
+      reply: json(description, { host: text(), stands: text(), waits_for: texts() }, status),
+      errors,
+      handle: (admin, values) => admin[change](values.host, order)
+    })
+  return operation({
+    summary: `${summary}, without a plan (\`order\` is begin, give-up or tell)`,
+    right: 'operator',
+    effect: ({ order }) => (order === 'tell' ? 'reads' : 'changes'),
+    parameters: { host, order: changeOrder },
+    handle: (admin, values) => admin[change](values.host, values.order),
+    routes: [
+      routeOf('POST', 'begin', 'Started', 202),
+      routeOf('DELETE', 'give-up', 'Cancelled'),
+      routeOf('GET', 'tell', 'Current state')
+    ]
+  })
+}
+
+export const planOperations = {
+  plan: operation({
+    summary: 'The staged or running plan, and its effect',
+    right: 'reader',
+    effect: 'reads',
+    parameters: { brief: parameter.flag() },
+    handle: async (admin, { brief }) => ({ plan: await (brief ? admin.plans.brief() : admin.plans.shown()) }),
+    routes: [
+      route({
+        route: 'GET /api/v1/plan',
+        notes:
+          'A `quorum_margin` below 0 means that some keys are unavailable for a time. Bytes are estimated unless `bytes_are_exact`.',
+        reply: planReply(),
+        errors,
+        handle: async admin => ({ plan: await admin.plans.shown() })
+      })
+    ]
+  }),
+  'plan.stage': operation({
+    summary: 'Stage a change: {"change","host","replaces"?,"weight"?}',
+    notes: 'An impossible plan is refused with 400, an unknown host with 404.',
+    route: 'POST /api/v1/plan',
+    right: 'operator',
+    effect: 'changes',
+    checksMembers: true,
+    parameters: {
+      change: parameter.requiredJson<(typeof changes)[number]>(choice(changes)),
+      host: parameter.requiredJson<string>(text('Name of the host that changes')),
+      replaces: parameter.json<string>(text('For replace: the host to be replaced')),
+      weight: parameter.json<number>({
+        ...number('For weight: the new weight'),
+        minimum: limits.weightMin,
+        maximum: limits.weightMax
+      })
+    },
+    reply: planReply(202),
+    errors,
+    handle: async (admin, _, { body }) => ({ plan: await admin.plans.stage(body) })
+  }),
+  'plan.commit': planOrder('commit', 'Carry out the staged changes one by one'),
+  'plan.pause': planOrder('pause', 'Pause the plan: no change begins and no data is fetched until it is resumed'),
+  'plan.resume': planOrder('resume', 'Resume the paused plan'),
+  'plan.abort': planOrder(
+    'abort',
+    'Drop the staged changes; if the plan is already running, undo those that are not in the ring yet',
+    route({
+      route: 'DELETE /api/v1/plan',
+      summary: 'Same as abort',
+      reply: planReply(),
+      errors,
+      handle: async admin => ({ plan: await admin.plans.order({ what: 'abort' }) })
+    })
+  ),
+  'plan.throttle': operation({
+    summary: 'Limit how fast each host fetches data: {"bytes_per_second"}; 0: no limit',
+    route: 'POST /api/v1/plan/throttle',
+    right: 'operator',
+    effect: 'changes',
+    parameters: {
+      bytes_per_second: parameter.requiredJson<number>({ ...whole('Limit for each host; 0: no limit'), minimum: 0 })
+    },
+    reply: planReply(),
+    errors,
+    handle: async (admin, { bytes_per_second: limit }) => ({ plan: await admin.plans.throttle(limit) })
+  }),
+  leave: hostChange('leave', 'leave', 'Make a host leave', {
+    begin: 'Make a host leave: others take over its data, then its process ends',
+    'give-up': 'Cancel the departure; possible until the host has given up its place on the ring',
+    tell: 'Progress of the departure, and what it waits for'
+  }),
+  remove: hostChange('remove', 'removal', 'Remove a host that is down for good', {
+    begin: 'Remove a host that is down for good: others take its place, and it must not come back',
+    'give-up': 'Cancel the removal; possible until the ring has changed',
+    tell: 'Progress of the removal, and what it waits for'
+  }),
+  'remove-datacenter': operation({
+    summary: 'Remove a datacenter whose hosts are all down for good; they must not come back',
+    route: 'POST /api/v1/datacenters/:datacenter/removal',
+    right: 'operator',
+    effect: 'changes',
+    parameters: { datacenter: parameter.requiredText('Name of the datacenter') },
+    reply: json('Removed', { datacenter: text(), removed: texts() }),
+    errors,
+    handle: (admin, { datacenter }) => admin.removeDatacenter(datacenter)
+  })
+}

@@ -1,0 +1,33 @@
+import { httpOperation, operation } from '../operation.ts'
+import { json, schema } from '../schema.ts'
+
+const work = { hosts: schema.objects() }
+
+export const repairOperations = {
+  work: operation({
+    summary: 'The repair work of every host: running, waiting and completed',
+    notes:
+      'An item is not `ready` while the other host is down, or for `clear` while any host is down, joining or leaving. `fence` rises with each lease, and `lost` counts expired leases and crashed workers. `figures` are of the current or last run, `totals` of all since the host started.',
+    route: 'GET /api/v1/work',
+    right: 'reader',
+    effect: 'reads',
+    reply: json('Work', work),
+    handle: admin => admin.work()
+  }),
+  repair: operation({
+    summary: 'Compare all replicas, repair what differs and deliver hints now; replies with the state at the start',
+    notes: 'An item is complete once its `runs` has risen, by two if it was already running.',
+    route: 'POST /api/v1/repair',
+    right: 'operator',
+    effect: 'idempotent',
+    reply: json('Started', work, 202),
+    handle: admin => admin.repair()
+  }),
+  'repair-progress': httpOperation({
+    summary: 'Progress of the repair: a piece of work is complete when its number of runs has increased',
+    route: 'GET /api/v1/repair',
+    right: 'reader',
+    reply: json('Work', work),
+    handle: admin => admin.repairProgress()
+  })
+}
