@@ -1,5 +1,5 @@
 // test: slow
-import { connect, createServer, type Socket } from 'node:net'
+import { connect } from 'node:net'
 import { connect as connectNats, type NatsConnection } from 'nats'
 import t, { type Test } from 'tap'
 import { addressOf, hostOf, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
@@ -13,6 +13,7 @@ import { clientThread, subjectScheme } from '../../bus/subject.ts'
 import { contractCodec, envelopeTo, type Numbered, numberedMessage, Recorder } from '../contract/bus-harness.ts'
 import { until } from '../runtime/until.ts'
 import { natsServerFor } from './nats-fixture.ts'
+import { freezableProxyTo } from './proxies.ts'
 
 const a = threadAddressOf('a', 'data-0')
 const b = threadAddressOf('b', 'data-0')
@@ -295,26 +296,3 @@ t.test('endpoint: wrong credentials, commands or subjects → refused with the r
   }
   t.same(got.messages, [])
 })
-
-/** Opens a proxy to a port. Once frozen, it drops all data but keeps its connections open. */
-async function freezableProxyTo(t: Test, port: number): Promise<{ readonly port: number; freeze(): void }> {
-  const sockets = new Set<Socket>()
-  let isFrozen = false
-  const server = createServer(near => {
-    const far = connect(port, '127.0.0.1')
-    for (const [from, to] of [
-      [near, far],
-      [far, near]
-    ] as const) {
-      sockets.add(from)
-      from.on('error', () => {}).on('close', () => to.destroy())
-      from.on('data', chunk => void (isFrozen || to.write(chunk)))
-    }
-  })
-  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
-  t.teardown(() => {
-    for (const socket of sockets) socket.destroy()
-    server.close()
-  })
-  return { port: (server.address() as { port: number }).port, freeze: () => void (isFrozen = true) }
-}

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { NatsServer } from '../../bus/nats-server.ts'
 import { freeBasePort, until } from '../cluster/cluster-rig.ts'
-import { proxyTo } from './cuttable-proxy.ts'
+import { proxyTo } from './proxies.ts'
 import { natsServerFor } from './nats-fixture.ts'
 
 /** A server gives up after 1 s on a datacenter that it learned of from others. The cut lasts longer. */

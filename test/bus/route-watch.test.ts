@@ -7,7 +7,7 @@ import type { NatsServer } from '../../bus/nats-server.ts'
 import { type RouteMember, RouteWatch } from '../../bus/route-watch.ts'
 import type { PeerConnection } from '../../model/peer-connection.ts'
 import { freeBasePort, until } from '../cluster/cluster-rig.ts'
-import { proxyTo } from './cuttable-proxy.ts'
+import { proxyTo } from './proxies.ts'
 import { anyPorts, folderFor, natsBinary, natsServerFor, routesOf } from './nats-fixture.ts'
 
 const lookMs = 200

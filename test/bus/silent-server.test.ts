@@ -7,7 +7,7 @@ import { clientThread, subjectScheme } from '../../bus/subject.ts'
 import { contractCodec, envelopeTo, numberedMessage, numberOf, Recorder } from '../contract/bus-harness.ts'
 import { until } from '../runtime/until.ts'
 import { natsServerFor } from './nats-fixture.ts'
-import { slowRelayTo } from './slow-relay.ts'
+import { slowRelayTo } from './proxies.ts'
 
 const door = subjectScheme('carillon', 'c')
 const self = clientThread('0123456789abcdef0123456789abcdef')

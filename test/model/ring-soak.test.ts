@@ -2,7 +2,7 @@
 import t from 'tap'
 import { checkMoves } from './ring-moves.ts'
 
-// The quick tests of each kind of change try 100 clusters.
+// The suite tries each kind of change on 100 clusters.
 for (const [kind, seed] of [
   ['join', 201],
   ['leave', 202]

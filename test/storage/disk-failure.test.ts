@@ -8,6 +8,7 @@ import { keyOfText, type Key } from '../../model/key.ts'
 import type { LmdbStore } from '../../storage/lmdb-store.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import { Outcome, put, scanAll } from '../contract/store-harness.ts'
+import { until } from '../runtime/until.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 
 const slow = { sealAfterMs: 60_000, lazyFlushMs: 20 }
@@ -28,14 +29,6 @@ function contentsOf(store: LmdbStore): Record<string, string> {
 
 function segments(harness: LmdbHarness): string[] {
   return readdirSync(join(harness.directory, 'log')).filter(file => file.endsWith('.log'))
-}
-
-async function until(what: string, holds: () => boolean): Promise<void> {
-  const end = Date.now() + 10_000
-  while (!holds()) {
-    if (Date.now() > end) throw new Error(`not within 10 s: ${what}`)
-    await new Promise(resolve => setTimeout(resolve, 2))
-  }
 }
 
 void t.test(
