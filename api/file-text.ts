@@ -1,3 +1,5 @@
+export type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be'
+
 /**
  * Decodes a small text file, saved as UTF-8 or UTF-16, with or without a byte-order mark. Line endings become line feeds.
  * @throws {Error} the bytes are not such text; the message says how to fix it
@@ -19,9 +21,28 @@ export function pemOfText(text: string): string {
 }
 
 /** Without a byte-order mark, zero bytes indicate UTF-16: UTF-8 text has none, and the files read here begin with ASCII. */
-function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if (first === 0xff && second === 0xfe) return 'utf-16le'
-  if (first === 0xfe && second === 0xff) return 'utf-16be'
-  if (first === undefined || second === undefined || (first !== 0 && second !== 0)) return 'utf-8'
+export function encodingOf(bytes: Uint8Array): TextEncoding {
+  const [first, second] = bytes
+  if (first === undefined || second === undefined || (first !== 0 && second !== 0)) return markOf(bytes) ?? 'utf-8'
   return second === 0 ? 'utf-16le' : 'utf-16be'
+}
+
+/**
+ * Text after a byte-order mark, in UTF-8 or UTF-16, as saved by Windows and spreadsheets.
+ * @returns undefined if there is no mark, or no valid text after it
+ */
+export function markedText(bytes: Uint8Array): string | undefined {
+  const encoding = markOf(bytes)
+  if (encoding === undefined) return undefined
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes)
+  } catch {
+    return undefined
+  }
+}
+
+function markOf([first, second, third]: Uint8Array): TextEncoding | undefined {
+  if (first === 0xef && second === 0xbb && third === 0xbf) return 'utf-8'
+  if (first === 0xff && second === 0xfe) return 'utf-16le'
+  return first === 0xfe && second === 0xff ? 'utf-16be' : undefined
 }

@@ -1,11 +1,11 @@
 import { isUtf8 } from 'node:buffer'
-import { markedText } from './marked-text.ts'
+import { markedText } from './file-text.ts'
 
 export const jsonType = 'application/json'
 export const bytesType = 'application/octet-stream'
 
-const jsonTypes = /^application\/(?:[a-z0-9.+-]+\+)?json\s*(?:;|$)/i
-const textTypes = /^text\//i
+export const jsonTypes = /^application\/(?:[a-z0-9.+-]+\+)?json\s*(?:;|$)/i
+export const textTypes = /^text\//i
 
 /**
  * A stored value as members of a JSON object, without the braces:
@@ -36,6 +36,10 @@ export function isJson(text: string): boolean {
 /** A Buffer over the same memory, not a copy. */
 export function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}
+
+export function textOfBytes(bytes: Uint8Array): string {
+  return bufferOf(bytes).utf8Slice()
 }
 
 function typeMember(contentType: string): string {

@@ -1,8 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { NatsLink, type NatsLinkOptions } from './nats-link.ts'
-import { withoutNames } from './nats-tls.ts'
-import { connectToOther, known, lingering, serversBeside } from './server-change.ts'
-import { firstToGreet } from './server-greeting.ts'
+import { connectToOther, known, lingering } from './server-change.ts'
+import { serversBeside, greetingServers, tlsFor } from './server-search.ts'
 
 const pingIntervalMs = 5_000
 /** Random delay before a client leaves a frozen server, so that not all of its clients reconnect at once. */
@@ -206,14 +205,13 @@ export class HomeConnection {
   /** @returns undefined if no server answers now */
   async #openBeside(left: NatsLink): Promise<NatsLink | undefined> {
     const { servers, others, tls, listen } = this.#options
-    const wanted = serversBeside(left.address, servers, others?.() ?? [])
-    const found = await firstToGreet(wanted)
+    const { value: found } = await greetingServers(left.address, servers, others?.() ?? []).next()
     if (found === undefined || this.#isClosed) return undefined
-    // The configured servers may share certificates. Another host's server must show a certificate for its own name.
-    const isGiven = servers.includes(found)
-    const inOrder = isGiven ? [found, ...wanted.filter(each => each !== found && servers.includes(each))] : [found]
-    const shown = isGiven ? tls : tls && withoutNames(tls)
-    const next = await this.#open({ servers: inOrder, inOrder: true, tls: shown }).catch(() => undefined)
+    // After a loss, the link tries the other configured servers by itself.
+    const inOrder = servers.includes(found)
+      ? [found, ...serversBeside(left.address, servers, []).filter(each => each !== found)]
+      : [found]
+    const next = await this.#open({ servers: inOrder, inOrder: true, tls: tlsFor(found, servers, tls) }).catch(() => undefined)
     if (next === undefined) return undefined
     listen(next)
     if (await next.isRead(answerMsMax)) return next

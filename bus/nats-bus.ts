@@ -12,7 +12,7 @@ import type { EndpointAccount, EndpointRequests, EndpointUser } from './endpoint
 import { Inbox } from './inbox.ts'
 import type { NatsLink } from './nats-link.ts'
 import type { Credentials } from './nats-config.ts'
-import { type TlsMaterial, withoutNames } from './nats-tls.ts'
+import { type TlsMaterial, withNames } from './nats-tls.ts'
 import type { PeerConnection } from '../model/peer-connection.ts'
 import { replyOf, type Route, Routes } from './routes.ts'
 import {
@@ -140,7 +140,7 @@ export class NatsBus implements Bus {
       locate: to => this.#locate(to, direct),
       name,
       // Other hosts must show a certificate for their own name.
-      tls: tls === undefined ? undefined : withoutNames(tls),
+      tls: tls === undefined ? undefined : withNames(tls, []),
       endsSoon: to => this.#receiver?.endsSoon?.(to),
       opened: link => {
         // The other end also answers on this connection. Endpoints do not forward messages, so nothing arrives twice.

@@ -44,9 +44,9 @@ export function natsTls(material: TlsMaterial, servers: string | readonly string
   return { tls }
 }
 
-/** The same material without `names`, for servers whose certificate must match the name in their address. */
-export function withoutNames(material: TlsMaterial): TlsMaterial {
-  return Object.create(material, { names: { value: [], enumerable: true } }) as TlsMaterial
+/** The same material with other `names`. Without any, a server's certificate must match the name in its address. */
+export function withNames(material: TlsMaterial, names: readonly string[]): TlsMaterial {
+  return Object.create(material, { names: { value: names, enumerable: true } }) as TlsMaterial
 }
 
 /** Host name without brackets; undefined if `url` is not an address. */

@@ -7,25 +7,6 @@ const attemptsMax = 12
 const knownMs = 250
 /** Time for a replaced server to deliver its remaining messages. */
 const lingerMs = 500
-/** Number of further servers tried in one round. They may not be reachable from here. */
-const othersMax = 4
-
-/**
- * The servers to try, in order: the configured ones, then further ones, each shuffled. The one being left comes last.
- * @param left `host:port` of the server being left
- */
-export function serversBeside(left: string, given: readonly string[], others: readonly string[]): string[] {
-  const isLeft = (server: string): boolean => left !== '' && server.endsWith(left)
-  const further = others.filter(server => !given.includes(server) && !isLeft(server))
-  return [...shuffled(given.filter(server => !isLeft(server))), ...shuffled(further).slice(0, othersMax), ...given.filter(isLeft)]
-}
-
-function shuffled(servers: readonly string[]): string[] {
-  return servers
-    .map(server => ({ server, order: Math.random() }))
-    .sort((a, b) => a.order - b.order)
-    .map(({ server }) => server)
-}
 
 /**
  * Connects to a server that is not about to end, and subscribes there. Never rejects: if it fails, the caller stays where it is.

@@ -1,21 +1,17 @@
 import type { Command } from 'commander'
-import { type ChangeShown, type DatacenterRemoved, describeCluster } from './connection/cluster-shapes.ts'
 import { shaped } from '../ops/reply-shape.ts'
+import { pause } from '../runtime/clock.ts'
 import type { Cluster } from './connection/cluster.ts'
+import { type ChangeShown, type DatacenterRemoved, describeCluster } from './connection/cluster-shapes.ts'
 import { interruptible } from './interruption.ts'
-import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from './options.ts'
-import { pause } from './pause.ts'
+import { refuseUnused, withCluster, type AdminFlags, type WaitFlags, addAdminOptions, addWaitOptions } from './options.ts'
+import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
 import { stageChange } from './text/plan-text.ts'
 import { jsonLine } from './text/silent-host.ts'
-import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
 
-interface Flags extends ConnectionFlags {
-  readonly timeout: number
-  readonly wait?: boolean
-  readonly within: number
+interface Flags extends AdminFlags, WaitFlags {
   readonly abort?: boolean
   readonly now?: boolean
-  readonly json?: boolean
   readonly datacenter?: string
 }
 
@@ -43,11 +39,8 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
   else command.argument('[HOST]', 'name of the host').option('--datacenter <NAME>', change.datacenter)
   command.option('--abort', change.abort)
   if (change.now !== undefined) command.option('--now', change.now)
-  command
-    .option('--wait', 'wait until the change is complete, and report what it waits for')
-    .addOption(wholeOption('--within <SECONDS>', 'with --wait: most seconds to wait', 1, 604_800).default(withinSecondsDefault))
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((named: string | undefined, flags: Flags) => {
+  addWaitOptions(command, 'wait until the change is complete, and report what it waits for', withinSecondsDefault)
+  addAdminOptions(command).action((named: string | undefined, flags: Flags) => {
     const { datacenter } = flags
     if (datacenter !== undefined && (named !== undefined || flags.abort === true || flags.wait === true))
       throw new UsageError('--datacenter takes no HOST, --abort or --wait: it takes effect at once and cannot be undone')

@@ -1,18 +1,16 @@
 import type { Command } from 'commander'
-import type { LogLevelsShown, PartLevelShown } from '../ops/log/log-levels.ts'
-import { shaped } from '../ops/reply-shape.ts'
 import { logLevels } from '../model/log/log-level.ts'
 import { logParts } from '../model/log/log-part.ts'
-import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from './options.ts'
+import type { LogLevelsShown, PartLevelShown } from '../ops/log/log-levels.ts'
+import { shaped } from '../ops/reply-shape.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from './options.ts'
+import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
 import { jsonLine } from './text/silent-host.ts'
 import { tableOf } from './text/table.ts'
-import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
 
-interface Flags extends ConnectionFlags {
+interface Flags extends AdminFlags {
   readonly host?: string
   readonly for?: string
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 const parts = ['all', ...Object.keys(logParts)]
@@ -27,8 +25,7 @@ export function defineLevel(log: Command, terminal: Terminal): void {
     .argument('[PART=LEVEL...]', `part: ${parts.join(', ')}; level: ${levels.join(', ')} (as configured)`)
     .option('--host <NAME>', 'only this host')
     .option('--for <TIME>', 'restore the configured levels after this time, such as 10m or 2h (default: when the host stops)')
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((words: string[], flags: Flags) => {
+  addAdminOptions(command).action((words: string[], flags: Flags) => {
     const wanted = levelsOf(words)
     const { host, for: duration, timeout } = flags
     if (words.length === 0 && duration !== undefined) throw new UsageError('--for changes nothing by itself: add PART=LEVEL')

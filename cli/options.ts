@@ -9,15 +9,15 @@ import {
   usualOf
 } from '../actors/coordinator/option-table.ts'
 import { serversIn, shownServer } from '../api/server-list.ts'
+import { printable } from '../api/wording.ts'
 import { bucketFault, keyFault } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import type { ClusterOptions, Cluster, RequestOptions } from './connection/cluster.ts'
 import { tlsOf, tokenOf } from './connection/credentials.ts'
+import { UsageError, type Terminal } from './terminal.ts'
 import { keyOfLine } from './text/key-line.ts'
 import { bytesOfBase64 } from './text/pair-text.ts'
 import { type SilentHost, silenceText } from './text/silent-host.ts'
-import { UsageError, type Terminal } from './terminal.ts'
-import { printable } from '../api/printable.ts'
 
 /** Parsed values of the connection options. */
 export interface ConnectionFlags {
@@ -29,6 +29,24 @@ export interface ConnectionFlags {
   readonly tlsKey?: string
   readonly cluster?: string
   readonly connectTimeout: number
+  readonly json?: boolean
+}
+
+/** Parsed values of `addAdminOptions`. */
+export interface AdminFlags extends ConnectionFlags {
+  readonly timeout: number
+}
+
+/** Parsed values of `addKeyOptions`. */
+export interface KeyFlags {
+  readonly bucket: string
+  readonly keyBase64?: boolean
+}
+
+/** Parsed values of `addWaitOptions`. */
+export interface WaitFlags {
+  readonly wait?: boolean
+  readonly within: number
 }
 
 export interface QuorumFlags extends QuorumOptions {
@@ -61,6 +79,18 @@ export function addConnectionOptions(command: Command): Command {
     .option('--json', 'print JSON')
 }
 
+/** Adds `--timeout` and the connection options, for commands that send admin requests. */
+export function addAdminOptions(command: Command, timeoutMs: number = limits.requestTimeoutMsDefault): Command {
+  return addConnectionOptions(command.addOption(timeoutOption().default(timeoutMs)))
+}
+
+/** Adds `--wait` and `--within`. */
+export function addWaitOptions(command: Command, description: string, secondsDefault: number): Command {
+  return command
+    .option('--wait', description)
+    .addOption(wholeOption('--within <SECONDS>', 'with --wait: most seconds to wait', 1, 604_800).default(secondsDefault))
+}
+
 /** @param printsReceipt whether the command has `--receipt` */
 export function addQuorumOptions(command: Command, side: Side, printsReceipt = false): Command {
   for (const option of optionsBySide[side])
@@ -88,8 +118,9 @@ export function bucketOption(description = 'the bucket'): Option {
   return new Option('-b, --bucket <NAME>', description).default('default').argParser(bucketName)
 }
 
-export function keyEncodingOption(): Option {
-  return new Option('--key-base64', 'KEY is the base64 (or base64url) of the key’s bytes')
+/** Adds `--bucket` and `--key-base64`, for commands that take KEY. */
+export function addKeyOptions(command: Command): Command {
+  return command.addOption(bucketOption()).option('--key-base64', 'KEY is the base64 (or base64url) of the key’s bytes')
 }
 
 /** For options that may be repeated. */
@@ -158,9 +189,9 @@ export async function withCluster<T>(
   work: (cluster: Cluster) => Promise<T>,
   namesSilent = true
 ): Promise<T> {
-  const said: Promise<void>[] = []
+  const lines: Promise<void>[] = []
   const onSilent = (host: SilentHost): void => {
-    if (namesSilent) said.push(terminal.errors.write(`${printable(silenceText(host))}\n`))
+    if (namesSilent) lines.push(terminal.errors.write(`${printable(silenceText(host))}\n`))
   }
   try {
     const cluster = await terminal.connect({ ...clusterOptionsOf(terminal, flags), onSilent })
@@ -170,7 +201,7 @@ export async function withCluster<T>(
       await cluster.close()
     }
   } finally {
-    await Promise.all(said)
+    await Promise.all(lines)
   }
 }
 

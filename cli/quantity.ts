@@ -1,4 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander'
+import { counted } from '../api/wording.ts'
 
 const scales: Readonly<Record<string, number>> = Object.freeze({
   '': 1,
@@ -49,11 +50,6 @@ export function quantityOption(flags: string, description: string, unit: Quantit
     if (!(value >= least && value <= most)) throw new InvalidArgumentError(`Expected ${least} to ${most}.`)
     return value
   })
-}
-
-/** A number with its noun: `1 record`, `3 records`. */
-export function counted(count: number, noun: string, plural = `${noun}s`): string {
-  return `${count} ${count === 1 ? noun : plural}`
 }
 
 const spans = [

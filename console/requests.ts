@@ -72,7 +72,7 @@ export async function ask<T>(path: string, question: Question = {}): Promise<T> 
 }
 
 /** Sends a JSON document. @throws {RequestFailure} */
-export function tell<T>(path: string, body?: unknown, question: Question = {}): Promise<T> {
+export function post<T>(path: string, body?: unknown, question: Question = {}): Promise<T> {
   const json = body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
   return ask(path, { method: 'POST', ...json, ...question })
 }

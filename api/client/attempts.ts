@@ -88,7 +88,7 @@ export class Attempts {
   readonly #options: AttemptsOptions
   readonly #wheel: TimeoutWheel<Request>
   readonly #hedgeDelay = new HedgeDelay()
-  readonly #direct: DirectReads
+  readonly #directReads: DirectReads
   /** Lists of peeks that are not sent yet. There are few, because the requests of a turn share owners. */
   #openLists: PeekList<Request>[] = []
   readonly #sentLists = new IdTable<readonly Request[]>()
@@ -107,7 +107,7 @@ export class Attempts {
     this.#bus = options.bus
     this.#clock = options.clock
     this.#options = options
-    this.#direct = new DirectReads(() => options.random())
+    this.#directReads = new DirectReads(() => options.random())
     this.#wheel = new TimeoutWheel<Request>(options.clock, request => this.#due(request))
   }
 
@@ -170,9 +170,9 @@ export class Attempts {
     gone.penalise(nowMs)
     gone.goneMs = nowMs
     this.#doubtRing(nowMs)
-    const affected = this.inFlight.values().filter(each => each.coordinator === gone || each.direct?.owners.includes(gone))
+    const affected = this.inFlight.values().filter(each => each.coordinator === gone || each.directRead?.owners.includes(gone))
     for (const request of affected) {
-      if (request.direct !== undefined) this.#askCoordinator(request, nowMs)
+      if (request.directRead !== undefined) this.#askCoordinator(request, nowMs)
       // A write that left in another batch may have arrived.
       else if (request.isWrite && request.flush !== flush) this.#enter(request, request.state, nowMs + goneMs)
       else {
@@ -208,7 +208,7 @@ export class Attempts {
     switch (request.state) {
       case 'peeking':
       case 'peeking-more':
-        return this.#ownersAreSlow(request, request.direct!, nowMs)
+        return this.#ownersAreSlow(request, request.directRead!, nowMs)
       case 'paused':
         return this.#askCoordinator(request, nowMs)
       case 'sent':
@@ -226,10 +226,10 @@ export class Attempts {
   /** Asks the owners if that is sufficient, otherwise a coordinator. */
   #read(request: Request, nowMs: number): void {
     const get = request.message as GetRequest
-    const read = this.#isVoted(request) ? undefined : this.#direct.begin(get, this.routes!, request.position, nowMs)
+    const read = this.#isVoted(request) ? undefined : this.#directReads.begin(get, this.routes!, request.position, nowMs)
     if (read === undefined) return this.#askCoordinator(request, nowMs)
-    request.direct = read
-    this.#enter(request, 'peeking', nowMs + this.#direct.hedgeMs)
+    request.directRead = read
+    this.#enter(request, 'peeking', nowMs + this.#directReads.hedgeMs)
     for (let slot = 0; slot < read.owners.length; slot++)
       if (!this.#peek(request, read, slot, slot > 0)) return this.#askCoordinator(request, nowMs)
     this.#flushIfFull()
@@ -254,17 +254,17 @@ export class Attempts {
   }
 
   #peeked(request: Request, answer: Peeked, nowMs: number): void {
-    const { direct } = request
-    if (direct === undefined) return
-    if (answer.takesLists === true && answer.slot < direct.owners.length) direct.owners[answer.slot]!.takesLists = true
-    const outcome = direct.answered(answer)
+    const { directRead: read } = request
+    if (read === undefined) return
+    if (answer.takesLists === true && answer.slot < read.owners.length) read.owners[answer.slot]!.takesLists = true
+    const outcome = read.answered(answer)
     if (outcome === 'waiting') return
-    if (outcome === 'too-few') this.#direct.learn(request.message as GetRequest, answer)
+    if (outcome === 'too-few') this.#directReads.learn(request.message as GetRequest, answer)
     if (outcome !== 'agreed') return this.#askCoordinator(request, nowMs)
     this.figures.direct += 1
     // A slow read was already timed when it was found slow.
-    if (request.state === 'peeking') this.#direct.ended(direct, nowMs)
-    this.#answer(request, direct.got())
+    if (request.state === 'peeking') this.#directReads.ended(read, nowMs)
+    this.#answer(request, read.got())
   }
 
   #listAnswered(list: number, { answers }: PeekedList): void {
@@ -280,12 +280,12 @@ export class Attempts {
   #listLost(list: number): void {
     const requests = this.#sentLists.get(list) ?? []
     this.#sentLists.delete(list)
-    for (const request of requests) if (request.direct !== undefined) this.#askCoordinator(request, this.#clock.now())
+    for (const request of requests) if (request.directRead !== undefined) this.#askCoordinator(request, this.#clock.now())
   }
 
   /** Asks one more owner, and after a while a coordinator. */
   #ownersAreSlow(request: Request, read: DirectRead, nowMs: number): void {
-    if (request.state === 'peeking') this.#direct.ended(read, nowMs)
+    if (request.state === 'peeking') this.#directReads.ended(read, nowMs)
     const slowMs = read.startedMs + this.#hedgeDelay.msFor(request.timeoutMs, 0)
     if (nowMs >= slowMs) return this.#askCoordinator(request, nowMs)
     this.#enter(request, 'peeking-more', slowMs)
@@ -298,8 +298,8 @@ export class Attempts {
 
   /** Late answers of the owners are dropped. */
   #stopPeeking(request: Request): void {
-    if (request.direct === undefined) return
-    request.direct = undefined
+    if (request.directRead === undefined) return
+    request.directRead = undefined
     this.#renumber(request)
   }
 
@@ -351,7 +351,7 @@ export class Attempts {
     if (request.to !== undefined) return this.#fail(request, errorOf(why))
     if (refusal.epoch !== this.routes?.view.epoch) this.#doubtRing(nowMs)
     if (why.takesVotes === true) this.#learnVoted(request)
-    if (request.direct !== undefined && why.code === 'unavailable') return this.#askCoordinator(request, nowMs)
+    if (request.directRead !== undefined && why.code === 'unavailable') return this.#askCoordinator(request, nowMs)
     this.#stopPeeking(request)
     const setback = setbackOfRefusal(refusal)
     if (setback === undefined) this.#fail(request, errorOf(ownDoubt(request, why)))
@@ -359,7 +359,7 @@ export class Attempts {
   }
 
   #undelivered(request: Request, reason: UndeliveredReason, nowMs: number): void {
-    if (request.direct !== undefined) return this.#askCoordinator(request, nowMs)
+    if (request.directRead !== undefined) return this.#askCoordinator(request, nowMs)
     const setback = setbackOfUndelivered(reason)
     const where = whereOf(request)
     if (setback === undefined) {
@@ -458,7 +458,7 @@ export class Attempts {
 
   #end(request: Request): void {
     request.state = 'ended'
-    request.direct = undefined
+    request.directRead = undefined
     this.inFlight.delete(request.correlation)
     this.#wheel.remove(request)
   }
@@ -519,7 +519,7 @@ export class Attempts {
         this.#listLost(number)
     }
     this.#flush += 1
-    if (this.#options.asksOwners === true) this.#direct.flushed(this.#flush, this.inFlight.size)
+    if (this.#options.asksOwners === true) this.#directReads.flushed(this.#flush, this.inFlight.size)
     this.#bus.flush(this.#flush - 1)
   }
 }

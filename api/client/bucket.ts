@@ -4,12 +4,15 @@ import { decodeContext, join, type CausalContext } from '../../model/causal-cont
 import { fault, isFault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { bytesType } from '../json-value.ts'
 import { applyOperation, type ApplyOptions, type ValueOperation } from './apply-operation.ts'
 import { type BatchOptions, carryOut, checkBatch, type KeyOutcome, type Operation, type Outcome, together } from './batch.ts'
 import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
 import { ChangeFeed, type ChangesOptions } from './change-feed.ts'
 import { badRequest, errorOf, type StoreError } from './errors.ts'
 import { foundOf, readingOf, storedOf, valueOf, type Found, type Reading, type Stored } from './found.ts'
+import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
+import { type MergeTrial, pagesOf, type TrialOptions, trialOf, trialPageKeys } from './merge-trial.ts'
 import {
   checkNames,
   flag,
@@ -26,8 +29,6 @@ import {
   type ReadOptions,
   type WriteOptions
 } from './operation-options.ts'
-import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
-import { type MergeTrial, pagesOf, type TrialOptions, trialOf, trialPageKeys } from './merge-trial.ts'
 import type { SessionMemory } from './session-memory.ts'
 import { keyIn, type StoreKey } from './store-key.ts'
 import {
@@ -39,7 +40,7 @@ import {
   type UpdatedKey,
   type UpdateOptions
 } from './update.ts'
-import { bytesType, JsonCodec, type EncodedValue, type ValueCodec } from './value-codec.ts'
+import { JsonCodec, type EncodedValue, type ValueCodec } from './value-codec.ts'
 import type { StoreEvent, WatchOptions } from './watch.ts'
 
 /** The keys and values of one bucket. @typeParam T type of its values; default `unknown` */
@@ -329,7 +330,7 @@ export class Bucket<T = unknown> {
         return { got, reading: readingOf(got, this.#ports.wallMs()) }
       },
       merge: async () => {
-        const resolver = await resolvers.of(this.name)
+        const resolver = await resolvers.forBucket(this.name)
         if (resolver === undefined) return undefined
         return async values => (await resolvers.calls.call(resolver.source, values, resolver.timeoutMs)) as T
       },

@@ -117,12 +117,12 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     ClusterConnection.connect({ servers, cluster, name, user, password, tls, others, refused })
   )
   opened.push(connection)
-  const direct: DirectOptions = {
+  const links: DirectOptions = {
     linksMax: limits.directLinksMax,
     reach: address => reachable(address, peerSettings),
     serverOf: host => nearServerOf(view, host, peerSettings)
   }
-  const bus = await retryOnSilence(opening, () => openBus(settings, others, direct, () => core.disconnected()))
+  const bus = await retryOnSilence(opening, () => openBus(settings, others, links, () => core.disconnected()))
   opened.push(bus)
   const refresh = (): void => void source.refresh().catch(() => {})
   const core: StoreCore = new StoreCore({
@@ -178,14 +178,14 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
 function openBus(
   { servers, user, password, tls, cluster, name }: ClientSettings,
   others: () => readonly string[],
-  direct: DirectOptions,
+  links: DirectOptions,
   disconnected: () => void
 ): Promise<NatsBus> {
   const namedUser = userOf(user, password)
   return NatsBus.connect({
     servers,
     others,
-    direct,
+    direct: links,
     ...(user === undefined ? {} : { user }),
     ...(password === undefined ? {} : { password }),
     tls,

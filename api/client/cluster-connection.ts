@@ -2,8 +2,9 @@ import { errors, type Msg } from 'nats'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { isRefusal } from '../../bus/nats-connect.ts'
 import { adminSubject, ringSubject, timeHeader } from '../../bus/subject.ts'
-import { fault, faultStatus, type Fault, type FaultCode } from '../../model/fault.ts'
 import { userOf } from '../../model/access/user-token.ts'
+import { fault, faultStatus, type Fault, type FaultCode } from '../../model/fault.ts'
+import { textOfBytes } from '../json-value.ts'
 import { errorOf, StoreError } from './errors.ts'
 import type { EventQueue } from './event-queue.ts'
 import { type HostsTime, ringOfJson } from './ring-source.ts'
@@ -79,7 +80,7 @@ export class ClusterConnection {
     )
     const reply = message.data
     if (reply.length === 0) return undefined
-    const text = Buffer.from(reply.buffer, reply.byteOffset, reply.byteLength).toString('utf8')
+    const text = textOfBytes(reply)
     try {
       return JSON.parse(text)
     } catch {
@@ -121,7 +122,7 @@ export class ClusterConnection {
 function serviceFault(status: string, description: string, data: Uint8Array): Fault {
   if (data.length > 0 && data[0] === 0x7b) {
     try {
-      const text = Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString('utf8')
+      const text = textOfBytes(data)
       const { request_id: requestId, ...body } = JSON.parse(text) as Partial<Fault> & { readonly request_id?: string }
       const named = requestId === undefined ? {} : { requestId }
       if (typeof body.code === 'string' && Object.hasOwn(faultStatus, body.code))

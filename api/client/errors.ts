@@ -7,10 +7,10 @@ import { fault, type Fault, type FaultCode } from '../../model/fault.ts'
 export class StoreError extends Error {
   readonly fault: Fault
 
-  constructor(of: Fault) {
-    super(of.detail)
+  constructor(fault: Fault) {
+    super(fault.detail)
     this.name = new.target.name
-    this.fault = of
+    this.fault = fault
   }
 
   get code(): FaultCode {
@@ -73,7 +73,7 @@ export class StorageFull extends StoreError {}
 export class StorageFailed extends StoreError {}
 export class CorruptRecord extends StoreError {}
 
-const classes: Readonly<Record<FaultCode, new (of: Fault) => StoreError>> = Object.freeze({
+const classes: Readonly<Record<FaultCode, new (fault: Fault) => StoreError>> = Object.freeze({
   bad_request: BadRequest,
   unauthorized: Unauthorized,
   forbidden: Forbidden,
@@ -97,9 +97,9 @@ const classes: Readonly<Record<FaultCode, new (of: Fault) => StoreError>> = Obje
 })
 
 /** An error of the fault's own class, or a plain `StoreError` if a later version sent an unknown code. */
-export function errorOf(of: Fault): StoreError {
-  const Known = Object.hasOwn(classes, of.code) ? classes[of.code] : StoreError
-  return new Known(of)
+export function errorOf(fault: Fault): StoreError {
+  const Known = Object.hasOwn(classes, fault.code) ? classes[fault.code] : StoreError
+  return new Known(fault)
 }
 
 /** Adds the id of the request to the error. */

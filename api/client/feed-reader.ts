@@ -1,6 +1,8 @@
 import type { ChangesPulled, FeedShare, PullChanges } from '../../actors/feed/feed-protocol.ts'
 import { type HostView, isReachable } from '../../actors/ring/ring-view.ts'
 import { fault } from '../../model/fault.ts'
+import { pause } from '../../runtime/clock.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
 import { feedServerAt, meetingPlace } from '../feed-place.ts'
 import { errorOf, StoreError } from './errors.ts'
 import type { StoreCore } from './store-core.ts'
@@ -87,7 +89,7 @@ export class FeedReader {
         this.#host = undefined
         this.#isFollowing = false
         if (host !== undefined) this.#avoided.set(host.name, performance.now() + avoidHostMs)
-        await sleep(Math.min(retryMsMax, retryMsMin * 2 ** this.#failures), signal)
+        await pause(systemClock, Math.min(retryMsMax, retryMsMin * 2 ** this.#failures), signal)
       }
     }
     return undefined
@@ -109,16 +111,4 @@ export class FeedReader {
     const answering = reachable.filter(({ name }) => (this.#avoided.get(name) ?? 0) < nowMs)
     return meetingPlace(answering.length > 0 ? answering : reachable, group)
   }
-}
-
-function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
-  return new Promise(resolve => {
-    const done = (): void => {
-      clearTimeout(timer)
-      signal?.removeEventListener('abort', done)
-      resolve()
-    }
-    const timer = setTimeout(done, ms)
-    signal?.addEventListener('abort', done)
-  })
 }

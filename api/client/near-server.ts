@@ -1,9 +1,10 @@
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { LinkAddress } from '../../bus/direct-links.ts'
+import { hostnameOf } from '../../bus/nats-tls.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { type ClientSettings, tokenUser } from './client-options.ts'
 
-const loopback = new Set(['127.0.0.1', 'localhost', '[::1]'])
+const loopback = new Set(['127.0.0.1', 'localhost', '::1'])
 
 /**
  * Address of a host's own nats-server, according to the ring.
@@ -30,9 +31,4 @@ export function reachable(
   if (logins === 'none') return { url }
   const hasToken = user === tokenUser || userOf(user, password) !== undefined
   return logins === 'tokens' && !hasToken ? undefined : { url, user, password }
-}
-
-function hostnameOf(url: string): string | undefined {
-  const text = url.includes('://') ? url : `nats://${url}`
-  return URL.canParse(text) ? new URL(text).hostname : undefined
 }

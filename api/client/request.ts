@@ -55,7 +55,7 @@ export class Request extends Waiting {
   /** Coordinator of the current attempt; undefined between attempts. */
   coordinator: Coordinator | undefined = undefined
   /** The owners' answers, while it is peeking. */
-  direct: DirectRead | undefined = undefined
+  directRead: DirectRead | undefined = undefined
   /** W3C trace context, if it is traced. */
   traceparent: string | undefined = undefined
   /** The actor that is asked, if it is not the store. */

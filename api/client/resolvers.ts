@@ -75,7 +75,7 @@ export class Resolvers {
   }
 
   /** The merge function for a bucket; undefined if the bucket names none, or names one that this program has not registered. */
-  async of(bucket: string): Promise<Resolver | undefined> {
+  async forBucket(bucket: string): Promise<Resolver | undefined> {
     if (!this.isAny) return undefined
     let known = this.#ofBuckets.get(bucket)
     if (known === undefined || known.untilMs <= this.#nowMs()) {
@@ -89,7 +89,7 @@ export class Resolvers {
 
   /** Merges concurrent values and writes the result back. @returns what the key holds afterwards */
   async merge<T>(target: MergedKey<T>, first: Found<T>): Promise<Found<T> | undefined> {
-    const resolver = await this.of(target.bucket)
+    const resolver = await this.forBucket(target.bucket)
     if (resolver === undefined) return first
     let found: Found<T> | undefined = first
     for (let round = 0; found !== undefined && found.siblings.length > 1 && round < roundsMax; round++) {

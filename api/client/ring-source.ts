@@ -4,6 +4,7 @@ import { betterReading, type ClockReading, clockReading } from '../../model/cloc
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cancellable, Clock } from '../../runtime/clock.ts'
+import { textOfBytes } from '../json-value.ts'
 import { errorOf, type StoreError } from './errors.ts'
 
 /** Interval of routine refreshes of the ring. It is shorter while a host cannot be reached, so that its return is noticed. */
@@ -16,7 +17,7 @@ const retryMsMax = 1_000
 export function ringOfJson(bytes: Uint8Array): RingView {
   let ring: Partial<RingView>
   try {
-    ring = JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8')) as Partial<RingView>
+    ring = JSON.parse(textOfBytes(bytes)) as Partial<RingView>
   } catch {
     throw noRing('it is not JSON')
   }

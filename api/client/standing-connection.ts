@@ -1,8 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { isRefusal } from '../../bus/nats-connect.ts'
-import { hostnameOf } from '../../bus/nats-tls.ts'
-import { serversBeside } from '../../bus/server-change.ts'
-import { firstToGreet } from '../../bus/server-greeting.ts'
+import { greetingServers, tlsFor } from '../../bus/server-search.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { errorOf } from './errors.ts'
 import { type ConnectionEnd, ServerConnection, type ServerCredentials } from './server-connection.ts'
@@ -191,16 +189,9 @@ export class StandingConnection {
   /** @returns undefined if no server answers at the moment */
   async #open(left: string): Promise<ServerConnection | undefined> {
     const { servers, others, credentials } = this.#options
-    const { tls } = credentials
-    let wanted: readonly string[] = serversBeside(left, servers, others())
-    while (!this.#isClosed) {
-      const server = await firstToGreet(wanted)
-      if (server === undefined) return undefined
-      wanted = wanted.filter(each => each !== server)
-      // A configured server may present a certificate for any of the configured names. Any other server is only accepted under
-      // its own name.
-      const names = servers.includes(server) ? servers.flatMap(each => hostnameOf(each) ?? []) : []
-      const shown = { ...credentials, tls: tls && { ...tls, names } }
+    for await (const server of greetingServers(left, servers, others())) {
+      if (this.#isClosed) break
+      const shown = { ...credentials, tls: tlsFor(server, servers, credentials.tls) }
       const found = await ServerConnection.open([server], shown, answerMsMax).catch(error => {
         if (isRefusal(error) && this.#current === undefined) this.#refusals++
         return undefined

@@ -4,17 +4,17 @@ import { bucketFault } from '../../model/key.ts'
 import { Session as SeenSession } from '../../model/session/session.ts'
 import { isSessionToken, sessionOf } from '../../model/session/session-token.ts'
 import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
-import type { Clock } from '../../runtime/clock.ts'
+import { type Clock, pause } from '../../runtime/clock.ts'
+import { SessionStore } from '../session/session-store.ts'
 import { Bucket } from './bucket.ts'
 import type { BucketPorts } from './bucket-ports.ts'
 import { DoubtfulReads } from './doubtful-reads.ts'
 import { badRequest, errorOf } from './errors.ts'
 import { KeyQueue } from './key-queue.ts'
 import { listedKeys } from './listed-keys.ts'
-import { bad, checkNames, flag, timeoutOf, wholeNumber } from './operation-options.ts'
 import type { MergeSource } from './merge-function.ts'
+import { bad, checkNames, flag, timeoutOf, wholeNumber } from './operation-options.ts'
 import { type ResolverOptions, Resolvers } from './resolvers.ts'
-import { SessionStore } from '../session/session-store.ts'
 import { SessionMemory, sessionKeysDefault, sessionKeysMax } from './session-memory.ts'
 import type { StoreCore, StoreCoreFigures } from './store-core.ts'
 import { anyValue, anyValueWithBigints, type ValueCodec } from './value-codec.ts'
@@ -97,7 +97,7 @@ export class Store implements Session {
       wallMs: () => this.wallMs(),
       nowMs: () => clock.now(),
       random: () => ports.random(),
-      pause: ms => new Promise(resolve => void clock.after(ms, resolve)),
+      pause: ms => pause(clock, ms),
       keys: (bucket, options) => listedKeys(ports.admin, bucket, options, settings.timeoutMs),
       watch: (bucket, options) => this.#watch(bucket, options),
       updates: new KeyQueue(),
@@ -124,8 +124,8 @@ export class Store implements Session {
     const keysMax =
       options.keysMax === undefined ? sessionKeysDefault : wholeNumber('keysMax', options.keysMax, 1, sessionKeysMax)
     const seen = sessionFromToken(options.token)
-    const { nowMs, pause } = this.#forBuckets
-    const store = new SessionStore(this.#ports.core, seen, { isCoordinated: false, keysMax, nowMs, pause })
+    const { nowMs, pause: pauseFor } = this.#forBuckets
+    const store = new SessionStore(this.#ports.core, seen, { isCoordinated: false, keysMax, nowMs, pause: pauseFor })
     const ports = { ...this.#forBuckets, core: store }
     const memory = new SessionMemory(keysMax)
     return {

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
+import { markedText } from '../file-text.ts'
 import { changedNumberIn, mayRound, parseWithBigints, roundedNumbersOf, stringifyWithBigints } from '../json-numbers.ts'
-import { markedText } from '../marked-text.ts'
+import { textOfBytes, jsonType, bytesType, jsonTypes, textTypes } from '../json-value.ts'
 import { badRequest } from './errors.ts'
 
 /** Converts a bucket's values to bytes and back. */
@@ -16,11 +17,6 @@ export interface EncodedValue {
   readonly contentType: string
 }
 
-export const jsonType = 'application/json'
-export const bytesType = 'application/octet-stream'
-
-const jsonTypes = /^application\/(?:[a-z0-9.+-]+\+)?json\s*(?:;|$)/i
-const textTypes = /^text\//i
 const shownDigitsMax = 40
 
 /**
@@ -58,7 +54,7 @@ export class JsonCodec implements ValueCodec<unknown> {
   decode(bytes: Uint8Array, contentType: string, doubtful?: string[]): unknown {
     if (contentType === bytesType) return new Uint8Array(bytes)
     if (contentType === jsonType || jsonTypes.test(contentType)) {
-      const text = markedText(bytes) ?? textOf(bytes)
+      const text = markedText(bytes) ?? textOfBytes(bytes)
       try {
         const value: unknown = this.bigints ? parseWithBigints(text) : JSON.parse(text)
         if (doubtful !== undefined && mayRound(text)) doubtful.push(text)
@@ -68,7 +64,7 @@ export class JsonCodec implements ValueCodec<unknown> {
         return new Uint8Array(bytes)
       }
     }
-    return textTypes.test(contentType) && isUtf8(bytes) ? textOf(bytes) : new Uint8Array(bytes)
+    return textTypes.test(contentType) && isUtf8(bytes) ? textOfBytes(bytes) : new Uint8Array(bytes)
   }
 
   /**
@@ -79,7 +75,7 @@ export class JsonCodec implements ValueCodec<unknown> {
   checkNumbers({ bytes, contentType }: EncodedValue, read: readonly string[]): void {
     if (read.length === 0 || contentType !== jsonType) return
     const rounded = read.flatMap(text => roundedNumbersOf(text, this.bigints))
-    const changed = rounded.length === 0 ? undefined : changedNumberIn(textOf(bytes), rounded)
+    const changed = rounded.length === 0 ? undefined : changedNumberIn(textOfBytes(bytes), rounded)
     if (changed === undefined) return
     const { path, text } = changed
     const what = path === '' ? 'the value' : `the member ${path}`
@@ -106,8 +102,4 @@ function jsonOf(value: unknown, bigints: boolean): string {
       `${typeof value === 'undefined' ? 'undefined' : `a ${typeof value}`} has no JSON form: store null, or delete the key`
     )
   return text
-}
-
-function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).utf8Slice()
 }

@@ -1,3 +1,5 @@
+import { textOfBytes } from '../json-value.ts'
+
 /** An accepted write, as its event describes it. */
 export interface StoreEvent {
   readonly bucket: string
@@ -61,9 +63,7 @@ export interface NumberedEvent {
 export function eventOf(data: Uint8Array): NumberedEvent | undefined {
   let parsed: Readonly<Record<string, unknown>>
   try {
-    parsed = JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString('utf8')) as Readonly<
-      Record<string, unknown>
-    >
+    parsed = JSON.parse(textOfBytes(data)) as Readonly<Record<string, unknown>>
   } catch {
     return undefined
   }

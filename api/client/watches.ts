@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Msg, Subscription } from 'nats'
 import { eventCountsSubject, eventSubscriptions } from '../../bus/subject.ts'
 import { userInboxes } from '../../bus/user-subject.ts'
+import { textOfBytes } from '../json-value.ts'
 import { type Counted, EventLedger } from './event-ledger.ts'
 import { EventQueue } from './event-queue.ts'
 import type { ServerConnection } from './server-connection.ts'
@@ -223,9 +224,7 @@ function reportGap(
 function countsOf(data: Uint8Array): EventCounts | undefined {
   if (data.length === 0) return undefined
   try {
-    const parsed = JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString('utf8')) as Readonly<
-      Record<string, unknown>
-    >
+    const parsed = JSON.parse(textOfBytes(data)) as Readonly<Record<string, unknown>>
     const { publisher, host, interruptions, interrupted_ms_ago: interruptedMsAgo, buckets, ended } = parsed
     if (typeof publisher !== 'string' || typeof host !== 'string' || typeof buckets !== 'object' || buckets === null)
       return undefined

@@ -109,11 +109,11 @@ type Levels = Readonly<Record<KvAction['kind'], OperationTerms>>
 
 /** Options in the query apply to every operation of the batch. */
 function levelsOf(request: FastifyRequest<{ Params: { bucket: string } }>, door: KeyDoor): Levels | Fault {
-  const of = (kind: 'get' | 'put' | 'delete') =>
+  const termsOf = (kind: 'get' | 'put' | 'delete') =>
     operationOf(request, kind, door.settings.requestTimeoutMs, request.params.bucket, true)
-  const get = of('get')
-  const put = of('put')
-  const del = of('delete')
+  const get = termsOf('get')
+  const put = termsOf('put')
+  const del = termsOf('delete')
   if (isFault(get)) return get
   if (isFault(put)) return put
   if (isFault(del)) return del

@@ -1,10 +1,12 @@
-import type { KeyUse } from '../../model/access/access.ts'
 import type { QuorumOptions, Receipt, Written } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { KeyUse } from '../../model/access/access.ts'
 import { type CausalContext, decodeContext, encodeContext } from '../../model/causal-context.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, type Key, keyOf } from '../../model/key.ts'
 import type { Session } from '../../model/session/session.ts'
 import { sessionOf, tokenOf } from '../../model/session/session-token.ts'
+import { pause } from '../../runtime/clock.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
 import type { KeyStore } from '../client/store-core.ts'
 import { type KeyEncoding, keyBytesOf, keyEncodings } from '../key-text.ts'
 import { type Reading, writtenEtag } from '../reading.ts'
@@ -123,7 +125,7 @@ const timing = {
   isCoordinated: true,
   keysMax: Number.POSITIVE_INFINITY,
   nowMs: () => performance.now(),
-  pause: (ms: number) => new Promise<void>(resolve => void setTimeout(resolve, ms))
+  pause: (ms: number) => pause(systemClock, ms)
 }
 
 /** The store for this request: if it belongs to a session, reads cover what the session has seen. */

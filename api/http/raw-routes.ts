@@ -82,13 +82,20 @@ export function rawRoutes(door: KeyDoor): readonly KeyRoute[] {
   ]
 }
 
-async function get(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
-  const { core, settings } = door
+/** The options and the key of a request, checked. */
+function targetOf({ settings }: KeyDoor, request: HttpRequest, kind: 'get' | 'put' | 'delete') {
   const { bucket, key: text = '' } = pathParameters(request)
-  const operation = operationOf(request, 'get', settings.requestTimeoutMs, bucket)
-  if (isFault(operation)) return sendFault(reply, operation)
+  const operation = operationOf(request, kind, settings.requestTimeoutMs, bucket)
+  if (isFault(operation)) return operation
   const key = keyIn(operation, text)
-  if (isFault(key)) return sendFault(reply, key)
+  return isFault(key) ? key : { operation, key }
+}
+
+async function get(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+  const { core } = door
+  const target = targetOf(door, request, 'get')
+  if (isFault(target)) return sendFault(reply, target)
+  const { operation, key } = target
   const got = await storeFor(operation, core).get(key, operation.options, operation.timeoutMs, operation.traceparent)
   const nowMs = door.wallMs()
   const reading = readingOf(got, nowMs)
@@ -104,11 +111,9 @@ async function get(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promi
 
 async function put(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
   const { core, settings } = door
-  const { bucket, key: text = '' } = pathParameters(request)
-  const operation = operationOf(request, 'put', settings.requestTimeoutMs, bucket)
-  if (isFault(operation)) return sendFault(reply, operation)
-  const key = keyIn(operation, text)
-  if (isFault(key)) return sendFault(reply, key)
+  const target = targetOf(door, request, 'put')
+  if (isFault(target)) return sendFault(reply, target)
+  const { operation, key } = target
   const contentType = headerOf(request, 'content-type') ?? bytesType
   const wrongType = contentTypeFault(contentType)
   if (wrongType !== undefined) return sendFault(reply, wrongType)
@@ -122,12 +127,10 @@ async function put(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promi
 }
 
 async function mutate(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
-  const { core, settings } = door
-  const { bucket, key: text = '' } = pathParameters(request)
-  const operation = operationOf(request, 'put', settings.requestTimeoutMs, bucket)
-  if (isFault(operation)) return sendFault(reply, operation)
-  const key = keyIn(operation, text)
-  if (isFault(key)) return sendFault(reply, key)
+  const { core } = door
+  const target = targetOf(door, request, 'put')
+  if (isFault(target)) return sendFault(reply, target)
+  const { operation, key } = target
   const bytes = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0)
   const written = await putValue(
     storeFor(operation, core),
@@ -143,12 +146,10 @@ async function mutate(door: KeyDoor, request: HttpRequest, reply: HttpReply): Pr
 }
 
 async function del(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
-  const { core, settings } = door
-  const { bucket, key: text = '' } = pathParameters(request)
-  const operation = operationOf(request, 'delete', settings.requestTimeoutMs, bucket)
-  if (isFault(operation)) return sendFault(reply, operation)
-  const key = keyIn(operation, text)
-  if (isFault(key)) return sendFault(reply, key)
+  const { core } = door
+  const target = targetOf(door, request, 'delete')
+  if (isFault(target)) return sendFault(reply, target)
+  const { operation, key } = target
   const members = Buffer.isBuffer(request.body) && !isEmptyPayload(request.body) ? bodyOf(request, ['context']) : undefined
   const context = isFault(members) ? members : givenContext(operation, members)
   if (isFault(context)) return sendFault(reply, context)

@@ -1,5 +1,5 @@
-import type { ChangesPulled, PullChanges } from '../../actors/feed/feed-protocol.ts'
 import type { Refused } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { ChangesPulled, PullChanges } from '../../actors/feed/feed-protocol.ts'
 import { isReachable } from '../../actors/ring/ring-view.ts'
 import { parseChangesSubject, processInbox } from '../../bus/subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
@@ -9,6 +9,7 @@ import { isWhole } from '../../model/value-checks.ts'
 import { changeText } from '../change-text.ts'
 import { clientNameOf } from '../client-limits.ts'
 import { feedServerAt, meetingPlace } from '../feed-place.ts'
+import { textOfBytes } from '../json-value.ts'
 import type { Incoming } from './connection.ts'
 import { nextCorrelation, publish, userBehind, userRefusal } from './door-requests.ts'
 import { faultReply, textReply } from './kv-reply.ts'
@@ -81,7 +82,7 @@ function termsOf(data: Uint8Array): Pick<PullChanges, 'since' | 'prefix' | 'wait
   if (data.length === 0) return { since: '', prefix: '', waitMs: waitMsDefault }
   let given: unknown
   try {
-    given = JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString('utf8'))
+    given = JSON.parse(textOfBytes(data))
   } catch {
     given = undefined
   }

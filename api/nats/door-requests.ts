@@ -213,10 +213,10 @@ function end(state: State, pending: Pending, why: Fault, context: DoorContext): 
   clientOf(state, incoming.reply).errors++
   pending.trace?.end(outcomeOf(pending, why))
   const isKnown = isTrouble(why.code) || pending.trace !== undefined
-  const told = isKnown ? { ...why, requestId: idOf(pending, context) } : why
-  if (pending.take !== undefined) return pending.take({ kind: 'refused', fault: told, epoch: '' }, context)
+  const named = isKnown ? { ...why, requestId: idOf(pending, context) } : why
+  if (pending.take !== undefined) return pending.take({ kind: 'refused', fault: named, epoch: '' }, context)
   endpointOf(state, incoming).count(context.now() - incoming.startedMs, why.detail)
-  publish(state, incoming.reply, faultReply(told), context)
+  publish(state, incoming.reply, faultReply(named), context)
 }
 
 /** For the door's span. The subject contains the key, so it is left out. */

@@ -9,6 +9,7 @@ import { fault, isFault, type Fault } from '../../model/fault.ts'
 import { bucketFault, bucketOf, keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { ActorSpec, Behaviour, Context } from '../../runtime/actor.ts'
+import { textOfBytes } from '../json-value.ts'
 import { textOfKey } from '../key-text.ts'
 import type { DoorConnection } from './connection.ts'
 import { faultReply, type KvReply, sendReply, textReply, header } from './kv-reply.ts'
@@ -306,8 +307,7 @@ function countsOf(state: State, buckets: readonly string[], hasEnded: boolean, c
 function bucketsOf(data: Uint8Array): readonly string[] | Fault {
   let asked: unknown
   try {
-    asked = (JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString('utf8')) as { buckets?: unknown })
-      ?.buckets
+    asked = (JSON.parse(textOfBytes(data)) as { buckets?: unknown })?.buckets
   } catch {
     asked = undefined
   }

@@ -133,13 +133,13 @@ function subscribe(state: State, context: DoorContext): void {
     if (why !== undefined) refuse(state, incoming, why, context)
     else if (state.arrived.push(incoming) === 1) context.send(context.self, { kind: 'asked' })
   }
-  const told =
+  const callbackOf =
     (message: (reply: string) => NatsDoorMessage) =>
     (error: Error | null, { reply: given }: Msg) => {
       const reply = replySubject(cluster, given)
       if (error === null && reply !== '') context.send(context.self, message(reply))
     }
-  const ring = told(reply => ({ kind: 'ring-asked', reply }))
+  const ring = callbackOf(reply => ({ kind: 'ring-asked', reply }))
   const place = { connection, cluster, requestPrefix, host: context.host }
   const rings = new RequestQueue({ ...place, kind: 'ring', take: (error, _, message) => ring(error, message) })
   // Requests for the ring are answered even before it is known. Until then, other requests are better served by another host.
@@ -148,7 +148,7 @@ function subscribe(state: State, context: DoorContext): void {
   for (const verb of serviceVerbs) {
     for (const subject of serviceSubjects(verb, state.identity.name, state.identity.id)) {
       state.subscriptions.push(
-        connection.subscribe(subject, { callback: told(reply => ({ kind: 'service-asked', verb, reply })) })
+        connection.subscribe(subject, { callback: callbackOf(reply => ({ kind: 'service-asked', verb, reply })) })
       )
     }
   }

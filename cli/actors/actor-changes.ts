@@ -1,15 +1,15 @@
 import type { Command } from 'commander'
+import { printable } from '../../api/wording.ts'
+import { limits } from '../../model/limits.ts'
 import { suspensionSeconds } from '../../ops/actors/actor-operations.ts'
 import type { ActorNamed } from '../../ops/actors/actors.ts'
 import { shaped } from '../../ops/reply-shape.ts'
-import { printable } from '../../api/printable.ts'
-import { limits } from '../../model/limits.ts'
 import type { ActorChanged } from '../../runtime/actor-order.ts'
-import { type ActorFlags, addActorOptions, placeOf } from './actor-options.ts'
 import { wholeOption, withCluster } from '../options.ts'
-import { jsonLine } from '../text/silent-host.ts'
 import type { Terminal } from '../terminal.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { labelled } from '../text/wrapping.ts'
+import { type ActorFlags, addActorOptions, placeOf } from './actor-options.ts'
 
 interface SuspendFlags extends ActorFlags {
   readonly seconds: number

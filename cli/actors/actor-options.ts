@@ -1,10 +1,8 @@
 import { type Command, Option } from 'commander'
-import { addConnectionOptions, timeoutOption, type ConnectionFlags } from '../options.ts'
+import { type AdminFlags, addAdminOptions } from '../options.ts'
 
-export interface ActorFlags extends ConnectionFlags {
+export interface ActorFlags extends AdminFlags {
   readonly host?: string
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 /**
@@ -13,11 +11,10 @@ export interface ActorFlags extends ConnectionFlags {
  */
 export function addActorOptions(command: Command, isChange = false): Command {
   const host = new Option('--host <NAME>', `the host of the actor${isChange ? '' : ' (default: the first that answers)'}`)
-  return addConnectionOptions(
+  return addAdminOptions(
     command
       .argument('ACTOR', 'its name as in the tree, or THREAD.NAME if several threads have an actor of that name')
       .addOption(host.makeOptionMandatory(isChange))
-      .addOption(timeoutOption())
   )
 }
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { printable } from '../../api/printable.ts'
+import { printable } from '../../api/wording.ts'
 import type { ActorNamed } from '../../ops/actors/actors.ts'
 import { foldedActors } from '../../ops/actors/folded-actors.ts'
 import { shaped } from '../../ops/reply-shape.ts'
@@ -8,17 +8,15 @@ import { defineChanges } from '../actors/actor-changes.ts'
 import { type ActorFlags, addActorOptions, placeOf } from '../actors/actor-options.ts'
 import { defineWatch } from '../actors/actor-watch.ts'
 import { describeActors, type ActorDescription } from '../connection/cluster-shapes.ts'
-import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { type Colour, painted, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { valueLines } from '../text/value-lines.ts'
 import { widthOf, wrapped, labelled } from '../text/wrapping.ts'
 
-interface Flags extends ConnectionFlags {
+interface Flags extends AdminFlags {
   readonly host?: string
   readonly all?: boolean
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 export const notes = {
@@ -35,8 +33,7 @@ export function define(command: Command, terminal: Terminal): void {
     .description('Show the supervision tree of a host, with mailboxes, restarts and last crashes.')
     .option('--host <NAME>', 'the host to ask (default: the first that answers)')
     .option('-a, --all', 'list every actor')
-    .addOption(timeoutOption())
-  addConnectionOptions(list).action((flags: Flags) =>
+  addAdminOptions(list).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const { host, tree } = await describeActors(cluster, flags.host, flags.timeout)
       if (flags.json === true) await terminal.output.write(jsonLine(cluster, { host, tree }))
@@ -51,15 +48,15 @@ export function define(command: Command, terminal: Terminal): void {
   defineChanges(command, terminal)
 }
 
-function branches(terminal: Terminal, parent: ActorDescription, indent: string, isWhole: boolean): string[] {
+function branches(terminal: Terminal, parent: ActorDescription, indent: string, listsAll: boolean): string[] {
   const lines: string[] = []
-  const shown = isWhole ? parent.children.map(child => ({ child, alike: 0 })) : foldedActors(parent.children)
+  const shown = listsAll ? parent.children.map(child => ({ child, alike: 0 })) : foldedActors(parent.children)
   for (const [at, { child, alike }] of shown.entries()) {
     const isLast = at === shown.length - 1
     const below = `${indent}${isLast ? '   ' : '│  '}`
     const place = { indent: `${indent}${isLast ? '└─ ' : '├─ '}`, below, thread: threadOf(parent), lead: '' }
     lines.push(...linesOf(terminal, child, place, alike === 0 ? undefined : `and ${alike} more ${child.kind}`))
-    lines.push(...branches(terminal, child, below, isWhole))
+    lines.push(...branches(terminal, child, below, listsAll))
   }
   return lines
 }

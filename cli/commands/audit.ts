@@ -1,20 +1,19 @@
 import { type Command, Option } from 'commander'
-import { auditEntriesDefault, auditKinds } from '../../ops/audit/audit-operations.ts'
-import type { AuditChecked, AuditEntryShown, AuditShown } from '../../ops/audit/audit.ts'
-import { callerText } from '../../ops/audit/caller-text.ts'
-import { shaped } from '../../ops/reply-shape.ts'
-import { printable } from '../../api/printable.ts'
+import { printable, counted } from '../../api/wording.ts'
 import type { AuditKind } from '../../model/audit/audit-note.ts'
 import { limits } from '../../model/limits.ts'
+import type { AuditChecked, AuditEntryShown, AuditShown } from '../../ops/audit/audit.ts'
+import { auditEntriesDefault, auditKinds } from '../../ops/audit/audit-operations.ts'
+import { callerText } from '../../ops/audit/caller-text.ts'
 import { fieldsText } from '../../ops/log/fields-text.ts'
+import { shaped } from '../../ops/reply-shape.ts'
 import { checkAges } from '../age-flags.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
-import { counted } from '../quantity.ts'
-import { jsonLine } from '../text/silent-host.ts'
+import { refuseUnused, wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type Terminal, type TextSink } from '../terminal.ts'
+import { jsonLine } from '../text/silent-host.ts'
 
-interface Flags extends ConnectionFlags {
+interface Flags extends AdminFlags {
   readonly host?: string
   readonly since?: string
   readonly until?: string
@@ -22,8 +21,6 @@ interface Flags extends ConnectionFlags {
   readonly grep?: string
   readonly limit: number
   readonly verify?: boolean
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 /** Minimum timeout for `--verify`, which has to read files. */
@@ -46,8 +43,7 @@ export function define(command: Command, terminal: Terminal): void {
       wholeOption('-n, --limit <N>', 'at most this many entries', 1, limits.auditEntriesShownMax).default(auditEntriesDefault)
     )
     .option('--verify', 'check instead whether the files of the hosts were changed')
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((flags: Flags) => {
+  addAdminOptions(command).action((flags: Flags) => {
     if (flags.verify === true) refuseUnused(command, ['--since', '--until', '--kind', '--grep', '--limit'], 'with --verify')
     checkAges(terminal, flags)
     return withCluster(terminal, flags, cluster =>

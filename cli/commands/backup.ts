@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { printable, counted } from '../../api/wording.ts'
 import { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import { type BackupFigures, type BackupOptions, BackupRun } from '../../ops/backup/backup-run.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
@@ -8,11 +9,9 @@ import type { Damage } from '../../ops/backup/part-check.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, bucketName, type ConnectionFlags, wholeOption, withCluster } from '../options.ts'
+import { CommandFailure, type Terminal } from '../terminal.ts'
 import { startProgress } from '../text/progress.ts'
 import { tableOf } from '../text/table.ts'
-import { CommandFailure, type Terminal } from '../terminal.ts'
-import { printable } from '../../api/printable.ts'
-import { counted } from '../quantity.ts'
 
 interface CreateFlags extends ConnectionFlags {
   readonly incremental?: boolean
@@ -23,7 +22,6 @@ interface CreateFlags extends ConnectionFlags {
   readonly inFlight: number
   readonly rate: number
   readonly patience: number
-  readonly json?: boolean
 }
 
 interface ReadFlags {
@@ -158,7 +156,8 @@ async function printCut(terminal: Terminal, flags: CreateFlags, cut: Manifest, f
 
 /** A cut as JSON shows it. */
 export function shownOf(cut: Manifest) {
-  const sum = (of: (part: Manifest['parts'][number]) => number) => cut.parts.reduce((total, part) => total + of(part), 0)
+  const sum = (figureOf: (part: Manifest['parts'][number]) => number) =>
+    cut.parts.reduce((total, part) => total + figureOf(part), 0)
   return {
     id: cut.id,
     parent: cut.parent,

@@ -1,10 +1,14 @@
 import { access, constants, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { InvalidArgumentError, Option, type Command } from 'commander'
+import { type Asked, askedNames } from '../../api/client/client-options.ts'
+import { counted } from '../../api/wording.ts'
 import type { BenchOperation, BenchOptions } from '../../bench/peers/bench-options.ts'
+import { doorNames, peerNames, type PeerName } from '../../bench/peers/peer-names.ts'
 import type { BenchReport } from '../../bench/peers/report.ts'
 import type { Door, OpenTarget } from '../../bench/peers/target.ts'
-import { type Asked, askedNames } from '../../api/client/client-options.ts'
+import { version } from '../../deploy/version.ts'
+import { limits } from '../../model/limits.ts'
 import { interruptible } from '../interruption.ts'
 import {
   addConnectionOptions,
@@ -15,10 +19,6 @@ import {
   wholeOption
 } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
-import { limits } from '../../model/limits.ts'
-import { doorNames, peerNames, type PeerName } from '../../bench/peers/peer-names.ts'
-import { version } from '../../deploy/version.ts'
-import { counted } from '../quantity.ts'
 
 interface Flags extends ConnectionFlags {
   readonly op: readonly BenchOperation[]
@@ -44,7 +44,6 @@ interface Flags extends ConnectionFlags {
   readonly peers?: readonly PeerName[]
   readonly plot?: string
   readonly markdown?: string
-  readonly json?: boolean
 }
 
 const interruptedText: Readonly<Record<BenchReport['run'], string>> = {

@@ -1,14 +1,9 @@
 import type { Command } from 'commander'
 import type { BucketSize } from '../../ops/buckets/bucket-sizes.ts'
-import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import type { Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { tableOf } from '../text/table.ts'
-import type { Terminal } from '../terminal.ts'
-
-interface Flags extends ConnectionFlags {
-  readonly timeout: number
-  readonly json?: boolean
-}
 
 interface BucketsShown {
   readonly buckets: readonly string[]
@@ -23,7 +18,7 @@ Replicas count once. The command reads all records, which takes some seconds for
 seconds.`
 
 export function define(command: Command, terminal: Terminal): void {
-  addConnectionOptions(command.addOption(timeoutOption().default(timeoutMsDefault))).action((flags: Flags) =>
+  addAdminOptions(command, timeoutMsDefault).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
       const shown = (await cluster.admin('buckets', { sizes: true }, flags.timeout)) as BucketsShown
       if (flags.json === true) return terminal.output.write(jsonLine(cluster, shown))

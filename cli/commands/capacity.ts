@@ -115,7 +115,7 @@ function shownAsJson({ plan: flags, hosts, decidedBy, host, use }: CapacityEstim
   }
 }
 
-async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, isWhole: boolean): Promise<string> {
+async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFormulae: boolean): Promise<string> {
   const { plan, hosts, decidedBy, host, use } = estimate
   const percent = (share: number): string => `${(share * 100).toFixed(share < 0.1 ? 1 : 0)} %`
   const reason =
@@ -157,7 +157,7 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, isWho
     ''
   ].join('\n')
   const table = await tableOf(terminal.output, ['OF A HOST', 'NEEDED', 'THERE IS', 'IN USE', 'OF WHICH'], rows)
-  if (!isWhole) return `${head}\n${table}\n--formulae shows how this is worked out, and where each constant was measured.\n`
+  if (!hasFormulae) return `${head}\n${table}\n--formulae shows how this is worked out, and where each constant was measured.\n`
   const formulae = await tableOf(
     terminal.output,
     ['WHAT', 'FORMULA'],

@@ -1,19 +1,18 @@
 import type { Command } from 'commander'
 import type { ChangesGap, StoreChange } from '../../api/client/change-feed.ts'
-import { valueMembers } from '../../api/json-value.ts'
-import { printable } from '../../api/printable.ts'
+import { valueMembers, textOfBytes } from '../../api/json-value.ts'
+import { printable } from '../../api/wording.ts'
 import { interruptible } from '../interruption.ts'
-import { keyLine } from '../text/key-line.ts'
 import { addConnectionOptions, bucketOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { shownKey, textOfBytes } from '../text/pair-text.ts'
 import { painted, type Terminal } from '../terminal.ts'
+import { keyLine } from '../text/key-line.ts'
+import { shownKey, bytesOfKey } from '../text/pair-text.ts'
 
 interface Flags extends ConnectionFlags {
   readonly bucket: string
   readonly prefix?: string
   readonly since?: string
   readonly limit?: number
-  readonly json?: boolean
 }
 
 export const notes = `
@@ -53,16 +52,12 @@ function jsonOf({ op, key, siblings, context, repeated, position }: StoreChange<
   const members = siblings.map(({ value, contentType }) => valueMembers(value, contentType))
   const values = members.length === 0 ? '' : `${members[0]},`
   const others = members.length < 2 ? '' : `"siblings":[${members.map(each => `{${each}}`).join(',')}],`
-  const shown = JSON.stringify(shownKey(bytesOf(key))).slice(1, -1)
+  const shown = JSON.stringify(shownKey(bytesOfKey(key))).slice(1, -1)
   return `{"op":"${op}",${shown},${values}${others}"context":"${context}",${repeated ? '"repeated":true,' : ''}"position":"${position}"}\n`
 }
 
 function lineOf({ op, key, siblings }: StoreChange<Uint8Array>): string {
   const [newest] = siblings
   const value = newest === undefined ? '' : ` ${printable(textOfBytes(newest.value)).replaceAll('\n', ' ')}`
-  return `${op} ${keyLine(bytesOf(key))}${value}\n`
-}
-
-function bytesOf(key: string | Uint8Array): Uint8Array {
-  return typeof key === 'string' ? Buffer.from(key, 'utf8') : key
+  return `${op} ${keyLine(bytesOfKey(key))}${value}\n`
 }

@@ -1,18 +1,15 @@
 import type { Command } from 'commander'
-import { describeCluster, type HostShown, type PlanBrief } from '../connection/cluster-shapes.ts'
+import { bytesText } from '../../api/wording.ts'
+import { pause } from '../../runtime/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
+import { describeCluster, type HostShown, type PlanBrief } from '../connection/cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'
-import { addConnectionOptions, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
-import { bytesText } from '../../api/bytes-text.ts'
-import { pause } from '../pause.ts'
-import { briefPlan, changeText, describePlan, orderPlan, type PlanFlags, printBrief } from '../text/plan-text.ts'
-import { jsonLine } from '../text/silent-host.ts'
+import { refuseUnused, withCluster, type AdminFlags, type WaitFlags, addAdminOptions, addWaitOptions } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
+import { briefPlan, changeText, describePlan, orderPlan, printBrief } from '../text/plan-text.ts'
+import { jsonLine } from '../text/silent-host.ts'
 
-interface Flags extends PlanFlags {
-  readonly wait?: boolean
-  readonly within: number
-}
+type Flags = AdminFlags & WaitFlags
 
 type Change = PlanBrief['changes'][number]
 
@@ -26,12 +23,9 @@ interrupt the command, the hosts continue.`
 
 /** With `--wait`, exits with status 1 if a change did not complete. */
 export function define(command: Command, terminal: Terminal): void {
-  command
-    .description('Carry out the staged changes one by one, in the order in which they were staged.')
-    .option('--wait', 'wait until the plan is complete, and report what it waits for')
-    .addOption(wholeOption('--within <SECONDS>', 'with --wait: most seconds to wait', 1, 604_800).default(withinSecondsDefault))
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((flags: Flags) => {
+  command.description('Carry out the staged changes one by one, in the order in which they were staged.')
+  addWaitOptions(command, 'wait until the plan is complete, and report what it waits for', withinSecondsDefault)
+  addAdminOptions(command).action((flags: Flags) => {
     if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
     return withCluster(terminal, flags, async cluster => {
       const before = flags.wait === true ? await describePlan(cluster, flags.timeout) : null

@@ -3,35 +3,30 @@ import { throwFailures } from '../key-failures.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
-  bucketOption,
   ifMatchOption,
-  keyEncodingOption,
   keyOfArgument,
   requestOptionsOf,
   withCluster,
   type ConnectionFlags,
-  type QuorumFlags
+  type QuorumFlags,
+  type KeyFlags,
+  addKeyOptions
 } from '../options.ts'
-import { shownKey } from '../text/pair-text.ts'
 import { type Terminal, UsageError } from '../terminal.ts'
-import { tellWritten } from '../text/written-reply.ts'
+import { shownKey } from '../text/pair-text.ts'
+import { printWritten } from '../text/written-reply.ts'
 
-interface Flags extends ConnectionFlags, QuorumFlags {
-  readonly bucket: string
-  readonly keyBase64?: boolean
+interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {
   readonly context?: string
   readonly ifMatch?: string
-  readonly json?: boolean
 }
 
 export const notes = 'The exit status is 0 even if a key had no value.'
 
 /** Deleting a missing key succeeds: exit status 0. */
 export function define(command: Command, terminal: Terminal): void {
-  command
+  addKeyOptions(command)
     .argument('KEY...', 'the key, or several')
-    .addOption(bucketOption())
-    .addOption(keyEncodingOption())
     .option(
       '--context <TOKEN>',
       'delete the versions that the read with this context returned (default: those that a quorum holds now)'
@@ -48,7 +43,7 @@ export function define(command: Command, terminal: Terminal): void {
       const outcomes = await Promise.allSettled(keys.map(key => cluster.delete(flags.bucket, key, flags.context, options)))
       for (const [index, outcome] of outcomes.entries()) {
         if (outcome.status === 'rejected') continue
-        await tellWritten(terminal, cluster, flags, { message: 'key deleted', ...shownKey(keys[index]!) }, outcome.value)
+        await printWritten(terminal, cluster, flags, { message: 'key deleted', ...shownKey(keys[index]!) }, outcome.value)
       }
       throwFailures(keys, outcomes)
     })

@@ -1,10 +1,9 @@
 import type { Command } from 'commander'
-import { printable } from '../../api/printable.ts'
+import { printable, counted } from '../../api/wording.ts'
 import { doctorFacts, type DoctorFlags } from '../doctor/doctor-facts.ts'
 import type { Finding } from '../doctor/finding.ts'
 import { type DoctorFacts, findingsOf } from '../doctor/findings.ts'
-import { addConnectionOptions, timeoutOption } from '../options.ts'
-import { counted } from '../quantity.ts'
+import { addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type TextSink, type Terminal } from '../terminal.ts'
 import { widthOf, wrapped } from '../text/wrapping.ts'
 
@@ -40,8 +39,7 @@ export function define(command: Command, terminal: Terminal): void {
       'Check the cluster, the machines of its hosts and this one, and print what is wrong, the worst first, each with its remedy. The exit status is 1 if something needs action.'
     )
     .option('--config <FILE>', 'configuration of a host on this machine (default: carillon.yaml if it exists)')
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action(async (flags: Flags) => {
+  addAdminOptions(command).action(async (flags: Flags) => {
     const facts = await doctorFacts(terminal, flags)
     const findings = findingsOf(facts)
     const problems = findings.filter(({ severity }) => severity === 'problem').length

@@ -1,36 +1,23 @@
 import type { Command } from 'commander'
-import { type Explanation } from '../connection/cluster-shapes.ts'
 import { shaped } from '../../ops/reply-shape.ts'
+import type { Explanation } from '../connection/cluster-shapes.ts'
+import { keyOfArgument, withCluster, type AdminFlags, type KeyFlags, addAdminOptions, addKeyOptions } from '../options.ts'
+import { painted, type Terminal } from '../terminal.ts'
 import { keyLine } from '../text/key-line.ts'
-import {
-  addConnectionOptions,
-  bucketOption,
-  keyEncodingOption,
-  keyOfArgument,
-  timeoutOption,
-  withCluster,
-  type ConnectionFlags
-} from '../options.ts'
 import { shownKey } from '../text/pair-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { tableOf } from '../text/table.ts'
-import { painted, type Terminal } from '../terminal.ts'
 import { labelled } from '../text/wrapping.ts'
 
-interface Flags extends ConnectionFlags {
-  readonly bucket: string
-  readonly keyBase64?: boolean
-  readonly timeout: number
-  readonly json?: boolean
-}
+type Flags = AdminFlags & KeyFlags
 
 const headings = ['HOST', 'ROLE', 'STATE', 'FOUND', 'DOTS', 'SIBLINGS', 'TOMBSTONE', 'DIGEST', 'BYTES']
 
 export const notes = 'It repairs nothing. --json also has tombstone_waits: why the tombstone of a deleted key is still there.'
 
 export function define(command: Command, terminal: Terminal): void {
-  command.argument('KEY', 'the key').addOption(bucketOption()).addOption(keyEncodingOption()).addOption(timeoutOption())
-  addConnectionOptions(command).action((text: string, flags: Flags) =>
+  addKeyOptions(command).argument('KEY', 'the key')
+  addAdminOptions(command).action((text: string, flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const key = keyOfArgument(text, flags.keyBase64 === true)
       const reply = await cluster.admin('explain', { bucket: flags.bucket, ...shownKey(key) }, flags.timeout)

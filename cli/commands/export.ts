@@ -1,9 +1,8 @@
 import type { Command } from 'commander'
+import { printable, counted } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { PairExport } from '../pairs/export-pairs.ts'
 import { interruptible } from '../interruption.ts'
-import { gapSentence } from '../pairs/key-pages.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
@@ -14,11 +13,11 @@ import {
   type ConnectionFlags,
   type QuorumFlags
 } from '../options.ts'
+import { PairExport } from '../pairs/export-pairs.ts'
+import { gapSentence } from '../pairs/key-pages.ts'
+import { CommandFailure, type Terminal } from '../terminal.ts'
 import { startProgress } from '../text/progress.ts'
 import { jsonLine } from '../text/silent-host.ts'
-import { CommandFailure, type Terminal } from '../terminal.ts'
-import { printable } from '../../api/printable.ts'
-import { counted } from '../quantity.ts'
 
 interface Flags extends ConnectionFlags, QuorumFlags {
   readonly bucket: string
@@ -26,7 +25,6 @@ interface Flags extends ConnectionFlags, QuorumFlags {
   readonly siblings?: boolean
   readonly strict?: boolean
   readonly inFlight: number
-  readonly json?: boolean
 }
 
 const inFlightDefault = 256

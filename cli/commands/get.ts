@@ -1,29 +1,26 @@
 import type { Command } from 'commander'
-import { etagMember, valueMembers } from '../../api/json-value.ts'
-import { printable } from '../../api/printable.ts'
+import { etagMember, valueMembers, textOfBytes } from '../../api/json-value.ts'
+import { printable } from '../../api/wording.ts'
 import type { Cluster, Found } from '../connection/cluster.ts'
 import { throwFailures } from '../key-failures.ts'
-import { keyLine } from '../text/key-line.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
-  bucketOption,
-  keyEncodingOption,
   keyOfArgument,
   requestOptionsOf,
   withCluster,
   type ConnectionFlags,
-  type QuorumFlags
+  type QuorumFlags,
+  type KeyFlags,
+  addKeyOptions
 } from '../options.ts'
-import { shownKey, textOfBytes } from '../text/pair-text.ts'
-import { jsonLine } from '../text/silent-host.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
+import { keyLine } from '../text/key-line.ts'
+import { shownKey } from '../text/pair-text.ts'
+import { jsonLine } from '../text/silent-host.ts'
 
-interface Flags extends ConnectionFlags, QuorumFlags {
-  readonly bucket: string
-  readonly keyBase64?: boolean
+interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {
   readonly all?: boolean
-  readonly json?: boolean
 }
 
 export const notes = `
@@ -38,10 +35,8 @@ neither JSON nor text is base64, with "encoding": "base64".`
  * value gets a line with its key.
  */
 export function define(command: Command, terminal: Terminal): void {
-  command
+  addKeyOptions(command)
     .argument('KEY...', 'one or more keys; with several, each line has the key, a tab and the value')
-    .addOption(bucketOption())
-    .addOption(keyEncodingOption())
     .option('-a, --all', 'print every concurrent version, newest first, one per line')
   addConnectionOptions(addQuorumOptions(command, 'read', true)).action((texts: string[], flags: Flags) => {
     const keys = texts.map(text => keyOfArgument(text, flags.keyBase64 === true))

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { addConnectionOptions, timeoutOption } from '../options.ts'
+import { addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
 import { change, readOnlyGrant, type UserFlags } from './user.ts'
 
@@ -18,8 +18,7 @@ export function define(command: Command, terminal: Terminal): void {
     .argument('KEYS...', 'BUCKET, BUCKET:PREFIX for the keys with that prefix, or * for every bucket')
     .option('--read-only', 'only to read them')
     .option('--revoke', 'take these grants back')
-    .addOption(timeoutOption().default(10_000))
-  addConnectionOptions(command).action((user: string, keys: string[], { readOnly, revoke, ...flags }: Flags) =>
+  addAdminOptions(command, 10_000).action((user: string, keys: string[], { readOnly, revoke, ...flags }: Flags) =>
     change(terminal, flags, revoke === true ? 'user-revoke' : 'user-grant', {
       user,
       grants: readOnly === true ? keys.map(readOnlyGrant) : keys

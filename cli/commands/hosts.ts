@@ -1,20 +1,15 @@
 import type { Command } from 'commander'
 import { releaseOf, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
 import { type ClusterShown, describeCluster, type HostShown, paintedState } from '../connection/cluster-shapes.ts'
-import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import type { Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { tableOf } from '../text/table.ts'
-import type { Terminal } from '../terminal.ts'
-
-interface Flags extends ConnectionFlags {
-  readonly timeout: number
-  readonly json?: boolean
-}
 
 export const notes = '--json prints {wire, hosts}. wire is the version of the wire format that all hosts use.'
 
 export function define(command: Command, terminal: Terminal): void {
-  addConnectionOptions(command.addOption(timeoutOption())).action((flags: Flags) =>
+  addAdminOptions(command).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
       const { hosts, wire } = withWire(await describeCluster(cluster, flags.timeout))
       await terminal.output.write(

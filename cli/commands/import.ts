@@ -1,4 +1,5 @@
 import { type Command, Option, InvalidArgumentError } from 'commander'
+import { counted } from '../../api/wording.ts'
 import { bucketFault } from '../../model/key.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { DamagedDump } from '../dumps/byte-reader.ts'
@@ -21,7 +22,6 @@ import { ifBucketIsUsed, type ImportItem, intoBucket, withPrefix } from '../pair
 import { PairImport, type ImportMode, type Refusal } from '../pairs/import-pairs.ts'
 import { RefusalReport } from '../pairs/refusal-report.ts'
 import { UnreadableForm } from '../pairs/unreadable-form.ts'
-import { counted } from '../quantity.ts'
 import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
 import { startProgress } from '../text/progress.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -68,7 +68,6 @@ interface Flags extends ConnectionFlags, QuorumFlags {
   readonly database?: number
   readonly numbers?: boolean
   readonly leaseTtl?: number
-  readonly json?: boolean
 }
 
 const inFlightDefault = 256

@@ -1,22 +1,14 @@
 import type { Command } from 'commander'
 import { limits } from '../../model/limits.ts'
 import { interruptible, until } from '../interruption.ts'
-import { keyLine } from '../text/key-line.ts'
+import { bucketOption, keyOfArgument, wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { gapSentence, keyPages, pageTimeoutMsDefault } from '../pairs/key-pages.ts'
-import {
-  addConnectionOptions,
-  bucketOption,
-  keyOfArgument,
-  timeoutOption,
-  wholeOption,
-  withCluster,
-  type ConnectionFlags
-} from '../options.ts'
+import { painted, type Terminal } from '../terminal.ts'
+import { keyLine } from '../text/key-line.ts'
 import { shownKey } from '../text/pair-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
-import { painted, type Terminal } from '../terminal.ts'
 
-interface Flags extends ConnectionFlags {
+interface Flags extends AdminFlags {
   readonly bucket: string
   readonly prefix?: string
   readonly from?: string
@@ -24,8 +16,6 @@ interface Flags extends ConnectionFlags {
   readonly limit?: number
   readonly cursor?: string
   readonly strict?: boolean
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 export const notes = `
@@ -43,8 +33,7 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(wholeOption('-n, --limit <N>', 'most keys to list (default: all)', 1, Number.MAX_SAFE_INTEGER))
     .option('--cursor <CURSOR>', 'continue where a listing with --limit --json ended')
     .option('--strict', 'fail if a partition does not answer, rather than omit its keys')
-    .addOption(timeoutOption().default(pageTimeoutMsDefault))
-  addConnectionOptions(command).action((flags: Flags) =>
+  addAdminOptions(command, pageTimeoutMsDefault).action((flags: Flags) =>
     withCluster(terminal, flags, cluster =>
       interruptible(terminal, async signal => {
         let coverage = 1

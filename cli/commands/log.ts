@@ -1,23 +1,23 @@
 import { type Command, Option } from 'commander'
+import { printable } from '../../api/wording.ts'
+import { limits } from '../../model/limits.ts'
+import { type LogLevel, logLevels } from '../../model/log/log-level.ts'
+import { logParts } from '../../model/log/log-part.ts'
+import { fieldsText } from '../../ops/log/fields-text.ts'
+import { FollowedLog } from '../../ops/log/followed-log.ts'
 import type { LogLineShown, LogShown } from '../../ops/log/log.ts'
 import { logLinesDefault } from '../../ops/log/log-operations.ts'
 import type { AdminRequest } from '../../ops/operations.ts'
 import { shaped } from '../../ops/reply-shape.ts'
-import { FollowedLog } from '../../ops/log/followed-log.ts'
-import { printable } from '../../api/printable.ts'
-import { limits } from '../../model/limits.ts'
-import { fieldsText } from '../../ops/log/fields-text.ts'
-import { type LogLevel, logLevels } from '../../model/log/log-level.ts'
-import { logParts } from '../../model/log/log-part.ts'
+import { pause } from '../../runtime/clock.ts'
 import { checkAges } from '../age-flags.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { defineLevel } from '../log-level.ts'
 import { interruptible } from '../interruption.ts'
-import { addConnectionOptions, timeoutOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { pause } from '../pause.ts'
+import { defineLevel } from '../log-level.ts'
+import { wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { type Colour, CommandFailure, painted, type Terminal, type TextSink, UsageError } from '../terminal.ts'
 
-interface Flags extends ConnectionFlags {
+interface Flags extends AdminFlags {
   readonly host?: string
   readonly since?: string
   readonly until?: string
@@ -26,8 +26,6 @@ interface Flags extends ConnectionFlags {
   readonly grep?: string
   readonly limit: number
   readonly follow?: boolean
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 const followMs = 1_000
@@ -53,8 +51,7 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--grep <TEXT>', 'only lines that contain this text, in any case')
     .addOption(wholeOption('-n, --limit <N>', 'at most this many lines', 1, limits.logLinesShownMax).default(logLinesDefault))
     .option('-f, --follow', 'also print new lines, until Ctrl-C')
-    .addOption(timeoutOption())
-  addConnectionOptions(list).action((flags: Flags) => {
+  addAdminOptions(list).action((flags: Flags) => {
     checkAges(terminal, flags)
     if (flags.follow === true && flags.until !== undefined) throw new UsageError('--follow prints new lines: leave out --until')
     return withCluster(terminal, flags, cluster =>

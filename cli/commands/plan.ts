@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import { addConnectionOptions, timeoutOption, withCluster } from '../options.ts'
-import { describePlan, type PlanFlags, printPlan } from '../text/plan-text.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
+import { describePlan, printPlan } from '../text/plan-text.ts'
 
 export const notes = '--json prints the plan as GET /api/v1/plan does, or {"plan": null}.'
 
@@ -9,7 +9,7 @@ export function define(command: Command, terminal: Terminal): void {
   command.description(
     'Show the staged or running plan: the data that it moves, the estimated time, and the lowest quorum margin during it.'
   )
-  addConnectionOptions(command.addOption(timeoutOption())).action((flags: PlanFlags) =>
+  addAdminOptions(command).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => printPlan(terminal, flags, cluster, await describePlan(cluster, flags.timeout)))
   )
 }

@@ -1,26 +1,24 @@
 import type { Command } from 'commander'
+import { printable } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
 import { profileDefaults } from '../../ops/profile/profile-operations.ts'
-import type { Cluster } from '../connection/cluster.ts'
-import { type ProfileShown } from '../connection/cluster-shapes.ts'
 import { shaped } from '../../ops/reply-shape.ts'
+import { pause } from '../../runtime/clock.ts'
+import type { Cluster } from '../connection/cluster.ts'
+import type { ProfileShown } from '../connection/cluster-shapes.ts'
 import { downloadFile } from '../connection/downloaded-file.ts'
-import { addConnectionOptions, timeoutOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { pause } from '../pause.ts'
+import { wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { tableOf } from '../text/table.ts'
-import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 import { labelled } from '../text/wrapping.ts'
-import { printable } from '../../api/printable.ts'
 
-interface Flags extends ConnectionFlags {
+interface Flags extends AdminFlags {
   readonly host?: string
   readonly thread: string
   readonly seconds: number
   readonly out?: string
   readonly top: number
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 /** Interval between polls after the profile's time is up, while the thread summarises it. */
@@ -49,8 +47,7 @@ export function define(command: Command, terminal: Terminal): void {
     )
     .option('--out <FILE>', 'also save the profile to this file; Chrome DevTools opens a .cpuprofile')
     .addOption(wholeOption('--top <N>', 'most functions to list', 1, limits.profileRowsMax).default(profileDefaults.rows))
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((flags: Flags) =>
+  addAdminOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const profile = await takeProfile(terminal, cluster, flags)
       if (profile.table === null) throw new CommandFailure(`the profile failed: ${printable(profile.error)}`)

@@ -4,40 +4,35 @@ import { limits } from '../../model/limits.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
-  bucketOption,
   ifMatchOption,
-  keyEncodingOption,
   keyOfArgument,
   requestOptionsOf,
   wholeOption,
   withCluster,
   type ConnectionFlags,
-  type QuorumFlags
+  type QuorumFlags,
+  type KeyFlags,
+  addKeyOptions
 } from '../options.ts'
-import { guessedType, shownKey } from '../text/pair-text.ts'
 import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
-import { tellWritten } from '../text/written-reply.ts'
+import { guessedType, shownKey } from '../text/pair-text.ts'
+import { printWritten } from '../text/written-reply.ts'
 
-interface Flags extends ConnectionFlags, QuorumFlags {
-  readonly bucket: string
-  readonly keyBase64?: boolean
+interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {
   readonly file?: string
   readonly context?: string
   readonly ifMatch?: string
   readonly contentType?: string
   readonly create?: boolean
   readonly ttl?: number
-  readonly json?: boolean
 }
 
 const chunkBytes = 64 * 1024
 
 export function define(command: Command, terminal: Terminal): void {
-  command
+  addKeyOptions(command)
     .argument('KEY', 'the key')
     .argument('[VALUE]', 'the value; - reads it from standard input')
-    .addOption(bucketOption())
-    .addOption(keyEncodingOption())
     .option('-f, --file <FILE>', 'read the value from this file')
     .option(
       '--context <TOKEN>',
@@ -66,7 +61,7 @@ export function define(command: Command, terminal: Terminal): void {
       await withCluster(terminal, flags, async cluster => {
         const pair = { value, contentType, context: flags.context, create: flags.create === true, ttl: flags.ttl }
         const written = await cluster.put(flags.bucket, key, pair, { ...requestOptionsOf(flags), ifMatch: flags.ifMatch })
-        await tellWritten(terminal, cluster, flags, { message: 'key stored', ...shownKey(key) }, written)
+        await printWritten(terminal, cluster, flags, { message: 'key stored', ...shownKey(key) }, written)
       })
     }
   )

@@ -1,29 +1,26 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import { printable, counted } from '../../api/wording.ts'
+import { limits } from '../../model/limits.ts'
 import { recordingDefaults } from '../../ops/actors/actor-operations.ts'
 import type { RecordingShown } from '../../ops/actors/recording.ts'
 import { shaped } from '../../ops/reply-shape.ts'
-import { printable } from '../../api/printable.ts'
-import { limits } from '../../model/limits.ts'
+import { pause } from '../../runtime/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { downloadFile } from '../connection/downloaded-file.ts'
 import { interruptible } from '../interruption.ts'
-import { addConnectionOptions, timeoutOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { pause } from '../pause.ts'
-import { startProgress } from '../text/progress.ts'
-import { counted } from '../quantity.ts'
-import { jsonLine } from '../text/silent-host.ts'
+import { wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
+import { startProgress } from '../text/progress.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { labelled } from '../text/wrapping.ts'
 
-interface Flags extends ConnectionFlags {
+interface Flags extends AdminFlags {
   readonly host: string
   /** The duration given with `--minutes`, converted to seconds. */
   readonly minutes: number
   readonly output: string
   readonly actors?: string
   readonly megabytes: number
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 const lookMs = 1_000
@@ -57,8 +54,7 @@ export function define(command: Command, terminal: Terminal): void {
         limits.recordingBytesMax / megabyte
       ).default(recordingDefaults.megabytes)
     )
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((flags: Flags) =>
+  addAdminOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const recording = await runRecording(terminal, cluster, flags)
       const { host, id, actors, ended } = recording

@@ -1,21 +1,16 @@
 import type { Command } from 'commander'
+import { counted } from '../../api/wording.ts'
+import { type RepairFigures, RepairProgress } from '../../ops/repair/repair-progress.ts'
+import { pause } from '../../runtime/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { beginRepair, describeWork } from '../connection/cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'
-import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
-import { pause } from '../pause.ts'
-import { startProgress } from '../text/progress.ts'
-import { type RepairFigures, RepairProgress } from '../../ops/repair/repair-progress.ts'
-import { jsonLine } from '../text/silent-host.ts'
+import { refuseUnused, withCluster, type AdminFlags, type WaitFlags, addAdminOptions, addWaitOptions } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
-import { counted } from '../quantity.ts'
+import { startProgress } from '../text/progress.ts'
+import { jsonLine } from '../text/silent-host.ts'
 
-interface Flags extends ConnectionFlags {
-  readonly timeout: number
-  readonly wait?: boolean
-  readonly within: number
-  readonly json?: boolean
-}
+type Flags = AdminFlags & WaitFlags
 
 const pollMs = 250
 /** If no work completes for this long, repair is requested again: a restarted host has forgotten the request. */
@@ -30,14 +25,11 @@ answer.
 
 /** Reports what was started. With `--wait` it reports the result, and exits with status 1 if anything failed. */
 export function define(command: Command, terminal: Terminal): void {
-  command
-    .description(
-      'Make every host compare its replicas with those of the others now, repair what differs, and deliver its hints. Hosts also do this on their own every 15 to 25 s.'
-    )
-    .option('--wait', 'wait until the repair is complete, and report the result')
-    .addOption(wholeOption('--within <SECONDS>', 'with --wait: most seconds to wait', 1, 604_800).default(withinSecondsDefault))
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((flags: Flags) => {
+  command.description(
+    'Make every host compare its replicas with those of the others now, repair what differs, and deliver its hints. Hosts also do this on their own every 15 to 25 s.'
+  )
+  addWaitOptions(command, 'wait until the repair is complete, and report the result', withinSecondsDefault)
+  addAdminOptions(command).action((flags: Flags) => {
     if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
     return withCluster(terminal, flags, async cluster => {
       const start = await beginRepair(cluster, flags.timeout)

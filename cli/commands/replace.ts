@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import { addConnectionOptions, timeoutOption, withCluster } from '../options.ts'
-import { type PlanFlags, stageChange } from '../text/plan-text.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
+import { stageChange } from '../text/plan-text.ts'
 
 export const notes = 'Both hosts must be in the same zone.'
 
@@ -12,7 +12,7 @@ export function define(command: Command, terminal: Terminal): void {
     )
     .argument('OLD', 'host to be replaced')
     .argument('NEW', 'host that takes its place')
-  addConnectionOptions(command.addOption(timeoutOption())).action((replaces: string, host: string, flags: PlanFlags) =>
+  addAdminOptions(command).action((replaces: string, host: string, flags: AdminFlags) =>
     withCluster(terminal, flags, cluster => stageChange(terminal, flags, cluster, { change: 'replace', host, replaces }))
   )
 }

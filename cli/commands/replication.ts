@@ -2,15 +2,13 @@ import type { Command } from 'commander'
 import type { OwedKeysPage } from '../../ops/cluster/replication.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { describeReplication, listOwed } from '../connection/cluster-shapes.ts'
-import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import type { Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { tableOf } from '../text/table.ts'
-import type { Terminal } from '../terminal.ts'
 
-interface Flags extends ConnectionFlags {
-  readonly timeout: number
+interface Flags extends AdminFlags {
   readonly keys?: string
-  readonly json?: boolean
 }
 
 const keysPerPage = 1_000
@@ -21,10 +19,8 @@ pending}]}, or with --keys a line {host, bucket, key_base64, seconds} for each k
 
 /** Prints what each datacenter still owes the others. With `--keys DC` it prints each write that DC lacks, one per line. */
 export function define(command: Command, terminal: Terminal): void {
-  command
-    .option('--keys <DC>', 'list every key whose latest write this datacenter lacks, and the host that will send it')
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((flags: Flags) =>
+  command.option('--keys <DC>', 'list every key whose latest write this datacenter lacks, and the host that will send it')
+  addAdminOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, cluster =>
       flags.keys === undefined ? show(terminal, flags, cluster) : list(terminal, flags, flags.keys, cluster)
     )

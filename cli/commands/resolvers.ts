@@ -2,18 +2,17 @@ import { access } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
-import type { MergeTrial } from '../../api/client/merge-trial.ts'
 import { mergeTimeoutMsDefault, mergeTimeoutMsMax } from '../../api/client/merge-function.ts'
-import { keyLine } from '../text/key-line.ts'
+import type { MergeTrial } from '../../api/client/merge-trial.ts'
 import { addConnectionOptions, bucketOption, type ConnectionFlags, wholeOption, withCluster } from '../options.ts'
-import { shownKey } from '../text/pair-text.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
+import { keyLine } from '../text/key-line.ts'
+import { shownKey, bytesOfKey } from '../text/pair-text.ts'
 
 interface Flags extends ConnectionFlags {
   readonly bucket: string
   readonly prefix?: string
   readonly limit: number
-  readonly json?: boolean
 }
 
 export const notes = {
@@ -56,18 +55,14 @@ export function define(command: Command, terminal: Terminal): void {
   })
 }
 
-function keyOf({ key }: MergeTrial<unknown>): Uint8Array {
-  return typeof key === 'string' ? Buffer.from(key, 'utf8') : key
-}
-
 function jsonOf(trial: MergeTrial<unknown>): string {
   const { key: _, ...rest } = trial
-  return JSON.stringify({ ...shownKey(keyOf(trial)), ...rest })
+  return JSON.stringify({ ...shownKey(bytesOfKey(trial.key)), ...rest })
 }
 
 function lineOf(trial: MergeTrial<unknown>): string {
   const { values, merged, problem } = trial
   const result = merged === undefined ? '' : ` → ${JSON.stringify(merged)}`
   const trouble = problem === undefined ? '' : `  (${problem})`
-  return `${keyLine(keyOf(trial))}: ${values.map(value => JSON.stringify(value)).join(' | ')}${result}${trouble}`
+  return `${keyLine(bytesOfKey(trial.key))}: ${values.map(value => JSON.stringify(value)).join(' | ')}${result}${trouble}`
 }

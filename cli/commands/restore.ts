@@ -1,19 +1,18 @@
 import type { Command } from 'commander'
+import { printable, counted } from '../../api/wording.ts'
 import { keyBytesOf, bucketOf } from '../../model/key.ts'
-import type { UsersRestored } from '../../ops/users/users.ts'
 import { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
 import { type NotRestored, type RestoreOptions, RestoreRun } from '../../ops/backup/restore-run.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
+import type { UsersRestored } from '../../ops/users/users.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, bucketName, type ConnectionFlags, refuseUnused, withCluster } from '../options.ts'
+import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { keyText } from '../text/pair-text.ts'
 import { startProgress } from '../text/progress.ts'
-import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
-import { printable } from '../../api/printable.ts'
 import { addPaceOptions, shownOf } from './backup.ts'
-import { counted } from '../quantity.ts'
 
 interface Flags extends ConnectionFlags {
   readonly cut?: string
@@ -26,7 +25,6 @@ interface Flags extends ConnectionFlags {
   readonly verify: boolean
   readonly inFlight: number
   readonly rate: number
-  readonly json?: boolean
 }
 
 const megabyte = 1024 * 1024

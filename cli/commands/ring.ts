@@ -1,21 +1,18 @@
 import type { Command } from 'commander'
+import { percentOf } from '../../api/wording.ts'
 import { describeRing, type RingShown } from '../connection/cluster-shapes.ts'
-import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import type { Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { tableOf } from '../text/table.ts'
-import type { Terminal } from '../terminal.ts'
 
-interface Flags extends ConnectionFlags {
-  readonly timeout: number
+interface Flags extends AdminFlags {
   readonly all?: boolean
-  readonly json?: boolean
 }
 
 export function define(command: Command, terminal: Terminal): void {
-  command
-    .option('-a, --all', 'print the preference list of every partition instead of each host’s share')
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((flags: Flags) =>
+  command.option('-a, --all', 'print the preference list of every partition instead of each host’s share')
+  addAdminOptions(command).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
       const ring = await describeRing(cluster, flags.timeout)
       if (flags.json === true) {
@@ -53,10 +50,6 @@ function shareTable({ output }: Terminal, { owners }: RingShown): Promise<string
   }
   const rows = [...shares]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([host, { replicas, first }]) => [host, replicas, percent(replicas, total), first, percent(first, owners.length)])
+    .map(([host, { replicas, first }]) => [host, replicas, percentOf(replicas / total), first, percentOf(first / owners.length)])
   return tableOf(output, ['HOST', 'REPLICAS', 'SHARE', 'FIRST', 'SHARE'], rows)
-}
-
-function percent(part: number, of: number): string {
-  return `${((100 * part) / Math.max(1, of)).toFixed(1)} %`
 }

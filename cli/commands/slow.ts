@@ -2,17 +2,15 @@ import type { Command } from 'commander'
 import { limits } from '../../model/limits.ts'
 import { shaped } from '../../ops/reply-shape.ts'
 import type { SlowShown } from '../../ops/slow/slow.ts'
-import { addConnectionOptions, type ConnectionFlags, refuseUnused, timeoutOption, wholeOption, withCluster } from '../options.ts'
+import { refuseUnused, wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import { CommandFailure, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { requestText, slowTable } from '../text/slow-text.ts'
-import { CommandFailure, type Terminal } from '../terminal.ts'
 
-interface Flags extends ConnectionFlags {
+interface Flags extends AdminFlags {
   readonly host?: string
   readonly slowest?: boolean
   readonly limit: number
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 const limitDefault = 20
@@ -29,8 +27,7 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--host <NAME>', 'only requests that this host coordinated')
     .option('--slowest', 'the slowest of the last hour first (default: the latest)')
     .addOption(wholeOption('--limit <N>', 'maximum number of requests', 1, limits.slowRequestsListedMax).default(limitDefault))
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((id: string | undefined, flags: Flags) => {
+  addAdminOptions(command).action((id: string | undefined, flags: Flags) => {
     if (id !== undefined) refuseUnused(command, ['--slowest'], 'with an ID')
     return withCluster(terminal, flags, async cluster => {
       const { host, slowest, limit, timeout, json } = flags

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { printable, counted } from '../../api/wording.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
 import {
@@ -12,18 +13,11 @@ import {
   type RingShown,
   type WorkShown
 } from '../connection/cluster-shapes.ts'
-import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { jsonLine } from '../text/silent-host.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
-import { printable } from '../../api/printable.ts'
-import { hostTable, placeColumns } from './hosts.ts'
-import { counted } from '../quantity.ts'
+import { jsonLine } from '../text/silent-host.ts'
 import { labelled } from '../text/wrapping.ts'
-
-interface Flags extends ConnectionFlags {
-  readonly timeout: number
-  readonly json?: boolean
-}
+import { hostTable, placeColumns } from './hosts.ts'
 
 export const notes = `
 The cluster is healthy if every partition has a quorum, every host is up and answers, and clocks agree within 500 ms. The exit
@@ -35,7 +29,7 @@ the others) and clock_error_ms.`
 
 /** One screen with the cluster's health and its hosts. Exits with status 1 if a partition lacks a quorum. */
 export function define(command: Command, terminal: Terminal): void {
-  addConnectionOptions(command.addOption(timeoutOption())).action((flags: Flags) =>
+  addAdminOptions(command).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
       const [about, ring, work] = await Promise.all([
         describeCluster(cluster, flags.timeout),

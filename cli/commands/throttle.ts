@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander'
-import { addConnectionOptions, timeoutOption, withCluster } from '../options.ts'
-import { orderPlan, type PlanFlags, printBrief } from '../text/plan-text.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
+import { orderPlan, printBrief } from '../text/plan-text.ts'
 
 const powers: Readonly<Record<string, number>> = Object.freeze({ '': 1, k: 1024, m: 1024 ** 2, g: 1024 ** 3 })
 
@@ -11,7 +11,7 @@ export function define(command: Command, terminal: Terminal): void {
   command
     .description('Limit how fast each host fetches data for the plan.')
     .argument('RATE', 'bytes per second for each host; k, M and G stand for 1024, 1024² and 1024³; 0: no limit', rateOf)
-  addConnectionOptions(command.addOption(timeoutOption())).action((bytesPerSecond: number, flags: PlanFlags) =>
+  addAdminOptions(command).action((bytesPerSecond: number, flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
       const plan = await orderPlan(cluster, 'throttle', { bytes_per_second: bytesPerSecond }, flags.timeout)
       await printBrief(terminal, flags, cluster, plan)

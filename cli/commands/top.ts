@@ -1,18 +1,15 @@
 import type { Command } from 'commander'
-import type { Clock } from '../../runtime/clock.ts'
+import { type Clock, pause } from '../../runtime/clock.ts'
 import { type ClusterNow, ClusterWatch } from '../connection/cluster-watch.ts'
 import { interruptible, until } from '../interruption.ts'
-import { addConnectionOptions, timeoutOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { pause } from '../pause.ts'
-import type { Screen } from '../text/screen.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { forTerminal, type Terminal } from '../terminal.ts'
+import type { Screen } from '../text/screen.ts'
 import { attentionOf, topLines } from '../text/top-text.ts'
 
-interface Flags extends ConnectionFlags {
+interface Flags extends AdminFlags {
   readonly once?: boolean
   readonly busiest?: boolean
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 /** What the table shows. */
@@ -44,8 +41,7 @@ export function define(command: Command, terminal: Terminal): void {
   command
     .option('--once', 'print once, and end')
     .option('--busiest', 'begin with the busiest clients, buckets and keys instead of the hosts')
-    .addOption(timeoutOption())
-  addConnectionOptions(command).action((flags: Flags) => {
+  addAdminOptions(command).action((flags: Flags) => {
     const screen = flags.once === true || flags.json === true ? undefined : terminal.screen
     return withCluster(
       terminal,

@@ -4,35 +4,30 @@ import { parseWithBigints } from '../../api/json-numbers.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
-  bucketOption,
-  keyEncodingOption,
   keyOfArgument,
   requestOptionsOf,
   wholeOption,
   withCluster,
   type ConnectionFlags,
-  type QuorumFlags
+  type QuorumFlags,
+  type KeyFlags,
+  addKeyOptions
 } from '../options.ts'
-import { jsonLine } from '../text/silent-host.ts'
 import { UsageError, type Terminal } from '../terminal.ts'
+import { jsonLine } from '../text/silent-host.ts'
 
-interface Flags extends ConnectionFlags, QuorumFlags {
-  readonly bucket: string
-  readonly keyBase64?: boolean
+interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {
   readonly id?: string
   readonly ttl?: number
-  readonly json?: boolean
 }
 
 export function define(command: Command, terminal: Terminal): void {
-  command
+  addKeyOptions(command)
     .argument('KEY', 'the key')
     .argument(
       'OPERATION',
       'as JSON: {"increment": 1}, {"add": ["a"]}, {"remove": ["a"]} or {"set": "x"}; in a map with fields, such as {"increment": {"visits": 1}}'
     )
-    .addOption(bucketOption())
-    .addOption(keyEncodingOption())
     .addOption(new Option('--id <ID>', 'the operation counts once, even if it is sent again with this id'))
     .addOption(
       wholeOption(

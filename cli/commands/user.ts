@@ -1,22 +1,20 @@
 import { type Command, Option } from 'commander'
-import type { UserChanged, UserShown } from '../../ops/users/users.ts'
-import { shaped } from '../../ops/reply-shape.ts'
-import { printable } from '../../api/printable.ts'
+import { printable } from '../../api/wording.ts'
 import { grantText } from '../../model/access/grant.ts'
 import { type Role, roles } from '../../model/access/role.ts'
+import { shaped } from '../../ops/reply-shape.ts'
+import type { UserChanged, UserShown } from '../../ops/users/users.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { addConnectionOptions, type ConnectionFlags, oneMore, timeoutOption, withCluster } from '../options.ts'
+import { addConnectionOptions, oneMore, timeoutOption, withCluster, type AdminFlags } from '../options.ts'
+import type { Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { tableOf } from '../text/table.ts'
-import type { Terminal } from '../terminal.ts'
 
-export interface UserFlags extends ConnectionFlags {
+export interface UserFlags extends AdminFlags {
   readonly role?: Role
   readonly grant?: readonly string[]
   readonly readOnly?: readonly string[]
   readonly expires?: string
-  readonly timeout: number
-  readonly json?: boolean
 }
 
 const timeoutMsDefault = 10_000

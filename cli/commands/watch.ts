@@ -1,16 +1,16 @@
 import type { Command } from 'commander'
 import type { GapReason, WatchGap } from '../../api/client/watch.ts'
+import { textOfBytes } from '../../api/json-value.ts'
 import { interruptible } from '../interruption.ts'
-import { keyLine } from '../text/key-line.ts'
 import { addConnectionOptions, bucketOption, wholeOption, withCluster, type ConnectionFlags } from '../options.ts'
-import { shownKey, textOfBytes } from '../text/pair-text.ts'
 import { painted, type Terminal } from '../terminal.ts'
+import { keyLine } from '../text/key-line.ts'
+import { shownKey } from '../text/pair-text.ts'
 
 interface Flags extends ConnectionFlags {
   readonly bucket: string
   readonly prefix?: string
   readonly limit?: number
-  readonly json?: boolean
 }
 
 const reasons: Readonly<Record<GapReason, string>> = {

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander'
-import { addConnectionOptions, timeoutOption, withCluster } from '../options.ts'
-import { type PlanFlags, stageChange } from '../text/plan-text.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
+import { stageChange } from '../text/plan-text.ts'
 
 export const notes = 'A weight is from 0.01 to 1000, and overrides the host’s configuration.'
 
@@ -14,7 +14,7 @@ export function define(command: Command, terminal: Terminal): void {
       if (!Number.isFinite(weight)) throw new InvalidArgumentError('Expected a number.')
       return weight
     })
-  addConnectionOptions(command.addOption(timeoutOption())).action((host: string, weight: number, flags: PlanFlags) =>
+  addAdminOptions(command).action((host: string, weight: number, flags: AdminFlags) =>
     withCluster(terminal, flags, cluster => stageChange(terminal, flags, cluster, { change: 'weight', host, weight }))
   )
 }

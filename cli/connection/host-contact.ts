@@ -1,8 +1,8 @@
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { ClientSettings } from '../../api/client/client-options.ts'
-import type { StoreError } from '../../api/client/errors.ts'
 import { ClusterConnection } from '../../api/client/cluster-connection.ts'
-import { type Greeting, greetingOf, hostnameOf } from './server-greeting.ts'
+import type { StoreError } from '../../api/client/errors.ts'
+import { type Greeting, greetingOf, tlsFor } from '../../bus/server-search.ts'
 
 /** First pause between two requests for the ring, in milliseconds; it doubles each time. */
 const ringPauseMsMin = 100
@@ -32,14 +32,12 @@ export async function contactOf(
   const greeting = await greetingOf(server, signal)
   greeted(greeting)
   const { cluster, user, password, tls, servers } = settings
-  // A given server may show a certificate for any of the given names. Any other server must match its own name.
-  const names = servers.includes(server) ? servers.map(hostnameOf) : []
   const connection = await ClusterConnection.connect({
     servers: [server],
     cluster,
     user,
     password,
-    tls: tls && { ...tls, names }
+    tls: tlsFor(server, servers, tls)
   })
   const close = (): void => void connection.close()
   signal.addEventListener('abort', close)

@@ -1,5 +1,6 @@
-import { fault } from '../../model/fault.ts'
+import { setTimeout as wait } from 'node:timers/promises'
 import { errorOf, StoreError } from '../../api/client/errors.ts'
+import { fault } from '../../model/fault.ts'
 import type { Members } from '../../ops/request-members.ts'
 import type { HostContact } from './host-contact.ts'
 import type { HostSearch } from './host-search.ts'
@@ -56,7 +57,7 @@ export class HostRequests {
         attempts++
       }
       const answers = [...inFlight].map(async each => ({ each, ...(await each) }))
-      const answered = await Promise.race(isLast ? answers : [...answers, after(pauseMs)])
+      const answered = await Promise.race(isLast ? answers : [...answers, wait(pauseMs, undefined, { ref: false })])
       pauseMs *= 2
       if (answered === undefined) continue
       const { each, from, outcome } = answered
@@ -127,7 +128,7 @@ export class HostRequests {
     }
     request.then(over, over)
     for (let missed = 0; missed < probesMissedMax; ) {
-      await after(probeIntervalMs)
+      await wait(probeIntervalMs, undefined, { ref: false })
       if (isOver) return new Promise(() => {})
       missed = (await this.#isUp(host)) ? 0 : missed + 1
     }
@@ -151,9 +152,4 @@ function unanswered({ host, server }: HostContact, name: string, request: Member
   const { host: named } = request
   const where = typeof named === 'string' && named !== host ? `${named}, asked through ${host},` : `${host} at ${server}`
   return `${where} gave no answer to ${name} in time`
-}
-
-/** Does not keep the process alive. */
-function after(ms: number): Promise<void> {
-  return new Promise(resolve => void setTimeout(resolve, ms).unref())
 }

@@ -1,12 +1,12 @@
 import { isReachable } from '../../actors/ring/ring-view.ts'
-import { fault } from '../../model/fault.ts'
 import type { ClientSettings } from '../../api/client/client-options.ts'
 import { errorOf, StoreError } from '../../api/client/errors.ts'
 import { nearServerOf } from '../../api/client/near-server.ts'
+import { fault } from '../../model/fault.ts'
+import { pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
-import { contactOf, type HostContact } from './host-contact.ts'
-import { pause } from '../pause.ts'
 import type { SilentHost } from '../text/silent-host.ts'
+import { contactOf, type HostContact } from './host-contact.ts'
 
 /**
  * How long to wait for a host before others are asked, and before it is skipped because another one has answered. Higher: each

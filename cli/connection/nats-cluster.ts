@@ -1,23 +1,24 @@
 import { connect as connectTcp } from 'node:net'
 import { optionsBySide, type Side } from '../../actors/coordinator/option-table.ts'
-import type { ReadOptions, WriteOptions } from '../../api/client/operation-options.ts'
-import { limits } from '../../model/limits.ts'
 import type { ValueOperation } from '../../api/client/apply-operation.ts'
+import type { Outcome } from '../../api/client/batch.ts'
 import { rawBytes } from '../../api/client/bucket.ts'
 import type { ChangesOptions, StoreChange } from '../../api/client/change-feed.ts'
 import { connectWith, loggedIn } from '../../api/client/client.ts'
 import { clientSettings } from '../../api/client/client-options.ts'
-import type { Outcome } from '../../api/client/batch.ts'
 import type { Stored as ClientStored } from '../../api/client/found.ts'
 import type { MergeTrial } from '../../api/client/merge-trial.ts'
+import type { ReadOptions, WriteOptions } from '../../api/client/operation-options.ts'
 import type { Store } from '../../api/client/store.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
+import { limits } from '../../model/limits.ts'
+import { until } from '../interruption.ts'
+import { defaultServers } from '../options.ts'
+import { bytesOfKey } from '../text/pair-text.ts'
+import type { SilentHost } from '../text/silent-host.ts'
 import type { Cluster, ClusterOptions, Found, NewPair, RequestOptions, Stored, WatchEvent } from './cluster.ts'
 import { HostRequests } from './host-requests.ts'
 import { HostSearch } from './host-search.ts'
-import { until } from '../interruption.ts'
-import { defaultServers } from '../options.ts'
-import type { SilentHost } from '../text/silent-host.ts'
 
 /** A cluster reached over NATS, with the same client that programs use. @throws {StoreError} none of its hosts answers */
 export async function connectCluster({ onSilent = () => {}, ...options }: ClusterOptions): Promise<Cluster> {
@@ -92,7 +93,7 @@ class NatsCluster implements Cluster {
 
   async get(bucket: string, key: Uint8Array, options: RequestOptions): Promise<Found | undefined> {
     const store = await this.#store
-    const found = await store.bucket(bucket).getBytes(key, this.#reading.of(options))
+    const found = await store.bucket(bucket).getBytes(key, this.#reading.clientOptions(options))
     if (found === undefined) return undefined
     const [newest, ...others] = found.siblings
     return {
@@ -114,7 +115,7 @@ class NatsCluster implements Cluster {
     const store = await this.#store
     const stored = await store
       .bucket(bucket)
-      .putBytes(key, value, { ...this.#writing.of(options), contentType, context, create, ttl })
+      .putBytes(key, value, { ...this.#writing.clientOptions(options), contentType, context, create, ttl })
     return storedOf(stored)
   }
 
@@ -126,7 +127,7 @@ class NatsCluster implements Cluster {
     options: RequestOptions
   ): ReturnType<Cluster['apply']> {
     // Only the outcome of a batch has both the value and its ETag.
-    const applying = { op: 'apply', key, operation, options: { ...this.#writing.of(options), ttl } } as const
+    const applying = { op: 'apply', key, operation, options: { ...this.#writing.clientOptions(options), ttl } } as const
     const [outcome] = await (await this.#store).bucket(bucket).batch([applying])
     if (outcome?.ok === false) throw outcome.error
     const { value, stored } = outcome as Extract<Outcome<unknown>, { op: 'apply'; ok: true }>
@@ -134,7 +135,7 @@ class NatsCluster implements Cluster {
   }
 
   async delete(bucket: string, key: Uint8Array, context: string | undefined, options: RequestOptions): Promise<Stored> {
-    const stored = await (await this.#store).bucket(bucket).delete(key, { ...this.#writing.of(options), context })
+    const stored = await (await this.#store).bucket(bucket).delete(key, { ...this.#writing.clientOptions(options), context })
     return storedOf(stored)
   }
 
@@ -150,7 +151,7 @@ class NatsCluster implements Cluster {
   ): AsyncGenerator<WatchEvent> {
     const store = await this.#store
     for await (const { key, fields } of until(stop, store.bucket(bucket).watch({ onReady, onGap }))) {
-      yield { bucket, key: typeof key === 'string' ? Buffer.from(key, 'utf8') : key, fields }
+      yield { bucket, key: bytesOfKey(key), fields }
     }
   }
 
@@ -180,7 +181,7 @@ class LastGiven<T extends object> {
   }
 
   /** Without undefined members: the client takes a slower path for requests with options. */
-  of(options: RequestOptions): Partial<T> {
+  clientOptions(options: RequestOptions): Partial<T> {
     if (options !== this.#from) {
       this.#from = options
       this.#made = Object.fromEntries(

@@ -1,12 +1,13 @@
+import { counted } from '../../api/wording.ts'
+import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
 import type { ReachOfHosts } from '../../ops/reach/reach.ts'
 import { reachTroubles } from '../../ops/reach/reach-words.ts'
-import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import type { ClusterShown, HostShown, RingShown } from '../connection/cluster-shapes.ts'
-import type { Finding } from './finding.ts'
-import { counted, durationText } from '../quantity.ts'
-import { bucketFindings, isAway, lostFindings, riskFindings } from './quorum-findings.ts'
+import { durationText } from '../quantity.ts'
 import type { SilentHost } from '../text/silent-host.ts'
+import type { Finding } from './finding.ts'
+import { bucketFindings, isAway, lostFindings, riskFindings } from './quorum-findings.ts'
 
 /**
  * Hints for a host that is up are a problem once they are this old, in milliseconds. They are usually delivered within seconds.

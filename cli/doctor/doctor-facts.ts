@@ -1,18 +1,17 @@
-import { shaped } from '../../ops/reply-shape.ts'
 import { StoreError } from '../../api/client/errors.ts'
-import type { ReachOfHosts } from '../../ops/reach/reach.ts'
 import type { CheckupShown } from '../../ops/cluster/checkup.ts'
+import type { ReachOfHosts } from '../../ops/reach/reach.ts'
+import { shaped } from '../../ops/reply-shape.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import type { ClusterFacts } from './cluster-findings.ts'
 import { describeCluster, describeRing } from '../connection/cluster-shapes.ts'
+import { withCluster, type AdminFlags } from '../options.ts'
+import type { Terminal } from '../terminal.ts'
+import type { SilentHost } from '../text/silent-host.ts'
+import type { ClusterFacts } from './cluster-findings.ts'
 import type { DoctorFacts, Unanswered } from './findings.ts'
 import { isHere, localFacts } from './local-machine.ts'
-import { type ConnectionFlags, withCluster } from '../options.ts'
-import type { SilentHost } from '../text/silent-host.ts'
-import type { Terminal } from '../terminal.ts'
 
-export interface DoctorFlags extends ConnectionFlags {
-  readonly timeout: number
+export interface DoctorFlags extends AdminFlags {
   readonly config?: string
 }
 

@@ -1,7 +1,7 @@
+import { bytesText } from '../../api/wording.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
-import type { Finding } from './finding.ts'
-import { bytesText } from '../../api/bytes-text.ts'
 import { durationText } from '../quantity.ts'
+import type { Finding } from './finding.ts'
 
 /** Thresholds at which the use of a resource becomes a warning or a problem. */
 const diskShares = { warning: 0.85, problem: 0.95 }

@@ -1,8 +1,8 @@
-import type { BucketNeeds, CheckupShown } from '../../ops/cluster/checkup.ts'
+import { counted } from '../../api/wording.ts'
 import { quorumOf } from '../../model/quorum.ts'
+import type { BucketNeeds, CheckupShown } from '../../ops/cluster/checkup.ts'
 import type { HostShown, RingShown } from '../connection/cluster-shapes.ts'
 import type { Finding } from './finding.ts'
-import { counted } from '../quantity.ts'
 
 export const isUp = ({ state }: Pick<HostShown, 'state'>): boolean => state === 'up' || state === 'leaving' || state === 'joining'
 export const isAway = ({ state }: Pick<HostShown, 'state'>): boolean => state === 'down' || state === 'suspect'
@@ -31,14 +31,14 @@ export function lostFindings(ring: RingShown, hosts: readonly HostShown[]): Find
 export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Finding[] {
   const { text, isNone, away } = partitionsWith(ring, hosts, spare => spare === 0)
   if (isNone) return []
-  const isWhole = away.length === 0
+  const areAllUp = away.length === 0
   return [
     {
-      severity: isWhole ? 'warning' : 'problem',
+      severity: areAllUp ? 'warning' : 'problem',
       code: 'quorum_at_risk',
       hosts: [],
       detail: `${text} lose their quorum if one more host fails`,
-      remedy: isWhole ? 'add hosts, and let each key have at least 3 replicas' : `start ${away.join(', ')}`
+      remedy: areAllUp ? 'add hosts, and let each key have at least 3 replicas' : `start ${away.join(', ')}`
     }
   ]
 }

@@ -1,3 +1,5 @@
+import { bufferOf } from '../../api/json-value.ts'
+
 /** A dump that cannot be read any further. The message says where and why. */
 export class DamagedDump extends Error {
   constructor(text: string) {
@@ -35,7 +37,7 @@ export class ByteReader {
       const next = await this.#chunks.next()
       if (next.done === true) return true
       this.#chunkOffset += this.#chunk.length
-      this.#chunk = Buffer.from(next.value.buffer, next.value.byteOffset, next.value.byteLength)
+      this.#chunk = bufferOf(next.value)
       this.#at = 0
     }
     return false

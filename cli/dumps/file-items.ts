@@ -1,11 +1,12 @@
+import { bufferOf } from '../../api/json-value.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { begins, type HeadedStream, withHead } from '../pairs/first-bytes.ts'
 import type { ImportFile } from '../pairs/import-file.ts'
 import { type ImportItem, lineItems } from '../pairs/import-item.ts'
 import { plainText } from '../pairs/input-form.ts'
-import { UsageError } from '../terminal.ts'
 import { UnreadableForm } from '../pairs/unreadable-form.ts'
 import { unzipped } from '../pairs/unzipped.ts'
+import { UsageError } from '../terminal.ts'
 import { etcdItems } from './etcd/etcd-items.ts'
 import { natsItems } from './nats/nats-items.ts'
 import { s2Head } from './nats/s2-stream.ts'
@@ -102,7 +103,7 @@ function binaryFormatOf(head: Uint8Array): 'redis' | 'nats' | undefined {
 }
 
 function textOf(head: Uint8Array): string {
-  return Buffer.from(head.buffer, head.byteOffset, head.byteLength).toString('latin1', 0, headCharactersMax)
+  return bufferOf(head).toString('latin1', 0, headCharactersMax)
 }
 
 function checkRedisOptions({ typed, database, withNumbers }: FormatOptions): void {

@@ -19,11 +19,13 @@ export async function withHead(chunks: AsyncIterable<Uint8Array>, count: number)
   return { head, close, [Symbol.asyncIterator]: () => headThenRest(head, iterator) }
 }
 
+export const utf8Mark: readonly number[] = [0xef, 0xbb, 0xbf]
+
 export function begins(head: Uint8Array, bytes: readonly number[]): boolean {
   return bytes.every((byte, at) => head[at] === byte)
 }
 
-async function* headThenRest(head: Uint8Array, iterator: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
+export async function* headThenRest(head: Uint8Array, iterator: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
     yield head
     for (let next = await iterator.next(); next.done !== true; next = await iterator.next()) yield next.value

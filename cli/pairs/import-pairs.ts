@@ -1,12 +1,12 @@
 import { faultStatus, type Fault } from '../../model/fault.ts'
-import type { Clock } from '../../runtime/clock.ts'
+import { type Clock, pause } from '../../runtime/clock.ts'
 import type { Cluster, RequestOptions } from '../connection/cluster.ts'
-import { InFlight } from './in-flight.ts'
 import { until } from '../interruption.ts'
-import type { ImportItem } from './import-item.ts'
 import { base64Of, keyText } from '../text/pair-text.ts'
-import type { PairLine } from './pair-line.ts'
 import { faultOf, faultSentence } from '../text/sentence.ts'
+import type { ImportItem } from './import-item.ts'
+import { InFlight } from './in-flight.ts'
+import type { PairLine } from './pair-line.ts'
 
 /**
  * What happens to a key that has a value. `replace` writes with the context of a read, so that the new value replaces the old
@@ -120,7 +120,7 @@ export class PairImport {
           this.#refuse({ line, key: keyText(pair.key), why: faultSentence(fault), code: fault.code, isIndeterminate })
           return
         }
-        await this.#pause(attempt)
+        await pause(this.#clock, Math.min(pauseMsMin * 2 ** (attempt - 1), pauseMsMax))
       }
     }
   }
@@ -178,12 +178,6 @@ export class PairImport {
     const status = faultStatus[fault.code]
     const isTemporary = status === 429 || status === 503 || status === 504
     return isTemporary && (this.#options.mode === 'replace' || fault.outcome === 'refused')
-  }
-
-  #pause(attempt: number): Promise<void> {
-    return new Promise(resolve => {
-      this.#clock.after(Math.min(pauseMsMin * 2 ** (attempt - 1), pauseMsMax), resolve)
-    })
   }
 
   #refuse(refusal: Refusal): void {

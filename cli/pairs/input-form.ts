@@ -1,10 +1,9 @@
-import { begins, withHead } from './first-bytes.ts'
+import { encodingOf, type TextEncoding } from '../../api/file-text.ts'
+import { bufferOf } from '../../api/json-value.ts'
+import { begins, withHead, utf8Mark } from './first-bytes.ts'
 import { UnreadableForm } from './unreadable-form.ts'
 
-type Form = 'utf-8' | 'utf-16le' | 'utf-16be'
-
 const headBytes = 8
-const utf8Mark: readonly number[] = [0xef, 0xbb, 0xbf]
 const carriageReturn = 0x0d
 const lineFeed = 0x0a
 const space = 0x20
@@ -30,10 +29,10 @@ export async function* plainText(chunks: AsyncIterable<Uint8Array>): AsyncGenera
     await stream.close()
     throw new UnreadableForm(other[1])
   }
-  yield* withLineFeeds(decoded(formOf(stream.head), stream))
+  yield* withLineFeeds(decoded(begins(stream.head, [0, 0]) ? 'utf-8' : encodingOf(stream.head), stream))
 }
 
-async function* decoded(form: Form, bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* decoded(form: TextEncoding, bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   if (form === 'utf-8') {
     let isFirst = true
     for await (const chunk of bytes) {
@@ -54,21 +53,12 @@ async function* decoded(form: Form, bytes: AsyncIterable<Uint8Array>): AsyncGene
   yield textOf()
 }
 
-function formOf(head: Uint8Array): Form {
-  if (begins(head, [0xff, 0xfe])) return 'utf-16le'
-  if (begins(head, [0xfe, 0xff])) return 'utf-16be'
-  // No byte-order mark: JSON begins with ASCII, and text contains no zero bytes.
-  if (head.length >= 2 && head[0] !== 0 && head[1] === 0) return 'utf-16le'
-  if (head.length >= 2 && head[0] === 0 && head[1] !== 0) return 'utf-16be'
-  return 'utf-8'
-}
-
 /** The first line ending decides, since JSON may contain a carriage return as white space. */
 async function* withLineFeeds(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let areReturns: boolean | undefined
   let wasReturn = false
   for await (const chunk of chunks) {
-    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength)
+    const bytes = bufferOf(chunk)
     if (bytes.length === 0) continue
     if (areReturns === undefined) {
       if (wasReturn) areReturns = bytes[0] !== lineFeed

@@ -1,8 +1,9 @@
-import { UnreadableForm } from './unreadable-form.ts'
+import { bufferOf } from '../../api/json-value.ts'
 import type { Line } from './ndjson-lines.ts'
+import { CollectedBytes, JsonStrings } from './split-text.ts'
+import { UnreadableForm } from './unreadable-form.ts'
 
 const quote = 0x22
-const backslash = 0x5c
 const comma = 0x2c
 const openBracket = 0x5b
 const closeBracket = 0x5d
@@ -21,7 +22,7 @@ export async function* valuesOf(chunks: AsyncIterable<Uint8Array>, valueBytesMax
   let number = 1
   let isInArray = false
   for await (const chunk of chunks) {
-    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength)
+    const bytes = bufferOf(chunk)
     let start = 0
     for (let at = 0; at < bytes.length; at++) {
       const byte = bytes[at]!
@@ -42,25 +43,22 @@ export async function* valuesOf(chunks: AsyncIterable<Uint8Array>, valueBytesMax
       }
       if (byte === lineFeed) number += 1
     }
-    if (value.isOpen) value.keep(bytes.subarray(start))
+    if (value.isOpen) value.bytes.add(bytes.subarray(start))
   }
   if (isInArray) throw new UnreadableForm('its JSON array is not closed: the file is incomplete, fetch it again')
-  if (value.isOpen) yield value.close(Buffer.alloc(0))
+  if (value.isOpen) yield value.close()
 }
 
 /** The value that is being read. */
 class OpenValue {
-  readonly #bytesMax: number
-  #kind: 'none' | 'container' | 'text' | 'word' = 'none'
+  readonly bytes: CollectedBytes
+  readonly #strings = new JsonStrings()
+  #kind: 'none' | 'nested' | 'word' = 'none'
   #number = 0
   #depth = 0
-  #isInText = false
-  #isEscaped = false
-  #parts: Buffer[] = []
-  #held = 0
 
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax
+    this.bytes = new CollectedBytes(bytesMax)
   }
 
   get isOpen(): boolean {
@@ -68,45 +66,23 @@ class OpenValue {
   }
 
   open(first: number, number: number): void {
-    this.#kind = first === openBrace || first === openBracket ? 'container' : first === quote ? 'text' : 'word'
+    this.#kind = first === openBrace || first === openBracket || first === quote ? 'nested' : 'word'
     this.#number = number
-    this.#depth = this.#kind === 'container' ? 1 : 0
-    this.#isInText = this.#kind === 'text'
-    this.#isEscaped = false
+    if (this.#kind === 'nested') this.endAfter(first)
   }
 
   /** Whether the value ends with this byte, before it, or not yet. */
   endAfter(byte: number): 'with' | 'before' | undefined {
     if (this.#kind === 'word') return isSpace(byte) || byte === comma || byte === closeBracket ? 'before' : undefined
-    if (this.#isInText) {
-      if (this.#isEscaped) this.#isEscaped = false
-      else if (byte === backslash) this.#isEscaped = true
-      else if (byte === quote) {
-        this.#isInText = false
-        if (this.#kind === 'text') return 'with'
-      }
-      return undefined
-    }
-    if (byte === quote) this.#isInText = true
-    else if (byte === openBrace || byte === openBracket) this.#depth += 1
+    if (this.#strings.includes(byte)) return this.#depth === 0 && !this.#strings.isOpen ? 'with' : undefined
+    if (byte === openBrace || byte === openBracket) this.#depth += 1
     else if ((byte === closeBrace || byte === closeBracket) && --this.#depth === 0) return 'with'
     return undefined
   }
 
-  /** Keeps the part of a chunk that belongs to the value. */
-  keep(bytes: Buffer): void {
-    this.#held += bytes.length
-    if (this.#held > this.#bytesMax) this.#parts = []
-    else this.#parts.push(bytes)
-  }
-
-  close(last: Buffer): Line {
-    const isTooLong = this.#held + last.length > this.#bytesMax
-    const bytes = isTooLong ? undefined : this.#parts.length === 0 ? last : Buffer.concat([...this.#parts, last])
+  close(last?: Buffer): Line {
     this.#kind = 'none'
-    this.#parts = []
-    this.#held = 0
-    return { number: this.#number, bytes }
+    return { number: this.#number, bytes: this.bytes.take(last) }
   }
 }
 

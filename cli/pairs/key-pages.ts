@@ -1,7 +1,8 @@
+import { percentOf } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { base64Of, bytesOfBase64 } from '../text/pair-text.ts'
 import { CommandFailure } from '../terminal.ts'
+import { base64Of, bytesOfBase64 } from '../text/pair-text.ts'
 
 export interface KeyPage {
   readonly keys: readonly Uint8Array[]
@@ -96,5 +97,5 @@ function keyOfEntry(entry: unknown): Uint8Array {
 /** A sentence about the partitions that the listing missed; undefined if it is complete. */
 export function gapSentence(coverage: number): string | undefined {
   if (coverage >= 1) return undefined
-  return `incomplete: ${(100 * coverage).toFixed(1)} % of the partitions answered, so keys may be missing`
+  return `incomplete: ${percentOf(coverage)} of the partitions answered, so keys may be missing`
 }

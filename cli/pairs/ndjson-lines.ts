@@ -1,4 +1,5 @@
-import { textOfBytes } from '../text/pair-text.ts'
+import { textOfBytes, bufferOf } from '../../api/json-value.ts'
+import { CollectedBytes } from './split-text.ts'
 
 /** One line of a stream. `bytes` is undefined if the line was over the limit and skipped. */
 export interface Line {
@@ -21,16 +22,10 @@ const tab = 0x09
  */
 export async function* linesOf(chunks: AsyncIterable<Uint8Array>, lineBytesMax: number): AsyncGenerator<Line> {
   let number = 1
-  let parts: Buffer[] = []
-  let held = 0
-  let isSkipping = false
+  const line = new CollectedBytes(lineBytesMax)
 
-  const linesWith = (last: Buffer): Line[] => {
-    const wasSkipped = isSkipping || held + last.length > lineBytesMax
-    const bytes = wasSkipped ? undefined : parts.length === 0 ? last : Buffer.concat([...parts, last], held + last.length)
-    parts = []
-    held = 0
-    isSkipping = false
+  const linesWith = (last?: Buffer): Line[] => {
+    const bytes = line.take(last)
     const lines = bytes === undefined ? [bytes] : splitAtReturns(bytes)
     const first = number
     number += lines.length
@@ -40,23 +35,15 @@ export async function* linesOf(chunks: AsyncIterable<Uint8Array>, lineBytesMax: 
   }
 
   for await (const chunk of chunks) {
-    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength)
+    const bytes = bufferOf(chunk)
     let start = 0
     for (let end = bytes.indexOf(newline); end >= 0; end = bytes.indexOf(newline, start)) {
       yield* linesWith(bytes.subarray(start, end))
       start = end + 1
     }
-    const rest = bytes.subarray(start)
-    if (isSkipping || rest.length === 0) continue
-    held += rest.length
-    if (held > lineBytesMax) {
-      parts = []
-      isSkipping = true
-    } else {
-      parts.push(rest)
-    }
+    line.add(bytes.subarray(start))
   }
-  if (held > 0 || isSkipping) yield* linesWith(Buffer.alloc(0))
+  if (!line.isEmpty) yield* linesWith()
 }
 
 /** In JSON, no object directly follows another, and no text contains a raw carriage return. */

@@ -1,10 +1,12 @@
 import { isUtf8 } from 'node:buffer'
+import { elementsOf, endOfString, isSpace, jsonTextOf, membersOf, textMember, type JsonMembers } from '../../api/json-text.ts'
+import { bytesType, jsonType, textOfBytes } from '../../api/json-value.ts'
 import { isFault } from '../../model/fault.ts'
 import { bucketFault, keyFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { elementsOf, endOfString, isSpace, jsonTextOf, membersOf, textMember, type JsonMembers } from '../../api/json-text.ts'
 import type { Found, Version } from '../connection/cluster.ts'
-import { base64Of, bytesOfBase64, bytesType, jsonType, parsedJson, shownKey, textOfBytes } from '../text/pair-text.ts'
+import { base64Of, bytesOfBase64, parsedJson, shownKey } from '../text/pair-text.ts'
+import { begins, utf8Mark } from './first-bytes.ts'
 
 /** A pair as one line of NDJSON describes it. */
 export interface PairLine {
@@ -34,8 +36,6 @@ export class BadLine extends Error {
   }
 }
 
-const byteOrderMark = Buffer.from([0xef, 0xbb, 0xbf])
-
 /**
  * Parses `{"key": text, "value": any JSON}`. `key_base64` and `value_base64` hold bytes, `bucket` and `content_type` override the
  * defaults. A JSON value is stored as the bytes of the line, so numbers keep all their digits and an exported value keeps its
@@ -43,7 +43,7 @@ const byteOrderMark = Buffer.from([0xef, 0xbb, 0xbf])
  * @throws {BadLine}
  */
 export function pairOfLine(line: Uint8Array, bucketDefault: string): PairLine {
-  const body = hasByteOrderMark(line) ? line.subarray(byteOrderMark.length) : line
+  const body = begins(line, utf8Mark) ? line.subarray(utf8Mark.length) : line
   const members = membersOf(jsonOfLine(body), 'the line')
   if (isFault(members)) throw new BadLine(members.detail)
   const name = textOf(members, 'key') ?? encodedName(members)
@@ -107,10 +107,6 @@ function valueMembers({ value, contentType }: Version): string {
   }
   const type = contentType === bytesType ? '' : `,"content_type":${JSON.stringify(contentType)}`
   return `"value_base64":"${base64Of(value)}"${type}`
-}
-
-function hasByteOrderMark(line: Uint8Array): boolean {
-  return byteOrderMark.every((byte, at) => line[at] === byte)
 }
 
 /** @throws {BadLine} */

@@ -1,3 +1,4 @@
+import { headThenRest } from './first-bytes.ts'
 import { valuesOf } from './json-values.ts'
 import { linesOf, type Line } from './ndjson-lines.ts'
 import { UnreadableForm } from './unreadable-form.ts'
@@ -25,7 +26,7 @@ export async function* pairTexts(chunks: AsyncIterable<Uint8Array>, bytesMax: nu
     parts.push(next.value)
     head = (head + Buffer.from(next.value).toString('latin1')).trimStart()
   }
-  const all = joined(parts, text)
+  const all = headThenRest(Buffer.concat(parts), text)
   yield* isMultilineJson(head) ? valuesOf(all, bytesMax) : unlessTable(linesOf(all, bytesMax))
 }
 
@@ -57,13 +58,4 @@ function isMultilineJson(head: string): boolean {
   const end = head.indexOf('\n')
   const first = (end < 0 ? head : head.slice(0, end)).trimEnd()
   return first.startsWith('[') || (end >= 0 && first.startsWith('{') && /[{[,]$/.test(first))
-}
-
-async function* joined(parts: readonly Uint8Array[], text: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
-  try {
-    yield* parts
-    for (let next = await text.next(); next.done !== true; next = await text.next()) yield next.value
-  } finally {
-    await text.return?.()
-  }
 }

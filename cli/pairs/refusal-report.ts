@@ -1,5 +1,5 @@
+import { printable } from '../../api/wording.ts'
 import type { Refusal } from './import-pairs.ts'
-import { printable } from '../../api/printable.ts'
 
 const keyCharactersShown = 200
 /**
@@ -11,8 +11,8 @@ const numbersShownMax = 10
 
 interface Cause {
   readonly firstLine: number
-  told: number
-  untold: number
+  listed: number
+  unlisted: number
   readonly numbers: number[]
 }
 
@@ -31,22 +31,22 @@ export class RefusalReport {
     if (code !== 'bad_line' || line === undefined) return this.#say(text)
     // The text after the colon differs from line to line.
     const kind = why.split(':', 1)[0]!
-    const cause = this.#causes.get(kind) ?? { firstLine: line, told: 0, untold: 0, numbers: [] }
+    const cause = this.#causes.get(kind) ?? { firstLine: line, listed: 0, unlisted: 0, numbers: [] }
     this.#causes.set(kind, cause)
-    if (cause.told < (key === undefined ? 1 : listedWithKeyMax)) {
-      cause.told += 1
+    if (cause.listed < (key === undefined ? 1 : listedWithKeyMax)) {
+      cause.listed += 1
       return this.#say(text)
     }
-    cause.untold += 1
+    cause.unlisted += 1
     if (cause.numbers.length < numbersShownMax) cause.numbers.push(line)
   }
 
   /** Prints the number of refusals that were not listed. */
   end(): void {
-    for (const { firstLine, untold, numbers } of this.#causes.values()) {
-      if (untold === 0) continue
-      const others = untold - numbers.length
-      const which = `${untold === 1 ? 'line' : 'lines'} ${numbers.join(', ')}${others === 0 ? '' : ` and ${others} more`}`
+    for (const { firstLine, unlisted, numbers } of this.#causes.values()) {
+      if (unlisted === 0) continue
+      const others = unlisted - numbers.length
+      const which = `${unlisted === 1 ? 'line' : 'lines'} ${numbers.join(', ')}${others === 0 ? '' : ` and ${others} more`}`
       this.#say(`refused for the same reason as line ${firstLine}: ${which}`)
     }
   }

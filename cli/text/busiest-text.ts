@@ -1,9 +1,8 @@
+import { printable, bytesText, truncated } from '../../api/wording.ts'
 import type { BusiestOfHosts, BusyBucket, BusyClient, BusyKey } from '../../ops/busiest/busiest.ts'
-import { bytesText } from '../../api/bytes-text.ts'
-import { printable } from '../../api/printable.ts'
-import { cut, rateText } from './figure-text.ts'
-import { tableOf } from './table.ts'
 import type { TextSink } from '../terminal.ts'
+import { rateText } from './figure-text.ts'
+import { tableOf } from './table.ts'
 
 /** Width of the numeric columns, including the gaps between them. */
 const figuresWidth = 46
@@ -31,7 +30,7 @@ export async function busiestLines(
   ]
   const busy = sections.filter(section => section.rows.length > 0)
   if (busy.length === 0) return ['No client sent a request in the last hour.']
-  const notes = silent.length === 0 ? [] : [cut(printable(`not included: ${silent.join(', ')}`), columns)]
+  const notes = silent.length === 0 ? [] : [truncated(printable(`not included: ${silent.join(', ')}`), columns)]
   // Each table has headings, and an empty line before the next one.
   const room = rows - notes.length - 2 * busy.length + 1
   const lines: string[] = []
@@ -64,7 +63,7 @@ function requestsRow({ minute, hour }: BusyBucket, name: string, width: number):
 function leadingCells(name: string, { requests, share }: BusyBucket['minute'], width: number): readonly string[] {
   // The tables are stacked, so their first columns have the same widths.
   return [
-    cut(printable(name), width).padEnd(width),
+    truncated(printable(name), width).padEnd(width),
     rateText(requests / 60).padStart(5),
     `${Math.round(share * 100)} %`.padStart(5)
   ]

@@ -9,8 +9,3 @@ export function rateText(value: number | null): string {
     if (value >= 10 * size) return `${value < 99.95 * size ? (value / size).toFixed(1) : Math.round(value / size)}${unit}`
   return `${Math.round(value)}`
 }
-
-/** Truncates text to the given number of columns. */
-export function cut(text: string, columns: number): string {
-  return text.length <= columns ? text : `${text.slice(0, Math.max(1, columns - 1))}…`
-}

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
-import { base64Of, bytesOfBase64, textOfBytes } from './pair-text.ts'
+import { textOfBytes } from '../../api/json-value.ts'
+import { base64Of, bytesOfBase64 } from './pair-text.ts'
 
 const mark = 'base64:'
 

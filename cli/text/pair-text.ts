@@ -1,10 +1,9 @@
 import { isUtf8 } from 'node:buffer'
-import { markedText } from '../../api/marked-text.ts'
+import { markedText } from '../../api/file-text.ts'
+import { textOfBytes, jsonType, bytesType, bufferOf } from '../../api/json-value.ts'
 import type { Version } from '../connection/cluster.ts'
 
-export const jsonType = 'application/json'
 export const textType = 'text/plain; charset=utf-8'
-export const bytesType = 'application/octet-stream'
 
 /** A value in JSON output: unchanged if it is JSON or text, otherwise as base64. */
 export type ShownValue =
@@ -35,12 +34,8 @@ export function keyText(key: Uint8Array): string {
   return isUtf8(key) ? textOfBytes(key) : `base64:${base64Of(key)}`
 }
 
-export function textOfBytes(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8')
-}
-
 export function base64Of(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64')
+  return bufferOf(bytes).toString('base64')
 }
 
 /** Decodes base64 or base64url, padded or not; undefined for anything else. */
@@ -59,4 +54,9 @@ export function parsedJson(value: Uint8Array): { readonly value: unknown } | und
   } catch {
     return undefined
   }
+}
+
+/** The bytes of a key as the client returns it. */
+export function bytesOfKey(key: string | Uint8Array): Uint8Array {
+  return typeof key === 'string' ? Buffer.from(key, 'utf8') : key
 }

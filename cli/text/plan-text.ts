@@ -1,19 +1,13 @@
 import type { Command } from 'commander'
-import { type PlanBrief, type PlanShown } from '../connection/cluster-shapes.ts'
-import { bytesText } from '../../api/bytes-text.ts'
+import { bytesText, counted, percentOf } from '../../api/wording.ts'
 import { shaped } from '../../ops/reply-shape.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { addConnectionOptions, type ConnectionFlags, timeoutOption, withCluster } from '../options.ts'
+import type { PlanBrief, PlanShown } from '../connection/cluster-shapes.ts'
+import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import { painted, type Terminal } from '../terminal.ts'
 import { jsonLine } from './silent-host.ts'
 import { tableOf } from './table.ts'
-import { painted, type Terminal } from '../terminal.ts'
-import { counted } from '../quantity.ts'
 import { labelled } from './wrapping.ts'
-
-export interface PlanFlags extends ConnectionFlags {
-  readonly timeout: number
-  readonly json?: boolean
-}
 
 /** Computing a plan's effect queries every partition that moves, so it takes longer than other requests. */
 const planTimeoutMsMin = 20_000
@@ -31,7 +25,7 @@ export async function briefPlan(cluster: Cluster, timeoutMs: number): Promise<Pl
 /** Stages a change, and prints the plan that includes it. @param change as `POST /api/v1/plan` takes it */
 export async function stageChange(
   terminal: Terminal,
-  flags: PlanFlags,
+  flags: AdminFlags,
   cluster: Cluster,
   change: Readonly<Record<string, unknown>>
 ): Promise<void> {
@@ -50,7 +44,7 @@ export function definePlanOrder(
   what: 'pause' | 'resume' | 'abort',
   description: string
 ): void {
-  addConnectionOptions(command.description(description).addOption(timeoutOption())).action((flags: PlanFlags) =>
+  addAdminOptions(command.description(description)).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster =>
       printBrief(terminal, flags, cluster, await orderPlan(cluster, what, {}, flags.timeout))
     )
@@ -69,7 +63,7 @@ export async function orderPlan(
 
 export async function printBrief(
   { output }: Terminal,
-  { json }: PlanFlags,
+  { json }: AdminFlags,
   cluster: Cluster,
   plan: PlanBrief | null
 ): Promise<void> {
@@ -81,7 +75,7 @@ function headline({ state, keeper, by, changes, throttle }: PlanBrief): string {
   return `plan of ${counted(changes.length, 'change')}, ${state}${limit}; kept by ${keeper}${by === 'autoscaler' ? ', submitted by the autoscaler' : ''}`
 }
 
-export async function printPlan(terminal: Terminal, flags: PlanFlags, cluster: Cluster, plan: PlanShown | null): Promise<void> {
+export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: Cluster, plan: PlanShown | null): Promise<void> {
   const { output } = terminal
   if (flags.json === true || plan === null) return printBrief(terminal, flags, cluster, plan)
   const steps = plan.changes.map(change => {
@@ -90,13 +84,12 @@ export async function printPlan(terminal: Terminal, flags: PlanFlags, cluster: C
       step === undefined ? ['', '', '', ''] : [step.replicas, bytesText(step.bytes), `${step.seconds} s`, step.quorum_margin]
     return [changeText(change), change.stands, ...left]
   })
-  const percent = (share: number): string => `${(100 * share).toFixed(1)} %`
   const loads = plan.loads.map(load => [
     load.host,
     load.replicas_before,
     load.replicas_after,
-    percent(load.share_before),
-    percent(load.share_after)
+    percentOf(load.share_before),
+    percentOf(load.share_after)
   ])
   const margin = plan.quorum_margin
   const marginText = `${counted(margin, 'replica')} beyond a quorum at the worst moment`

@@ -1,5 +1,5 @@
+import { printable } from '../../api/wording.ts'
 import { isFault, type Fault } from '../../model/fault.ts'
-import { printable } from '../../api/printable.ts'
 import { WorkFailure } from '../../ops/work-failure.ts'
 import { UsageError } from '../terminal.ts'
 

@@ -1,11 +1,11 @@
+import { counted } from '../../api/wording.ts'
 import { keyText } from '../../model/key.ts'
-import { counted } from '../quantity.ts'
-import type { Terminal } from '../terminal.ts'
 import { faultText } from '../../simulation/fault-plan.ts'
 import { type Outcome, runScenario } from '../../simulation/run.ts'
 import type { Scenario } from '../../simulation/scenario.ts'
 import { shrink } from '../../simulation/shrink.ts'
 import { TraceLog } from '../../simulation/trace-log.ts'
+import type { Terminal } from '../terminal.ts'
 
 const shrinkRunsMax = 400
 const traceTailLines = 60

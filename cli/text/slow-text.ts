@@ -1,9 +1,9 @@
+import { printable } from '../../api/wording.ts'
 import type { SlowRequestShown, SlowShown, SpanShown } from '../../ops/slow/slow.ts'
-import { printable } from '../../api/printable.ts'
 import { longestStep, noteOf, stepText } from '../../ops/slow/slow-words.ts'
+import { painted, type Terminal } from '../terminal.ts'
 import { keyLine } from './key-line.ts'
 import { tableOf } from './table.ts'
-import { painted, type Terminal } from '../terminal.ts'
 import { labelled } from './wrapping.ts'
 
 /** Maximum key length in the table. The view of a single request shows the full key. */

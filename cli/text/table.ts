@@ -1,6 +1,5 @@
-import type { TextSink } from '../terminal.ts'
-import { painted } from '../terminal.ts'
-import { printable } from '../../api/printable.ts'
+import { printable } from '../../api/wording.ts'
+import { type TextSink, painted } from '../terminal.ts'
 import { joined, separated, widthOf, wrapped } from './wrapping.ts'
 
 const borderless = Object.freeze({

@@ -1,11 +1,10 @@
-import { printable } from '../../api/printable.ts'
-import type { ClusterNow, HostFigures, HostNow } from '../connection/cluster-watch.ts'
+import { printable, counted, truncated } from '../../api/wording.ts'
 import { paintedState } from '../connection/cluster-shapes.ts'
-import { busiestLines } from './busiest-text.ts'
-import { cut, rateText } from './figure-text.ts'
-import { counted } from '../quantity.ts'
-import { tableOf } from './table.ts'
+import type { ClusterNow, HostFigures, HostNow } from '../connection/cluster-watch.ts'
 import { painted, type TextSink } from '../terminal.ts'
+import { busiestLines } from './busiest-text.ts'
+import { rateText } from './figure-text.ts'
+import { tableOf } from './table.ts'
 
 /** Thresholds at which a host needs attention. The Prometheus alerts use the same values. */
 const diskShareMax = 0.85
@@ -60,7 +59,7 @@ export async function topLines(sink: TextSink, now: ClusterNow, { columns, rows 
     hosts.reduce((total, { figures }) => total + names.reduce((all, name) => all + (figures?.[name] ?? 0), 0), 0)
   const rates = `${rateText(sum(...gets))} gets, ${rateText(sum(...puts))} puts, ${rateText(sum(...errors))} errors a second`
   const attention = attentionOf(now)
-  const headline = cut(`${printable(about.cluster)}: ${up} of ${counted(hosts.length, 'host')} up, ${rates}`, columns)
+  const headline = truncated(`${printable(about.cluster)}: ${up} of ${counted(hosts.length, 'host')} up, ${rates}`, columns)
   // Reserve four rows: the headline, an empty line, the table headings, and the line that says what is left out.
   const room = Math.max(2, rows - 4)
   const isBusiest = now.busiest !== undefined
@@ -71,7 +70,9 @@ export async function topLines(sink: TextSink, now: ClusterNow, { columns, rows 
       })
     : await hostLines(sink, hosts, columns)
   const attentionRows = Math.max(1, Math.min(attention.length, Math.max(room - lines.length, Math.floor(room / 3))))
-  const attentionLines = attention.slice(0, attentionRows).map(text => painted(sink, 'yellow', cut(printable(text), columns)))
+  const attentionLines = attention
+    .slice(0, attentionRows)
+    .map(text => painted(sink, 'yellow', truncated(printable(text), columns)))
   const shown = lines.slice(0, Math.max(1, room - attentionRows))
   const left = [
     ...(shown.length < lines.length ? [counted(lines.length - shown.length, isBusiest ? 'more line' : 'more host')] : []),
@@ -103,7 +104,7 @@ const puts = ['puts_per_second', 'deletes_per_second'] as const
 const errors = ['failed_per_second', 'refused_per_second'] as const
 
 function rowOf({ about, figures, isSilent }: HostNow, width: number): readonly string[] {
-  const start = [cut(about.name, width), isSilent ? 'silent' : about.state]
+  const start = [truncated(about.name, width), isSilent ? 'silent' : about.state]
   if (figures === undefined) return [...start, ...headings.slice(2).map(() => '–'.padStart(5))]
   const rate = (names: readonly (keyof HostFigures)[]): string =>
     rateText(names.reduce((sum, name) => sum + (figures[name] ?? 0), 0)).padStart(5)

@@ -1,4 +1,4 @@
-import { printable } from '../../api/printable.ts'
+import { printable } from '../../api/wording.ts'
 
 /** Formats a JSON value as indented `name: value` lines, without quotes, brackets or commas. */
 export function valueLines(value: unknown, indent = ''): string[] {

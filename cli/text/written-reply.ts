@@ -3,7 +3,7 @@ import { jsonLine } from './silent-host.ts'
 import type { Terminal } from '../terminal.ts'
 
 /** Reports a successful write: the whole reply with `--json`, otherwise only its receipt. */
-export async function tellWritten(
+export async function printWritten(
   terminal: Terminal,
   cluster: Cluster,
   flags: { readonly json?: boolean },

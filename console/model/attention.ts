@@ -1,7 +1,8 @@
+import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/admin.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
-import { counted, listed } from './text.ts'
+import { counted } from './text.ts'
 
 export type Level = 'good' | 'warn' | 'bad'
 

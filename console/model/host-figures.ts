@@ -1,6 +1,6 @@
-import type { HostHistoryShown } from '../../ops/history/history.ts'
+import { bytesText } from '../../api/wording.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
-import { bytesText } from '../../api/bytes-text.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { Concern, Level } from './attention.ts'
 import { counted, durationText, oneLine } from './text.ts'
 

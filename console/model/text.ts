@@ -1,4 +1,4 @@
-import { printable } from '../../api/printable.ts'
+import { printable } from '../../api/wording.ts'
 
 /** Characters that change the order of the text around them, or cannot be seen. U+FE0F is allowed because emoji use it. */
 const deceptive = /(?!\ufe0f)[\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu
@@ -22,12 +22,6 @@ export function counted(count: number, noun: string, plural = `${noun}s`): strin
 /** Digits in groups of three, so that long numbers can be read. */
 export function grouped(count: number): string {
   return String(Math.round(count)).replaceAll(/\B(?=(?:\d{3})+$)/g, ',')
-}
-
-/** `a`, `a and b`, `a, b and c`; with more than `most` names, the list ends in a count such as `3 others`. */
-export function listed(names: readonly string[], most = 4): string {
-  const shown = names.length > most ? [...names.slice(0, most - 1), `${names.length - most + 1} others`] : names
-  return shown.length < 2 ? (shown[0] ?? '') : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`
 }
 
 const spans: readonly [seconds: number, unit: string][] = [

@@ -1,8 +1,9 @@
+import { listed } from '../../api/wording.ts'
 import type { ActorShown } from '../../runtime/actor-order.ts'
-import { listed, oneLine } from '../model/text.ts'
+import { oneLine } from '../model/text.ts'
 import { actorPath } from '../paths.ts'
 import { refresh } from '../polling.ts'
-import { ask, tell } from '../requests.ts'
+import { ask, post } from '../requests.ts'
 import { ConfirmButton } from './confirm-button.tsx'
 
 interface ActionsProps {
@@ -24,7 +25,7 @@ export function ActorActions({ host, actor, shown }: ActionsProps) {
   const pathOfSuspension = actorPath(host, actor, '/suspension')
   return (
     <p class="buttons">
-      <ConfirmButton label="Restart" act={() => change(tell(actorPath(host, actor, '/restart')))}>
+      <ConfirmButton label="Restart" act={() => change(post(actorPath(host, actor, '/restart')))}>
         <p>
           {oneLine(actor, 130)} on {oneLine(host, 64)} completes its work in progress, for at most 5 s, and starts again without
           its present state.
@@ -39,7 +40,7 @@ export function ActorActions({ host, actor, shown }: ActionsProps) {
         <ConfirmButton
           label={`Suspend for ${suspensionSeconds} s`}
           isDisabled={suspension?.is_refused === true}
-          act={() => change(tell(`${pathOfSuspension}&seconds=${suspensionSeconds}&force=true`))}
+          act={() => change(post(`${pathOfSuspension}&seconds=${suspensionSeconds}&force=true`))}
         >
           <p>
             The messages of {oneLine(actor, 130)} on {oneLine(host, 64)} wait, up to the limit of its mailbox. Further ones are

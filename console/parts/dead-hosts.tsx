@@ -2,7 +2,7 @@ import type { ClusterShown } from '../../ops/admin.ts'
 import { counted, oneLine } from '../model/text.ts'
 import { clusterPath } from '../paths.ts'
 import { refresh } from '../polling.ts'
-import { tell } from '../requests.ts'
+import { post } from '../requests.ts'
 import { ConfirmButton } from './confirm-button.tsx'
 
 /** Offers to remove hosts that are down, for when there is no new host to replace them. */
@@ -19,7 +19,7 @@ export function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
             key={uid}
             label={`Remove ${oneLine(name, 64)}`}
             act={async () => {
-              await tell(`api/v1/hosts/${encodeURIComponent(name)}/removal`)
+              await post(`api/v1/hosts/${encodeURIComponent(name)}/removal`)
               refresh(clusterPath)
             }}
           >

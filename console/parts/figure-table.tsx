@@ -1,6 +1,6 @@
-import type { HostHistoryShown } from '../../ops/history/history.ts'
-import { bytesText } from '../../api/bytes-text.ts'
+import { bytesText } from '../../api/wording.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
 import { coresText, percentText, rateText } from '../model/figure-text.ts'
 import { diskLevel, diskOf, latest } from '../model/host-figures.ts'
 import { durationText, oneLine } from '../model/text.ts'

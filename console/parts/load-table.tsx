@@ -1,11 +1,10 @@
+import { percentOf } from '../../api/wording.ts'
 import type { PlanShown } from '../../ops/plans/plan.ts'
 import { grouped, oneLine } from '../model/text.ts'
 import { useFirstOf } from './first-of.tsx'
 
 /** With more hosts than this, those that change most come first, and the others are shown on request. */
 const initialHosts = 12
-
-const percent = (share: number): string => `${(100 * share).toFixed(1)} %`
 
 /** How much each host holds before and after a plan. */
 export function LoadTable({ loads }: { readonly loads: PlanShown['loads'] }) {
@@ -39,8 +38,8 @@ export function LoadTable({ loads }: { readonly loads: PlanShown['loads'] }) {
               <th scope="row">{oneLine(load.host, 64)}</th>
               <td class="number">{grouped(load.replicas_before)}</td>
               <td class="number">{grouped(load.replicas_after)}</td>
-              <td class="wide number">{percent(load.share_before)}</td>
-              <td class="wide number">{percent(load.share_after)}</td>
+              <td class="wide number">{percentOf(load.share_before)}</td>
+              <td class="wide number">{percentOf(load.share_after)}</td>
             </tr>
           ))}
         </tbody>

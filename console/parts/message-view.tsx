@@ -3,7 +3,7 @@ import type { WatchedMessage, WatchShown } from '../../runtime/message-watch.ts'
 import { counted, grouped, oneLine } from '../model/text.ts'
 import { actorPath } from '../paths.ts'
 import { refresh, usePoll } from '../polling.ts'
-import { messageOf, tell } from '../requests.ts'
+import { messageOf, post } from '../requests.ts'
 import { Failure } from './notes.tsx'
 
 const lookMs = 1_000
@@ -17,7 +17,7 @@ export function MessageView({ host, actor }: { readonly host: string; readonly a
   const { value } = usePoll<WatchShown>(isWatched ? path : undefined, { everyMs: lookMs })
   const begin = async (): Promise<void> => {
     try {
-      await tell(`${path}&seconds=${watchSeconds}`)
+      await post(`${path}&seconds=${watchSeconds}`)
       setFailure(undefined)
     } catch (error) {
       setFailure(messageOf(error))

@@ -1,10 +1,10 @@
-import { bytesText } from '../../api/bytes-text.ts'
+import { bytesText } from '../../api/wording.ts'
 import type { PlanShown } from '../../ops/plans/plan.ts'
 import { changeWords, marginWords } from '../model/plan-words.ts'
 import { counted, durationText, grouped, visible } from '../model/text.ts'
 import { clusterPath, planPath } from '../paths.ts'
 import { refresh } from '../polling.ts'
-import { tell } from '../requests.ts'
+import { post } from '../requests.ts'
 import { ConfirmButton } from './confirm-button.tsx'
 import { LoadTable } from './load-table.tsx'
 
@@ -77,7 +77,7 @@ function amountWords({
 function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words: readonly string[] }) {
   const { state, quorum_margin: margin } = plan
   const sendCommand = async (what: string): Promise<void> => {
-    await tell(`${planPath}/${what}`)
+    await post(`${planPath}/${what}`)
     refresh(planPath)
     refresh(clusterPath)
   }

@@ -5,7 +5,7 @@ import { counted, grouped, oneLine } from '../model/text.ts'
 import { figureWords, notableWork, waitWords, workSentence, workWords } from '../model/work-words.ts'
 import { workPath } from '../paths.ts'
 import { refresh, usePoll } from '../polling.ts'
-import { tell } from '../requests.ts'
+import { post } from '../requests.ts'
 import { ConfirmButton } from './confirm-button.tsx'
 import { useFirstOf } from './first-of.tsx'
 import { PollNote } from './notes.tsx'
@@ -18,7 +18,7 @@ export function RepairView() {
   const work = usePoll<WorkShown>(workPath)
   const [progress, setProgress] = useState<RepairProgress | undefined>()
   const begin = async (): Promise<void> => {
-    setProgress(new RepairProgress(await tell<WorkShown>('api/v1/repair')))
+    setProgress(new RepairProgress(await post<WorkShown>('api/v1/repair')))
     refresh(workPath)
   }
   const { value } = work

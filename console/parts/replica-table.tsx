@@ -1,4 +1,4 @@
-import { bytesText } from '../../api/bytes-text.ts'
+import { bytesText } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/admin.ts'
 import type { Explanation, ReplicaExplained } from '../../ops/keys/explain.ts'
 import { durationText, oneLine } from '../model/text.ts'

@@ -5,7 +5,7 @@ import { presentHosts } from '../model/attention.ts'
 import type { WantedChange } from '../model/plan-words.ts'
 import { clusterPath, planPath, planTimeoutMs } from '../paths.ts'
 import { refresh } from '../polling.ts'
-import { messageOf, tell } from '../requests.ts'
+import { messageOf, post } from '../requests.ts'
 import { NameOptions } from './name-options.tsx'
 import { Failure } from './notes.tsx'
 
@@ -109,7 +109,7 @@ function useStaging(): Staging {
     setBusy(true)
     setFailure(undefined)
     try {
-      await tell(planPath, change, { timeoutMs: planTimeoutMs })
+      await post(planPath, change, { timeoutMs: planTimeoutMs })
     } catch (error) {
       setFailure(messageOf(error))
     }

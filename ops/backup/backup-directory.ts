@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { chmod, mkdir, open, readdir, readFile, rename, stat, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { markedText } from '../../api/marked-text.ts'
+import { markedText } from '../../api/file-text.ts'
 import { BadManifest, decodeManifest, encodeManifest, type Manifest } from './manifest.ts'
 import type { WrittenSegment } from './segment-format.ts'
 

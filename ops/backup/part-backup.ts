@@ -1,6 +1,6 @@
 import { type KeyClasses, classesHash, classesIn } from '../../actors/ring/key-classes.ts'
 import { errorOf } from '../../api/client/errors.ts'
-import { printable } from '../../api/printable.ts'
+import { printable } from '../../api/wording.ts'
 import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { levelOf, type MerkleTree } from '../../model/merkle-tree.ts'

@@ -1,3 +1,4 @@
+import { listed } from '../../api/wording.ts'
 import type { ReachOfHosts, ReachShown } from './reach.ts'
 
 /** A connectivity problem between hosts. */
@@ -15,7 +16,6 @@ export interface ReachTrouble {
 
 /** If a host has trouble with at least this many others, it is reported once for all of them. */
 const groupMin = 3
-const namesShown = 4
 
 interface Kind {
   readonly severity: ReachTrouble['severity']
@@ -101,9 +101,4 @@ function pairTroubles(kind: Kind, pair: ReachShown, pairs: readonly ReachShown[]
 
 function earliest(times: readonly (string | null)[]): string | null {
   return times.filter(time => time !== null).sort()[0] ?? null
-}
-
-function listed(names: readonly string[]): string {
-  const shown = names.length > namesShown ? [...names.slice(0, namesShown - 1), `${names.length - namesShown + 1} others`] : names
-  return shown.length < 2 ? (shown[0] ?? '') : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`
 }

@@ -5,7 +5,7 @@ import t from 'tap'
 import { addressOf, type Bus, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { NatsBus, type NatsBusStatus } from '../../bus/nats-bus.ts'
 import type { NatsServer } from '../../bus/nats-server.ts'
-import { greets } from '../../bus/server-greeting.ts'
+import { greetingOf } from '../../bus/server-search.ts'
 import { clientThread, inboxSubject, subjectScheme } from '../../bus/subject.ts'
 import { limits } from '../../model/limits.ts'
 import { busContract } from '../contract/bus-contract.ts'
@@ -112,7 +112,7 @@ t.test('nats bus: the server is killed before it has answered → ready once it 
   t.teardown(() => lasting.close())
   const { pid } = ownServer
   process.kill(pid!, 'SIGSTOP')
-  while (await greets(ownServer.url, 100)) await nextTurn()
+  while (await greetingOf(ownServer.url, AbortSignal.timeout(100)).catch(() => false)) await nextTurn()
   const ready = lasting.ready()
   const ended = t.rejects(closed.ready(), { message: 'the connection was closed' })
   process.kill(pid!, 'SIGKILL')

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
-import t from 'tap'
 import type { Test } from 'tap'
-import { greetingOf } from '../../cli/connection/server-greeting.ts'
+import t from 'tap'
+import { greetingOf, greetingServers, tlsFor } from '../../bus/server-search.ts'
 
 /** Starts a TCP server on loopback. @returns its address */
 async function listener(t: Test, greet: (socket: Socket) => void): Promise<string> {
@@ -47,4 +47,19 @@ t.test('server greeting: none, or not one of NATS → the error says what the se
   await t.rejects(greetingOf(`nats://${closing}`, soon()), { message: 'it closed the connection without a greeting' })
   // Port 1 has no listener.
   await t.rejects(greetingOf('nats://127.0.0.1:1', soon()), { code: 'ECONNREFUSED' })
+})
+
+t.test('search: a frozen server, a web server and two that greet → those two, each once', async t => {
+  const greeting = (socket: Socket) => void socket.write('INFO {}\r\n')
+  const [left, other] = [await listener(t, greeting), await listener(t, greeting)]
+  const [frozen, web] = [await listener(t, () => {}), await listener(t, socket => socket.write('HTTP/1.1 400\r\n'))]
+  const found: string[] = []
+  for await (const server of greetingServers(left, [left, frozen], [web, other])) found.push(server)
+  t.strictSame(found.toSorted(), [other, left].toSorted())
+})
+
+t.test('certificates: a configured server → any configured name; another server → only its own', async t => {
+  const given = ['tls://north:7420', '[::1]:7420']
+  t.strictSame(tlsFor('[::1]:7420', given, { names: ['west'] })?.names, ['west', 'north', '::1'])
+  t.match(tlsFor('tls://south:7420', given, { ca: 'authority', names: ['west'] }), { ca: 'authority', names: { length: 0 } })
 })

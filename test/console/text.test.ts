@@ -1,5 +1,6 @@
 import t from 'tap'
-import { counted, durationText, grouped, listed, oneLine, timeText, visible } from '../../console/model/text.ts'
+import { listed } from '../../api/wording.ts'
+import { counted, durationText, grouped, oneLine, timeText, visible } from '../../console/model/text.ts'
 
 t.test('stored text: control characters, marks that reverse text and invisible ones → visible; the rest → unchanged', async t => {
   t.equal(visible('a\0b\x1b[31m'), 'a\\x00b\\x1b[31m')

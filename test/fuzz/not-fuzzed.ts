@@ -30,7 +30,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'cli/commands/update.ts': typed,
   'cli/dumps/redis/rdb-stream.ts': 'dumps of Redis reach it',
   'cli/dumps/redis/rdb-value.ts': 'dumps of Redis reach it',
-  'cli/connection/server-greeting.ts': trusted,
+  'bus/server-search.ts': trusted,
   'ops/audit/host-audit.ts': own,
   'ops/profile/bundle-positions.ts': own,
   'deploy/carillon.ts': own,

@@ -1,43 +1,7 @@
+import { bufferOf } from '../../../api/json-value.ts'
 import { isSpace } from '../../pairs/json-values.ts'
+import { CollectedBytes, JsonStrings } from '../../pairs/split-text.ts'
 import { UnreadableForm } from '../../pairs/unreadable-form.ts'
-
-const endBytes = 64
-
-/** Text that is collected from several chunks, up to a limit. */
-export class PartText {
-  readonly #bytesMax: number
-  #parts: Buffer[] = []
-  #bytes = 0
-
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax
-  }
-
-  add(bytes: Buffer): void {
-    this.#bytes += bytes.length
-    if (this.#bytes > this.#bytesMax) this.#parts = []
-    else if (bytes.length > 0) this.#parts.push(bytes)
-  }
-
-  /**
-   * Whether the text ends with `pattern`, which must match fewer than 64 characters.
-   * @param ignored number of trailing characters to ignore
-   */
-  endsWith(pattern: RegExp, ignored: number): boolean {
-    let end = Buffer.alloc(0)
-    for (let at = this.#parts.length - 1; at >= 0 && end.length < endBytes; at--)
-      end = Buffer.concat([this.#parts[at]!.subarray(-endBytes), end])
-    return pattern.test(end.toString('latin1', 0, end.length - ignored))
-  }
-
-  /** Returns the text and starts over. Returns undefined if the text was over the limit. */
-  taken(): string | undefined {
-    const text = this.#bytes > this.#bytesMax ? undefined : Buffer.concat(this.#parts).toString('utf8')
-    this.#parts = []
-    this.#bytes = 0
-    return text
-  }
-}
 
 /** Part of what etcdctl printed. */
 export interface EtcdPart {
@@ -47,13 +11,12 @@ export interface EtcdPart {
   readonly text: string | undefined
 }
 
-const quote = 0x22
-const backslash = 0x5c
 const openBrace = 0x7b
 const closeBrace = 0x7d
 const openBracket = 0x5b
 const closeBracket = 0x5d
-const pairsName = /"kvs"\s*:\s*$/
+const pairsStart = /"kvs"\s*:\s*\[$/
+const pairsStartBytesMax = 64
 
 /**
  * Splits a sequence of etcd JSON replies into their pairs. A reply may be too large to fit in memory.
@@ -62,7 +25,7 @@ const pairsName = /"kvs"\s*:\s*$/
  */
 export async function* etcdParts(chunks: AsyncIterable<Uint8Array>, partBytesMax: number): AsyncGenerator<EtcdPart> {
   const splitter = new Splitter(partBytesMax)
-  for await (const chunk of chunks) yield* splitter.add(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength))
+  for await (const chunk of chunks) yield* splitter.add(bufferOf(chunk))
   splitter.end()
 }
 
@@ -70,17 +33,16 @@ export async function* etcdParts(chunks: AsyncIterable<Uint8Array>, partBytesMax
 type Place = 'outside' | 'reply' | 'pairs' | 'pair'
 
 class Splitter {
-  readonly #reply: PartText
-  readonly #pair: PartText
+  readonly #reply: CollectedBytes
+  readonly #pair: CollectedBytes
   #place: Place = 'outside'
   /** Nesting depth of braces and brackets within the current reply or pair. */
   #depth = 0
-  #isInString = false
-  #isEscaped = false
+  readonly #strings = new JsonStrings()
 
   constructor(partBytesMax: number) {
-    this.#reply = new PartText(partBytesMax)
-    this.#pair = new PartText(partBytesMax)
+    this.#reply = new CollectedBytes(partBytesMax)
+    this.#pair = new CollectedBytes(partBytesMax)
   }
 
   *add(bytes: Buffer): Generator<EtcdPart> {
@@ -93,11 +55,11 @@ class Splitter {
     }
     for (let at = 0; at < bytes.length; at++) {
       const byte = bytes[at]!
-      if (this.#isString(byte)) continue
+      if (this.#place !== 'outside' && this.#strings.includes(byte)) continue
       if (byte === openBrace || byte === openBracket) {
         if (this.#place === 'reply' && this.#depth === 1 && byte === openBracket) {
           keep(at + 1)
-          if (!this.#reply.endsWith(pairsName, 1)) this.#depth += 1
+          if (!pairsStart.test(this.#reply.tail(pairsStartBytesMax).toString('latin1'))) this.#depth += 1
           else this.#place = 'pairs'
           continue
         }
@@ -119,10 +81,10 @@ class Splitter {
         keep(at + 1)
         if (this.#place === 'pair') {
           this.#place = 'pairs'
-          yield { kind: 'pair', text: this.#pair.taken() }
+          yield { kind: 'pair', text: this.#pair.take()?.toString('utf8') }
         } else {
           this.#place = 'outside'
-          yield { kind: 'reply', text: this.#reply.taken() }
+          yield { kind: 'reply', text: this.#reply.take()?.toString('utf8') }
         }
       } else if (this.#place === 'outside' && !isSpace(byte)) throw new UnreadableForm(otherText)
     }
@@ -132,18 +94,6 @@ class Splitter {
   end(): void {
     if (this.#place !== 'outside')
       throw new UnreadableForm('it ends in the middle of a reply of etcd: the file is incomplete, fetch it again')
-  }
-
-  /** Whether the byte belongs to a string, where braces mean nothing. */
-  #isString(byte: number): boolean {
-    if (!this.#isInString) {
-      this.#isInString = byte === quote && this.#place !== 'outside'
-      return this.#isInString
-    }
-    if (this.#isEscaped) this.#isEscaped = false
-    else if (byte === backslash) this.#isEscaped = true
-    else if (byte === quote) this.#isInString = false
-    return true
   }
 }
 

@@ -1,7 +1,7 @@
+import { counted } from '../../../api/wording.ts'
 import { keyFault } from '../../../model/key.ts'
 import type { ImportItem } from '../../pairs/import-item.ts'
 import { UnreadableForm } from '../../pairs/unreadable-form.ts'
-import { counted } from '../../quantity.ts'
 import { guessedType, keyText } from '../../text/pair-text.ts'
 import { DamagedDump } from '../byte-reader.ts'
 import { secondsLeft } from '../time-left.ts'

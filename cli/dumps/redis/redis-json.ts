@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { textOfBytes } from '../../text/pair-text.ts'
+import { textOfBytes } from '../../../api/json-value.ts'
 import type { RedisValue } from './redis-value.ts'
 
 /** Part of a value cannot be represented in JSON. The message says why. */

@@ -21,13 +21,7 @@ export const importParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'import of NDJSON',
     share: 0.1,
-    covers: [
-      'cli/pairs/input-form.ts',
-      'cli/pairs/json-values.ts',
-      'cli/pairs/pair-line.ts',
-      'cli/text/pair-text.ts',
-      'api/marked-text.ts'
-    ],
+    covers: ['cli/pairs/input-form.ts', 'cli/pairs/json-values.ts', 'cli/pairs/pair-line.ts', 'cli/text/pair-text.ts'],
     make: draw => Buffer.from(draw.chance(0.3) ? `[${pairLines(draw).join(',\n')}]` : pairLines(draw).join('\n')),
     call: bytes => itemsOf(bytes, 'ndjson'),
     refusals: [UnreadableForm]

@@ -1,0 +1,43 @@
+// Text for people, shared by the command line, the console and the hosts. It runs in a browser, too.
+
+/** Makes untrusted text, such as a key or an error, safe for a screen: control characters are escaped. */
+export function printable(text: string): string {
+  return text.replaceAll(
+    /[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g,
+    character => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`
+  )
+}
+
+const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
+
+/** An amount of data for people: `512 B`, `1.5 MiB`. */
+export function bytesText(bytes: number): string {
+  let amount = bytes
+  let unit = 0
+  while (amount >= 1024 && unit < units.length - 1) {
+    amount /= 1024
+    unit++
+  }
+  return `${unit === 0 ? amount : amount.toFixed(1)} ${units[unit]}`
+}
+
+/** A number with its noun: `1 record`, `3 records`. */
+export function counted(count: number, noun: string, plural = `${noun}s`): string {
+  return `${count} ${count === 1 ? noun : plural}`
+}
+
+/** `a`, `a and b`, `a, b and c`; with more than `most` names, the list ends in a count such as `3 others`. */
+export function listed(names: readonly string[], most = 4): string {
+  const shown = names.length > most ? [...names.slice(0, most - 1), `${names.length - most + 1} others`] : names
+  return shown.length < 2 ? (shown[0] ?? '') : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`
+}
+
+/** Truncates text to the given number of columns. */
+export function truncated(text: string, columns: number): string {
+  return text.length <= columns ? text : `${text.slice(0, Math.max(1, columns - 1))}…`
+}
+
+/** A share from 0 to 1: `12.5 %`. */
+export function percentOf(share: number): string {
+  return `${(100 * share).toFixed(1)} %`
+}
