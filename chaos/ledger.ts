@@ -1,42 +1,16 @@
 import { closeSync, openSync, writeSync } from 'node:fs'
+import { type Key, keyOfText, keyText } from '../model/key.ts'
+import { ReadCheck } from '../simulation/read-check.ts'
+import { bitOf, type Fate, indicesOf, type WriteEvent, WriteHistory } from '../simulation/write-history.ts'
 
 /**
- * Outcome of a write as its client knows it. `refused`: certainly not stored. `open` and `indeterminate`: it may still appear,
- * once.
- */
-type Fate = 'open' | 'acknowledged' | 'refused' | 'indeterminate'
-
-interface Write {
-  readonly key: string
-  readonly isDelete: boolean
-  /**
-   * Ids that its writer had read before. 'whatever': a delete of everything that a quorum knew, requested by the key's only
-   * writer.
-   */
-  readonly seen: readonly string[] | 'whatever'
-  /** Position among all writes of the ledger. */
-  readonly number: number
-  /** Number of writes that had begun when this one ended. */
-  begunAtEnd: number
-  fate: Fate
-}
-
-/** Values that a write replaced, because its writer had seen them directly or indirectly. */
-interface Hidden {
-  readonly id: string
-  readonly by: string
-}
-
-/**
- * The history of all client operations, kept outside the cluster and on another disk. Each write has an id, which is its value,
- * and a record of what its writer had seen. At the end, every acknowledged write has to be present, or replaced by one that had
- * seen it.
- * @see the set workload of Jepsen's Riak and Cassandra analyses
+ * The history of all writes, kept outside the cluster and on another disk. Each write has an id, which is its value. Keys are
+ * written as `bucket/key`. The simulator's checks judge the history.
  */
 export class Ledger {
   readonly #file: number
-  readonly #writes = new Map<string, Write>()
-  #count = 0
+  readonly #history = new WriteHistory()
+  readonly #writes = new Map<string, WriteEvent>()
 
   /** @param path file that gets one line of JSON per event, for finding the cause of a violation */
   constructor(path: string) {
@@ -44,37 +18,38 @@ export class Ledger {
   }
 
   get attempts(): number {
-    return this.#count
+    return this.#history.attempts
   }
 
   get acknowledgements(): number {
-    let count = 0
-    for (const write of this.#writes.values()) if (write.fate === 'acknowledged') count++
-    return count
+    return this.#history.acknowledged
   }
 
-  get keys(): Set<string> {
-    return new Set([...this.#writes.values()].map(write => write.key))
+  get keys(): string[] {
+    return [...this.#history.keys.keys()].map(keyText)
   }
 
-  /** Call this before the write is sent. */
+  /**
+   * Call this before the write is sent.
+   * @param seen ids that its writer had read before; 'whatever' for a delete without a context
+   */
   begin(id: string, key: string, seen: readonly string[] | 'whatever', isDelete = false): void {
-    this.#note({ id, key, seen, ...(isDelete ? { isDelete } : {}) })
-    this.#writes.set(id, { key, isDelete, seen, number: this.#count++, begunAtEnd: Number.MAX_SAFE_INTEGER, fate: 'open' })
+    this.note({ id, key, seen, ...(isDelete ? { isDelete } : {}) })
+    const isBlind = seen === 'whatever'
+    const seenIds = isBlind ? [] : seen.flatMap(each => this.#writes.get(each)?.id ?? [])
+    this.#writes.set(id, this.#history.begin(keyOf(key), isDelete ? 'delete' : 'put', seenIds, isBlind, { name: id }))
   }
 
   end(id: string, fate: Exclude<Fate, 'open'>, why = ''): void {
-    this.#note({ id, fate, ...(why === '' ? {} : { why }) })
+    this.note({ id, fate, ...(why === '' ? {} : { why }) })
     const write = this.#writes.get(id)
     if (write === undefined) throw new RangeError(`the write ${id} has not begun`)
-    write.fate = fate
-    // For a delete with an unknown outcome, the time of its read is unknown as well.
-    if (fate !== 'indeterminate') write.begunAtEnd = this.#count
+    this.#history.settle(write, fate)
   }
 
   /** Adds a note for finding causes. */
   note(what: Readonly<Record<string, unknown>>): void {
-    this.#note(what)
+    writeSync(this.#file, `${JSON.stringify({ ms: Math.round(performance.now()), ...what })}\n`)
   }
 
   close(): void {
@@ -83,89 +58,52 @@ export class Ledger {
 
   /**
    * @param finals ids that are present at the end, by key; it includes keys without values
-   * @returns a line for each violation of I5 (an acknowledged value is lost), I7 and I12 (a replaced value returns), I6 (a value
-   * appears that was not written there), and I8 (a refused value appears)
+   * @returns a line for each violation
    */
   check(finals: ReadonlyMap<string, readonly string[]>): string[] {
-    const byKey = new Map<string, [string, Write][]>()
-    for (const entry of this.#writes) {
-      const writes = byKey.get(entry[1].key)
-      if (writes === undefined) byKey.set(entry[1].key, [entry])
-      else writes.push(entry)
+    const check = new ReadCheck(
+      this.#history,
+      () => 0,
+      id => this.#writes.get(id)
+    )
+    for (const [text, present] of finals) {
+      const key = keyOf(text)
+      check.read(key, present, { acknowledged: this.#history.of(key).acknowledged, isFinal: true }, 'the last read')
     }
-    return [...finals].flatMap(([key, present]) => this.#checkKey(key, present, byKey.get(key) ?? []))
+    return check.violations.map(({ invariant, text }) => `${invariant}: ${text}`)
   }
 
   /**
    * For a cluster without deletes, at rest.
-   * @param replicas for each host: `bucket/key` → ids of the values there
+   * @param replicas for each host: key → ids of the values there
    * @returns a line for each acknowledged write that is on fewer than `copies` hosts (I1). A host also counts if it has replaced
    * the write with one that had seen it.
    */
   underReplicated(replicas: readonly ReadonlyMap<string, readonly string[]>[], copies: number): string[] {
-    const counts = new Map<string, number>()
-    const count = (id: string): void => void counts.set(id, (counts.get(id) ?? 0) + 1)
-    for (const replica of replicas) {
-      for (const present of replica.values()) {
-        const known = present.flatMap(id => (this.#writes.has(id) ? [[id, this.#writes.get(id)!] as [string, Write]] : []))
-        const replaced = this.#hiddenBy(known, [])
-        for (const id of new Set([...present, ...replaced.keys()])) count(id)
-      }
-    }
-    const lines: string[] = []
-    for (const [id, { key, fate }] of this.#writes) {
-      const found = counts.get(id) ?? 0
-      if (fate === 'acknowledged' && found < copies)
-        lines.push(`I1: ${id} of ${key} was acknowledged as flushed, and is on ${found} disks, not on ${copies}`)
-    }
-    return lines
+    return [...this.#history.keys.values()].flatMap(({ key, events, acknowledged }) => {
+      const text = keyText(key)
+      const held = replicas.map(replica => this.#covered(key, replica.get(text) ?? []))
+      return indicesOf(acknowledged).flatMap(index => {
+        const write = events[index]!
+        const found = held.filter(covered => (covered & bitOf(write)) !== 0n).length
+        if (found >= copies) return []
+        return `I1: ${write.name} of ${text} was acknowledged as flushed, and is on ${found} disks, not on ${copies}`
+      })
+    })
   }
 
-  #checkKey(key: string, present: readonly string[], writes: readonly [string, Write][]): string[] {
-    const violations: string[] = []
-    const isPresent = new Set(present)
-    const acknowledged = writes.filter(([, { fate }]) => fate === 'acknowledged')
-    const mustBeGone = this.#hiddenBy(acknowledged, [])
-    const mayBeGone = this.#hiddenBy(
-      writes.filter(([id, { isDelete, fate }]) => isPresent.has(id) || (isDelete && fate !== 'refused')),
-      writes
-    )
-    for (const [id, { isDelete }] of acknowledged)
-      if (!isDelete && !isPresent.has(id) && !mayBeGone.has(id))
-        violations.push(`I5: ${id} of ${key} was acknowledged and is lost; present: ${present.join(' ') || 'nothing'}`)
-    for (const id of present) {
+  /** Set of indices: these writes to the key, and all that their writers had seen. */
+  #covered(key: Key, ids: readonly string[]): bigint {
+    let covered = 0n
+    for (const id of ids) {
       const write = this.#writes.get(id)
-      const hider = mustBeGone.get(id)?.by
-      if (write?.key !== key) violations.push(`I6: ${id} appears under ${key}, where no client wrote it`)
-      else if (write.fate === 'refused') violations.push(`I8: ${id} of ${key} was refused but is present`)
-      else if (hider !== undefined)
-        violations.push(
-          this.#writes.get(hider)?.isDelete === true
-            ? `I12: ${id} of ${key} came back after the delete ${hider} that had seen it`
-            : `I7: ${id} of ${key} is present although ${hider}, which had seen it, was acknowledged`
-        )
+      if (write?.key === key) covered |= bitOf(write) | write.ancestors
     }
-    return violations
+    return covered
   }
+}
 
-  /** @param all writes to the key, including deletes of everything present */
-  #hiddenBy(hiders: readonly [string, Write][], all: readonly [string, Write][]): Map<string, Hidden> {
-    const hidden = new Map<string, Hidden>()
-    const open: Hidden[] = []
-    for (const [by, { seen, begunAtEnd }] of hiders) {
-      const ids = seen === 'whatever' ? all.filter(([, { number }]) => number < begunAtEnd).map(([id]) => id) : seen
-      for (const id of ids) open.push({ id, by })
-    }
-    for (let next = open.pop(); next !== undefined; next = open.pop()) {
-      if (hidden.has(next.id)) continue
-      hidden.set(next.id, next)
-      const seen = this.#writes.get(next.id)?.seen
-      if (seen !== undefined && seen !== 'whatever') for (const id of seen) open.push({ id, by: next.by })
-    }
-    return hidden
-  }
-
-  #note(what: Readonly<Record<string, unknown>>): void {
-    writeSync(this.#file, `${JSON.stringify({ ms: Math.round(performance.now()), ...what })}\n`)
-  }
+function keyOf(text: string): Key {
+  const slash = text.indexOf('/')
+  return keyOfText(text.slice(0, slash), text.slice(slash + 1))
 }

@@ -140,7 +140,7 @@ async function checkValuesOf(stage: Stage, store: Store): Promise<void> {
   const replicas = Math.min(replicasWanted, options.hosts / cluster.datacenters.length)
   const { values, failures } = await readAll(store, keysOf(stage), replicas)
   for (const [key, why] of failures) report.violate(`${key} cannot be read from all replicas after healing: ${why}`)
-  const written = [...ledger.keys].flatMap(key => (values.has(key) ? [[key, values.get(key)!] as const] : []))
+  const written = ledger.keys.flatMap(key => (values.has(key) ? [[key, values.get(key)!] as const] : []))
   report.violate(...ledger.check(new Map(written)))
   for (const [key, { acknowledged }] of registers) {
     const present = values.get(workloadKey('register', key))

@@ -23,8 +23,11 @@ export class ReadCheck {
   readonly violations: Violation[] = []
   readonly #history: WriteHistory
   readonly #now: () => number
+  readonly #writeOf: (value: string) => WriteEvent | undefined
 
-  constructor(history: WriteHistory, now: () => number) {
+  /** @param writeOf finds the write of a value; by default a value begins with the id of its write */
+  constructor(history: WriteHistory, now: () => number, writeOf = (value: string) => history.event(Number.parseInt(value, 10))) {
+    this.#writeOf = writeOf
     this.#history = history
     this.#now = now
   }
@@ -60,7 +63,7 @@ export class ReadCheck {
 
   #shown(key: Key, values: readonly string[], reader: string): WriteEvent[] {
     return values.flatMap(value => {
-      const event = this.#history.event(Number.parseInt(value, 10))
+      const event = this.#writeOf(value)
       if (event === undefined || event.key !== key) {
         this.report(
           'I6',
@@ -103,7 +106,7 @@ function mayHaveSeen(event: WriteEvent, history: KeyHistory): bigint {
 }
 
 function nameOf(event: WriteEvent): string {
-  return `${event.kind === 'delete' ? 'delete ' : ''}${event.id}`
+  return `${event.kind === 'delete' ? 'delete ' : ''}${event.name}`
 }
 
 function nameOfIndex(history: KeyHistory, index: number): string {

@@ -7,6 +7,8 @@ export type Fate = 'open' | 'acknowledged' | 'refused' | 'indeterminate'
 /** One write of a client. Its value identifies it: no two writes have the same value. */
 export interface WriteEvent {
   readonly id: number
+  /** What violations call it. */
+  readonly name: string
   /** Its position among the writes to its key. */
   readonly index: number
   readonly key: Key
@@ -38,6 +40,8 @@ export interface KeyHistory {
 }
 
 export interface WriteDetails {
+  /** Default: its id. */
+  readonly name?: string
   readonly element?: string
   readonly etag?: string | undefined
 }
@@ -84,10 +88,11 @@ export class WriteHistory {
     let ancestors = 0n
     for (const id of seen) {
       const event = this.#byId[id]
-      if (event !== undefined) ancestors |= event.ancestors | bitOf(event)
+      if (event?.key === key) ancestors |= event.ancestors | bitOf(event)
     }
     const event: WriteEvent = {
       id: this.#byId.length,
+      name: details.name ?? String(this.#byId.length),
       index: history.events.length,
       key,
       kind,
