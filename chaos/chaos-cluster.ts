@@ -6,7 +6,7 @@ import { cutPower, Disk } from './disk.ts'
 import type { Ground } from './ground.ts'
 import { clockFile, linksOf, placesOf } from './host-places.ts'
 import { Network } from './network.ts'
-import { until } from './shell.ts'
+import { until } from '../bench/targets/waiting.ts'
 
 export const readyMsMax = 60_000
 const diskMegabytes = 256

@@ -1,18 +1,18 @@
-import { type ChildProcess, spawn } from 'node:child_process'
-import { closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
+import type { ChildProcess } from 'node:child_process'
+import { closeSync, openSync, readFileSync, rmSync } from 'node:fs'
+import { inheritedEnvironment } from '../bench/targets/processes.ts'
 import type { FaultMessage } from '../deploy/threads/fault-injection.ts'
-import { until } from './shell.ts'
+import { until } from '../bench/targets/waiting.ts'
+import { carillonPath, endProcess, type HostSite, isRunning, launchHost } from '../deploy/host-process.ts'
+import { processesWith } from '../test/cluster/processes.ts'
 
-const carillonPath = fileURLToPath(new URL('../deploy/carillon.js', import.meta.url))
 const restartDelayMs = 500
 const endMsMax = 20_000
 /** Exit statuses of a host that has left the cluster: 0 when it leaves, 3 if it is started again afterwards. */
 const leftStatuses: readonly string[] = ['0', '3']
 
 /** Where a host runs, and how to start programs there. */
-export interface HostPlace {
-  readonly name: string
+export interface HostPlace extends HostSite {
   /** Number of the host, from 1. */
   readonly number: number
   readonly dc: string
@@ -20,15 +20,10 @@ export interface HostPlace {
   readonly address: string
   /** Address that the host binds to. */
   readonly bind: string
-  readonly httpPort: number
-  readonly natsPort: number
-  readonly routePort: number
-  readonly monitorPort: number
   /** Port for direct links to its data thread; 0: any free port. */
   readonly linksPort: number
   /** 0 if there is only one datacenter. */
   readonly gatewayPort: number
-  readonly data: string
   readonly logFile: string
   readonly environment: Readonly<Record<string, string>>
   /** The command line that runs a program in the host's place. */
@@ -144,15 +139,8 @@ export class ChaosHost {
     clearTimeout(this.#timer)
     this.#timer = undefined
     this.thaw()
-    const child = this.#child
-    if (isRunning(child)) {
-      this.#isExitExpected = true
-      const ended = new Promise(resolve => child?.once('exit', resolve))
-      child?.kill(signal)
-      const force = setTimeout(() => child?.kill('SIGKILL'), endMsMax)
-      await ended
-      clearTimeout(force)
-    }
+    this.#isExitExpected = true
+    await endProcess(this.#child, signal)
     // Its nats-server ends a moment later.
     await until(`all of ${this.name} has ended`, () => processesWith(this.place.data).length === 0, endMsMax)
   }
@@ -219,31 +207,23 @@ export class ChaosHost {
   }
 
   #launch(): void {
-    const { name, dc, data, bind, httpPort, natsPort, routePort, monitorPort, linksPort, gatewayPort, environment } = this.place
+    const { name, dc, bind, linksPort, gatewayPort, environment } = this.place
     const { join, gatewayJoin } = this.#links
-    const flags: Readonly<Record<string, string | number>> = {
-      name,
-      data,
-      bind,
-      'http-port': httpPort,
-      'nats-port': natsPort,
-      'route-port': routePort,
-      'monitor-port': monitorPort,
-      'links-port': linksPort,
-      threads: 1,
-      'log-level': 'info',
-      'log-format': 'text',
-      ...(gatewayPort === 0 ? {} : { dc, 'gateway-port': gatewayPort }),
-      ...(gatewayJoin.length === 0 ? {} : { 'gateway-join': gatewayJoin.join(',') }),
-      ...(join.length === 0 ? {} : { join: join.join(',') })
-    }
-    const words = [carillonPath, 'host', ...Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)])]
-    const { program, args } = this.place.command(process.execPath, words)
+    const { program, args } = this.place.command(process.execPath, [carillonPath])
     const log = openSync(this.place.logFile, 'a')
-    const child = spawn(program, args, {
-      detached: true,
-      stdio: ['ignore', log, log, 'ipc'],
-      env: { ...inherited(), CARILLON_FAULTS: 'on', ...environment }
+    const child = launchHost(this.place, {
+      join,
+      flags: {
+        bind,
+        'links-port': linksPort,
+        threads: 1,
+        'log-level': 'info',
+        ...(gatewayPort === 0 ? {} : { dc, 'gateway-port': gatewayPort }),
+        ...(gatewayJoin.length === 0 ? {} : { 'gateway-join': gatewayJoin.join(',') })
+      },
+      environment: { ...inheritedEnvironment(), CARILLON_FAULTS: 'on', ...environment },
+      output: log,
+      command: [program, ...args]
     })
     closeSync(log)
     this.#child = child
@@ -274,14 +254,6 @@ export function routeOf({ address, routePort }: HostPlace): string {
   return `${address}:${routePort}`
 }
 
-function isRunning(child: ChildProcess | undefined): boolean {
-  return child !== undefined && child.exitCode === null && child.signalCode === null
-}
-
-function inherited(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^CARILLON_(?!NATS_SERVER)/.test(name)))
-}
-
 function signal(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name)
@@ -290,23 +262,7 @@ function signal(pid: number, name: NodeJS.Signals): void {
   }
 }
 
-interface Process {
-  readonly pid: number
-  readonly command: string
-}
-
-function processesWith(text: string): Process[] {
-  const found: Process[] = []
-  for (const entry of readdirSync('/proc')) {
-    const pid = Number(entry)
-    if (!Number.isInteger(pid) || pid === process.pid) continue
-    const command = read(`/proc/${pid}/cmdline`).replaceAll('\0', ' ')
-    if (command.includes(text)) found.push({ pid, command })
-  }
-  return found
-}
-
-function childrenOf(parent: number): Process[] {
+function childrenOf(parent: number): { pid: number; command: string }[] {
   const pids = read(`/proc/${parent}/task/${parent}/children`).trim().split(' ')
   return pids.filter(pid => pid !== '').map(pid => ({ pid: Number(pid), command: read(`/proc/${pid}/cmdline`) }))
 }

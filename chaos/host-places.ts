@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { portsAt } from '../deploy/host-process.ts'
 import { type HostLinks, type HostPlace, routeOf } from './chaos-host.ts'
 import type { Disk } from './disk.ts'
 import { linksPort, type Network } from './network.ts'
@@ -32,12 +33,9 @@ function placeOf(number: number, { count, datacenters, network, disks, basePort,
     address,
     // Other hosts receive this address, so it must not be a name such as localhost, which differs on each host.
     bind: address,
-    httpPort: basePort + offset,
-    natsPort: basePort + offset + 350,
-    routePort: basePort + offset + 550,
-    monitorPort: basePort + offset + 750,
+    ...portsAt(basePort, offset),
     linksPort: network === undefined ? 0 : linksPort,
-    gatewayPort: datacenters > 1 ? basePort + offset + 850 : 0,
+    ...(datacenters === 1 ? { gatewayPort: 0 } : {}),
     data: join(disks[number - 1]?.directory ?? join(directory, 'data', name), 'store'),
     logFile: join(directory, 'logs', `${name}.log`),
     environment: skewed

@@ -1,7 +1,7 @@
 import type { Random } from '../runtime/random.ts'
 import type { ChaosCluster } from './chaos-cluster.ts'
 import type { ChaosHost } from './chaos-host.ts'
-import { until } from './shell.ts'
+import { until } from '../bench/targets/waiting.ts'
 
 const askMs = 5_000
 

@@ -1,5 +1,4 @@
 import { execFile, execFileSync } from 'node:child_process'
-import { setTimeout as wait } from 'node:timers/promises'
 
 /** Runs a system program. @returns its output @throws {Error} it failed; the message includes its output */
 export function run(program: string, ...args: readonly string[]): Promise<string> {
@@ -21,20 +20,6 @@ export function missingProgram(...programs: readonly string[]): string | undefin
       return true
     }
   })
-}
-
-/**
- * Polls `holds` until it returns true.
- * @returns the elapsed milliseconds
- * @throws {Error} it did not become true in time
- */
-export async function until(what: string, holds: () => boolean | Promise<boolean>, timeoutMs: number): Promise<number> {
-  const startMs = performance.now()
-  while (!(await holds())) {
-    if (performance.now() - startMs > timeoutMs) throw new Error(`not within ${timeoutMs} ms: ${what}`)
-    await wait(50)
-  }
-  return performance.now() - startMs
 }
 
 /** Calls `work` for each item, with at most this many calls at a time. */

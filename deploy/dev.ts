@@ -1,8 +1,7 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { existsSync, renameSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { restartWindow } from '../model/restart-window.ts'
 import { systemClock } from '../runtime/system-clock.ts'
 import { isGone } from '../model/membership.ts'
@@ -13,6 +12,7 @@ import { pathSettings } from './configuration/configuration-security.ts'
 import { settings } from './configuration/configuration-schema.ts'
 import { askHost } from './machine/host-question.ts'
 import { dataThreadsOf, linkPortsOf } from './disk/host-room.ts'
+import { carillonPath, endProcess, type HostSite, launchHost, portsAt } from './host-process.ts'
 import { watchLauncher } from './machine/launcher-watch.ts'
 import { portProblem, type WantedPort } from './machine/port-check.ts'
 import { isScaleRequest, type ScaleRequest } from './scale/local-actuator.ts'
@@ -46,26 +46,15 @@ export interface DevOptions {
 /** `DevOptions` as the caller gives them. Omitted ones get defaults that suit several hosts on one machine. */
 export type DevGiven = Pick<DevOptions, 'hosts' | 'data' | 'basePort' | 'token'> & Partial<DevOptions>
 
-export interface DevHost {
-  readonly name: string
-  readonly httpPort: number
-  readonly natsPort: number
-  readonly routePort: number
-  readonly monitorPort: number
+export interface DevHost extends HostSite {
   /** 0 if there is only one datacenter. */
   readonly gatewayPort: number
   readonly dc: string
-  readonly data: string
 }
 
-const natsOffset = 350
-const routeOffset = 550
-const monitorOffset = 750
-const gatewayOffset = 850
 const readyMsMax = 60_000
 const readyPollMs = 50
 const askMsMax = 1_000
-const stopMsMax = 30_000
 const restartsMax = 20
 const restartsPeriodMs = 60_000
 const restartDelayMs = 500
@@ -76,11 +65,8 @@ export function devHosts(options: Pick<DevOptions, 'hosts' | 'data' | 'basePort'
     const n = index + 1
     return {
       name: `host-${n}`,
-      httpPort: basePort + n,
-      natsPort: basePort + natsOffset + n,
-      routePort: basePort + routeOffset + n,
-      monitorPort: basePort + monitorOffset + n,
-      gatewayPort: datacenters === 1 ? 0 : basePort + gatewayOffset + n,
+      ...portsAt(basePort, n),
+      ...(datacenters === 1 ? { gatewayPort: 0 } : {}),
       dc: `dc${1 + Math.floor(index / hosts)}`,
       data: resolve(join(data, `host-${n}`))
     }
@@ -178,7 +164,7 @@ export class DevCluster {
   /** Stops some hosts cleanly, and does not restart them. */
   async stopHosts(names: readonly string[]): Promise<void> {
     for (const name of names) this.#unwanted.add(name)
-    await Promise.all(names.map(name => terminate(this.#processes.get(name))))
+    await Promise.all(names.map(name => endProcess(this.#processes.get(name))))
   }
 
   /** Handles a request of a host's autoscaler. A host that leaves ends by itself; new hosts are started here, one at a time. */
@@ -201,18 +187,11 @@ export class DevCluster {
     const isFirst = host === this.#places.find(other => other.dc === host.dc)
     const remote = this.hosts.filter(other => other.dc !== host.dc)
     const flags = {
-      name: host.name,
-      data: host.data,
-      'http-port': host.httpPort,
-      'nats-port': host.natsPort,
-      'route-port': host.routePort,
-      'monitor-port': host.monitorPort,
       // Without this flag, all hosts would read the same port from the environment or the configuration file.
       ...(this.linksPortOf(host) === 0 ? {} : { 'links-port': this.linksPortOf(host) }),
       threads,
       'founding-hosts': this.#options.hosts,
       'log-level': logLevel,
-      'log-format': 'text',
       ...(autoscale === undefined
         ? {}
         : {
@@ -224,27 +203,16 @@ export class DevCluster {
           }),
       ...(remote.length === 0 ? {} : { dc: host.dc, 'gateway-port': host.gatewayPort }),
       ...gatewaysOf(host, isFirst, remote),
-      ...settings,
-      ...(isFirst || others.length === 0 ? {} : { join: others.map(other => `127.0.0.1:${other.routePort}`).join(',') })
+      ...settings
     }
     const launch = (): void => {
-      const child = spawn(
-        process.execPath,
-        [
-          ...process.execArgv,
-          carillonPath,
-          'host',
-          ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, String(value)])
-        ],
-        {
-          // In its own process group, because Ctrl-C should only reach this process, which then stops the hosts cleanly.
-          detached: true,
-          // Over this channel, a host notices that this process has ended.
-          stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-          // Use the given token. The environment may hold one for clients of another cluster.
-          env: { ...process.env, ...noFiles, CARILLON_TOKEN: token }
-        }
-      )
+      const child = launchHost(host, {
+        join: isFirst ? [] : others.map(other => `127.0.0.1:${other.routePort}`),
+        flags,
+        // Use the given token. The environment may hold one for clients of another cluster.
+        environment: { ...process.env, ...noFiles, CARILLON_TOKEN: token },
+        command: [process.execPath, ...process.execArgv, carillonPath]
+      })
       this.#processes.set(host.name, child)
       child.on('message', message => isScaleRequest(message) && this.#scale(message))
       child.once('exit', (code, signal) => {
@@ -272,20 +240,6 @@ export class DevCluster {
 const noFiles = Object.fromEntries(
   settings.filter(({ name }) => pathSettings.some(each => each === name)).map(({ variable }) => [variable, ''])
 )
-
-const carillonPath = fileURLToPath(new URL('./carillon.js', import.meta.url))
-
-function terminate(child: ChildProcess | undefined): Promise<void> {
-  return new Promise(resolve => {
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return resolve()
-    const force = setTimeout(() => child.kill('SIGKILL'), stopMsMax)
-    child.once('exit', () => {
-      clearTimeout(force)
-      resolve()
-    })
-    child.kill('SIGTERM')
-  })
-}
 
 /** Whether the host has left the cluster. Any other host is restarted, even after a clean exit. */
 function hasLeft({ name, data }: DevHost): boolean {

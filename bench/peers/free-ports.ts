@@ -1,12 +1,13 @@
 import { createServer, type Server } from 'node:net'
+import { portsAt } from '../../deploy/host-process.ts'
 import { WorkFailure } from '../../ops/work-failure.ts'
 
 const attemptsMax = 200
 /** Ports stay below those that Linux uses for outgoing connections, which could take a host's port while it restarts. */
 const firstPort = 10_000
 const portSpan = 20_000
-/** Offsets of the ports that `devHosts` assigns to the hosts, numbered from 1. */
-const offsets = [0, 350, 550, 750, 850]
+/** Offsets of the ports that hosts get, numbered from 1. */
+const offsets = Object.values(portsAt(0, 0))
 /** Base ports are this far apart, so two clusters of up to nine hosts share either all ports at an offset or none. */
 const step = 10
 

@@ -33,3 +33,8 @@ export function diskBytes(folder: string): number {
     .filter(entry => entry.isFile())
     .reduce((sum, entry) => sum + statSync(join(entry.parentPath, entry.name)).blocks * bytesPerBlock, 0)
 }
+
+/** The environment of this process without its settings for Carillon, which are not meant for the hosts that it starts. */
+export function inheritedEnvironment(): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^CARILLON_(?!NATS_SERVER|TEST_MARK)/.test(name)))
+}

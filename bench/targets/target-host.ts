@@ -1,12 +1,11 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import { allProcesses, readStat, withDescendants } from '../peers/process-cpu.ts'
 import type { DevHost } from '../../deploy/dev.ts'
-import { cpuUs } from './processes.ts'
+import { carillonPath, endProcess, isRunning, launchHost } from '../../deploy/host-process.ts'
+import { cpuUs, inheritedEnvironment } from './processes.ts'
 import { until } from './waiting.ts'
 
-const carillonPath = fileURLToPath(new URL('../../deploy/carillon.js', import.meta.url))
 const readyMsMax = 120_000
 const stopMsMax = 30_000
 const askMsMax = 5_000
@@ -46,28 +45,13 @@ export class TargetHost {
   }
 
   start(): void {
-    const { name, data, httpPort, natsPort, routePort, monitorPort } = this.place
-    const flags = {
-      name,
-      data,
-      'http-port': httpPort,
-      'nats-port': natsPort,
-      'route-port': routePort,
-      'monitor-port': monitorPort,
-      threads: 1,
-      'log-level': 'error',
-      'log-format': 'text',
-      ...(this.#join.length === 0 ? {} : { join: this.#join.join(',') })
-    }
-    const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)])
-    const environment = Object.entries(process.env).filter(([variable]) => !/^CARILLON_(?!NATS_SERVER|TEST_MARK)/.test(variable))
     this.#startedMs = performance.now()
-    this.#child = spawn(process.execPath, [this.program, 'host', ...args], {
-      // Detached, so that Ctrl-C reaches only the benchmark, which then stops its hosts. If the benchmark dies, its IPC channel
-      // closes, and the host stops.
-      detached: true,
-      stdio: ['ignore', process.stderr, process.stderr, 'ipc'],
-      env: { ...Object.fromEntries(environment), ...(this.#token === '' ? {} : { CARILLON_TOKEN: this.#token }) }
+    this.#child = launchHost(this.place, {
+      join: this.#join,
+      flags: { threads: 1, 'log-level': 'error' },
+      environment: { ...inheritedEnvironment(), ...(this.#token === '' ? {} : { CARILLON_TOKEN: this.#token }) },
+      output: process.stderr.fd,
+      command: [process.execPath, this.program]
     })
   }
 
@@ -77,7 +61,7 @@ export class TargetHost {
       `${this.name} is ready`,
       async () => {
         const child = this.#child
-        if (child === undefined || child.exitCode !== null || child.signalCode !== null)
+        if (child === undefined || !isRunning(child))
           throw new Error(
             `${this.name} exited before it was ready (${child?.signalCode ?? child?.exitCode}): see its output above`
           )
@@ -103,13 +87,9 @@ export class TargetHost {
   async stop(signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     const child = this.#child
     this.#child = undefined
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
+    if (child === undefined || !isRunning(child)) return
     const tree = this.#tree(child.pid!)
-    const ended = new Promise(resolve => child.once('exit', resolve))
-    child.kill(signal)
-    const force = setTimeout(() => child.kill('SIGKILL'), stopMsMax)
-    await ended
-    clearTimeout(force)
+    await endProcess(child, signal)
     // After a kill, its nats-server takes a moment to notice and exit.
     await until(`all processes of ${this.name} have exited`, () => tree.every(pid => !isAlive(pid)), stopMsMax)
   }

@@ -1,10 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
+import { inheritedEnvironment } from '../../bench/targets/processes.ts'
+import { carillonPath, isRunning } from '../../deploy/host-process.ts'
 import { until } from './cluster-rig.ts'
-
-/** Path of the `carillon` command of this build. */
-export const carillonPath = fileURLToPath(new URL('../../deploy/carillon.js', import.meta.url))
 
 export interface Exit {
   readonly status: number | null
@@ -26,11 +24,8 @@ export class CarillonProcess {
     environment: Readonly<Record<string, string>> = {},
     input?: NodeJS.ReadableStream
   ) {
-    const inherited = Object.fromEntries(
-      Object.entries(process.env).filter(([name]) => !/^CARILLON_(?!TEST_MARK|NATS_SERVER)/.test(name))
-    )
     const child = spawn(process.execPath, [carillonPath, ...words], {
-      env: { ...inherited, ...environment },
+      env: { ...inheritedEnvironment(), ...environment },
       detached: true,
       stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe']
     })
@@ -45,13 +40,13 @@ export class CarillonProcess {
       child.once('exit', (status, signal) => setImmediate(() => resolve({ status, signal })))
     })
     t.teardown(async () => {
-      if (child.exitCode === null && child.signalCode === null) child.kill('SIGKILL')
+      if (isRunning(child)) child.kill('SIGKILL')
       await this.ended
     })
   }
 
   get isRunning(): boolean {
-    return this.child.exitCode === null && this.child.signalCode === null
+    return isRunning(this.child)
   }
 
   signal(name: NodeJS.Signals): Promise<Exit> {

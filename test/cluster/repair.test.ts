@@ -5,7 +5,7 @@ import { connect } from '../../api/client/client.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { openTableForWriting, tablePrefix } from '../../storage/table.ts'
-import { carillonPath } from './carillon-process.ts'
+import { carillonPath } from '../../deploy/host-process.ts'
 import { ask, freeBasePort, startCluster, temporaryDirectory, until } from './cluster-rig.ts'
 import { replicasOf } from './replicas-of.ts'
 
