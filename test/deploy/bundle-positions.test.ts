@@ -21,7 +21,7 @@ function placeOf(text: string): { readonly url: string; readonly line: number; r
 t.test('a place in a bundle → the line of the module that it comes from', async t => {
   const { url, line, column } = placeOf('function profileThread(')
   const found = positionInModule(url, line, column)!
-  t.match(found.url, /\/deploy\/thread-profile\.js$/)
+  t.match(found.url, /\/ops\/profile\/thread-profile\.js$/)
   t.match(readFileSync(fileURLToPath(found.url), 'utf8').split('\n')[found.line], /function profileThread\(/)
   t.equal(positionInModule(import.meta.url, 1, 1), undefined)
 })
@@ -37,7 +37,7 @@ t.test('a stack trace through a bundle → it names the module; other frames, an
   ] as unknown as NodeJS.CallSite[]
   const [head, first, second] = (Error.prepareStackTrace(new RangeError('too far'), frames) as string).split('\n')
   t.equal(head, 'RangeError: too far')
-  t.match(first, /^ {4}at profileThread \(file:.*\/deploy\/thread-profile\.js:\d+:\d+\)$/)
+  t.match(first, /^ {4}at profileThread \(file:.*\/ops\/profile\/thread-profile\.js:\d+:\d+\)$/)
   t.equal(second, '    at main (node:internal/main:1:2)')
   t.equal(Error.prepareStackTrace(Object.create(null) as Error, []), 'Error')
 })
