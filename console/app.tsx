@@ -1,6 +1,6 @@
 import type { FunctionComponent } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { ClusterShown } from '../ops/admin.ts'
+import type { ClusterShown } from '../ops/cluster/cluster.ts'
 import { currentAccess, listenToAccess } from './access.ts'
 import { mayOperate } from './model/rights.ts'
 import { oneLine } from './model/text.ts'

@@ -31,7 +31,7 @@ export function operationRoutes(app: FastifyInstance, door: Door): void {
       const [method = '', url = ''] = route.route.split(' ')
       const handler = generatedOf(operation, route, door) ?? handWritten[name as OperationName]
       if (handler === undefined) throw new Error(`the route ${route.route} has no handler: give its row one`)
-      const config = { need: operation.right, changesUsers: operation.changesUsers === true }
+      const config = { need: operation.right, changesUsers: operation.changesUsers === true, replies: () => repliesOf(route) }
       app.route({ method, url, config, schema: schemaOf(operation, route), ...handler })
     }
   }
@@ -120,20 +120,24 @@ function placesOf({ route, parameters = {} }: Route): Readonly<Record<'path' | '
   return places
 }
 
-/** Describes a route for OpenAPI. `refuseUnusedInput` refuses whatever is not described here. */
+/** Describes the input of a route for OpenAPI. `refuseUnusedInput` refuses whatever is not described here. */
 function schemaOf(operation: Operation | HttpOperation, route: Route): FastifySchema {
   const { path, query, body } = placesOf(route)
-  const { summary = operation.summary, notes, reply, errors = [] } = route
-  const replies = [reply, ...errors].map(each => (typeof each === 'number' ? [each, problem] : [each.status, responseOf(each)]))
+  const { summary = operation.summary, notes } = route
   return {
     tags: [operation.tag ?? 'cluster'],
     summary,
     ...(notes === undefined ? {} : { description: notes }),
     ...(path.length === 0 ? {} : { params: objectOf(path) }),
     ...(query.length === 0 ? {} : { querystring: objectOf(query) }),
-    ...(body.length === 0 ? {} : { body: route.body?.schema ?? objectOf(body) }),
-    response: Object.fromEntries(replies)
+    ...(body.length === 0 ? {} : { body: route.body?.schema ?? objectOf(body) })
   }
+}
+
+function repliesOf({ reply, errors = [] }: Route): Schema {
+  return Object.fromEntries(
+    [reply, ...errors].map(each => (typeof each === 'number' ? [each, problem] : [each.status, responseOf(each)]))
+  )
 }
 
 function objectOf(entries: readonly Entry[]): Schema {

@@ -9,7 +9,6 @@ import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
 import { fault } from '../model/fault.ts'
 import { bucketFault, keyFault, keyOf } from '../model/key.ts'
 import { isGone } from '../model/membership.ts'
-import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../model/wire-version.ts'
 import { ActorAdmin } from './actors/actors.ts'
 import { RecordingAdmin } from './actors/recording.ts'
 import { AuditAdmin } from './audit/audit.ts'
@@ -18,11 +17,9 @@ import type { BucketSizes } from './buckets/bucket-sizes.ts'
 import { BucketAdmin } from './buckets/buckets.ts'
 import { type BusiestOfHosts, busiestOfHosts } from './busiest/busiest.ts'
 import { type CheckupShown, checkupOf } from './cluster/checkup.ts'
-import { type ClockShown, clocksShown, unknownClock } from './cluster/clock-offsets.ts'
-import { type ClusterHealth, clusterHealthOf } from './cluster/cluster-health.ts'
+import { clocksShown } from './cluster/clock-offsets.ts'
+import { type ClusterShown, clusterShown, type RingShown, ringShown } from './cluster/cluster.ts'
 import { type OwedKeysPage, owedKeys, type ReplicationShown, replicationOf } from './cluster/replication.ts'
-import { type RingShown, ringShown } from './cluster/ring-shown.ts'
-import { readinessOfHosts, unreadyOf } from './cluster/serving.ts'
 import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
 import { askHost } from './host-questions.ts'
 import { type Explanation, explainKey } from './keys/explain.ts'
@@ -37,43 +34,6 @@ import { beginRepair, onlyRepair, type WorkShown, workOfHosts } from './repair/w
 import type { JsonText, Members } from './request-members.ts'
 import { type SlowQuery, type SlowShown, slowRequestsOf } from './slow/slow.ts'
 import { UserAdmin } from './users/users.ts'
-
-export type { RingShown }
-
-/** One host as `/api/v1/cluster` shows it. */
-export interface HostShown extends ClockShown {
-  readonly name: string
-  readonly uid: number
-  readonly incarnation: number
-  readonly state: string
-  readonly dc: string
-  readonly zone: string
-  readonly weight: number
-  readonly pid: number
-  readonly http: string
-  readonly nats: string
-  /** Number of partition replicas that the host owns. */
-  readonly partitions: number
-  /** Release of the host, and the versions of the wire protocol that it supports. */
-  readonly version: string
-  readonly wire: WireRange
-  /** Whether the host reports itself ready, as in its `/readyz`; null if it did not answer or is not up. */
-  readonly ready: boolean | null
-}
-
-export interface ClusterShown {
-  readonly cluster: string
-  readonly cluster_id: string
-  readonly epoch: string
-  readonly datacenters: readonly string[]
-  /** Version of the wire protocol that all hosts support; null if there is none. */
-  readonly wire: number | null
-  readonly hosts: readonly HostShown[]
-  /** Staged changes; null if there are none. */
-  readonly plan: PlanBrief | null
-  /** Whether the cluster is healthy, and the reasons if not. */
-  readonly health: ClusterHealth
-}
 
 /** A datacenter that was removed from the cluster. */
 export interface DatacenterRemoved {
@@ -149,40 +109,12 @@ export class Admin {
   }
 
   async cluster(): Promise<ClusterShown> {
-    const [{ cluster, view }, plan, clocks] = await Promise.all([
+    const [described, plan, clocks] = await Promise.all([
       this.#describe(),
       this.#plan(),
       clocksShown(this.#core, this.#host, this.#timeoutMs)
     ])
-    const readiness = await readinessOfHosts(this.#core, view, this.#surveyMs)
-    const owned = ownedBy(view)
-    const hosts = hostsOfAll(view)
-    return {
-      cluster: view.cluster,
-      cluster_id: cluster.id,
-      epoch: view.epoch,
-      datacenters: [...new Set(hosts.map(host => host.dc))].sort(),
-      wire: wireSpoken(hosts.map(({ version }) => version)) ?? null,
-      hosts: hosts.map(({ name, uid, incarnation, state, dc, zone, weight, pid, http, nats, version }) => ({
-        name,
-        uid,
-        incarnation,
-        state,
-        dc,
-        zone,
-        weight,
-        pid,
-        http,
-        nats,
-        partitions: owned.get(uid) ?? 0,
-        version: releaseOf(version),
-        wire: wireRangeOf(version),
-        ready: readiness.get(name)?.ready ?? null,
-        ...(clocks.get(uid) ?? unknownClock)
-      })),
-      plan,
-      health: clusterHealthOf(view, unreadyOf(view, readiness), clocks)
-    }
+    return clusterShown(this.#core, described, plan, clocks, this.#surveyMs)
   }
 
   /** A host that has just started does not know the plan yet. The rest is shown anyway. */
@@ -378,18 +310,4 @@ type WithoutReply<M> = M extends unknown ? Omit<M, 'replyTo'> : never
 
 function unexpected(reply: Message): Error {
   return errorOf(fault('internal', `an actor answered with ${JSON.stringify(reply.kind)}, which is not a valid reply`))
-}
-
-/** Number of partition replicas that each host owns in its datacenter, by uid. */
-function ownedBy(view: RingView): ReadonlyMap<number, number> {
-  const owned = new Map<number, number>()
-  for (const { hosts, owners } of [view, ...(view.others ?? [])]) {
-    for (const list of owners) {
-      for (const index of list) {
-        const uid = hosts[index]?.uid ?? 0
-        owned.set(uid, (owned.get(uid) ?? 0) + 1)
-      }
-    }
-  }
-  return owned
 }

@@ -1,6 +1,13 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, FastifyServerOptions, RouteOptions } from 'fastify'
 import type { HttpSettings } from './settings.ts'
 
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** Instead of `schema.response`, which would take memory even if the description is never requested. */
+    replies?(): object
+  }
+}
+
 const uiPrefix = '/docs'
 /** Headers taken from the page's reply. All others keep the values that helmet and Fastify set. */
 const headersPassedOn = ['content-type', 'content-security-policy', 'location', 'cache-control', 'etag', 'last-modified']
@@ -63,8 +70,10 @@ async function descriptionOf(routes: readonly RouteOptions[], settings: HttpSett
     }
   })
   await app.register(swaggerUi, { routePrefix: uiPrefix, staticCSP: true })
-  for (const { method, url, schema } of routes)
-    app.route({ method, url, ...(schema === undefined ? {} : { schema }), handler: (_request, reply) => reply.code(404).send() })
+  for (const { method, url, schema: given, config } of routes) {
+    const schema = config?.replies === undefined ? { ...given } : { ...given, response: config.replies() }
+    app.route({ method, url, schema, handler: (_request, reply) => reply.code(404).send() })
+  }
   await app.ready()
   return app
 }

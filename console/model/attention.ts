@@ -1,5 +1,5 @@
 import { listed } from '../../api/wording.ts'
-import type { ClusterShown, HostShown } from '../../ops/admin.ts'
+import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
 import { counted } from './text.ts'

@@ -1,4 +1,4 @@
-import type { HostShown } from '../../ops/admin.ts'
+import type { HostShown } from '../../ops/cluster/cluster.ts'
 import type { ChangeStaged } from '../../ops/plans/plan.ts'
 import { fairShares } from '../../model/fair-share.ts'
 import { oneLine } from './text.ts'

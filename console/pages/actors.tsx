@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { ClusterShown } from '../../ops/admin.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import { useHostAnswers } from '../host-answers.ts'
 import {

@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks'
-import type { ClusterShown } from '../../ops/admin.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import { useHostAnswers } from '../host-answers.ts'

@@ -1,4 +1,4 @@
-import type { ClusterShown } from '../../ops/admin.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { PlanShown } from '../../ops/plans/plan.ts'
 import { mayOperate } from '../model/rights.ts'
 import { DeadHosts } from '../parts/dead-hosts.tsx'

@@ -1,4 +1,4 @@
-import type { ClusterShown } from '../../ops/admin.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { ReachOfHosts } from '../../ops/reach/reach.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import { useHostAnswers } from '../host-answers.ts'

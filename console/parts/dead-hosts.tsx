@@ -1,4 +1,4 @@
-import type { ClusterShown } from '../../ops/admin.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { counted, oneLine } from '../model/text.ts'
 import { clusterPath } from '../paths.ts'
 import { refresh } from '../polling.ts'

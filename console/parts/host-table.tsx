@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { ClusterShown, HostShown } from '../../ops/admin.ts'
+import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { Level } from '../model/attention.ts'
 import { diskLevel, type DiskUse } from '../model/host-figures.ts'
 import { mayOperate } from '../model/rights.ts'

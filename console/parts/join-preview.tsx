@@ -1,6 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { ClusterShown } from '../../ops/admin.ts'
-import type { RingShown } from '../../ops/cluster/ring-shown.ts'
+import type { ClusterShown, RingShown } from '../../ops/cluster/cluster.ts'
 import { joinEstimate } from '../model/plan-words.ts'
 import { counted, grouped } from '../model/text.ts'
 import { ringPath } from '../paths.ts'

@@ -1,5 +1,5 @@
 import { bytesText } from '../../api/wording.ts'
-import type { ClusterShown, HostShown } from '../../ops/admin.ts'
+import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { Explanation, ReplicaExplained } from '../../ops/keys/explain.ts'
 import { durationText, oneLine } from '../model/text.ts'
 import { clusterPath } from '../paths.ts'

@@ -1,4 +1,4 @@
-import type { ClusterShown } from '../../ops/admin.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { presentHosts } from '../model/attention.ts'
 import { durationText, oneLine } from '../model/text.ts'
 import type { Polled } from '../polling.ts'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { ClusterShown } from '../../ops/admin.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { ChangeStaged } from '../../ops/plans/plan.ts'
 import { presentHosts } from '../model/attention.ts'
 import type { WantedChange } from '../model/plan-words.ts'

@@ -35,7 +35,7 @@ export class PartLevels {
   }
 
   /** @param nowMs milliseconds since 1970 */
-  of(part: LogPart, nowMs: number): WrittenLevel {
+  levelOf(part: LogPart, nowMs: number): WrittenLevel {
     const changed = this.#changed.get(part)
     if (changed === undefined) return this.#configured.get(part)!
     if (changed.untilMs === null || nowMs < changed.untilMs) return changed.level
@@ -45,7 +45,7 @@ export class PartLevels {
 
   /** The lowest level that any part writes; `error` if all are silent. */
   least(nowMs: number): LogLevel {
-    const levels = parts.map(part => this.of(part, nowMs))
+    const levels = parts.map(part => this.levelOf(part, nowMs))
     return logLevels.find(level => levels.includes(level)) ?? 'error'
   }
 
@@ -59,7 +59,7 @@ export class PartLevels {
 
   shown(nowMs: number): readonly PartLevel[] {
     return parts.map(part => {
-      const level = this.of(part, nowMs)
+      const level = this.levelOf(part, nowMs)
       const changed = this.#changed.get(part)
       return { part, level, untilMs: changed?.untilMs ?? null, isChanged: changed !== undefined }
     })

@@ -22,7 +22,7 @@ import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { hasKeys } from '../keys/keys.ts'
 import { type BucketSizes, sizesOfBuckets } from './bucket-sizes.ts'
-import { isKnownToAll, misfitOf, notToldFault, notYetConsistent, withoutHome } from './consistent-bucket.ts'
+import { isKnownToAll, misfitOf, unconfirmedFault, notYetConsistent, withoutHome } from './consistent-bucket.ts'
 
 /** The progress of a change of n. */
 export interface ResizeShown {
@@ -179,7 +179,7 @@ export class BucketAdmin {
       }
     }
     await Promise.all(hosts.filter(isReachable).map(waitFor))
-    if (isConsistent && unconfirmed.size > 0) throw errorOf(notToldFault(bucket, [...unconfirmed]))
+    if (isConsistent && unconfirmed.size > 0) throw errorOf(unconfirmedFault(bucket, [...unconfirmed]))
   }
 
   /**

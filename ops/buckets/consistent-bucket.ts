@@ -88,7 +88,7 @@ export function settableProperties(properties: Partial<BucketProperties>, replic
 }
 
 /** The fault for hosts that have not confirmed the type in time. */
-export function notToldFault(bucket: string, hosts: readonly HostView[]): Fault {
+export function unconfirmedFault(bucket: string, hosts: readonly HostView[]): Fault {
   const names = hosts.map(({ name }) => name).join(', ')
   return fault(
     'unavailable',

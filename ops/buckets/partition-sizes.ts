@@ -43,8 +43,8 @@ export async function sizesOf(
   }
   await Promise.all(Array.from({ length: asksAtOnce }, work))
   const known = [...sizes.values()]
-  const mean = (of: (size: PartitionSize) => number) =>
-    known.length === 0 ? 0 : Math.round(known.reduce((sum, size) => sum + of(size), 0) / known.length)
+  const mean = (figureOf: (size: PartitionSize) => number) =>
+    known.length === 0 ? 0 : Math.round(known.reduce((sum, size) => sum + figureOf(size), 0) / known.length)
   const otherwise = { records: mean(size => size.records), bytes: mean(size => size.bytes), isExact: false }
   for (const partition of unknown) sizes.set(partition, otherwise)
   return sizes

@@ -15,7 +15,7 @@ export interface ListingTerms {
   readonly values: boolean
   /** How many of a partition's first owners may be asked: see `filledOwnersOf`. Default: the cluster's N. */
   readonly replicas?: number | undefined
-  /** How long the caller waits for a page, in milliseconds; undefined if it has not said. */
+  /** How long the caller waits for a page, in milliseconds; undefined if it sets no timeout. */
   readonly timeoutMs?: number | undefined
   /** Ask all owners for their keys and require a majority, instead of asking one. Not for listings with values. */
   readonly quorum?: boolean | undefined

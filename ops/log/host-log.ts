@@ -55,16 +55,16 @@ export class ConcealedText {
   }
 
   /** Conceals each name and value by itself, so that the JSON stays valid even if a secret looks like a number or an escape. */
-  ofJson(json: string): string {
-    if (this.of(json) === json) return json
+  concealInJson(json: string): string {
+    if (this.conceal(json) === json) return json
     return json.replace(jsonScalar, scalar => {
       const text = scalar.startsWith('"') ? (JSON.parse(scalar) as string) : scalar
-      const shown = this.of(text)
+      const shown = this.conceal(text)
       return shown === text ? scalar : JSON.stringify(shown)
     })
   }
 
-  of(text: string): string {
+  conceal(text: string): string {
     let shown = text
     for (const secret of this.#secrets) {
       shown = shown.replaceAll(secret, hidden)
@@ -120,7 +120,7 @@ export class HostLog implements Log {
 
   /** @param text plain text or JSON; JSON stays valid */
   withoutSecrets(text: string): string {
-    return this.#concealed.of(text)
+    return this.#concealed.conceal(text)
   }
 
   find(query: LogQuery): LinesFound {
@@ -166,8 +166,8 @@ export class HostLog implements Log {
       return
     }
     const givenJson = jsonOfFields(given)
-    const json = this.#concealed.ofJson(givenJson)
-    const text = this.#concealed.of(givenText)
+    const json = this.#concealed.concealInJson(givenJson)
+    const text = this.#concealed.conceal(givenText)
     const fields = json === givenJson ? given : (JSON.parse(json) as LogFields)
     const line: Line = { atMs, level, part, fields, text }
     const { request: _, ...others } = fields
@@ -196,7 +196,7 @@ export class HostLog implements Log {
   }
 
   #isWritten(level: LogLevel, part: LogPart, nowMs: number): boolean {
-    const least = this.#levels.of(part, nowMs)
+    const least = this.#levels.levelOf(part, nowMs)
     return least !== 'silent' && isAtLeast(level, least)
   }
 

@@ -75,7 +75,7 @@ export interface PlanShown extends PlanBrief {
   readonly fetching: readonly { readonly host: string; readonly runs: number; readonly pairs: number; readonly bytes: number }[]
 }
 
-type Told = Extract<PlanReply, { kind: 'plan-told' }>
+type PlanState = Extract<PlanReply, { kind: 'plan-told' }>
 
 interface Setting {
   readonly view: RingView
@@ -127,7 +127,7 @@ export class PlanAdmin {
     return briefOf(await this.#order(order))
   }
 
-  async #order(order: PlanOrder): Promise<Told> {
+  async #order(order: PlanOrder): Promise<PlanState> {
     const to = refTo(addressOf(threadAddressOf(this.#host, 'system'), 'gossip-agent'))
     const question: Omit<Extract<GossipMessage, { kind: 'plan' }>, 'replyTo'> = { kind: 'plan', order }
     const reply = await this.#core.ask<PlanReply>(to, question, this.#timeoutMs)
@@ -135,7 +135,7 @@ export class PlanAdmin {
     return reply
   }
 
-  async #shown(reply: Told): Promise<PlanShown | null> {
+  async #shown(reply: PlanState): Promise<PlanShown | null> {
     const brief = briefOf(reply)
     const kept = planIn(reply.members)
     if (brief === null || kept === undefined) return null
@@ -165,7 +165,7 @@ export class PlanAdmin {
   }
 }
 
-function briefOf({ members, waitsFor }: Told): PlanBrief | null {
+function briefOf({ members, waitsFor }: PlanState): PlanBrief | null {
   const kept = planIn(members)
   if (kept === undefined) return null
   const { plan, keeper } = kept
@@ -192,7 +192,7 @@ function changeShown(change: StagedChange, members: readonly Member[]): ChangeSt
 }
 
 function figuresOf(
-  { members }: Told,
+  { members }: PlanState,
   { steps, loads, margin, before, after }: Preview,
   sizes: ReadonlyMap<number, PartitionSize>,
   transfers: readonly (TransferTold & { readonly host: string })[],

@@ -56,8 +56,8 @@ export async function reachOfHosts(
   wallMs: number
 ): Promise<ReachOfHosts> {
   const asked = hosts.map(({ name }) => name).filter(name => only === undefined || name === only)
-  const isWhole = asked.length <= limits.reachWholeHostsMax
-  const replies = await Promise.all(asked.map(host => reportOf(core, host, isWhole, timeoutMs)))
+  const listsAll = asked.length <= limits.reachWholeHostsMax
+  const replies = await Promise.all(asked.map(host => reportOf(core, host, listsAll, timeoutMs)))
   const reports = replies.filter(each => each !== undefined)
   const answering = reports.map(({ host }) => host)
   const unreached = only === undefined ? unreachedBy(reports) : []
@@ -70,10 +70,10 @@ export async function reachOfHosts(
   }
 }
 
-async function reportOf(core: StoreCore, host: string, isWhole: boolean, timeoutMs: number): Promise<HostReport | undefined> {
+async function reportOf(core: StoreCore, host: string, listsAll: boolean, timeoutMs: number): Promise<HostReport | undefined> {
   const [reach, connections] = await Promise.all([
-    answered(askHost(core, host, { kind: 'describe-reach', isWhole }, 'reach', timeoutMs)),
-    answered(askHost(core, host, { kind: 'describe-connections', isWhole }, 'host-connections', timeoutMs))
+    answered(askHost(core, host, { kind: 'describe-reach', isWhole: listsAll }, 'reach', timeoutMs)),
+    answered(askHost(core, host, { kind: 'describe-connections', isWhole: listsAll }, 'host-connections', timeoutMs))
   ])
   if (reach === undefined) return undefined
   const { routes = null, links = [] } = connections ?? {}

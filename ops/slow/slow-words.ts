@@ -35,6 +35,6 @@ export function longestStep({ ms, code, spans }: Pick<SlowRequestShown, 'ms' | '
   // Times are rounded.
   const before = spans.filter(span => endOf(span) <= ms + 0.1)
   const lengthOf = (span: SpanShown): number => Math.min(endOf(span), ms) - span.start_ms
-  const longest = (of: readonly SpanShown[]) => of.toSorted((one, other) => lengthOf(other) - lengthOf(one))[0]
+  const longest = (some: readonly SpanShown[]) => some.toSorted((one, other) => lengthOf(other) - lengthOf(one))[0]
   return (code === null ? undefined : longest(unanswered)) ?? longest(before) ?? longest(spans)
 }

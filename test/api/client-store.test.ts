@@ -93,6 +93,28 @@ t.test('store: values without JSON, invalid keys and bucket names → refused be
   await store.close()
 })
 
+t.test(
+  'store.admin: a known request → a typed reply; any other request, and a cast of the reply → they compile, too',
+  async t => {
+    const { store } = storeRig()
+    const name: string = 'cluster'
+    const replies: readonly Promise<unknown>[] = [
+      store.admin('cluster').then(({ hosts }): string | undefined => hosts[0]?.name),
+      store.admin('keys', { bucket: 'b', limit: 5 }).then(({ cursor }): string | null => cursor),
+      store.admin('bucket-set', { bucket: 'b', properties: { n: 3 } }).then(({ n }): number => n),
+      // @ts-expect-error the reply has no such member
+      store.admin('ring', {}).then(({ hosts }): unknown => hosts),
+      store.admin('cluster', {}) as Promise<{ hosts: { state: string }[] }>,
+      store.admin('bucket-get', { bucket: 'b' }) as Promise<Record<string, unknown>>,
+      store.admin('slow', { limit: '5' }),
+      store.admin('of-a-later-release', { any: 1 }),
+      store.admin(name)
+    ]
+    await Promise.all(replies.map(reply => t.rejects(reply, /this rig has no administration/)))
+    await store.close()
+  }
+)
+
 t.test('store: a pair over the limit → refused before it is sent, with the figures', async t => {
   const { store, cluster, run, errorOf } = storeRig()
   const bucket = store.bucket('b')

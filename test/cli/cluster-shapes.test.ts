@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { RingShown } from '../../ops/cluster/ring-shown.ts'
+import type { RingShown } from '../../ops/cluster/cluster.ts'
 import { type HostShown, marginOf } from '../../cli/connection/cluster-shapes.ts'
 
 t.test(

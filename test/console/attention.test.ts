@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ClusterShown } from '../../ops/admin.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import { healthOf } from '../../console/model/attention.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { HostShown } from '../../ops/admin.ts'
+import type { HostShown } from '../../ops/cluster/cluster.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { changeWords, joinEstimate, marginWords } from '../../console/model/plan-words.ts'
 import { notableWork, waitWords, workSentence, workWords } from '../../console/model/work-words.ts'

@@ -1,0 +1,148 @@
+import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
+import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
+import type { StoreCore } from '../../api/client/store-core.ts'
+import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
+import { answered, askHost } from '../host-questions.ts'
+import type { PlanBrief } from '../plans/plan.ts'
+import { type ClockShown, unknownClock } from './clock-offsets.ts'
+import { type ClusterHealth, clusterHealthOf } from './cluster-health.ts'
+import { partitionsBelowQuorum } from './ring-quorum.ts'
+
+/** One host as `/api/v1/cluster` shows it. */
+export interface HostShown extends ClockShown {
+  readonly name: string
+  readonly uid: number
+  readonly incarnation: number
+  readonly state: string
+  readonly dc: string
+  readonly zone: string
+  readonly weight: number
+  readonly pid: number
+  readonly http: string
+  readonly nats: string
+  /** Number of partition replicas that the host owns. */
+  readonly partitions: number
+  /** Release of the host, and the versions of the wire protocol that it supports. */
+  readonly version: string
+  readonly wire: WireRange
+  /** Whether the host reports itself ready, as in its `/readyz`; null if it did not answer or is not up. */
+  readonly ready: boolean | null
+}
+
+export interface ClusterShown {
+  readonly cluster: string
+  readonly cluster_id: string
+  readonly epoch: string
+  readonly datacenters: readonly string[]
+  /** Version of the wire protocol that all hosts support; null if there is none. */
+  readonly wire: number | null
+  readonly hosts: readonly HostShown[]
+  /** Staged changes; null if there are none. */
+  readonly plan: PlanBrief | null
+  /** Whether the cluster is healthy, and the reasons if not. */
+  readonly health: ClusterHealth
+}
+
+/** The owners of each partition, as `/api/v1/ring` shows them. */
+export interface RingShown {
+  readonly epoch: string
+  readonly partitions: number
+  readonly replicas: number
+  /** Preference list of each partition, as host names in order. */
+  readonly owners: readonly (readonly string[])[]
+}
+
+export function ringShown(view: RingView): RingShown {
+  const names = view.hosts.map(host => host.name)
+  return {
+    epoch: view.epoch,
+    partitions: view.partitions,
+    replicas: view.replicas,
+    owners: view.owners.map(owners => owners.map(index => names[index]!))
+  }
+}
+
+/** Asks each host whether it is ready. @param clocks by the uid of the host */
+export async function clusterShown(
+  core: StoreCore,
+  { cluster, view }: RingKeeperReply,
+  plan: PlanBrief | null,
+  clocks: ReadonlyMap<number, ClockShown>,
+  timeoutMs: number
+): Promise<ClusterShown> {
+  const readiness = await readinessOfHosts(core, view, timeoutMs)
+  const owned = ownedBy(view)
+  const hosts = hostsOfAll(view)
+  return {
+    cluster: view.cluster,
+    cluster_id: cluster.id,
+    epoch: view.epoch,
+    datacenters: [...new Set(hosts.map(host => host.dc))].sort(),
+    wire: wireSpoken(hosts.map(({ version }) => version)) ?? null,
+    hosts: hosts.map(({ name, uid, incarnation, state, dc, zone, weight, pid, http, nats, version }) => ({
+      name,
+      uid,
+      incarnation,
+      state,
+      dc,
+      zone,
+      weight,
+      pid,
+      http,
+      nats,
+      partitions: owned.get(uid) ?? 0,
+      version: releaseOf(version),
+      wire: wireRangeOf(version),
+      ready: readiness.get(name)?.ready ?? null,
+      ...(clocks.get(uid) ?? unknownClock)
+    })),
+    plan,
+    health: clusterHealthOf(view, unreadyOf(view, readiness), clocks)
+  }
+}
+
+/** Readiness that each host reports, by name. Hosts of an earlier release do not report it, and are omitted. */
+type ReadinessOfHosts = ReadonlyMap<string, HostReadiness>
+
+const silent: HostReadiness = Object.freeze({
+  ready: false,
+  serves: false,
+  missing: ['it does not report whether it answers requests']
+})
+
+async function readinessOfHosts(core: StoreCore, view: RingView, timeoutMs: number): Promise<ReadinessOfHosts> {
+  const present = hostsOfAll(view).filter(({ state }) => state === 'up' || state === 'leaving')
+  const reports = await Promise.all(present.map(async ({ name }) => [name, await readinessOf(core, name, timeoutMs)] as const))
+  return new Map(reports.flatMap(([name, readiness]) => (readiness === undefined ? [] : [[name, readiness] as const])))
+}
+
+async function readinessOf(core: StoreCore, host: string, timeoutMs: number): Promise<HostReadiness | undefined> {
+  const asked = askHost(core, host, { kind: 'describe-host', brief: true }, 'host-description', timeoutMs)
+  // A host of an earlier release sends its full description, which lacks the readiness.
+  return ((await answered(asked)) ?? { readiness: silent }).readiness
+}
+
+/**
+ * Reasons why hosts do not answer requests properly, by name. A missing quorum, which affects all hosts, is reported for the ring
+ * instead.
+ */
+function unreadyOf(view: RingView, readiness: ReadinessOfHosts): ReadonlyMap<string, string> {
+  const isRingWell = partitionsBelowQuorum(view).length === 0
+  const unready = [...readiness].filter(([, { ready, serves }]) => !serves || (!ready && isRingWell))
+  return new Map(unready.map(([name, { missing }]) => [name, missing.join('; ')]))
+}
+
+/** Number of partition replicas that each host owns in its datacenter, by uid. */
+function ownedBy(view: RingView): ReadonlyMap<number, number> {
+  const owned = new Map<number, number>()
+  for (const { hosts, owners } of [view, ...(view.others ?? [])]) {
+    for (const list of owners) {
+      for (const index of list) {
+        const uid = hosts[index]?.uid ?? 0
+        owned.set(uid, (owned.get(uid) ?? 0) + 1)
+      }
+    }
+  }
+  return owned
+}
