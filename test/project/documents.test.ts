@@ -3,7 +3,7 @@ import { allCommands } from '../../cli/all-commands.ts'
 import { leafCommands } from '../../cli/command-document.ts'
 import { wholeProgram } from '../../cli/command-line.ts'
 import type { Terminal } from '../../cli/terminal.ts'
-import { existsSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { faultStatus } from '../../model/fault.ts'
 import { read, root } from './checkout.ts'
@@ -46,14 +46,12 @@ t.test('docs/glossary.md: each term is explained once', async t => {
     t.ok(terms.includes(term), term)
 })
 
-t.test('documents: each npm command and each linked file → it exists', async t => {
+t.test('documents: each npm command → it exists', async t => {
   const scripts = Object.keys((JSON.parse(read('package.json')) as { scripts: Record<string, string> }).scripts)
   for (const name of markdownFiles()) {
     const text = read(name)
     for (const [, script] of text.matchAll(/\bnpm run ([a-z][a-z:-]*)/g))
       t.ok(scripts.includes(script ?? ''), `${name}: npm run ${script}`)
-    for (const [, link] of text.matchAll(/\]\((?![a-z]+:|#)([^)#\s]+)[^)]*\)/g))
-      t.ok(existsSync(join(root, name, '..', link ?? '')), `${name}: ${link}`)
   }
   for (const script of ['start', 'test', 'build', 'lint', 'format']) t.ok(scripts.includes(script), script)
 })

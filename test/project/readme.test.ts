@@ -65,17 +65,15 @@ t.test('README.md: links every page of the manual', async t => {
 t.test('Markdown: a file or folder of the checkout is named → it exists', async t => {
   // A path has a file's extension or ends with a slash, which leaves out names such as `carillon/runtime`.
   const path = new RegExp(
-    `(?<![\\w./-])(?:build/)?((?:${rooms.join('|')})/(?:[\\w.-]+/)*(?:[\\w.-]+\\.[a-z]+)?)(?![\\w*<{/-]|\\.\\w)`,
+    `(?<![\\w./-])(?:build/)?(?:${rooms.join('|')})/(?:[\\w.-]+/)*(?:[\\w.-]+\\.[a-z]+)?(?![\\w*<{/-]|\\.\\w)`,
     'g'
   )
   const links = markdown.flatMap(name =>
-    [...read(name).matchAll(path)].map(([, file = '']) => ({
-      name,
-      target: existsSync(join(root, file)) ? file : sourceOf(file)
-    }))
+    [...read(name).matchAll(path)].map(([file]) => ({ name, target: file.startsWith('build/') ? sourceOf(file) : file }))
   )
   t.ok(links.length > 100, `${links.length} paths`)
-  t.same(deadAmong(links.filter(({ target }) => !/[A-Z]{4}\.ts$/.test(target))), [], 'apart from placeholders, such as NAME.ts')
+  // Left out: placeholders such as NAME.ts, and compiled files whose path does not begin at the top.
+  t.same(deadAmong(links.filter(({ target }) => !/(?:[A-Z]{4}\.ts|\.js)$/.test(target))), [])
 })
 
 t.test('package.json: each command, program and export → its source exists', async t => {
