@@ -11,14 +11,14 @@ export interface PlacementHost {
 
 /** Zones by number: the zone of each host, and the hosts of each zone. Hosts are given by index. */
 export interface Zones {
-  readonly of: readonly number[]
+  readonly zoneOf: readonly number[]
   readonly members: readonly (readonly number[])[]
 }
 
 export function zonesOf(hosts: readonly PlacementHost[]): Zones {
   const names = [...new Set(hosts.map(({ zone }) => zone))].sort()
-  const of = hosts.map(({ zone }) => names.indexOf(zone))
-  return { of, members: names.map((_, zone) => of.flatMap((own, host) => (own === zone ? [host] : []))) }
+  const zoneOf = hosts.map(({ zone }) => names.indexOf(zone))
+  return { zoneOf, members: names.map((_, zone) => zoneOf.flatMap((own, host) => (own === zone ? [host] : []))) }
 }
 
 /**

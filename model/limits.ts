@@ -172,8 +172,6 @@ export const limits = Object.freeze({
   listWaitMs: 10,
   /** Keys that one coordinator shows as hot. */
   hotKeysMax: 128,
-  /** Reads of one kind that wait for the next shared read of a key. Further ones are sent alone. */
-  hotReadersMax: 1_024,
   /** Rate below which no key is hot, in reads a second. */
   hotReadsPerSecondMin: 64,
   /** A wait in a coordinator's mailbox that is considered normal, in milliseconds. */

@@ -121,30 +121,6 @@ function finality({ state }: Member): number {
   return state === 'removed' ? 2 : state === 'left' ? 1 : 0
 }
 
-/** The record that takes precedence; `a` itself if they are equal. */
-export function mergeMember(a: Member, b: Member): Member {
-  return compareMembers(a, b) < 0 ? b : a
-}
-
-/**
- * Merges two views of the membership. Commutative, associative and idempotent, so gossip may arrive in any order and more than
- * once.
- * @param a ascending by uid
- * @param b in any order
- * @returns ascending by uid; `a` itself if `b` adds nothing
- */
-export function mergeMembership(a: Membership, b: readonly Member[]): Membership {
-  let merged: Map<number, Member> | undefined
-  const known = new Map(a.map(member => [member.uid, member]))
-  for (const member of b) {
-    const held = (merged ?? known).get(member.uid)
-    if (held !== undefined && compareMembers(held, member) >= 0) continue
-    merged ??= new Map(known)
-    merged.set(member.uid, member)
-  }
-  return merged === undefined ? a : [...merged.values()].sort((x, y) => x.uid - y.uid)
-}
-
 /**
  * The members that hold data, or will: those that have neither left nor been removed. If two share a name, the higher incarnation
  * wins, then the higher uid. Ascending by name.
@@ -234,4 +210,9 @@ export function saysMore(member: Partial<Member>): boolean {
 /** Compares by UTF-16 code units, so that the order is the same on every host, whatever its locale. */
 function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
+}
+
+/** Whether other hosts suspect the member, or consider it down. */
+export function isDoubted(state: HostState | undefined): boolean {
+  return state === 'suspect' || state === 'down'
 }

@@ -195,16 +195,16 @@ function handOver(placement: Placement, except: number, host: number): boolean {
 /** Whether adding `host` to `own` leaves enough places for the zones that are still missing. */
 function keepsZonesApart({ n, zones }: Placement, own: readonly number[], host: number): boolean {
   if (zones.members.length === 1) return true
-  const zone = zones.of[host]!
+  const zone = zones.zoneOf[host]!
   let distinct = 0
   for (let at = 0; at < own.length; at++) {
-    const other = zones.of[own[at]!]!
+    const other = zones.zoneOf[own[at]!]!
     let before = 0
-    while (before < at && zones.of[own[before]!] !== other) before++
+    while (before < at && zones.zoneOf[own[before]!] !== other) before++
     if (before === at) distinct++
   }
   for (const other of own) {
-    if (zones.of[other] === zone) return n - own.length > Math.min(n, zones.members.length) - distinct
+    if (zones.zoneOf[other] === zone) return n - own.length > Math.min(n, zones.members.length) - distinct
   }
   return true
 }

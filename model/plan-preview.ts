@@ -1,4 +1,4 @@
-import { displacedOf, isGone, type Member } from './membership.ts'
+import { displacedOf, isDoubted, isGone, type Member } from './membership.ts'
 import { afterChange, type KeptPlan, progressOf, turnsOf } from './plan.ts'
 import { quorumOf } from './quorum.ts'
 import { atTurn } from './ring-change.ts'
@@ -81,9 +81,7 @@ function departingHostOf(change: StagedChange, members: readonly Member[]): stri
 
 function reachable(members: readonly Member[]): ReadonlySet<string> {
   const displaced = displacedOf(members)
-  const names = members.flatMap(({ name, state, uid }) =>
-    isGone(state) || state === 'down' || state === 'suspect' || displaced.has(uid) ? [] : name
-  )
+  const names = members.flatMap(({ name, state, uid }) => (isGone(state) || isDoubted(state) || displaced.has(uid) ? [] : name))
   return new Set(names)
 }
 

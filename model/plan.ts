@@ -53,7 +53,7 @@ export function turnIn(kept: KeptPlan, members: readonly Member[]): StagedChange
 }
 
 /** Whether a committed plan is complete. */
-export function isThrough({ isCommitted, changes }: Plan, members: readonly Member[]): boolean {
+export function isCompleted({ isCommitted, changes }: Plan, members: readonly Member[]): boolean {
   return isCommitted && changes.every(change => ['done', 'void'].includes(progressOf(change, members)))
 }
 

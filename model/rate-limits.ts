@@ -75,12 +75,12 @@ export class RateLimits {
    * @returns 0 if the request may pass; else the milliseconds until a retry
    */
   take(name: string, perSecond: number, nowMs: number): number {
-    return this.#of(name, perSecond, nowMs).take(nowMs)
+    return this.#bucketOf(name, perSecond, nowMs).take(nowMs)
   }
 
   /** Like `take`, for amounts that are known only afterwards, such as bytes. Nothing is counted until `spend`. */
   wait(name: string, perSecond: number, nowMs: number): number {
-    return this.#of(name, perSecond, nowMs).wait(nowMs)
+    return this.#bucketOf(name, perSecond, nowMs).wait(nowMs)
   }
 
   /** Counts an amount under a name that was passed to `wait`. If it is over the limit, the next requests wait longer. */
@@ -89,7 +89,7 @@ export class RateLimits {
     bucket?.spend(amount)
   }
 
-  #of(name: string, perSecond: number, nowMs: number): TokenBucket {
+  #bucketOf(name: string, perSecond: number, nowMs: number): TokenBucket {
     const bucket = this.#buckets.get(name)
     if (bucket?.perSecond === perSecond) return bucket
     if (bucket === undefined && this.#buckets.size >= this.#namesMax) {

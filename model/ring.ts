@@ -104,17 +104,17 @@ function passOn(owners: number[][], firsts: number[], most: readonly number[], h
     else lists.push(list)
   })
   /** For each host reached: the list in which it follows the host before it in the chain. */
-  const through = new Map<number, number>([[host, -1]])
+  const reachedBy = new Map<number, number>([[host, -1]])
   const queue = [host]
   for (const from of queue) {
     for (const list of ledBy.get(from) ?? []) {
       for (const to of owners[list]!) {
-        if (through.has(to)) continue
-        through.set(to, list)
+        if (reachedBy.has(to)) continue
+        reachedBy.set(to, list)
         if (firsts[to]! < most[to]!) {
           firsts[host]!--
           firsts[to]!++
-          promote(owners, through, to)
+          promote(owners, reachedBy, to)
           return true
         }
         queue.push(to)
@@ -124,8 +124,8 @@ function passOn(owners: number[][], firsts: number[], most: readonly number[], h
   return false
 }
 
-function promote(owners: number[][], through: ReadonlyMap<number, number>, last: number): void {
-  for (let host = last, list = through.get(host)!; list >= 0; list = through.get(host)!) {
+function promote(owners: number[][], reachedBy: ReadonlyMap<number, number>, last: number): void {
+  for (let host = last, list = reachedBy.get(host)!; list >= 0; list = reachedBy.get(host)!) {
     const own = owners[list]!
     const before = own[0]!
     own[own.indexOf(host)] = before

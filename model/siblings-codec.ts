@@ -11,9 +11,8 @@ import {
   type Cursor
 } from './dot-codec.ts'
 import { hash53 } from './hash.ts'
-import { emptySiblings, relation, type Sibling, type Siblings } from './siblings.ts'
+import { emptySiblings, type Sibling, type Siblings } from './siblings.ts'
 import { deflatedMark, isDeflated, plainType } from './value-coding.ts'
-import type { Relation } from './version-vector.ts'
 
 /**
  * Binary format of siblings. There is only one encoding, so that equal siblings have equal bytes:
@@ -168,15 +167,6 @@ export function contextOfBytes(bytes: Uint8Array): CausalContext {
   const cursor: Cursor = { bytes, at: 0 }
   readPreamble(cursor)
   return readContext(cursor)
-}
-
-/**
- * `relation` of two encoded records. Equal ones, the usual case, are recognized by their headers alone.
- * @throws {MalformedBytes}
- */
-export function relationOfBytes(a: Uint8Array, b: Uint8Array): Relation {
-  if (haveEqualHeaders(a, b)) return 'equal'
-  return relation(decodeSiblings(a), decodeSiblings(b))
 }
 
 /** Whether both contain the same contexts and dots. @throws {MalformedBytes} if the bytes of `a` end within their header */

@@ -1,4 +1,5 @@
 import * as contexts from './causal-context.ts'
+import type { BucketProperties } from './bucket-properties.ts'
 import type { CausalContext } from './causal-context.ts'
 import { type Dot, isSameDot, type Relation, type VnodeId } from './version-vector.ts'
 
@@ -47,11 +48,11 @@ export class DotReused extends Error {
  * `local` after a write at the vnode that mints `sibling`'s dot. Versions that the client had seen are replaced; all others
  * remain as siblings. The vnode's own vector entry rises to the new counter, since it has seen every event of this key that it
  * minted.
- * @param isWhole false if the vnode may have lost some of these events. The new dot is then added alone, to the cloud. A raised
+ * @param hasNoGaps false if the vnode may have lost some of these events. The new dot is then added alone, to the cloud. A raised
  * entry would cover events that were lost here but exist elsewhere, and a merge would treat those as replaced
  * @throws {DotReused} if either context covers the new dot; a client's context can be refused earlier, see `counterSeen`
  */
-export function write(local: Siblings, clientContext: CausalContext, sibling: Sibling, isWhole = true): Siblings {
+export function write(local: Siblings, clientContext: CausalContext, sibling: Sibling, hasNoGaps = true): Siblings {
   const { vnode, counter } = sibling
   if (contexts.covers(local.context, vnode, counter) || contexts.covers(clientContext, vnode, counter))
     throw new DotReused(sibling)
@@ -67,7 +68,7 @@ export function write(local: Siblings, clientContext: CausalContext, sibling: Si
   }
   if (!placed) versions.push(sibling)
   const seen = contexts.join(local.context, clientContext)
-  return { context: isWhole ? contexts.withCounter(seen, vnode, counter) : contexts.withDot(seen, vnode, counter), versions }
+  return { context: hasNoGaps ? contexts.withCounter(seen, vnode, counter) : contexts.withDot(seen, vnode, counter), versions }
 }
 
 /**
@@ -182,4 +183,9 @@ function order(a: Dot, b: Dot): number {
 
 function isLive(version: Sibling, nowMs: number | undefined): boolean {
   return !version.tombstone && (nowMs === undefined || version.expiresMs === 0 || version.expiresMs > nowMs)
+}
+
+/** The siblings that a bucket with this resolver keeps. */
+export function keptBy(resolver: BucketProperties['resolver'], siblings: Siblings): Siblings {
+  return resolver === 'last-write-wins' ? resolveLastWriteWins(siblings) : siblings
 }

@@ -66,7 +66,7 @@ export class CountingDotClock implements DotClock {
     return this.#counter
   }
 
-  get isWhole(): boolean {
+  get hasNoGaps(): boolean {
     return !this.#isAbandoned && this.#options.failures() === this.#failures
   }
 
@@ -76,13 +76,13 @@ export class CountingDotClock implements DotClock {
 
   /** For `HostIdentity.close`, after the last call of `next`. An epoch that has lost a write of its own is not continued. */
   get last(): Epoch | undefined {
-    return this.isWhole ? { vnode: this.#vnode, counter: this.#counter } : undefined
+    return this.hasNoGaps ? { vnode: this.#vnode, counter: this.#counter } : undefined
   }
 
   resume(): void {
     const epoch = this.#resumable
     this.#resumable = undefined
-    if (epoch === undefined || !this.isWhole) return
+    if (epoch === undefined || !this.hasNoGaps) return
     if (this.#counter > this.#firstCounter) this.#retired.push({ vnode: this.#vnode, atMs: this.#options.now() })
     this.#vnode = epoch.vnode
     this.#counter = epoch.counter
@@ -94,7 +94,7 @@ export class CountingDotClock implements DotClock {
   }
 
   recovered(): void {
-    if (!this.isWhole) this.#renew()
+    if (!this.hasNoGaps) this.#renew()
   }
 
   #renew(): void {

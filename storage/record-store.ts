@@ -94,7 +94,7 @@ export class CorruptRecord extends Error {
  *
  * An id's entry in a record's vector claims that the record has seen every earlier dot that the id minted for the key. That holds
  * only while the thread has kept all those writes. The claim is false if the disk refused a write whose dot others already knew,
- * or if a record was damaged. From then on, dots are claimed individually (`isWhole` is false), until a new id replaces this one.
+ * or if a record was damaged. From then on, dots are claimed individually (`hasNoGaps` is false), until a new id replaces this one.
  * @see Preguiça et al., Dotted Version Vectors (2010), section 5
  */
 export interface DotClock {
@@ -105,7 +105,7 @@ export interface DotClock {
   /** The last counter that was used. */
   readonly counter: number
   /** Whether everything that this id minted and that was acknowledged is still stored here. */
-  readonly isWhole: boolean
+  readonly hasNoGaps: boolean
   /** Something minted by this id may have been lost here. Requests a new id, which arrives in a later turn. */
   abandon(): void
   /** Writes work again. Requests a new id if the current one is not whole, and costs nothing otherwise. */

@@ -3,13 +3,13 @@ import { limits } from '../../model/limits.ts'
 import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { type Counter, durationBounds, type Metrics } from '../../runtime/metrics.ts'
-import type { GossipMessage } from '../membership/gossip-protocol.ts'
+import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import type { WorkMessage } from '../repair/work-protocol.ts'
 import { defaultsIn, resizesOf } from '../ring/bucket-table.ts'
 import { RingIndex } from '../ring/ring-index.ts'
 import { isOutdated } from '../ring/ring-news.ts'
-import { dataThreadOf, type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
+import { dataThreadOf, hostNamed, type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import { BucketLimits } from './admission/bucket-limits.ts'
 import { FullHosts } from './admission/full-hosts.ts'
@@ -247,7 +247,7 @@ function subscribe(state: CoordinatorState, context: CoordinatorContext): void {
 function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorContext): void {
   const before = state.ring?.view
   state.ring = new RingIndex(view, context.host)
-  const self = view.hosts.find(host => host.name === context.host)
+  const self = hostNamed(view, context.host)
   state.defaults = defaultsIn(view.replicas, context.resources.settings.defaults)
   state.lastBucket = undefined
   state.shipments.takeRing(view)
@@ -287,8 +287,7 @@ function settle(state: CoordinatorState, context: CoordinatorContext): void {
  */
 function reportSettled(state: CoordinatorState, context: CoordinatorContext): void {
   if (state.ring === undefined) return
-  const agent: Ref<GossipMessage> = refTo(addressOf(threadAddressOf(context.host, 'system'), 'gossip-agent'))
-  context.signal(agent, {
+  context.signal(gossipAgentOf(context.host), {
     kind: 'settled',
     thread: context.thread,
     epoch: state.ring.view.epoch,
@@ -298,7 +297,7 @@ function reportSettled(state: CoordinatorState, context: CoordinatorContext): vo
 
 /** Starts a vnode for each partition of this thread, owned or not: it costs a few hundred bytes, and the ring may change. */
 function startVnodes(state: CoordinatorState, view: RingView, context: CoordinatorContext): void {
-  const self = view.hosts.find(host => host.name === context.host)
+  const self = hostNamed(view, context.host)
   if (self === undefined) return
   for (const partition of partitionsHere(view, self, context)) context.startChild('vnodes', state.vnodeSpec(partition))
 }
@@ -326,7 +325,7 @@ function listHints(
   context: CoordinatorContext
 ): void {
   const { hints: ledger, owed: owedLedger } = context.resources.shared
-  const self = ring?.view.hosts.find(host => host.name === context.host)
+  const self = hostNamed(ring?.view, context.host)
   if (ring === undefined || self === undefined) return
   for (const partition of partitionsHere(ring.view, self, context))
     if (ledger.partition(partition) === undefined || !owedLedger.isOpen(partition)) return

@@ -10,11 +10,9 @@ import type { SystemResources } from '../ring/system-resources.ts'
 import { ageRemovals, markFilled, markKnown, setBucket } from './gossip-buckets.ts'
 import { takeArrival } from './gossip-changes.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
-import { takeRemoveDatacenter } from './gossip-datacenter-removal.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
-import { shapeAfterRestart } from './gossip-founding.ts'
-import { takeLeave, takeRemove } from './gossip-orders.ts'
+import { takeLeave, takeRemove, takeRemoveDatacenter } from './gossip-orders.ts'
 import { takePlanOrder } from './gossip-plan-orders.ts'
 import {
   forgetProbes,
@@ -42,7 +40,7 @@ import {
   isDirect
 } from './gossip-state.ts'
 import { sendRows, setTable, spread, syncWith, takeRows, takeSync, takeTable, tellTable } from './gossip-sync.ts'
-import { forgetReturns, publish } from './gossip-view.ts'
+import { forgetReturns, publish, shapeAfterRestart } from './gossip-view.ts'
 import type { ReachedMember } from './reach-protocol.ts'
 
 /**
@@ -162,7 +160,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     farewells: new Set(),
     farewellRounds: 0,
     settled: new Map(),
-    said: new Set(),
+    logged: new Set(),
     isClockApart: false,
     figures: figuresOf(context)
   }
@@ -171,8 +169,8 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
 function figuresOf({ metrics }: GossipContext): GossipFigures {
   const probes = (outcome: string) => metrics.counter('gossip_probes_total', 'Probes of members, by outcome', { outcome })
   return {
-    direct: probes('direct'),
-    indirect: probes('indirect'),
+    answeredDirectly: probes('direct'),
+    answeredByRelay: probes('indirect'),
     failed: probes('failed'),
     unclear: probes('unclear'),
     suspicions: metrics.counter('gossip_suspicions_total', 'Members that were suspected to be down'),

@@ -1,6 +1,6 @@
 import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { isGone, type Member } from '../../model/membership.ts'
+import { isDoubted, isGone, type Member } from '../../model/membership.ts'
 import { wireOfResizes } from '../../model/wire-version.ts'
 import {
   type BucketEntry,
@@ -17,13 +17,13 @@ import {
   resizesOf
 } from '../ring/bucket-table.ts'
 import { markOf, type Resize } from '../ring/resize.ts'
-import type { GossipMessage } from './gossip-protocol.ts'
-import { agentOf, type GossipContext, type GossipState, gistOf, hasSettled, isLivingOther, speaks } from './gossip-state.ts'
+import { type Gossip, gossipAgentOf } from './gossip-protocol.ts'
+import { gistOf, type GossipContext, type GossipState, hasSettled, isLivingOther, refuse, speaks } from './gossip-state.ts'
 import { setTable } from './gossip-sync.ts'
 import { publish } from './gossip-view.ts'
 
-type SetBucket = Extract<GossipMessage, { kind: 'set-bucket' }>
-type Filled = Extract<GossipMessage, { kind: 'filled' }>
+type SetBucket = Gossip<'set-bucket'>
+type Filled = Gossip<'filled'>
 
 /** Number of hosts that are sent a bucket's new properties at once. The other hosts learn them through gossip. */
 const bucketFanOut = 32
@@ -43,7 +43,7 @@ export function setBucket(state: GossipState, message: SetBucket, context: Gossi
   if (isRemoval && (known === undefined || known.removal !== undefined)) return context.send(replyTo, { kind: 'bucket-set' })
   const dropped = isRemoval ? removalsToDrop(state, context) : droppedOf(state.table)
   const why = typeof dropped === 'number' ? bucketLimitFault(state, known, isRemoval) : dropped
-  if (why !== undefined) return context.send(replyTo, { kind: 'refused', fault: why, epoch: '' })
+  if (why !== undefined) return refuse(replyTo, why, context)
   const entry: BucketEntry = {
     version: (known?.version ?? 0) + 1,
     writer: context.host,
@@ -134,9 +134,9 @@ function removalsToDrop(state: GossipState, context: GossipContext): number | Fa
   return fault('unavailable', detail, { limit: limits.bucketRemovalsMax })
 }
 
-function isAway(state: GossipState, { uid, state: said }: Member, context: GossipContext): boolean {
-  if (isGone(said) || uid === context.resources.self.uid) return false
-  return said === 'down' || said === 'suspect' || (state.heard.get(uid)?.backUntilMs ?? 0) > context.now()
+function isAway(state: GossipState, member: Member, context: GossipContext): boolean {
+  if (isGone(member.state) || member.uid === context.resources.self.uid) return false
+  return isDoubted(member.state) || (state.heard.get(member.uid)?.backUntilMs ?? 0) > context.now()
 }
 
 /** Called in each round. */
@@ -153,6 +153,6 @@ function tellSome(state: GossipState, table: GossipState['table'], context: Goss
     if (sent === bucketFanOut) break
     if (!isLivingOther(state, member.uid, context)) continue
     sent++
-    context.signal(agentOf(member.name), { kind: 'gossip-table', gist, table, wantsReply: false })
+    context.signal(gossipAgentOf(member.name), { kind: 'gossip-table', gist, table, wantsReply: false })
   }
 }

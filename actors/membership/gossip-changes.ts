@@ -1,16 +1,22 @@
-import { isGone, type Member, ringMembers, successorOf, withStanding, withState } from '../../model/membership.ts'
+import { type Fault, fault } from '../../model/fault.ts'
+import { isGone, type Member, ringMembers, successorOf, withStanding, withState, displacedOf } from '../../model/membership.ts'
+import { planIn } from '../../model/plan.ts'
 import {
   arrivalOf,
+  atTurn,
   beingRemoved,
   type Change,
   changesOf,
+  inPlaceOf,
   membershipEpoch,
   movingNow,
+  promisedChange,
   promiseOf,
   ticketOf
 } from '../../model/ring-change.ts'
 import { wireOfJoinPromises } from '../../model/wire-version.ts'
 import { hasVotes, highestN } from '../ring/bucket-table.ts'
+import type { TransferPace } from '../ring/ring-view.ts'
 import { foundingChange, isUnfounded } from './gossip-datacenter.ts'
 import { setRow, setSelf } from './gossip-rows.ts'
 import {
@@ -248,4 +254,169 @@ export function renewed(self: Member): Member {
 /** The highest n of any bucket, which is the number of hosts that must remain. */
 export function hostsNeeded({ cluster, table }: GossipState): number {
   return highestN(table, cluster?.replicas ?? 0)
+}
+
+/** Continues the ring change that this host has started, as far as possible now. Forgets a promise that is no longer needed. */
+export function proceedWithChange(state: GossipState, context: GossipContext): void {
+  const { promised } = state
+  if (promised !== undefined && promisedChange(ringRowsOf(state), promised) === undefined) {
+    state.promised = undefined
+    state.isFileStale = true
+    state.isViewStale = true
+  }
+  if (isGone(selfOf(state, context).state)) return
+  outliveFormerSelf(state, context)
+  takeBack(state, context)
+  yieldPlace(state, context)
+  endReplacement(state, context)
+  takeTurn(state, context)
+  followJoiner(state, movingIn(state), context)
+  const members = ringRowsOf(state)
+  const self = selfOf(state, context)
+  const moving = movingIn(state)
+  const own =
+    moving === undefined ? undefined : changesOf(members).find(each => each.by === self && each.subject === moving.subject)
+  if (
+    (own?.kind === 'leave' || own?.kind === 'remove') &&
+    ringMembers(atTurn(members, own), 'future').length < hostsNeeded(state)
+  )
+    return giveUp(state, self, own, context)
+  const isReady = own !== undefined && paceOf(state, own)?.isPaused !== true && unready(own, members).length === 0
+  const closes = closeForSuccessor(state, self, moving, context)
+  if (!closes && (!isReady || own.kind !== 'leave')) reopen(state, context)
+  if (!isReady) return
+  if (own.kind === 'join') takePlace(state, self, context)
+  else if (own.kind === 'leave') giveUpPlace(state, self, context)
+  else if (own.kind === 'weight') takeWeight(state, self, context)
+  else if (own.replaced !== undefined) takePlaceOf(state, self, own.replaced, context)
+  else endRemoval(state, self, own.subject, context)
+}
+
+/**
+ * Handles a replacement on the host that is being replaced. When all other hosts have their data, this one stops serving reads,
+ * and only then announces that it is ready too. This way, no client reads stale data here while the successor already gets
+ * writes. If the successor goes silent, reads are served again.
+ * @returns whether this host has stopped serving reads, or is about to
+ */
+function closeForSuccessor(state: GossipState, self: Member, moving: Change | undefined, context: GossipContext): boolean {
+  if (moving?.replaced?.uid !== self.uid || moving.subject.state !== 'joining') return false
+  const members = ringRowsOf(state)
+  const arrival = arrivalOf(membershipEpoch(members), moving.subject.uid)
+  if (self.arrived === arrival) return state.closing === arrival
+  const waits = unready(moving, members)
+  if (state.ownArrival !== arrival || waits.length !== 1 || waits[0] !== self || paceOf(state, moving)?.isPaused === true)
+    return false
+  if (state.closing !== arrival) {
+    state.closing = arrival
+    state.isViewStale = true
+    publishSoon(state, context)
+  } else if (hasSettled(state, arrival, context)) promise(state, moving, arrival, context)
+  return true
+}
+
+/** This host joins in place of another: it is now up, and the other is out of the ring. */
+function takePlaceOf(state: GossipState, self: Member, replaced: Member, context: GossipContext): void {
+  const isDead = self.removing === replaced.uid
+  if (isDead && replaced.state !== 'down') return
+  const row = inPlaceOf(withoutPlan(self), replaced)
+  setSelf(state, withStanding({ ...renewed(row), replaces: replaced.uid }, 'up'), context)
+  context.log.info({ uid: self.uid, replaced: replaced.name, isDead }, 'this host has replaced another')
+}
+
+/**
+ * Another host has taken this one's place. This host only has to hand over the data that it keeps for others, as when it leaves.
+ * It announces that it is drained only once all hosts know of its successor. A host that heard of this row alone would use a ring
+ * without either of them.
+ */
+function yieldPlace(state: GossipState, context: GossipContext): void {
+  const self = selfOf(state, context)
+  const members = ringRowsOf(state)
+  if ((self.standing !== 'up' && self.standing !== 'leaving') || !displacedOf(members).has(self.uid)) return
+  reopen(state, context)
+  if (!haveAllSeen(members, membershipEpoch(members))) return
+  const { nextWeight: _, ...rest } = withoutPlan(self)
+  setSelf(state, withStanding(renewed(rest), 'drained'), context)
+  context.log.info(
+    { uid: self.uid },
+    'another host has replaced this one, which is now handing over the data that it keeps for others'
+  )
+}
+
+/**
+ * Forgets a replacement once the replaced host is gone and all hosts use the ring without it. A replaced host that was declared
+ * dead is removed as soon as all others know that this host has its place. If the replacement has become impossible, it is
+ * cancelled, and this host waits again.
+ */
+function endReplacement(state: GossipState, context: GossipContext): void {
+  const self = selfOf(state, context)
+  if (self.replaces === undefined) return
+  const members = ringRowsOf(state)
+  if (self.standing === 'joining') {
+    if (changesOf(members).some(({ kind, by }) => kind === 'replace' && by === self)) return
+    setSelf(state, waiting(self), context)
+    context.log.warn(
+      { uid: self.uid, replaces: self.replaces },
+      'the host that this one was to replace no longer has a place on the ring: waiting for another plan'
+    )
+    return
+  }
+  const replaced = state.members.get(self.replaces)
+  const unaware = unseen(members, membershipEpoch(members))
+  if (replaced !== undefined && !isGone(replaced.state)) {
+    const isDead = self.removing === replaced.uid && replaced.state === 'down'
+    if (isDead && unaware.every(member => member === replaced)) setRow(state, withState(replaced, 'removed'), undefined, context)
+    return
+  }
+  if (unaware.length > 0) return
+  const { replaces: _, ...rest } = self
+  setSelf(state, rest, context)
+}
+
+/** The row of a new host that waits for an operator. */
+export function waiting(self: Member): Member {
+  const { replaces: _, ...rest } = withoutPlan(withoutRemoval(self))
+  return renewed({ ...rest, isWaiting: true, arrived: '' })
+}
+
+/** All hosts have the data that the new weight gives them, so it takes effect. */
+function takeWeight(state: GossipState, self: Member, context: GossipContext): void {
+  const { nextWeight, ...rest } = withoutPlan(self)
+  if (nextWeight === undefined) return
+  setSelf(state, renewed({ ...rest, weight: nextWeight }), context)
+  context.log.info({ uid: self.uid, weight: nextWeight }, 'the weight of this host on the ring has changed')
+}
+
+/** The pace that the plan sets for a change. @returns undefined if the change is not part of a plan */
+export function paceOf(state: GossipState, change: Change | undefined): TransferPace | undefined {
+  const plan = planIn(ringRowsOf(state))?.plan
+  if (change === undefined || plan === undefined || change.by.planned !== plan.id) return undefined
+  return { isPaused: plan.isPaused, bytesPerSecond: plan.bytesPerSecond }
+}
+
+/** @returns why the host `self` cannot start to leave now; undefined if it can */
+export function whyNotLeave(state: GossipState, self: Member): Fault | undefined {
+  if (state.cluster === undefined || !state.isSettled)
+    return fault('unavailable', `${self.name} does not know the other hosts yet: try again`)
+  if (self.removing !== undefined) return fault('bad_request', `${self.name} is removing another host: wait for that first`)
+  if (self.nextWeight !== undefined)
+    return fault('bad_request', `${self.name} is changing its weight: wait for that first, or abort the plan`)
+  const successor = changesOf(ringRowsOf(state)).find(({ replaced }) => replaced === self)?.by
+  if (successor !== undefined)
+    return fault('bad_request', `${successor.name} is replacing ${self.name}: wait for that, or abort the plan`)
+  return tooFew(state, self)
+}
+
+/** At least as many hosts must remain as the highest n of any bucket. */
+export function tooFew(state: GossipState, subject: Member): Fault | undefined {
+  const members = ringRowsOf(state)
+  const going = new Set(
+    changesOf(members).flatMap(change => (change.kind === 'leave' || change.kind === 'remove' ? change.subject.uid : []))
+  )
+  const left = members.filter(
+    ({ uid, standing, state }) => !isGone(state) && standing === 'up' && uid !== subject.uid && !going.has(uid)
+  )
+  const needed = hostsNeeded(state)
+  if (left.length >= needed) return undefined
+  const detail = `without ${subject.name} only ${left.length} hosts would remain, but buckets need ${needed} replicas: add another host first`
+  return fault('bad_request', detail, { limit: needed, size: left.length })
 }

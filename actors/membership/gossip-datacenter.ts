@@ -1,10 +1,9 @@
-import type { Ref } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { isGone, type Member, ringMembers, successorOf, withState } from '../../model/membership.ts'
 import { type Change, changesOf } from '../../model/ring-change.ts'
-import type { GossipMessage } from './gossip-protocol.ts'
+import { gossipAgentOf, type GossipMessage } from './gossip-protocol.ts'
 import { setRow } from './gossip-rows.ts'
-import { agentOf, type GossipContext, type GossipState, isLivingOther, ringRowsOf, selfOf } from './gossip-state.ts'
+import { type GossipContext, type GossipState, isLivingOther, ringRowsOf, selfOf } from './gossip-state.ts'
 
 /** Whether other datacenters have members, but no host in this one owns anything yet: its ring has to be founded. */
 export function isUnfounded(state: GossipState): boolean {
@@ -51,12 +50,12 @@ export function passToDatacenter(
   context: GossipContext
 ): Fault | undefined {
   const recipient = state.members.members.find(
-    ({ dc, uid, state: said }) => dc === subject.dc && said === 'up' && isLivingOther(state, uid, context)
+    row => row.dc === subject.dc && row.state === 'up' && isLivingOther(state, row.uid, context)
   )
   if (recipient === undefined) {
     const detail = `only a host of datacenter ${subject.dc} can remove ${subject.name}, and none is up: start one, or if all of ${subject.dc} is gone for good, run carillon remove --datacenter ${subject.dc}`
     return fault('unavailable', detail)
   }
-  context.signal<GossipMessage>(agentOf(recipient.name) as Ref<GossipMessage>, message)
+  context.signal(gossipAgentOf(recipient.name), message)
   return undefined
 }

@@ -2,14 +2,12 @@ import { isGone, type Member, withState } from '../../model/membership.ts'
 import { freeSeat } from '../../model/seat.ts'
 import { ticketOf } from '../../model/ring-change.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
-import type { Gist, SwimMessage } from './gossip-protocol.ts'
+import { type Gist, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
 import { setRow } from './gossip-rows.ts'
 import { claimOf, isAstray, judgeRun, metForeigner } from './gossip-runs.ts'
-import { agentOf, everybody, type GossipContext, type GossipState, isFirst, publishSoon, selfOf } from './gossip-state.ts'
+import { everybody, type GossipContext, type GossipState, isFirst, publishSoon, selfOf } from './gossip-state.ts'
 import { setTable, syncWith } from './gossip-sync.ts'
 import { mergeTables } from '../ring/bucket-table.ts'
-
-type Of<K extends SwimMessage['kind']> = Extract<SwimMessage, { kind: K }>
 
 /** Approximate number of hosts that reply to a new host. */
 const answersWanted = 4
@@ -35,7 +33,7 @@ export function knockAtDoor(state: GossipState, context: GossipContext): void {
  * as a host that lost its disk. The earlier host must be down and have had the same address. If it is the new host's former
  * identity, one of the two is enough.
  */
-export function takeHello(state: GossipState, hello: Of<'gossip-hello'>, context: GossipContext): void {
+export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, context: GossipContext): void {
   if (judgeRun(state, hello, context)) return
   const { member, founded, formerly } = hello
   // A host that does not know yet which hosts are members could split the cluster by letting another one in.
@@ -53,7 +51,7 @@ export function takeHello(state: GossipState, hello: Of<'gossip-hello'>, context
     refused(state, 'name-taken', context)
     if (isFirst(state, `name ${member.uid}`))
       context.log.warn({ name: member.name, theirs: member.uid, ours: holder.uid }, `refused to let a host in: ${why}`)
-    context.signal(agentOf(member.name), { kind: 'gossip-unwelcome', uid: member.uid, holder: holder.uid, why })
+    context.signal(gossipAgentOf(member.name), { kind: 'gossip-unwelcome', uid: member.uid, holder: holder.uid, why })
   }
   for (const holder of holders) {
     const isFormer = holder.uid === formerly && holder.route === member.route
@@ -75,7 +73,7 @@ export function takeHello(state: GossipState, hello: Of<'gossip-hello'>, context
   // A host that lost its disk need not wait: its place is reserved, or it was let in before.
   const wasLetIn = holders.some(holder => holder.isWaiting !== true)
   const waits = !wasLetIn && (member.asksFirst === true || others.some(each => each.asksFirst === true && !isGone(each.state)))
-  context.signal(agentOf(member.name), {
+  context.signal(gossipAgentOf(member.name), {
     kind: 'gossip-welcome',
     cluster,
     from: context.host,
@@ -94,14 +92,14 @@ function turnAway(state: GossipState, { name, uid, version }: Member, why: strin
   refused(state, 'wire-version', context)
   if (isFirst(state, `wire ${uid} ${version}`))
     context.log.warn({ name, theirs: uid, version }, `refused to let a host in: ${why}`)
-  context.signal(agentOf(name), { kind: 'gossip-unwelcome', uid, holder: 0, why })
+  context.signal(gossipAgentOf(name), { kind: 'gossip-unwelcome', uid, holder: 0, why })
 }
 
 /**
  * This host was let in. Its turn comes after those that asked earlier. It gets a seat of its own, or that of the former identity
  * it replaces.
  */
-export function takeWelcome(state: GossipState, message: Of<'gossip-welcome'>, context: GossipContext): void {
+export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'>, context: GossipContext): void {
   const { uid } = context.resources.self
   const own = state.cluster ?? state.run.held
   if (message.uid !== uid || state.run.isOver || own?.id === message.cluster.id) return
@@ -141,7 +139,7 @@ export function takeWelcome(state: GossipState, message: Of<'gossip-welcome'>, c
   syncWith(state, message.from, context)
 }
 
-export function takeUnwelcome(state: GossipState, message: Of<'gossip-unwelcome'>, context: GossipContext): void {
+export function takeUnwelcome(state: GossipState, message: Gossip<'gossip-unwelcome'>, context: GossipContext): void {
   if (message.uid !== context.resources.self.uid || !isFirst(state, `unwelcome ${message.why}`)) return
   const { name } = context.resources.self
   const advice = message.holder === 0 ? '' : '. Start it under another name, or with the data of the other host'

@@ -3,8 +3,9 @@ import { withState } from '../../model/membership.ts'
 import { membershipEpoch } from '../../model/ring-change.ts'
 import type { CoordinatorMessage, HintsListed } from '../coordinator/coordinator-protocol.ts'
 import { haveAllSeen, renewed } from './gossip-changes.ts'
+import { gossipAgentOf } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
-import { agentOf, type GossipContext, type GossipState, gistOf, isLivingOther, ringRowsOf, save, selfOf } from './gossip-state.ts'
+import { gistOf, type GossipContext, type GossipState, isLivingOther, ringRowsOf, save, selfOf } from './gossip-state.ts'
 
 /** A thread that has not replied within this time is asked again. */
 const answerMs = 5_000
@@ -71,6 +72,6 @@ export function sayFarewell(state: GossipState, context: GossipContext): void {
   const start = Math.floor(context.random() * unaware.length)
   for (let step = 0; step < Math.min(farewellsPerRound, unaware.length); step++) {
     const { name } = unaware[(start + step) % unaware.length]!
-    context.signal(agentOf(name), { kind: 'gossip-news', gist: gistOf(state, context, self.uid) })
+    context.signal(gossipAgentOf(name), { kind: 'gossip-news', gist: gistOf(state, context, self.uid) })
   }
 }

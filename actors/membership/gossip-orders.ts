@@ -1,48 +1,45 @@
 import type { Ref } from '../../bus/bus.ts'
+import { membersIn, otherDatacenters } from '../../model/datacenter.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { isGone, type Member, withStanding, withState } from '../../model/membership.ts'
+import { isDoubted, isGone, type Member, withStanding, withState, ringMembers } from '../../model/membership.ts'
 import { planIn } from '../../model/plan.ts'
 import { type Change, changesOf, membershipEpoch, ticketOf } from '../../model/ring-change.ts'
+import { movingIn, renewed, unready, unseen, withoutRemoval, tooFew, whyNotLeave } from './gossip-changes.ts'
 import { passToDatacenter } from './gossip-datacenter.ts'
-import { movingIn, renewed, unready, unseen, withoutRemoval } from './gossip-changes.ts'
-import type { ChangeReply, GossipMessage } from './gossip-protocol.ts'
-import { tooFew, whyNotLeave } from './gossip-refusals.ts'
+import { type ChangeReply, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
 import { setRow, setSelf } from './gossip-rows.ts'
-import { agentOf, type GossipContext, type GossipState, ringRowsOf, selfOf } from './gossip-state.ts'
+import { type GossipContext, type GossipState, refuse, ringRowsOf, selfOf } from './gossip-state.ts'
 import { publish } from './gossip-view.ts'
 
-type Of<K extends GossipMessage['kind']> = Extract<GossipMessage, { kind: K }>
-
 /** Starts or cancels the departure of this host. */
-export function takeLeave(state: GossipState, { order, replyTo }: Of<'leave'>, context: GossipContext): void {
+export function takeLeave(state: GossipState, { order, replyTo }: Gossip<'leave'>, context: GossipContext): void {
   const self = selfOf(state, context)
-  if (order === 'give-up' && self.standing === 'leaving' && isStartedByPlan(state, self))
-    return refuse(
-      replyTo,
-      fault('bad_request', `${self.name} is leaving as part of a plan: run carillon abort to cancel it`),
-      context
-    )
-  if (order === 'give-up' && self.standing === 'leaving') {
-    setSelf(state, withStanding(renewed(self), 'up'), context)
-    publish(state, context)
-  } else if (order === 'begin' && self.standing === 'up') {
-    const why = whyNotLeave(state, self)
-    if (why !== undefined) return refuse(replyTo, why, context)
-    // An arrival announced for an earlier change must not count for this one.
-    const leaving: Member = { ...self, ticket: ticketOf(ringRowsOf(state)), arrived: '' }
-    setSelf(state, withStanding(leaving, 'leaving'), context)
-    publish(state, context)
-    context.log.info({ uid: self.uid }, 'this host has started to leave')
-  } else if (order === 'give-up' && self.standing === 'drained') {
-    return refuse(
-      replyTo,
-      fault('bad_request', `${self.name} has already given up its place on the ring and can no longer stay`),
-      context
-    )
-  } else if (order === 'begin' && self.standing === 'joining') {
-    return refuse(replyTo, fault('bad_request', `${self.name} is still joining: wait until it is up`), context)
-  }
-  replyWithStatus(state, self.uid, replyTo, context)
+  const why = order === 'begin' ? beginLeave(state, self, context) : order === 'give-up' ? stay(state, self, context) : undefined
+  if (why === undefined) replyWithStatus(state, self.uid, replyTo, context)
+  else refuse(replyTo, why, context)
+}
+
+function beginLeave(state: GossipState, self: Member, context: GossipContext): Fault | undefined {
+  if (self.standing === 'joining') return fault('bad_request', `${self.name} is still joining: wait until it is up`)
+  if (self.standing !== 'up') return undefined
+  const why = whyNotLeave(state, self)
+  if (why !== undefined) return why
+  // An arrival announced for an earlier change must not count for this one.
+  setSelf(state, withStanding({ ...self, ticket: ticketOf(ringRowsOf(state)), arrived: '' }, 'leaving'), context)
+  publish(state, context)
+  context.log.info({ uid: self.uid }, 'this host has started to leave')
+  return undefined
+}
+
+function stay(state: GossipState, self: Member, context: GossipContext): Fault | undefined {
+  if (self.standing === 'drained')
+    return fault('bad_request', `${self.name} has already given up its place on the ring and can no longer stay`)
+  if (self.standing !== 'leaving') return undefined
+  if (isStartedByPlan(state, self))
+    return fault('bad_request', `${self.name} is leaving as part of a plan: run carillon abort to cancel it`)
+  setSelf(state, withStanding(renewed(self), 'up'), context)
+  publish(state, context)
+  return undefined
 }
 
 /** Whether the current plan started this host's change. */
@@ -51,7 +48,7 @@ function isStartedByPlan(state: GossipState, { planned }: Member): boolean {
 }
 
 /** Starts or cancels the removal of a host that is down for good. */
-export function takeRemove(state: GossipState, message: Of<'remove'>, context: GossipContext): void {
+export function takeRemove(state: GossipState, message: Gossip<'remove'>, context: GossipContext): void {
   const { name, order, isPassedOn, replyTo } = message
   const { members } = state.members
   const self = selfOf(state, context)
@@ -77,7 +74,7 @@ export function takeRemove(state: GossipState, message: Of<'remove'>, context: G
         fault('unavailable', `${responsible.name} is responsible for removing ${name}: try again when gossip has spread`),
         context
       )
-    return context.signal<GossipMessage>(agentOf(responsible.name) as Ref<GossipMessage>, { ...message, isPassedOn: true })
+    return context.signal(gossipAgentOf(responsible.name), { ...message, isPassedOn: true })
   }
   const isOwn = self.removing === subject.uid && !isGone(subject.state)
   if (order === 'give-up') {
@@ -136,16 +133,11 @@ function replyWithStatus(state: GossipState, uid: number, replyTo: Ref<ChangeRep
   )
   const isDead = own?.kind === 'remove' || (own?.replaced?.uid === uid && own.by.removing === uid)
   const stands = isGone(member.state) ? member.state : isDead ? 'removing' : member.standing
-  context.send(replyTo, { kind: 'change-told', host: member.name, stands, waitsFor: waitsFor(state, member, own) })
-}
-
-/** What a change is waiting for. */
-export function waitsOf(state: GossipState, own: Change): readonly string[] {
-  return waitsFor(state, own.subject, own)
+  context.send(replyTo, { kind: 'change-told', host: member.name, stands, waitsFor: waitsOfChange(state, member, own) })
 }
 
 /** Lists what the change is waiting for, in sentences that tell an operator what to do. */
-function waitsFor(state: GossipState, member: Member, own: Change | undefined): readonly string[] {
+export function waitsOfChange(state: GossipState, member: Member, own: Change | undefined): readonly string[] {
   const members = ringRowsOf(state)
   if (own !== undefined) {
     const moving = movingIn(state)
@@ -158,12 +150,12 @@ function waitsFor(state: GossipState, member: Member, own: Change | undefined): 
           ]
     }
     return unready(own, members).map(({ name, state }) =>
-      state === 'down' || state === 'suspect' ? `${name} is ${state}` : `${name} does not have its new data yet`
+      isDoubted(state) ? `${name} is ${state}` : `${name} does not have its new data yet`
     )
   }
   if (member.standing !== 'drained' || isGone(member.state)) return []
   const late = unseen(members, membershipEpoch(members)).map(({ name, state }) =>
-    state === 'down' || state === 'suspect' ? `${name} is ${state}` : `${name} does not use the new ring yet`
+    isDoubted(state) ? `${name} is ${state}` : `${name} does not use the new ring yet`
   )
   return late.length > 0 || state.drain.hints === 0
     ? late
@@ -178,6 +170,56 @@ const verbs = {
   replace: 'is replacing another host'
 } as const
 
-function refuse(replyTo: Ref<ChangeReply>, why: Fault, context: GossipContext): void {
-  context.send(replyTo, { kind: 'refused', fault: why, epoch: '' })
+/**
+ * Removes a datacenter that is gone for good, with all its hosts at once. No preparation is needed, because the rings of other
+ * datacenters do not change: none of their quorums includes these hosts.
+ * @see docs/decisions/0027-removing-a-datacenter.md
+ */
+export function takeRemoveDatacenter(
+  state: GossipState,
+  { dc, replyTo }: Gossip<'remove-datacenter'>,
+  context: GossipContext
+): void {
+  const why = whyNotRemoved(state, dc, context)
+  if (why !== undefined) return refuse(replyTo, why, context)
+  const dead = membersIn(state.members.members, dc).filter(member => !isGone(member.state))
+  const hosts = dead.map(({ name }) => name).sort()
+  for (const member of dead) setRow(state, withState(member, 'removed'), undefined, context)
+  context.log.warn({ dc, hosts }, 'removed a datacenter: do not restart its hosts with their data')
+  // The removal is on this host's disk before the reply is sent.
+  publish(state, context)
+  context.send(replyTo, { kind: 'datacenter-removed', dc, hosts })
+}
+
+function whyNotRemoved(state: GossipState, dc: string, context: GossipContext): Fault | undefined {
+  const self = selfOf(state, context)
+  const { members } = state.members
+  if (state.cluster === undefined || !state.isSettled)
+    return fault('unavailable', `${self.name} does not know the other hosts yet: try again`)
+  if (dc === state.dc)
+    return fault('bad_request', `${self.name} is in datacenter ${dc} itself: send the request to a host of another datacenter`)
+  if (self.standing !== 'up')
+    return fault('bad_request', `${self.name} is ${self.standing}: send the request to a host that is up`)
+  const others = otherDatacenters(members, state.dc)
+  if (!others.includes(dc)) {
+    const known = others.length === 0 ? 'there is no other datacenter' : `the others are ${others.join(', ')}`
+    return fault('not_found', `there is no datacenter ${JSON.stringify(dc.slice(0, 64))}: ${known}`)
+  }
+  const alive = membersIn(members, dc).find(member => !isGone(member.state) && member.state !== 'down')
+  if (alive !== undefined) {
+    const detail = `${alive.name} of datacenter ${dc} is ${alive.state}: stop all its hosts first`
+    return fault('bad_request', detail)
+  }
+  for (const stays of [state.dc, ...others.filter(other => other !== dc)]) {
+    const rows = membersIn(members, stays)
+    const kept = planIn(rows)
+    if (kept !== undefined) {
+      const detail = `datacenter ${stays} has a plan, kept by ${kept.keeper.name}: wait for it to complete, or abort it (carillon abort)`
+      return fault('bad_request', detail)
+    }
+    // The new datacenter may still be fetching data that exists only in the one to be removed.
+    if (ringMembers(rows).length === 0)
+      return fault('bad_request', `datacenter ${stays} is being founded: wait until one of its hosts is up`)
+  }
+  return undefined
 }

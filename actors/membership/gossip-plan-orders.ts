@@ -1,29 +1,26 @@
 import type { Ref } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { isGone, type Member } from '../../model/membership.ts'
+import { isDoubted, isGone, type Member } from '../../model/membership.ts'
 import { planIn, progressOf, turnIn } from '../../model/plan.ts'
 import { type PlanSetting, whyNotPlanned } from '../../model/plan-rules.ts'
 import { changesOf, ticketOf } from '../../model/ring-change.ts'
-import { wireOfPlans, wireSpoken } from '../../model/wire-version.ts'
 import type { Plan, StagedChange } from '../../model/staged-plan.ts'
-import { hostsNeeded } from './gossip-changes.ts'
-import { waitsOf } from './gossip-orders.ts'
+import { wireOfPlans, wireSpoken } from '../../model/wire-version.ts'
+import { hostsNeeded, whyNotLeave } from './gossip-changes.ts'
+import { waitsOfChange } from './gossip-orders.ts'
 import { dropPlan } from './gossip-plan.ts'
-import type { GossipMessage, PlanOrder, PlanReply, WantedChange } from './gossip-protocol.ts'
-import { whyNotLeave } from './gossip-refusals.ts'
+import { type Gossip, gossipAgentOf, type PlanOrder, type PlanReply, type WantedChange } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
-import { agentOf, type GossipContext, type GossipState, isLivingOther, selfOf, ringRowsOf } from './gossip-state.ts'
+import { type GossipContext, type GossipState, isLivingOther, ringRowsOf, selfOf } from './gossip-state.ts'
 import { sendRows } from './gossip-sync.ts'
 import { publish } from './gossip-view.ts'
 
 /** Number of hosts that are told of a plan at once. The others hear of it through gossip. */
 const planFanOut = 32
 
-type Of<K extends GossipMessage['kind']> = Extract<GossipMessage, { kind: K }>
-
 /** Handles an operator's request about the plan, or forwards it to the host that keeps the plan. */
-export function takePlanOrder(state: GossipState, message: Of<'plan'>, context: GossipContext): void {
+export function takePlanOrder(state: GossipState, message: Gossip<'plan'>, context: GossipContext): void {
   const { order, replyTo } = message
   const self = selfOf(state, context)
   const refuse = (why: Fault): void => context.send(replyTo, { kind: 'refused', fault: why, epoch: '' })
@@ -39,7 +36,7 @@ export function takePlanOrder(state: GossipState, message: Of<'plan'>, context: 
       // Two hosts that each consider the other the keeper would forward the request for ever.
       if (message.isPassedOn === true)
         return refuse(fault('unavailable', `the plan is kept by ${keeper.name}: try again when gossip has spread`))
-      return context.signal<GossipMessage>(agentOf(keeper.name) as Ref<GossipMessage>, { ...message, isPassedOn: true })
+      return context.signal(gossipAgentOf(keeper.name), { ...message, isPassedOn: true })
     }
     const why = carryOut(state, self, kept?.plan, order, context)
     if (why !== undefined) return refuse(why)
@@ -50,7 +47,7 @@ export function takePlanOrder(state: GossipState, message: Of<'plan'>, context: 
 }
 
 /** The host that will keep a new plan: this one if it is up, otherwise another that is. */
-function keeperToBe(state: GossipState, self: Member, { order, isPassedOn }: Of<'plan'>, context: GossipContext): Member {
+function keeperToBe(state: GossipState, self: Member, { order, isPassedOn }: Gossip<'plan'>, context: GossipContext): Member {
   if (order.what !== 'stage' || self.standing === 'up' || isPassedOn === true) return self
   const others = ringRowsOf(state).filter(({ uid, standing }) => standing === 'up' && isLivingOther(state, uid, context))
   return others.sort((a, b) => a.uid - b.uid)[0] ?? self
@@ -257,12 +254,12 @@ function waitsFor(state: GossipState): readonly string[] {
   const member = state.members.get(turn.uid)
   if (member === undefined) return []
   if (progressOf(turn, members) === 'waiting') {
-    if (member.state === 'down' || member.state === 'suspect') return [`${member.name} is ${member.state}`]
+    if (isDoubted(member.state)) return [`${member.name} is ${member.state}`]
     const why = turn.kind === 'leave' ? whyNotLeave(state, member)?.detail : undefined
     return [why ?? `${member.name} is about to start`]
   }
   const own = changesOf(members).find(({ by }) => by === member)
-  return own === undefined ? [] : waitsOf(state, own)
+  return own === undefined ? [] : waitsOfChange(state, own.subject, own)
 }
 
 function waitsOfEnding(state: GossipState, plan: Plan): readonly string[] {

@@ -1,10 +1,8 @@
 import { isGone, type Member, withStanding } from '../../model/membership.ts'
-import { isThrough, planIn, progressOf, turnIn } from '../../model/plan.ts'
+import { isCompleted, planIn, progressOf, turnIn } from '../../model/plan.ts'
 import { ticketOf } from '../../model/ring-change.ts'
 import type { StagedChange } from '../../model/staged-plan.ts'
-import { renewed, withoutPlan, withoutRemoval } from './gossip-changes.ts'
-import { whyNotLeave } from './gossip-refusals.ts'
-import { waiting } from './gossip-replace.ts'
+import { renewed, withoutPlan, withoutRemoval, waiting, whyNotLeave } from './gossip-changes.ts'
 import { setSelf } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, selfOf, ringRowsOf } from './gossip-state.ts'
 
@@ -38,7 +36,7 @@ function dropObsoletePlan(state: GossipState, context: GossipContext): void {
   const isBehind = first !== undefined && first.plan !== plan && (!plan.isCommitted || plan.by !== undefined)
   if (isBehind)
     context.log.warn({ plan: plan.id, keeper: first.keeper.name }, 'dropped the changes staged here: another plan came first')
-  else if (isThrough(plan, members)) context.log.info({ plan: plan.id }, 'completed a plan')
+  else if (isCompleted(plan, members)) context.log.info({ plan: plan.id }, 'completed a plan')
   else return
   dropPlan(state, self, context)
 }

@@ -1,14 +1,13 @@
 import { hostOf, type ThreadAddress } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
-import { isGone, successorOf } from '../../model/membership.ts'
+import { isDoubted, isGone, successorOf } from '../../model/membership.ts'
 import { readClock } from './gossip-clocks.ts'
-import type { SwimMessage } from './gossip-protocol.ts'
+import { type Gossip, gossipAgentOf, type SwimMessage } from './gossip-protocol.ts'
 import { suspect } from './gossip-rows.ts'
 import {
-  agentOf,
+  gistOf,
   type GossipContext,
   type GossipState,
-  gistOf,
   isDirect,
   isLivingOther,
   type Probe,
@@ -89,7 +88,7 @@ export function probeDoubts(state: GossipState, context: GossipContext): void {
 function probe(
   state: GossipState,
   uid: number,
-  origin: Extract<SwimMessage, { kind: 'gossip-relay' }>['replyTo'] | undefined,
+  origin: Gossip<'gossip-relay'>['replyTo'] | undefined,
   context: GossipContext,
   isKnock = state.members.get(uid)?.state === 'down'
 ): void {
@@ -118,10 +117,9 @@ function probe(
 
 /** Includes a suspicion in the probe, so that the member learns of it at once and can refute it. */
 function ask(state: GossipState, sequence: number, uid: number, name: string, context: GossipContext): void {
-  const isDoubted = state.members.get(uid)?.state === 'suspect' || state.members.get(uid)?.state === 'down'
-  context.signal(agentOf(name), {
+  context.signal(gossipAgentOf(name), {
     kind: 'gossip-probe',
-    gist: isDoubted ? gistOf(state, context, uid) : gistOf(state, context),
+    gist: isDoubted(state.members.get(uid)?.state) ? gistOf(state, context, uid) : gistOf(state, context),
     target: uid,
     replyTo: context.replyRef<SwimMessage>(sequence)
   })
@@ -139,7 +137,7 @@ export function probeLate(state: GossipState, sequence: number, context: GossipC
     const member = state.members.get(uid)
     if (member === undefined || (member.state !== 'up' && member.state !== 'leaving' && member.state !== 'joining')) continue
     probe.relays++
-    context.signal(agentOf(member.name), {
+    context.signal(gossipAgentOf(member.name), {
       kind: 'gossip-relay',
       gist: gistOf(state, context),
       target: probe.uid,
@@ -152,36 +150,23 @@ export function probeLate(state: GossipState, sequence: number, context: GossipC
 }
 
 /** Another host has asked for a probe. */
-export function takeRelay(
-  state: GossipState,
-  message: Extract<SwimMessage, { kind: 'gossip-relay' }>,
-  context: GossipContext
-): void {
+export function takeRelay(state: GossipState, message: Gossip<'gossip-relay'>, context: GossipContext): void {
   const member = state.members.get(message.target)
   if (member === undefined || member.name !== message.name || isGone(member.state)) return
   probe(state, message.target, message.replyTo, context)
 }
 
-export function takeProbe(
-  state: GossipState,
-  message: Extract<SwimMessage, { kind: 'gossip-probe' }>,
-  context: GossipContext
-): void {
+export function takeProbe(state: GossipState, message: Gossip<'gossip-probe'>, context: GossipContext): void {
   const { uid } = context.resources.self
   // The probe was meant for an earlier host with this name.
   if (message.target !== uid || isGone(selfOf(state, context).state)) return
   // If the sender is suspected, tell it.
   const asker = state.members.get(message.gist.uid)
-  const isDoubted = asker?.state === 'suspect' || asker?.state === 'down'
-  const gist = isDoubted ? gistOf(state, context, uid, message.gist.uid) : gistOf(state, context, uid)
+  const gist = isDoubted(asker?.state) ? gistOf(state, context, uid, message.gist.uid) : gistOf(state, context, uid)
   context.signal(message.replyTo, { kind: 'gossip-ack', gist, target: uid, wallMs: Math.max(0, Math.floor(context.wallMs())) })
 }
 
-export function takeAck(
-  state: GossipState,
-  { gist, target, wallMs }: Extract<SwimMessage, { kind: 'gossip-ack' }>,
-  context: GossipContext
-): void {
+export function takeAck(state: GossipState, { gist, target, wallMs }: Gossip<'gossip-ack'>, context: GossipContext): void {
   const sequence = context.correlation
   const probe = state.probes.get(sequence)
   if (probe === undefined || probe.uid !== target) return
@@ -191,7 +176,7 @@ export function takeAck(
     return
   }
   const wasDirect = gist.uid === target
-  ;(wasDirect ? state.figures.direct : state.figures.indirect).add()
+  ;(wasDirect ? state.figures.answeredDirectly : state.figures.answeredByRelay).add()
   state.health.add(-1)
   const heard = state.heard.get(target)
   if (heard === undefined) return

@@ -1,13 +1,12 @@
-import type { Ref, ThreadAddress } from '../../bus/bus.ts'
+import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { ClockOffset } from '../../model/clock-offset.ts'
-import type { Fault } from '../../model/fault.ts'
 import type { HostRun, RunHistory } from '../../model/host-run.ts'
 import type { Brief } from '../../model/member-list.ts'
 import type { HostState, Member } from '../../model/membership.ts'
 import type { Promised } from '../../model/ring-change.ts'
 import type { DescribeReach } from './reach-protocol.ts'
-import type { HintsListed } from '../coordinator/coordinator-protocol.ts'
+import type { HintsListed, Refused } from '../coordinator/coordinator-protocol.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
 
 /** Properties of a cluster that are fixed when it is founded. */
@@ -240,12 +239,12 @@ export type ChangeReply =
       /** What the change is waiting for, in sentences; empty if there is no change. */
       readonly waitsFor: readonly string[]
     }
-  | { readonly kind: 'refused'; readonly fault: Fault; readonly epoch: string }
+  | Refused
 
 /** Replies to `remove-datacenter`. */
 export type DatacenterReply =
   | { readonly kind: 'datacenter-removed'; readonly dc: string; readonly hosts: readonly string[] }
-  | { readonly kind: 'refused'; readonly fault: Fault; readonly epoch: string }
+  | Refused
 
 /** Offset of one host's wall clock from those of the others. */
 export interface HostClockOffset extends ClockOffset {
@@ -290,9 +289,14 @@ export type PlanReply =
       /** What the current change is waiting for, in sentences. */
       readonly waitsFor: readonly string[]
     }
-  | { readonly kind: 'refused'; readonly fault: Fault; readonly epoch: string }
+  | Refused
 
 /** Replies to `set-bucket`. */
-export type BucketReply =
-  | { readonly kind: 'bucket-set' }
-  | { readonly kind: 'refused'; readonly fault: Fault; readonly epoch: string }
+export type BucketReply = { readonly kind: 'bucket-set' } | Refused
+
+/** The message of one kind. */
+export type Gossip<K extends GossipMessage['kind']> = Extract<GossipMessage, { kind: K }>
+
+export function gossipAgentOf(host: string): Ref<GossipMessage> {
+  return refTo(addressOf(threadAddressOf(host, 'system'), 'gossip-agent'))
+}

@@ -1,6 +1,6 @@
 import type { Brief } from '../../model/member-list.ts'
 import { memberOf } from '../../model/member-list.ts'
-import { compareMembers, isGone, type Member, withStanding, withState } from '../../model/membership.ts'
+import { compareMembers, isDoubted, isGone, type Member, withStanding, withState } from '../../model/membership.ts'
 import { Suspicion, suspicionTimes } from '../../model/suspicion.ts'
 import {
   type GossipContext,
@@ -151,7 +151,7 @@ export function takeRow(
 ): void {
   if (member.uid === context.resources.self.uid) return takeSelf(state, member, context)
   const known = state.members.get(member.uid)
-  const isClaim = member.state === 'suspect' || member.state === 'down'
+  const isClaim = isDoubted(member.state)
   if (known === undefined || !isClaim || isGone(known.state)) {
     if (known === undefined || compareMembers(known, member) < 0) setRow(state, member, about, context)
     return
@@ -200,25 +200,25 @@ function takeClaim(
 }
 
 /** Handles what others say of this host. It is alive, so it refutes any claim that is newer than its own row. */
-function takeSelf(state: GossipState, said: Member, context: GossipContext): void {
+function takeSelf(state: GossipState, claimed: Member, context: GossipContext): void {
   const self = selfOf(state, context)
   if (isGone(self.state)) return
-  if (isGone(said.state)) {
-    const what = said.state === 'left' ? 'has left the cluster' : 'was removed from the cluster'
+  if (isGone(claimed.state)) {
+    const what = claimed.state === 'left' ? 'has left the cluster' : 'was removed from the cluster'
     context.log.error({ uid: self.uid }, `this host ${what}: empty its data directory to let it join again`)
-    setRow(state, withState(self, said.state), undefined, context)
+    setRow(state, withState(self, claimed.state), undefined, context)
     return
   }
-  if (compareMembers(self, said) >= 0) return
-  const isClaim = said.state === 'suspect' || said.state === 'down'
+  if (compareMembers(self, claimed) >= 0) return
+  const isClaim = isDoubted(claimed.state)
   if (isClaim) {
     state.health.add(1)
     state.figures.refutations.add()
   }
-  if (!isClaim && said.incarnation > self.incarnation && isFirst(state, 'outbid'))
+  if (!isClaim && claimed.incarnation > self.incarnation && isFirst(state, 'outbid'))
     context.log.warn(
-      { uid: self.uid, theirs: said.incarnation, ours: self.incarnation },
+      { uid: self.uid, theirs: claimed.incarnation, ours: self.incarnation },
       'other hosts know a later incarnation of this host'
     )
-  setSelf(state, { ...self, incarnation: said.incarnation + 1 }, context)
+  setSelf(state, { ...self, incarnation: claimed.incarnation + 1 }, context)
 }

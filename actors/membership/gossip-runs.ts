@@ -1,14 +1,13 @@
 import { type HostRun, lacksRun } from '../../model/host-run.ts'
 import { isGone, type Member } from '../../model/membership.ts'
 import type { RunPort } from '../ring/system-resources.ts'
-import { type ClusterState, type RunClaim, runStages, type SwimMessage } from './gossip-protocol.ts'
+import { type ClusterState, type Gossip, gossipAgentOf, type RunClaim, runStages } from './gossip-protocol.ts'
 import { takeRow } from './gossip-rows.ts'
 import {
-  agentOf,
   everybody,
+  gistOf,
   type GossipContext,
   type GossipState,
-  gistOf,
   isFirst,
   isLivingOther,
   publishSoon,
@@ -24,8 +23,8 @@ import {
  * threads a ring, so it does not answer as an owner. See docs/decisions/0036-old-directories.md.
  */
 
-type Hello = Extract<SwimMessage, { kind: 'gossip-hello' }>
-type Verdict = Extract<SwimMessage, { kind: 'gossip-verdict' }>
+type Hello = Gossip<'gossip-hello'>
+type Verdict = Gossip<'gossip-verdict'>
 
 /** Longest hold, in periods. Higher: a host whose peers are all away starts later. Lower: it may serve before it reaches them. */
 const heldPeriodsMax = 6
@@ -50,7 +49,7 @@ export function emptyRunCheck(): RunCheck {
     hasRival: false,
     rivalRounds: 0,
     rounds: 0,
-    toldTicks: -1,
+    announcedTicks: -1,
     isOver: false
   }
 }
@@ -109,8 +108,8 @@ function ask(state: GossipState, port: RunPort, context: GossipContext): void {
   const { run } = state
   const isLooking = isAstray(state, context)
   const { ticks } = currentOf(port)
-  const hasTicked = run.toldTicks !== ticks
-  run.toldTicks = ticks
+  const hasTicked = run.announcedTicks !== ticks
+  run.announcedTicks = ticks
   if (run.stage === 'confirmed' && !isLooking && !hasTicked) return
   const member = selfOf(state, context)
   // Hosts of earlier releases ignore a founder's hello. They answer any other with a welcome, which names their cluster.
@@ -122,7 +121,7 @@ function ask(state: GossipState, port: RunPort, context: GossipContext): void {
     const other = uid !== undefined && isLivingOther(state, uid, context) ? state.members.get(uid) : undefined
     if (other !== undefined && !asked.includes(other)) asked.push(other)
   }
-  for (const { name } of asked) context.signal(agentOf(name), hello)
+  for (const { name } of asked) context.signal(gossipAgentOf(name), hello)
 }
 
 /** Moves on as far as the verdicts allow. @returns whether it has asked the other hosts again */
@@ -174,7 +173,7 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
     const gist = { ...gistOf(state, context), cluster: own.cluster }
     const away = own.isHeld ? [] : [...state.down, ...state.suspected.keys()]
     // A message to this host's own name would not leave the process.
-    const to = member.name === context.host ? everybody : agentOf(member.name)
+    const to = member.name === context.host ? everybody : gossipAgentOf(member.name)
     context.signal(to, { kind: 'gossip-verdict', gist, run: theirs.id, verdict, away, ...more })
     return true
   }
@@ -184,7 +183,7 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
   // Of two lone hosts that were told to join each other, one goes on.
   if (claim.cluster !== own.cluster) return hello.founded || !isAstray(state, context) || isFirstOfBoth ? answer('foreign') : true
   const row = state.members.get(member.uid)
-  const namesakes = state.members.members.filter(({ name, state: said }) => name === member.name && !isGone(said))
+  const namesakes = state.members.members.filter(each => each.name === member.name && !isGone(each.state))
   const isGoneHere = row !== undefined && isGone(row.state)
   if (isGoneHere && namesakes.length === 0) return answer('gone', { members: [row] })
   const known = state.run.known.get(member.uid)

@@ -1,8 +1,9 @@
-import { refTo, addressOf, type Ref, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
+import { type Ref, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { ClockReading } from '../../model/clock-offset.ts'
 import type { Dissemination } from '../../model/dissemination.ts'
 import { spreadLimit } from '../../model/dissemination.ts'
 import { membersIn } from '../../model/datacenter.ts'
+import type { Fault } from '../../model/fault.ts'
 import type { HostRun } from '../../model/host-run.ts'
 import { limits } from '../../model/limits.ts'
 import type { LocalHealth } from '../../model/local-health.ts'
@@ -14,8 +15,17 @@ import type { Suspicion } from '../../model/suspicion.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { wireSpoken } from '../../model/wire-version.ts'
+import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
-import type { Beat, ClusterShape, Gist, GossipMessage, RunClaim, SwimMessage } from './gossip-protocol.ts'
+import {
+  type Beat,
+  type ClusterShape,
+  type Gist,
+  gossipAgentOf,
+  type GossipMessage,
+  type RunClaim,
+  type SwimMessage
+} from './gossip-protocol.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 
 export type GossipContext = Context<GossipMessage, SystemResources>
@@ -72,7 +82,7 @@ export interface RunCheck {
   hasRival: boolean
   rivalRounds: number
   rounds: number
-  toldTicks: number
+  announcedTicks: number
   /** Whether the host is about to stop or to take a new identity. */
   isOver: boolean
 }
@@ -154,7 +164,7 @@ export interface GossipState {
   /** The epoch of the ring to which each data thread of this host writes. */
   readonly settled: Map<ThreadAddress, { readonly epoch: string; readonly resizes?: string }>
   /** Messages that were logged, so that each is logged only once. */
-  readonly said: Set<string>
+  readonly logged: Set<string>
   /** Whether this host's wall clock was too far from the others at the last check. */
   isClockApart: boolean
   readonly figures: GossipFigures
@@ -182,8 +192,8 @@ export interface Drain {
 }
 
 export interface GossipFigures {
-  readonly direct: Counter
-  readonly indirect: Counter
+  readonly answeredDirectly: Counter
+  readonly answeredByRelay: Counter
   readonly failed: Counter
   readonly unclear: Counter
   readonly suspicions: Counter
@@ -192,7 +202,7 @@ export interface GossipFigures {
   readonly refused: (reason: string) => Counter
 }
 
-const saidMax = 1024
+const loggedMax = 1024
 const recentMax = 64
 /** A sign of life within this many periods outweighs claims by other hosts. */
 const freshPeriods = 5
@@ -200,11 +210,7 @@ const freshPeriods = 5
 const missesMax = 2
 
 /** The address on which every gossip agent listens, so that a host that knows no other can find them. */
-export const everybody: Ref<SwimMessage> = agentOf('all')
-
-export function agentOf(host: string): Ref<SwimMessage> {
-  return refTo(addressOf(threadAddressOf(host, 'system'), 'gossip-agent'))
-}
+export const everybody: Ref<SwimMessage> = gossipAgentOf('all')
 
 /** The members of this host's datacenter, including itself. They form its ring. */
 export function ringRowsOf(state: GossipState): readonly Member[] {
@@ -329,8 +335,8 @@ export function hearBeat(state: GossipState, beat: Beat, isOwn: boolean, context
 
 /** True only the first time it is called with `what`, so that each message is logged once. */
 export function isFirst(state: GossipState, what: string): boolean {
-  if (state.said.has(what) || state.said.size >= saidMax) return false
-  state.said.add(what)
+  if (state.logged.has(what) || state.logged.size >= loggedMax) return false
+  state.logged.add(what)
   return true
 }
 
@@ -350,4 +356,8 @@ export function spreadSoon(state: GossipState, context: GossipContext): void {
   if (state.isSpreading || state.cluster === undefined || state.news.size === 0) return
   state.isSpreading = true
   context.after(1, { kind: 'spread' })
+}
+
+export function refuse(replyTo: Ref<Refused>, why: Fault, context: GossipContext): void {
+  context.send(replyTo, { kind: 'refused', fault: why, epoch: '' })
 }

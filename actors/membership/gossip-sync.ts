@@ -2,9 +2,9 @@ import { hash32 } from '../../model/hash.ts'
 import { limits } from '../../model/limits.ts'
 import type { Member } from '../../model/membership.ts'
 import { type BucketTable, mergeTables } from '../ring/bucket-table.ts'
-import type { RowDigest, SwimMessage } from './gossip-protocol.ts'
+import { type Gossip, gossipAgentOf, type RowDigest } from './gossip-protocol.ts'
 import { takeRow } from './gossip-rows.ts'
-import { agentOf, type GossipContext, type GossipState, gistOf, isLivingOther, publishSoon, selfOf } from './gossip-state.ts'
+import { gistOf, type GossipContext, type GossipState, isLivingOther, publishSoon, selfOf } from './gossip-state.ts'
 
 /** Number of hosts that are told of news at once. */
 const fanOut = 3
@@ -24,7 +24,7 @@ export function spread(state: GossipState, context: GossipContext): void {
     if (uid === undefined || recipients.has(uid) || !isLivingOther(state, uid, context)) continue
     recipients.add(uid)
     const member = state.members.get(uid) as Member
-    context.signal(agentOf(member.name), { kind: 'gossip-news', gist: gistOf(state, context) })
+    context.signal(gossipAgentOf(member.name), { kind: 'gossip-news', gist: gistOf(state, context) })
   }
   if (state.news.size === 0 || recipients.size === 0) return
   state.isSpreading = true
@@ -38,15 +38,11 @@ export function syncWith(state: GossipState, host: string, context: GossipContex
   state.nextSyncMs = now + Math.max(2 * context.resources.gossip.periodMs, state.members.size * syncMsPerMember)
   const digests: RowDigest[] = []
   for (const { member, digest } of state.members.rows()) digests.push({ uid: member.uid, digest })
-  context.signal(agentOf(host), { kind: 'gossip-sync', gist: gistOf(state, context), digests })
+  context.signal(gossipAgentOf(host), { kind: 'gossip-sync', gist: gistOf(state, context), digests })
 }
 
 /** Replies with all rows that differ, and asks for the other host's. */
-export function takeSync(
-  state: GossipState,
-  message: Extract<SwimMessage, { kind: 'gossip-sync' }>,
-  context: GossipContext
-): void {
+export function takeSync(state: GossipState, message: Gossip<'gossip-sync'>, context: GossipContext): void {
   const theirs = new Map(message.digests.map(({ uid, digest }) => [uid, digest] as const))
   const differing: number[] = []
   for (const { member, digest } of state.members.rows()) {
@@ -71,17 +67,13 @@ export function sendRows(
     if (member !== undefined) members.push(member)
   }
   const more = Math.max(0, uids.length - members.length)
-  context.signal(agentOf(host), { kind: 'gossip-rows', gist: gistOf(state, context), members, wants, more })
+  context.signal(gossipAgentOf(host), { kind: 'gossip-rows', gist: gistOf(state, context), members, wants, more })
 }
 
-export function takeRows(
-  state: GossipState,
-  message: Extract<SwimMessage, { kind: 'gossip-rows' }>,
-  context: GossipContext
-): void {
+export function takeRows(state: GossipState, message: Gossip<'gossip-rows'>, context: GossipContext): void {
   const self = selfOf(state, context)
   // Hosts that know that this one has left confirm it this way.
-  if (self.state === 'left' && message.members.some(({ uid, state: said }) => uid === self.uid && said === 'left'))
+  if (self.state === 'left' && message.members.some(row => row.uid === self.uid && row.state === 'left'))
     state.farewells.add(message.gist.uid)
   for (const member of message.members) takeRow(state, member, undefined, message.gist.uid, 'rows', context)
   if (message.wants.length > 0) sendRows(state, message.gist.from, message.wants, [], context)
@@ -107,16 +99,12 @@ function canonical(table: BucketTable): string {
   )
 }
 
-export function takeTable(
-  state: GossipState,
-  message: Extract<SwimMessage, { kind: 'gossip-table' }>,
-  context: GossipContext
-): void {
+export function takeTable(state: GossipState, message: Gossip<'gossip-table'>, context: GossipContext): void {
   const merged = mergeTables(state.table, message.table)
   if (merged !== state.table) setTable(state, merged, context)
   if (message.wantsReply && state.tableDigest !== message.gist.table) tellTable(state, message.gist.from, false, context)
 }
 
 export function tellTable(state: GossipState, host: string, wantsReply: boolean, context: GossipContext): void {
-  context.signal(agentOf(host), { kind: 'gossip-table', gist: gistOf(state, context), table: state.table, wantsReply })
+  context.signal(gossipAgentOf(host), { kind: 'gossip-table', gist: gistOf(state, context), table: state.table, wantsReply })
 }

@@ -1,26 +1,11 @@
+import { membersIn } from '../../model/datacenter.ts'
 import { type HostState, isGone, type Member, successorOf, ringMembers } from '../../model/membership.ts'
-import { beingRemoved, membershipEpoch, atTurn, changesOf, promisedChange } from '../../model/ring-change.ts'
+import { beingRemoved, membershipEpoch } from '../../model/ring-change.ts'
 import { freeSeat, seatsOverlap } from '../../model/seat.ts'
-import {
-  movingIn,
-  endRemoval,
-  followJoiner,
-  giveUp,
-  giveUpPlace,
-  hostsNeeded,
-  outliveFormerSelf,
-  reopen,
-  takeBack,
-  takePlace,
-  takeTurn,
-  unready
-} from './gossip-changes.ts'
+import { movingIn, proceedWithChange, paceOf } from './gossip-changes.ts'
 import { buryDatacenter } from './gossip-datacenter.ts'
-import { closeFounding } from './gossip-founding.ts'
-import { paceOf } from './gossip-pace.ts'
 import { proceedWithPlan } from './gossip-plan.ts'
-import type { SeenMember } from './gossip-protocol.ts'
-import { closeForSuccessor, endReplacement, takePlaceOf, takeWeight, yieldPlace } from './gossip-replace.ts'
+import type { SeenMember, ClusterShape, ClusterState } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, hasSettled, isDirect, ringRowsOf, save, selfOf } from './gossip-state.ts'
 import { ringKeeperOf } from './ring-keeper-protocol.ts'
@@ -129,38 +114,26 @@ function keepSeatApart(state: GossipState, context: GossipContext): void {
   setSelf(state, seat === undefined ? rest : { ...rest, seat }, context)
 }
 
-/** Continues the ring change that this host has started, as far as possible now. Forgets a promise that is no longer needed. */
-function proceedWithChange(state: GossipState, context: GossipContext): void {
-  const { promised } = state
-  if (promised !== undefined && promisedChange(ringRowsOf(state), promised) === undefined) {
-    state.promised = undefined
-    state.isFileStale = true
-    state.isViewStale = true
-  }
-  if (isGone(selfOf(state, context).state)) return
-  outliveFormerSelf(state, context)
-  takeBack(state, context)
-  yieldPlace(state, context)
-  endReplacement(state, context)
-  takeTurn(state, context)
-  followJoiner(state, movingIn(state), context)
-  const members = ringRowsOf(state)
-  const self = selfOf(state, context)
-  const moving = movingIn(state)
-  const own =
-    moving === undefined ? undefined : changesOf(members).find(each => each.by === self && each.subject === moving.subject)
-  if (
-    (own?.kind === 'leave' || own?.kind === 'remove') &&
-    ringMembers(atTurn(members, own), 'future').length < hostsNeeded(state)
-  )
-    return giveUp(state, self, own, context)
-  const isReady = own !== undefined && paceOf(state, own)?.isPaused !== true && unready(own, members).length === 0
-  const closes = closeForSuccessor(state, self, moving, context)
-  if (!closes && (!isReady || own.kind !== 'leave')) reopen(state, context)
-  if (!isReady) return
-  if (own.kind === 'join') takePlace(state, self, context)
-  else if (own.kind === 'leave') giveUpPlace(state, self, context)
-  else if (own.kind === 'weight') takeWeight(state, self, context)
-  else if (own.replaced !== undefined) takePlaceOf(state, self, own.replaced, context)
-  else endRemoval(state, self, own.subject, context)
+/** Founding is complete once some datacenter's ring has all founding hosts. It stays complete if hosts leave later. */
+function closeFounding(state: GossipState): void {
+  const { cluster } = state
+  if (cluster?.foundingHosts === undefined) return
+  const { members } = state.members
+  const sizes = [...new Set(members.map(({ dc }) => dc))].map(dc => ringMembers(membersIn(members, dc)).length)
+  if (Math.max(0, ...sizes) < cluster.foundingHosts) return
+  state.cluster = founded(cluster)
+  state.isViewStale = true
+  state.isFileStale = true
+}
+
+/** If a founder is still alone and is restarted with another number of founding hosts, the new number applies. */
+export function shapeAfterRestart({ cluster, members }: ClusterState, { resources }: GossipContext): ClusterShape {
+  if (cluster.foundingHosts === undefined || ringMembers(members).length > 1) return cluster
+  const { foundingHosts } = resources.birthShape
+  return foundingHosts === undefined ? founded(cluster) : { ...cluster, foundingHosts }
+}
+
+function founded(cluster: ClusterShape): ClusterShape {
+  const { foundingHosts: _, ...rest } = cluster
+  return rest
 }

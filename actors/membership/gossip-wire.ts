@@ -4,7 +4,7 @@ import { hexWord } from '../../model/hex-word.ts'
 import type { Brief } from '../../model/member-list.ts'
 import { type HostState, hostStates, type Member, saysMore, standings } from '../../model/membership.ts'
 import { planOfText, planText } from '../../model/staged-plan.ts'
-import type { Beat, Gist, RowDigest, SwimMessage } from './gossip-protocol.ts'
+import type { Beat, Gist, Gossip, RowDigest, SwimMessage } from './gossip-protocol.ts'
 
 /**
  * Binary codecs for the frequent messages between gossip agents. A tag must never change. Later versions add fields at the end of
@@ -23,16 +23,15 @@ const digestBytes = 8
 const rowBytesMin = 30
 const noReplyTo = undefined as unknown as Ref<SwimMessage>
 
-type Of<K extends SwimMessage['kind']> = Extract<SwimMessage, { kind: K }>
 type Condition = Pick<Member, 'incarnation' | 'state' | 'standing' | 'heartbeat' | 'seen' | 'arrived'>
 
-function writeCondition(of: Condition, writer: Writer): void {
-  const flags = (isEpoch.test(of.seen) ? hasSeen : 0) | (isEpoch.test(of.arrived) ? hasArrived : 0)
-  writer.u8(hostStates.indexOf(of.state) | (standings.indexOf(of.standing) << standingShift) | flags)
-  writer.varint(of.incarnation)
-  writer.varint(of.heartbeat)
-  if ((flags & hasSeen) !== 0) writer.u32(Number.parseInt(of.seen, 16))
-  if ((flags & hasArrived) !== 0) writer.u32(Number.parseInt(of.arrived, 16))
+function writeCondition(condition: Condition, writer: Writer): void {
+  const flags = (isEpoch.test(condition.seen) ? hasSeen : 0) | (isEpoch.test(condition.arrived) ? hasArrived : 0)
+  writer.u8(hostStates.indexOf(condition.state) | (standings.indexOf(condition.standing) << standingShift) | flags)
+  writer.varint(condition.incarnation)
+  writer.varint(condition.heartbeat)
+  if ((flags & hasSeen) !== 0) writer.u32(Number.parseInt(condition.seen, 16))
+  if ((flags & hasArrived) !== 0) writer.u32(Number.parseInt(condition.arrived, 16))
 }
 
 function readCondition(reader: Reader): Condition {
@@ -185,7 +184,7 @@ function readMember(reader: Reader): Member {
   }
 }
 
-const probe: MessageCodec<Of<'gossip-probe'>> = {
+const probe: MessageCodec<Gossip<'gossip-probe'>> = {
   tag: 40,
   kind: 'gossip-probe',
   write(message, writer) {
@@ -198,7 +197,7 @@ const probe: MessageCodec<Of<'gossip-probe'>> = {
   }
 }
 
-const relay: MessageCodec<Of<'gossip-relay'>> = {
+const relay: MessageCodec<Gossip<'gossip-relay'>> = {
   tag: 41,
   kind: 'gossip-relay',
   write(message, writer) {
@@ -213,12 +212,12 @@ const relay: MessageCodec<Of<'gossip-relay'>> = {
   }
 }
 
-function writeAnswer(message: Of<'gossip-ack' | 'gossip-nack'>, writer: Writer): void {
+function writeAnswer(message: Gossip<'gossip-ack' | 'gossip-nack'>, writer: Writer): void {
   writeGist(message.gist, writer)
   writer.u32(message.target)
 }
 
-const ack: MessageCodec<Of<'gossip-ack'>> = {
+const ack: MessageCodec<Gossip<'gossip-ack'>> = {
   tag: 42,
   kind: 'gossip-ack',
   write(message, writer) {
@@ -232,7 +231,7 @@ const ack: MessageCodec<Of<'gossip-ack'>> = {
   }
 }
 
-const nack: MessageCodec<Of<'gossip-nack'>> = {
+const nack: MessageCodec<Gossip<'gossip-nack'>> = {
   tag: 43,
   kind: 'gossip-nack',
   write: writeAnswer,
@@ -242,14 +241,14 @@ const nack: MessageCodec<Of<'gossip-nack'>> = {
   }
 }
 
-const news: MessageCodec<Of<'gossip-news'>> = {
+const news: MessageCodec<Gossip<'gossip-news'>> = {
   tag: 44,
   kind: 'gossip-news',
   write: (message, writer) => writeGist(message.gist, writer),
   read: reader => ({ kind: 'gossip-news', gist: readGist(reader) })
 }
 
-const sync: MessageCodec<Of<'gossip-sync'>> = {
+const sync: MessageCodec<Gossip<'gossip-sync'>> = {
   tag: 45,
   kind: 'gossip-sync',
   write(message, writer) {
@@ -269,7 +268,7 @@ const sync: MessageCodec<Of<'gossip-sync'>> = {
   }
 }
 
-const rows: MessageCodec<Of<'gossip-rows'>> = {
+const rows: MessageCodec<Gossip<'gossip-rows'>> = {
   tag: 46,
   kind: 'gossip-rows',
   write(message, writer) {

@@ -1,7 +1,7 @@
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import type { UserChange } from '../../model/access/user-change.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
-import type { Fault } from '../../model/fault.ts'
+import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 
 /** Handled by the user keeper of a host: `HOST.system.user-keeper`. */
@@ -22,9 +22,7 @@ export type UserKeeperMessage =
   /** Timer. */
   | { readonly kind: 'round' }
 
-export type UserKeeperReply =
-  | { readonly kind: 'users'; readonly table: UserTable }
-  | { readonly kind: 'refused'; readonly fault: Fault; readonly epoch: string }
+export type UserKeeperReply = { readonly kind: 'users'; readonly table: UserTable } | Refused
 
 export const userKeeperName = 'user-keeper'
 

@@ -15,7 +15,7 @@ import { highestN } from '../ring/bucket-table.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import { workerBehaviour, type WorkerContext, type WorkerState } from '../repair/worker.ts'
 import type { ScaleSettings } from './autoscaler-protocol.ts'
-import { askForPlan, planWatch, type PlanWatch, submitPlan, takeTold, type WatchedPlan, watchPlan } from './scale-plans.ts'
+import { askForPlan, planWatch, type PlanWatch, submitPlan, takeStatus, type WatchedPlan, watchPlan } from './scale-plans.ts'
 
 type ScaleMessage =
   | HostReply
@@ -100,7 +100,7 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
       case 'host-load':
         return takeLoad(state, message, context)
       case 'plan-told':
-        return takeTold(state.plans, message)
+        return takeStatus(state.plans, message)
       case 'refused':
         return refused(state, message.fault.detail, context)
       default:
@@ -217,7 +217,7 @@ function followPlan(state: ScaleState, { ended }: WatchedPlan, { hosts }: RingVi
   if (ended === undefined) return
   const { fate, plan } = ended
   const about = { job, plan: plan.id, host: plan.host }
-  if (fate === 'through') return context.log.info(about, "the autoscaler's plan has completed")
+  if (fate === 'completed') return context.log.info(about, "the autoscaler's plan has completed")
   const step = plan.change.kind === 'join' ? 'join' : 'shrink'
   state.leaving = ''
   if (fate === 'aborted') {

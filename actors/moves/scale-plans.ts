@@ -1,11 +1,9 @@
-import type { Ref } from '../../bus/bus.ts'
-import { refTo, addressOf } from '../../bus/bus.ts'
 import { type Fate, fateOf, planSeen, type Submitted } from '../../model/autoscale/plan-watch.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import type { GossipMessage, PlanOrder, PlanReply, WantedChange } from '../membership/gossip-protocol.ts'
+import { gossipAgentOf, type PlanOrder, type PlanReply, type WantedChange } from '../membership/gossip-protocol.ts'
 
-export type PlanTold = Extract<PlanReply, { kind: 'plan-told' }>
+export type PlanStatus = Extract<PlanReply, { kind: 'plan-told' }>
 
 /** How long to wait for a reply from the gossip agent of this host. */
 const answerMs = 5_000
@@ -15,7 +13,7 @@ const abortChecks = 2
 /** What the autoscaler knows about plans. */
 export interface PlanWatch {
   /** The reply received since the last check. */
-  told: PlanTold | undefined
+  status: PlanStatus | undefined
   /** The plan submitted by this autoscaler or an earlier one, until its outcome is known. */
   own: Submitted | undefined
   /** Number of checks in a row that found the plan aborted. */
@@ -37,11 +35,11 @@ export function planWatch<M extends { readonly kind: string }, R>({ metrics }: C
   const fate = (outcome: string): Counter =>
     metrics.counter('autoscaler_plans_total', 'Plans submitted by the autoscaler, by outcome', { outcome })
   const watch: PlanWatch = {
-    told: undefined,
+    status: undefined,
     own: undefined,
     aborts: 0,
     waitsFor: 0,
-    fates: { through: fate('through'), aborted: fate('aborted'), void: fate('void'), refused: fate('refused') }
+    fates: { completed: fate('through'), aborted: fate('aborted'), void: fate('void'), refused: fate('refused') }
   }
   metrics.observe('autoscaler_waits_for_plan', "1 while the autoscaler is waiting for an operator's plan", () =>
     watch.waitsFor === 0 ? 0 : 1
@@ -55,7 +53,7 @@ export function askForPlan<M extends { readonly kind: string }, R>(
   correlation: number,
   context: Context<M, R>
 ): void {
-  watch.told = undefined
+  watch.status = undefined
   sendOrder({ what: 'tell' }, correlation, context)
 }
 
@@ -73,14 +71,13 @@ export function submitPlan<M extends { readonly kind: string }, R>(
 }
 
 function sendOrder<M extends { readonly kind: string }, R>(order: PlanOrder, correlation: number, context: Context<M, R>): void {
-  const to: Ref<GossipMessage> = refTo(addressOf(context.thread, 'gossip-agent'))
-  context.send(to, { kind: 'plan', order, replyTo: context.replyRef<PlanReply>(correlation) }, answerMs)
+  context.send(gossipAgentOf(context.host), { kind: 'plan', order, replyTo: context.replyRef<PlanReply>(correlation) }, answerMs)
 }
 
 /** Also handles the reply to a submitted plan, which may be aborted before the next check. */
-export function takeTold(watch: PlanWatch, told: PlanTold): void {
-  watch.told = told
-  const seen = planSeen(told.members, told.waitsFor)
+export function takeStatus(watch: PlanWatch, status: PlanStatus): void {
+  watch.status = status
+  const seen = planSeen(status.members, status.waitsFor)
   if (seen.kind === 'own' && watch.own?.id !== seen.plan.id) watch.own = seen.plan
 }
 
@@ -90,9 +87,9 @@ export function watchPlan<M extends { readonly kind: string }, R>(
   job: string,
   context: Context<M, R>
 ): WatchedPlan {
-  const { told } = watch
-  if (told === undefined) return { text: 'it is not known whether there is a plan' }
-  const seen = planSeen(told.members, told.waitsFor)
+  const { status } = watch
+  if (status === undefined) return { text: 'it is not known whether there is a plan' }
+  const seen = planSeen(status.members, status.waitsFor)
   if (seen.kind === 'operators' && seen.id !== watch.waitsFor) context.log.info({ job, plan: seen.id }, `waiting: ${seen.text}`)
   watch.waitsFor = seen.kind === 'operators' ? seen.id : 0
   if (seen.kind === 'own') {
@@ -102,7 +99,7 @@ export function watchPlan<M extends { readonly kind: string }, R>(
   const { own } = watch
   const text = seen.kind === 'operators' ? seen.text : undefined
   if (own === undefined) return { text }
-  const fate = fateOf(own, told.members)
+  const fate = fateOf(own, status.members)
   watch.aborts = fate === 'aborted' ? watch.aborts + 1 : 0
   if (fate === 'open' || (fate === 'aborted' && watch.aborts < abortChecks))
     return { text: text ?? `the outcome of its plan for ${own.host} is not known yet` }

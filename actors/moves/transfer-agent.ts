@@ -1,14 +1,14 @@
-import { refTo, addressOf, type Ref, threadOf } from '../../bus/bus.ts'
+import { type Ref, refTo, threadOf } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { arrivalOf } from '../../model/ring-change.ts'
 import { wireOfPlans, wireSpoken } from '../../model/wire-version.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
+import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
-import type { GossipMessage } from '../membership/gossip-protocol.ts'
 import { gainsOf, hasSources, isLost, isLostSource } from '../ring/gained-partitions.ts'
-import { type HostView, hostsOfAll, isReachable, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
+import { hostNamed, hostsOfAll, type HostView, isReachable, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
@@ -215,8 +215,7 @@ function arrive(state: TransferState, context: TransferContext): void {
 }
 
 function tellArrived(state: TransferState, context: TransferContext): void {
-  const agent: Ref<GossipMessage> = refTo(addressOf(context.thread, 'gossip-agent'))
-  context.signal(agent, { kind: 'arrived', epoch: state.arrival })
+  context.signal(gossipAgentOf(context.host), { kind: 'arrived', epoch: state.arrival })
 }
 
 function vnodeOf(host: HostView, partition: number): Ref<VnodeMessage> {
@@ -277,7 +276,7 @@ function hold(state: TransferState, waitMs: number, context: TransferContext): v
 /** The vnode here fetches the page itself, so that records take the shortest path. */
 function askFor(source: HostView, run: Run, state: TransferState, context: TransferContext): void {
   watch(run, context)
-  const self = state.view?.hosts.find(host => host.name === context.host)
+  const self = hostNamed(state.view, context.host)
   if (self === undefined) return
   const { partition, intake, after, isWithoutFloors, hasChanged: isWhole } = run
   const replyTo = context.replyRef<VnodeReply>(run.id)

@@ -7,7 +7,7 @@ import { ExchangeRun } from '../repair/exchange-run.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
-import type { RingView } from '../ring/ring-view.ts'
+import { hostNamed, type RingView } from '../ring/ring-view.ts'
 
 export interface TransferCheckArguments {
   /** Unique for each check. */
@@ -48,7 +48,7 @@ export const transferCheck: Behaviour<CheckState, CheckMessage, TransferCheckArg
 
   start(args, context) {
     const { view, table, arrival, source } = args
-    const self = view.hosts.find(host => host.name === context.host)
+    const self = hostNamed(view, context.host)
     const peer = view.hosts.find(host => host.uid === source)
     if (self === undefined || peer === undefined) throw new Error(`host ${source} is not in the view of this check`)
     const address = addressOf(threadAddressOf(peer.name, 'system'), exchangeResponderName)

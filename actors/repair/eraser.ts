@@ -117,7 +117,7 @@ class Eraser {
     )
     if (partitions.join() !== this.#led.map(({ partition }) => partition).join()) {
       shared.erasable.reset(partitions)
-      this.#led = partitions.map(partition => ({ partition, expiries: shared.erasable.of(partition)!, scannedMs: undefined }))
+      this.#led = partitions.map(partition => ({ partition, expiries: shared.erasable.listOf(partition)!, scannedMs: undefined }))
     }
     this.#turns = this.#led.filter(led => needsScan(led, context) || led.expiries.hasDue(dueByMs(context)))
     this.step(context)

@@ -13,7 +13,7 @@ import { classesHash } from '../ring/key-classes.ts'
 import { sizeOfMessage } from '../ring/message-size.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
-import { type HostView, hostsOfAll, type RingView } from '../ring/ring-view.ts'
+import { hostNamed, hostsOfAll, type HostView, type RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import { vnodeRequestCorrelations, type VnodeRequestTimeout, type VnodeRequest, VnodeRequests } from '../vnode/vnode-requests.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
@@ -93,7 +93,7 @@ function serve(state: ResponderState, message: ExchangeMessage, context: Respond
     return refuse(
       fault('overloaded', 'this host is serving too many exchanges: try again later', { limit: limits.exchangesServedMax })
     )
-  const self = state.view?.hosts.find(host => host.name === context.host)
+  const self = hostNamed(state.view, context.host)
   if (state.view === undefined || self === undefined)
     return refuse(fault('unavailable', 'this host does not know the ring yet: try again later'))
   switch (message.kind) {

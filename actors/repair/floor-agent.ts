@@ -10,7 +10,7 @@ import { bucketsOfClasses, classesHash, type KeyClasses } from '../ring/key-clas
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { awayOf, epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
-import { ownersOf, preferenceOf, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
+import { hostNamed, ownersOf, preferenceOf, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import { floorDefaults, type SystemResources } from '../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
@@ -245,7 +245,7 @@ function settle(state: AgentState, id: number, round: FloorRound, context: Agent
 function guard(state: AgentState, message: Extract<FloorAgentMessage, { kind: 'ask-guard' }>, context: AgentContext): void {
   const { view } = state
   const { partition, purged, replyTo } = message
-  const self = view?.hosts.find(host => host.name === context.host)
+  const self = hostNamed(view, context.host)
   const isSameClasses = purged === undefined || (view !== undefined && purged.classes === classesHash(classesOf(state, view)))
   if (view === undefined || self === undefined || epochOfAll(view) !== message.epoch || !isStable(view) || !isSameClasses) {
     const why = fault('unavailable', `${context.host} has a different view of the members or buckets, or some hosts are down`, {

@@ -3,7 +3,7 @@ import { digestOf } from '../../model/siblings-codec.ts'
 import type { HintsListed } from '../coordinator/coordinator-protocol.ts'
 import type { RingKeeperReply } from '../membership/ring-keeper-protocol.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'
-import { type HostView, isReachable, preferenceOf } from '../ring/ring-view.ts'
+import { type HostView, isReachableDirectly, preferenceOf } from '../ring/ring-view.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 import { toVnodes, type VnodeDelivery } from './deliveries.ts'
 import { KeptWrites, keptWritesEvents } from './kept-writes.ts'
@@ -36,7 +36,7 @@ export const handoffAgent = workerBehaviour<HandoffState, HandoffMessage>({
 
   takeCluster(state, { view }, before, context) {
     const host = view.hosts.find(({ name }) => name === state.args.subject)
-    if (host !== undefined && (!canReach(host) || (before !== undefined && host.uid !== state.target)))
+    if (host !== undefined && (!isReachableDirectly(host) || (before !== undefined && host.uid !== state.target)))
       return end(state, 'again', context)
     if (before !== undefined) return
     state.target = host?.uid ?? Number.parseInt(state.args.subject, 16)
@@ -89,10 +89,6 @@ function end(state: HandoffState, outcome: Outcome, context: HandoffContext): vo
   endWork(state, figures(state), outcome, context)
 }
 
-function canReach(host: HostView): boolean {
-  return isReachable(host) && host.isDirect
-}
-
 /** @param outcome set if the work has to end in any case */
 function proceed(state: HandoffState, context: HandoffContext, outcome?: Outcome): void {
   const { kept, target } = state
@@ -133,5 +129,5 @@ function recipientsOf({ view, table, defaults }: RingKeeperReply, target: number
   const isOwner = owners.includes(index)
   const indices = future.includes(index) ? [index] : isOwner ? [index, ...gainers] : owners
   const hosts = indices.flatMap(each => view.hosts[each] ?? [])
-  return hosts.every(canReach) ? hosts : []
+  return hosts.every(isReachableDirectly) ? hosts : []
 }

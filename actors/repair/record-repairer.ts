@@ -3,7 +3,7 @@ import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { hintsEnd, hintsStart, keyOfHint, targetOfHint } from '../../model/hint.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { emptySiblings, merge, resolveLastWriteWins, type Siblings } from '../../model/siblings.ts'
+import { emptySiblings, keptBy, merge, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { type BucketTable, defaultsIn, propertiesOf } from '../ring/bucket-table.ts'
@@ -169,7 +169,7 @@ function replied(state: RepairerState, reply: VnodeReply, context: RepairerConte
 
 function writeRepaired(attempt: Attempt, context: RepairerContext): void {
   const { id, key, partition, known, properties } = attempt
-  const resolved = properties.resolver === 'last-write-wins' ? resolveLastWriteWins(known) : known
+  const resolved = keptBy(properties.resolver, known)
   const vnode: Ref<VnodeMessage> = refTo(addressOf(context.thread, vnodeNameOf(partition)))
   const siblings = known === emptySiblings ? nothing : encodeSiblings(resolved)
   context.send(

@@ -1,9 +1,10 @@
+import { refTo } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
 import { owedTagOf } from '../../model/owed.ts'
 import { Pace } from '../../model/pace.ts'
+import type { CoordinatorMessage } from '../coordinator/coordinator-protocol.ts'
 import type { AdoptReply, OwedListed } from '../coordinator/datacenters/adopt-protocol.ts'
-import { coordinatorOfHost } from '../ring/datacenter-route.ts'
-import { type DatacenterView, type HostView, isReachable } from '../ring/ring-view.ts'
+import { coordinatorAddressOf, type DatacenterView, type HostView, isReachableDirectly } from '../ring/ring-view.ts'
 import { exchangeDefaults } from '../ring/system-resources.ts'
 import type { OwedFailed, OwedPair, OwedReply } from '../vnode/owed-protocol.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
@@ -111,7 +112,11 @@ function toDatacenter(pace: Pace): DeliveryTerms<Delivery> {
     pace,
     send({ partition, key, siblings }, host, correlation, context) {
       const replyTo = context.replyRef<AdoptReply>(correlation)
-      context.send(coordinatorOfHost(host, partition), { kind: 'adopt', key, siblings, replyTo }, attemptMs)
+      context.send(
+        refTo<CoordinatorMessage>(coordinatorAddressOf(host, partition)),
+        { kind: 'adopt', key, siblings, replyTo },
+        attemptMs
+      )
     }
   }
 }
@@ -174,6 +179,6 @@ function queueDelivery(state: AgentState, partition: number, { key, digest, sibl
 
 function hostFor(other: DatacenterView | undefined, partition: number, turn: number): HostView | undefined {
   const owners = (other?.owners[partition] ?? []).flatMap(index => other?.hosts[index] ?? [])
-  const reachable = owners.filter(host => isReachable(host) && host.isDirect)
+  const reachable = owners.filter(isReachableDirectly)
   return reachable[turn % Math.max(1, reachable.length)]
 }

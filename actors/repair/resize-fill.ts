@@ -1,7 +1,6 @@
-import { addressOf, type Ref, refTo } from '../../bus/bus.ts'
 import { schedule } from '../../model/lease.ts'
 import type { Context } from '../../runtime/actor.ts'
-import type { GossipMessage } from '../membership/gossip-protocol.ts'
+import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { type BucketTable, resizesOf } from '../ring/bucket-table.ts'
 import { isStable } from '../ring/floor-owners.ts'
 import { progressOf, ringNameOf } from '../ring/resize.ts'
@@ -9,7 +8,7 @@ import type { RingView } from '../ring/ring-view.ts'
 import { isSettled } from '../ring/stray-partitions.ts'
 import type { KeptItem } from './work-item.ts'
 
-type FillContext = Pick<Context, 'now' | 'signal' | 'thread'>
+type FillContext = Pick<Context, 'now' | 'signal' | 'host'>
 
 interface Fill {
   readonly resizes: string
@@ -58,7 +57,6 @@ export class ResizeFill {
   report(context: FillContext): void {
     if (this.#fill === undefined) return
     const { resizes, ring, left, isComplete } = this.#fill
-    const agent: Ref<GossipMessage> = refTo(addressOf(context.thread, 'gossip-agent'))
-    if (left.size === 0 || isComplete) context.signal(agent, { kind: 'filled', resizes, ring, isComplete })
+    if (left.size === 0 || isComplete) context.signal(gossipAgentOf(context.host), { kind: 'filled', resizes, ring, isComplete })
   }
 }

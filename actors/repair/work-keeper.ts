@@ -19,7 +19,7 @@ import { type BucketTable, highestN, keyClassesOf } from '../ring/bucket-table.t
 import { classesHash } from '../ring/key-classes.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
-import type { RingView } from '../ring/ring-view.ts'
+import { hostNamed, type RingView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import { ResizeFill } from './resize-fill.ts'
 import { drawn, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'
@@ -162,7 +162,7 @@ function takeView(state: KeeperState, view: RingView, context: KeeperContext): v
 
 /** Matches the items to what the view requires. Items that are no longer required, or whose host is gone, are stopped. */
 function reconcile(state: KeeperState, view: RingView, context: KeeperContext): void {
-  const self = view.hosts.find(host => host.name === context.host)
+  const self = hostNamed(view, context.host)
   const replicas = highestN(state.table, view.replicas)
   const wanted = self === undefined ? [] : workWanted(view, self, state.kinds, replicas, state.orphans)
   const jobs = new Set(wanted.map(({ job }) => job))

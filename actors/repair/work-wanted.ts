@@ -1,7 +1,7 @@
 import { hexWord } from '../../model/hex-word.ts'
 import { isSettled } from '../ring/stray-partitions.ts'
 import { datacenterPeersOf } from '../ring/datacenter-peers.ts'
-import { type HostView, isReachable, preferenceOf, type RingView } from '../ring/ring-view.ts'
+import { type HostView, isReachableDirectly, preferenceOf, type RingView } from '../ring/ring-view.ts'
 import type { WorkKind } from './work-protocol.ts'
 
 /** A piece of work that the current ring requires. */
@@ -36,12 +36,12 @@ export function workWanted(
   const neighbours = neighboursOf(view, view.hosts.indexOf(self), replicas)
   view.hosts.forEach((host, index) => {
     if (host === self) return
-    const isReady = isReachable(host) && host.isDirect
+    const isReady = isReachableDirectly(host)
     want('handoff', host.name, isReady, host.incarnation)
     if (self.uid < host.uid && neighbours.has(index)) want('exchange', host.name, isReady, host.incarnation)
   })
   for (const { dc, hosts } of view.others ?? []) {
-    const reachable = hosts.filter(host => isReachable(host) && host.isDirect)
+    const reachable = hosts.filter(isReachableDirectly)
     want('replicate', dc, reachable.length > 0, 0)
   }
   // Writes owed to a removed datacenter are dropped.

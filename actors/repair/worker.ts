@@ -1,7 +1,7 @@
 import { type Message, refTo, addressOf, type Ref } from '../../bus/bus.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { type RingKeeperReply, ringKeeperOf } from '../membership/ring-keeper-protocol.ts'
-import { type HostView, vnodeAddressOf } from '../ring/ring-view.ts'
+import { hostNamed, type HostView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import type { VnodeMessage } from '../vnode/vnode-protocol.ts'
 import { attemptMs } from './deliveries.ts'
@@ -99,7 +99,7 @@ export function describeCluster<M extends Message>(correlation: number, context:
 
 /** This host in the ring; undefined if it is not a member, or the ring is not known yet. */
 export function selfIn<M extends Message>({ cluster }: WorkerState, context: WorkerContext<M>): HostView | undefined {
-  return cluster?.view.hosts.find(({ name }) => name === context.host)
+  return hostNamed(cluster?.view, context.host)
 }
 
 /** Sends a message to this host's vnode of a partition. */

@@ -1,4 +1,4 @@
-import { type DatacenterView, type HostView, isReachable, type RingView } from './ring-view.ts'
+import { type DatacenterView, type HostView, isReachableDirectly, type RingView } from './ring-view.ts'
 
 /**
  * The hosts of other datacenters with which this one compares its partitions. For each partition, the first reachable owner here
@@ -41,5 +41,5 @@ function firstOf({ hosts, owners }: DatacenterView, partition: number): HostView
 }
 
 function canServe(host: HostView | undefined): boolean {
-  return host !== undefined && isReachable(host) && host.isDirect && !host.isReplaced
+  return host !== undefined && isReachableDirectly(host) && !host.isReplaced
 }

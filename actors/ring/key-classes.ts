@@ -36,7 +36,7 @@ export class ClassLookup {
     this.#others = classes.others.length === 0 ? undefined : new Map(classes.others)
   }
 
-  of(key: Key): number {
+  nOf(key: Key): number {
     return this.#others?.get(bucketOf(key)) ?? this.#replicas
   }
 }

@@ -3,7 +3,7 @@ import { quorumOf } from '../../model/quorum.ts'
 import { wireSpoken } from '../../model/wire-version.ts'
 import type { ServedProperties } from './bucket-table.ts'
 import type { Replication } from './resize.ts'
-import { dataThreadOf, type HostView, isReachable, preferenceOf, type RingView, vnodeAddressOf } from './ring-view.ts'
+import { dataThreadOf, type HostView, isReachableDirectly, preferenceOf, type RingView, vnodeAddressOf } from './ring-view.ts'
 import type { CoordinatorMessage } from '../coordinator/coordinator-protocol.ts'
 import { type CompareList, listServerName, type ReplicateList } from '../vnode/list-protocol.ts'
 import type { VnodeMessage } from '../vnode/vnode-protocol.ts'
@@ -102,7 +102,7 @@ export class RingIndex {
       lists,
       isSelf,
       // A host that only others can reach is treated as away.
-      isReachable: isSelf || (isReachable(host) && host.isDirect),
+      isReachable: isSelf || isReachableDirectly(host),
       isPresent,
       isFallback
     }

@@ -119,6 +119,15 @@ export function isReachable(host: Pick<HostView, 'state'>): boolean {
   return host.state === 'up' || host.state === 'leaving' || host.state === 'joining'
 }
 
+/** Whether the host is reachable, and answers messages from here without the help of others. */
+export function isReachableDirectly(host: HostView): boolean {
+  return isReachable(host) && host.isDirect
+}
+
+export function hostNamed(view: Pick<RingView, 'hosts'> | undefined, name: string): HostView | undefined {
+  return view?.hosts.find(host => host.name === name)
+}
+
 export function dataThreadOf(host: HostView, partition: number): string {
   return `data-${partition % host.threads}`
 }

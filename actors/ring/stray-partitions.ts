@@ -1,7 +1,7 @@
 import { bucketOf, type Key } from '../../model/key.ts'
 import { type BucketTable, keyClassesOf, propertiesOf, type ServedProperties } from './bucket-table.ts'
 import { type BucketChoice, bucketsOfClasses } from './key-classes.ts'
-import { type HostView, isReachable, ownersOf, preferenceOf, type RingView } from './ring-view.ts'
+import { type HostView, isReachableDirectly, ownersOf, preferenceOf, type RingView } from './ring-view.ts'
 
 /** The current ring and the bucket properties, which together determine the owners of a key. */
 export interface Placement {
@@ -27,5 +27,5 @@ export function straysIn({ view, table, defaults }: Placement, partition: number
 /** All owners of the key. Empty if one of them cannot be reached from here. */
 export function reachedOwnersOf({ view, table, defaults }: Placement, partition: number, key: Key): HostView[] {
   const owners = ownersOf(view, partition, propertiesOf(table, bucketOf(key), defaults).n)
-  return owners.every(host => isReachable(host) && host.isDirect) ? owners : []
+  return owners.every(isReachableDirectly) ? owners : []
 }

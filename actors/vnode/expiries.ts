@@ -93,7 +93,7 @@ export class ErasureLists {
     for (const partition of partitions) this.#lists.set(partition, new Expiries(limits.expiriesHeld / partitions.length))
   }
 
-  of(partition: number): Expiries | undefined {
+  listOf(partition: number): Expiries | undefined {
     return this.#lists.get(partition)
   }
 }

@@ -18,7 +18,8 @@ export function withLookup(floor: KeptFloor): LookedUpFloor {
 export function vectorIn(floors: readonly LookedUpFloor[], key: Key): Floor | undefined {
   let floor: Floor | undefined
   // There is more than one only if the bucket's n has changed. Both are valid then.
-  for (const { lookup, n, vector } of floors) if (lookup.of(key) === n) floor = floor === undefined ? vector : join(floor, vector)
+  for (const { lookup, n, vector } of floors)
+    if (lookup.nOf(key) === n) floor = floor === undefined ? vector : join(floor, vector)
   return floor
 }
 
@@ -45,7 +46,7 @@ export class FloorIntake {
 
   /** Whether this is the intake `id`, it has compared all keys up to `after`, and the store has lost no write since it began. */
   isAt(id: string, after: Key): boolean {
-    return this.#id === id && this.#isWhole && this.#covers(after)
+    return this.#id === id && this.#hasLostNoWrite && this.#covers(after)
   }
 
   /**
@@ -71,10 +72,10 @@ export class FloorIntake {
 
   /** The floor for the key, if it already holds here. */
   vectorFor(key: Key): Floor | undefined {
-    return this.#covers(key) && this.#isWhole ? vectorIn(this.floors, key) : undefined
+    return this.#covers(key) && this.#hasLostNoWrite ? vectorIn(this.floors, key) : undefined
   }
 
-  get #isWhole(): boolean {
+  get #hasLostNoWrite(): boolean {
     return this.#failures === this.#store.failures
   }
 

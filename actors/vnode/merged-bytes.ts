@@ -1,4 +1,4 @@
-import { merge, resolveLastWriteWins, type Siblings } from '../../model/siblings.ts'
+import { keptBy, merge, type Siblings } from '../../model/siblings.ts'
 import {
   decodeSiblings,
   encodeSiblings,
@@ -27,7 +27,7 @@ export function mergedBytes(
   const ours = decodeSiblings(before)
   const theirs: Siblings = decodeSiblings(incoming)
   const merged = merge(ours, theirs)
-  const resolved = resolver === 'last-write-wins' ? resolveLastWriteWins(merged) : merged
+  const resolved = keptBy(resolver, merged)
   if (resolved === theirs) return incoming
   return resolved === ours ? before : encodeSiblings(resolved)
 }

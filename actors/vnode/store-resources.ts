@@ -44,7 +44,7 @@ export interface SharedState {
 export function noteExpiry({ changes, erasable }: SharedState, partition: number, key: Key, expiresMs: number): void {
   if (expiresMs === 0) return
   changes.expires(partition, key, expiresMs)
-  erasable.of(partition)?.add(partition, key, expiresMs)
+  erasable.listOf(partition)?.add(partition, key, expiresMs)
 }
 
 export function storeResources(store: RecordStore, dots: DotClock, settings: StoreSettings, spans?: SpanSink): StoreResources {

@@ -301,7 +301,7 @@ export class VnodeFloors {
     const hasStrays = strays !== undefined && has(strays)
     const ids: number[] = []
     // If an id has lost a write, its other writes may still be in transit.
-    const counter = dots.isWhole ? dots.counter : 0
+    const counter = dots.hasNoGaps ? dots.counter : 0
     ids.push(dots.vnode, counter, standInIdOf(dots.vnode), counter)
     for (const { vnode, atMs } of dots.retired) if (context.now() - atMs < retiredMs) ids.push(vnode, 0, standInIdOf(vnode), 0)
     const restore = isRestoreOpen(store, this.#partition)
@@ -419,7 +419,7 @@ export class VnodeFloors {
     const siblings = decodeSiblings(record)
     // A tombstone or an intent beside a value stays until the next write replaces it.
     if (!siblings.versions.every(({ tombstone }) => tombstone)) return
-    const n = lookup.of(key)
+    const n = lookup.nOf(key)
     const floor = this.vectorFor(key)
     const isCovered = sweep.purges && floor !== undefined && isPurgeable(floor, siblings)
     if (isCovered && (!siblings.versions.some(holdsLog) || this.#hasAged(siblings, n, floor, context.now()))) {

@@ -14,7 +14,7 @@ import {
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { applied } from '../../model/mergeable/apply.ts'
-import { contextAfterWrite, emptySiblings, merge, newest, resolveLastWriteWins, type Siblings } from '../../model/siblings.ts'
+import { contextAfterWrite, emptySiblings, keptBy, merge, newest, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { type Completion, CorruptRecord, type Durability } from '../../storage/record-store.ts'
@@ -94,13 +94,13 @@ export class VnodeHints {
     const { value, contentType, expiresMs, tombstone } = message
     const modifiedMs = stampOf(message.modifiedMs, known, message.resolver)
     const sibling = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
-    const isWhole = this.#hints.isComplete && dots.isWhole
+    const hasNoGaps = this.#hints.isComplete && dots.hasNoGaps
     const written =
       message.update === undefined
-        ? writeStandIn(local, seen, sibling, isWhole)
-        : applied(local, message.update, { ...sibling, isWhole, next: () => dots.next(), nowMs: context.wallMs() })
+        ? writeStandIn(local, seen, sibling, hasNoGaps)
+        : applied(local, message.update, { ...sibling, hasNoGaps, next: () => dots.next(), nowMs: context.wallMs() })
     if ('code' in written) return refuse(message.replyTo, written, context)
-    const resolved = message.resolver === 'last-write-wins' ? resolveLastWriteWins(written) : written
+    const resolved = keptBy(message.resolver, written)
     const siblings = encodeSiblings(resolved)
     const sizeBefore = local === emptySiblings ? noSize : sizeOf(local, encodeSiblings(local).length)
     const size = sizeOf(resolved, siblings.length)

@@ -97,7 +97,7 @@ export class VnodeTree {
     if (key <= systemKeysEnd || (this.#position !== undefined && key > this.#position)) return
     this.#put(key, before, after)
     const snapshot = this.#snapshot
-    if (snapshot === undefined || snapshot.before.has(key) || this.#lookup.of(key) !== snapshot.root.n) return
+    if (snapshot === undefined || snapshot.before.has(key) || this.#lookup.nOf(key) !== snapshot.root.n) return
     if (snapshot.before.size < snapshotKeysMax) snapshot.before.set(key, withoutValues(before))
     else this.#snapshot = undefined
   }
@@ -163,7 +163,7 @@ export class VnodeTree {
   }
 
   #isTrusted(context: TreeContext): boolean {
-    return this.#trees !== undefined && this.#faults === context.resources.shared.writeFaults.of(this.#partition)
+    return this.#trees !== undefined && this.#faults === context.resources.shared.writeFaults.countIn(this.#partition)
   }
 
   #roots(classes: KeyClasses, waiter: Waiter, context: TreeContext): void {
@@ -201,7 +201,7 @@ export class VnodeTree {
     this.#depth = Math.max(buildDepth, depthFor(most))
     this.#trees = new Map(classesIn(this.#classes).map(n => [n, new MerkleTree(this.#depth)]))
     this.#position = systemKeysEnd
-    this.#faults = context.resources.shared.writeFaults.of(this.#partition)
+    this.#faults = context.resources.shared.writeFaults.countIn(this.#partition)
     this.#corrupt = 0
     this.#schedule(context)
   }
@@ -257,7 +257,7 @@ export class VnodeTree {
   }
 
   #put(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
-    const tree = this.#trees!.get(this.#lookup.of(key))!
+    const tree = this.#trees!.get(this.#lookup.nOf(key))!
     if (after === undefined) {
       if (before !== undefined) tree.remove(key, digestOf(before))
       return
@@ -313,7 +313,7 @@ export class VnodeTree {
   }
 
   #consider(listing: Listing, { key, record }: StoredPair): void {
-    if (this.#lookup.of(key) !== listing.n) return
+    if (this.#lookup.nOf(key) !== listing.n) return
     const hash = treeHashOf(key)
     if (!listing.levels.some(level => listing.nodes.has(nodeAt(level, hash)))) return
     listing.found.push({ hash, digest: digestOf(record) })
@@ -350,7 +350,7 @@ export class VnodeTree {
   #recordsOf(n: number, hash: number, context: TreeContext): FetchedPair[] {
     const found: FetchedPair[] = []
     for (const key of this.#listed.get(hash) ?? []) {
-      if (this.#lookup.of(key) !== n) continue
+      if (this.#lookup.nOf(key) !== n) continue
       const siblings = readIfSound(context.resources.store, this.#partition, key)
       if (siblings !== undefined) found.push({ key, siblings })
     }
@@ -364,7 +364,7 @@ export class VnodeTree {
     let { next } = page
     let bytes = 0
     for (const { key, record } of page.pairs) {
-      if (lookup.of(key) !== n) continue
+      if (lookup.nOf(key) !== n) continue
       bytes += key.length + record.length
       if (bytes > limits.exchangeBatchBytes && pairs.length > 0) {
         next = pairs.at(-1)?.key

@@ -5,7 +5,7 @@ import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { applied } from '../../model/mergeable/apply.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
-import { contextAfterWrite, emptySiblings, resolveLastWriteWins, write } from '../../model/siblings.ts'
+import { contextAfterWrite, emptySiblings, keptBy, write } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, haveEqualHeaders, outlineOf } from '../../model/siblings-codec.ts'
 import { epochOf, uidOf, type VersionVector } from '../../model/version-vector.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
@@ -243,7 +243,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   const seen = message.context ?? emptyContext
   const unmet = conditionFault(message.condition, local, context.wallMs())
   if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
-  if (!dots.isWhole && local.context.cloud.length / 2 > limits.brokenEpochDotsMax)
+  if (!dots.hasNoGaps && local.context.cloud.length / 2 > limits.brokenEpochDotsMax)
     return refuse(message.replyTo, beginsEpoch, context)
   const counter = dots.next()
   if (counterSeen(seen, dots.vnode) >= counter || counterSeen(local.context, dots.vnode) >= counter) {
@@ -255,10 +255,15 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
   const written =
     message.update === undefined
-      ? write(local, seen, sibling, dots.isWhole)
-      : applied(local, message.update, { isWhole: dots.isWhole, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })
+      ? write(local, seen, sibling, dots.hasNoGaps)
+      : applied(local, message.update, {
+          hasNoGaps: dots.hasNoGaps,
+          next: () => dots.next(),
+          nowMs: context.wallMs(),
+          ...sibling
+        })
   if ('code' in written) return refuse(message.replyTo, written, context)
-  const resolved = message.resolver === 'last-write-wins' ? resolveLastWriteWins(written) : written
+  const resolved = keptBy(message.resolver, written)
   const siblings = encodeSiblings(resolved)
   const sizeBefore = sizeOf(local, before?.length ?? 0)
   const size = sizeOf(resolved, siblings.length)
@@ -313,8 +318,8 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   // Write even if nothing is new: the acknowledgement promises durability, and the current record may not be flushed yet.
   const newerMs = newerStampOf(merged, incoming, message.resolver)
   const { durability } = message
-  const isWhole = purged === undefined && newerMs === undefined
-  const done = new Acknowledgement(message, state, context, isWhole ? undefined : { kind: 'stored', durability, purged, newerMs })
+  const isPlain = purged === undefined && newerMs === undefined
+  const done = new Acknowledgement(message, state, context, isPlain ? undefined : { kind: 'stored', durability, purged, newerMs })
   if (!store.write(state.partition, message.key, merged, durability, done)) return
   state.tree.changed(message.key, before, merged)
   if (outline.expiresMs !== 0 && (before === undefined || !haveEqualHeaders(before, merged)))

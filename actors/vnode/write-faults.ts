@@ -6,10 +6,10 @@ export class WriteFaults {
   readonly #counts = new Map<number, number>()
 
   add(partition: number): void {
-    this.#counts.set(partition, this.of(partition) + 1)
+    this.#counts.set(partition, this.countIn(partition) + 1)
   }
 
-  of(partition: number): number {
+  countIn(partition: number): number {
     return this.#counts.get(partition) ?? 0
   }
 }

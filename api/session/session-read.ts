@@ -59,7 +59,7 @@ export class SessionRead {
     this.#replicas = view.replicas
     this.#clientOptions = asked
     this.#requiredOwners =
-      this.#isWhole || this.#spansDatacenters ? [] : this.#owners.filter(owner => this.#mayBeSoleHolder(owner))
+      this.#hasAllDots || this.#spansDatacenters ? [] : this.#owners.filter(owner => this.#mayBeSoleHolder(owner))
     this.#firstOptions = isCoordinated || this.#requiredOwners.length > 0 ? withReceipt(asked) : asked
   }
 
@@ -112,7 +112,7 @@ export class SessionRead {
       this.options.level === 'all' && receipt !== undefined && receipt.acks.filter(isOwner).length >= receipt.needed
     const hasAnswered = ({ name }: Owner): boolean => haveAllAnswered || receipt?.acks.some(({ host }) => host === name) === true
     if (this.#isOutOfReach || !this.#requiredOwners.every(hasAnswered)) return false
-    const needsQuorum = !this.#isWhole && this.#session.forgotten.isOnQuorum
+    const needsQuorum = !this.#hasAllDots && this.#session.forgotten.isOnQuorum
     if (needsQuorum && !this.#isQuorum(got) && !this.#isWeakBucket(got)) return false
     // Only the receipt, which lists the hosts that answered, shows whether an owner has a version written by a stand-in.
     if (strength !== 'strong' && receipt === undefined && versions.some(isFromStandIn)) return false
@@ -122,8 +122,8 @@ export class SessionRead {
     return got.siblings.length === 0 && this.#seen?.isAway !== true && this.#owners.every(hasAnswered)
   }
 
-  get #isWhole(): boolean {
-    return this.#seen?.isWhole === true
+  get #hasAllDots(): boolean {
+    return this.#seen?.hasAllDots === true
   }
 
   /** Whether the reply covers every write that a quorum of owners holds. */
@@ -143,7 +143,7 @@ export class SessionRead {
   /** Whether it is impossible for a read in this datacenter to prove that it covers what the session has forgotten. */
   get #isOutOfReach(): boolean {
     const { isAway, hosts, isAnywhere } = this.#session.forgotten
-    return !this.#isWhole && (isAway || (this.#spansDatacenters && (hosts !== 0 || isAnywhere)))
+    return !this.#hasAllDots && (isAway || (this.#spansDatacenters && (hosts !== 0 || isAnywhere)))
   }
 
   /** Whether the session has seen something in another datacenter. */

@@ -57,10 +57,10 @@ function keptAccess(user: string, rights: Rights, what: GrantChange['what'], gra
   if (givers.length === 0) return undefined
   const isAll = givers.some(each => keys.startsWith(each))
   const isAdmin = rights.role === 'admin'
-  const through = isAdmin ? 'the role admin' : `the grant for ${grantTexts(givers).join(' and ')}`
+  const source = isAdmin ? 'the role admin' : `the grant for ${grantTexts(givers).join(' and ')}`
   return {
     isAll,
-    text: `the user ${user} can still ${what === 'revoke' ? 'use' : 'write'} ${isAll ? '' : 'some keys of '}${grantText(grant)} through ${through}`,
+    text: `the user ${user} can still ${what === 'revoke' ? 'use' : 'write'} ${isAll ? '' : 'some keys of '}${grantText(grant)} through ${source}`,
     remedy: isAdmin ? 'change the role first' : 'revoke that, and grant only the keys that the user needs'
   }
 }

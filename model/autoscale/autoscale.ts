@@ -151,8 +151,8 @@ export function decide(settings: AutoscaleSettings, before: AutoscaleMemory, see
   const loads = hosts.flatMap(({ load }) => (load === undefined ? [] : [load]))
   if (loads.length < hosts.length)
     return hold(`${hosts.length - loads.length} hosts have not reported their load`, { ...known, growing: 0, shrinking: 0 })
-  const { pressure, of } = pressureOf(settings.targets, loads)
-  const text = `${of} at ${Math.round(pressure * 100)} % of its target on ${hosts.length} hosts`
+  const { pressure, resource } = pressureOf(settings.targets, loads)
+  const text = `${resource} at ${Math.round(pressure * 100)} % of its target on ${hosts.length} hosts`
   const isTooFew = hosts.length < least
   const isTooMany = hosts.length > most
   const wouldBe = (pressure * hosts.length) / Math.max(1, hosts.length - 1)
@@ -197,46 +197,20 @@ function unsettledOf({ hosts, isMoving, plan }: Observation): string | undefined
  * The resource that is highest relative to its target. CPU and request rate are averaged over the hosts; for p99 and disk, the
  * worst host counts. Refused messages count as above any target.
  */
-function pressureOf(targets: AutoscaleTargets, loads: readonly HostLoad[]): { pressure: number; of: string } {
-  const mean = (of: (load: HostLoad) => number): number => loads.reduce((sum, load) => sum + of(load), 0) / loads.length
-  const most = (of: (load: HostLoad) => number): number => Math.max(...loads.map(of))
+function pressureOf(targets: AutoscaleTargets, loads: readonly HostLoad[]): { pressure: number; resource: string } {
+  const mean = (figure: 'cpu' | 'requestsPerSecond' | 'refusedPerSecond'): number =>
+    loads.reduce((sum, load) => sum + load[figure], 0) / loads.length
+  const most = (figure: 'p99Ms' | 'disk'): number => Math.max(...loads.map(load => load[figure]))
   const share = (value: number, target: number): number => (target > 0 ? value / target : 0)
-  const uses: readonly (readonly [string, number])[] = [
-    [
-      'CPU',
-      share(
-        mean(load => load.cpu),
-        targets.cpu
-      )
-    ],
-    [
-      'request rate',
-      share(
-        mean(load => load.requestsPerSecond),
-        targets.requestsPerSecond
-      )
-    ],
+  const uses = [
+    { resource: 'CPU', pressure: share(mean('cpu'), targets.cpu) },
+    { resource: 'request rate', pressure: share(mean('requestsPerSecond'), targets.requestsPerSecond) },
     // Clients wait for the slowest host.
-    [
-      'p99',
-      share(
-        most(load => load.p99Ms),
-        targets.p99Ms
-      )
-    ],
-    [
-      'disk',
-      share(
-        most(load => load.disk),
-        targets.disk
-      )
-    ],
-    ['refused requests', mean(load => load.refusedPerSecond) > 0 ? refusalPressure : 0]
+    { resource: 'p99', pressure: share(most('p99Ms'), targets.p99Ms) },
+    { resource: 'disk', pressure: share(most('disk'), targets.disk) },
+    { resource: 'refused requests', pressure: mean('refusedPerSecond') > 0 ? refusalPressure : 0 }
   ]
-  return uses.reduce<{ pressure: number; of: string }>(
-    (top, [of, pressure]) => (pressure > top.pressure ? { pressure, of } : top),
-    { pressure: 0, of: uses[0]![0] }
-  )
+  return uses.reduce((top, use) => (use.pressure > top.pressure ? use : top), { resource: 'CPU', pressure: 0 })
 }
 
 const refusalPressure = 1.5

@@ -20,7 +20,7 @@ export type PlanSeen =
  * Outcome of an autoscaler's plan that no longer exists. `open`: its change continues or is being reverted. `void`: the host that
  * should have joined is gone.
  */
-export type Fate = 'open' | 'through' | 'aborted' | 'void'
+export type Fate = 'open' | 'completed' | 'aborted' | 'void'
 
 /**
  * Finds the current plan and whose it is. The plan is marked with its author, so that a new autoscaler recognizes its
@@ -53,6 +53,6 @@ export function fateOf({ change }: Submitted, members: readonly Member[]): Fate 
     case 'void':
       return 'void'
     default:
-      return 'through'
+      return 'completed'
   }
 }

@@ -125,5 +125,3 @@ export const capacityConstants = Object.freeze({
   loadFactor: constant(1.1, '', 'a host holds at most this multiple of its share, plus one partition', 'decision 2'),
   shareWanted: constant(30, '', 'partitions that a host should hold at least', 'decision 2')
 })
-
-export type CapacityConstant = keyof typeof capacityConstants

@@ -62,24 +62,24 @@ export const capacityDefaults = Object.freeze({
 interface Bound {
   readonly least: number
   readonly most: number
-  readonly isWhole?: boolean
+  readonly isInteger?: boolean
 }
 
 /** Accepted range of each figure. Beyond these the formulae are meaningless. */
 export const capacityBounds: Readonly<Record<Exclude<keyof CapacityPlan, 'keyOrder'>, Bound>> = Object.freeze({
-  keys: { least: 1, most: 1e13, isWhole: true },
+  keys: { least: 1, most: 1e13, isInteger: true },
   keyBytes: { least: 1, most: limits.keyBytesMax },
   valueBytes: { least: 0, most: limits.pairBytesCeiling },
   readsPerSecond: { least: 0, most: 1e9 },
   writesPerSecond: { least: 0, most: 1e9 },
-  n: { least: 1, most: limits.replicasMax, isWhole: true },
-  r: { least: 1, most: limits.replicasMax, isWhole: true },
-  w: { least: 1, most: limits.replicasMax, isWhole: true },
+  n: { least: 1, most: limits.replicasMax, isInteger: true },
+  r: { least: 1, most: limits.replicasMax, isInteger: true },
+  w: { least: 1, most: limits.replicasMax, isInteger: true },
   growthPerYear: { least: 0, most: 100 },
   years: { least: 0, most: 20 },
   hotShare: { least: 0, most: 1 },
   rewritten: { least: 0, most: 1 },
-  failures: { least: 0, most: 64, isWhole: true },
+  failures: { least: 0, most: 64, isInteger: true },
   hostCpu: { least: 1, most: 1_024 },
   hostMemory: { least: 1e8, most: 1e14 },
   hostDisk: { least: 1e8, most: 1e16 },
@@ -92,10 +92,12 @@ export const capacityBounds: Readonly<Record<Exclude<keyof CapacityPlan, 'keyOrd
 
 /** @throws {RangeError} with the name of the figure, its value and the accepted range */
 export function checkedCapacityPlan(plan: CapacityPlan): CapacityPlan {
-  for (const [name, { least, most, isWhole }] of Object.entries(capacityBounds)) {
+  for (const [name, { least, most, isInteger }] of Object.entries(capacityBounds)) {
     const value = plan[name as keyof typeof capacityBounds]
-    if (value >= least && value <= most && (isWhole !== true || Number.isInteger(value))) continue
-    throw new RangeError(`${name} is ${value}: use ${isWhole === true ? 'a whole number' : 'a number'} from ${least} to ${most}`)
+    if (value >= least && value <= most && (isInteger !== true || Number.isInteger(value))) continue
+    throw new RangeError(
+      `${name} is ${value}: use ${isInteger === true ? 'a whole number' : 'a number'} from ${least} to ${most}`
+    )
   }
   if (!keyOrders.includes(plan.keyOrder)) throw new RangeError(`keyOrder is ${plan.keyOrder}: expected ${keyOrders.join(' or ')}`)
   for (const name of ['r', 'w'] as const)

@@ -71,12 +71,12 @@ export function withIntent(own: Siblings, round: number, { vnode, counter }: Dot
  * Builds a record with a new value or a delete. It replaces every version that its host knows, all of which have lower ballots.
  * @param round replaces the round that the value has if it was written before
  * @param known what the host holds, merged with what a majority answered
- * @param isWhole see `DotClock`
+ * @param hasNoGaps see `DotClock`
  */
-export function withValue(known: Siblings, round: number, value: Sibling, isWhole: boolean): Siblings {
+export function withValue(known: Siblings, round: number, value: Sibling, hasNoGaps: boolean): Siblings {
   const { vnode, counter, modifiedMs, expiresMs, tombstone } = value
   const contentType = balloted(round, withoutBallot(value.contentType))
-  const seen: CausalContext = isWhole ? withCounter(known.context, vnode, counter) : withDot(known.context, vnode, counter)
+  const seen: CausalContext = hasNoGaps ? withCounter(known.context, vnode, counter) : withDot(known.context, vnode, counter)
   return {
     context: withCounter(seen, roundsId, round),
     versions: [{ vnode, counter, value: value.value, contentType, modifiedMs, expiresMs, tombstone }]

@@ -46,7 +46,7 @@ export interface Minter {
   /** A counter that this vnode has never used. */
   next(): number
   /** Whether the vnode still has everything that it minted for the key; see `write` in `siblings.ts`. */
-  readonly isWhole: boolean
+  readonly hasNoGaps: boolean
   readonly nowMs: number
   readonly modifiedMs: number
   readonly expiresMs: number
@@ -284,18 +284,18 @@ class Change {
   }
 
   #written(): Siblings {
-    const { vnode, isWhole } = this.#minter
+    const { vnode, hasNoGaps } = this.#minter
     let { context } = this.#before
     for (const { counter } of this.#added)
-      context = isWhole ? contexts.withCounter(context, vnode, counter) : contexts.withDot(context, vnode, counter)
+      context = hasNoGaps ? contexts.withCounter(context, vnode, counter) : contexts.withDot(context, vnode, counter)
     const versions = [...this.#before.versions, ...this.#added].filter(version => !this.#replaced.has(version))
     return { context, versions: versions.sort((a, b) => a.vnode - b.vnode || a.counter - b.counter) }
   }
 
   /** The part that this vnode may replace because it alone mints it. */
   #own(kind: 'total' | 'ids', field?: string): Part | undefined {
-    const { vnode, isWhole } = this.#minter
-    if (!isWhole) return undefined
+    const { vnode, hasNoGaps } = this.#minter
+    if (!hasNoGaps) return undefined
     return this.#parts.findLast(({ version, entry }) => version.vnode === vnode && entry.kind === kind && entry.field === field)
   }
 

@@ -26,7 +26,7 @@ const flagAnywhere = 2
 const flagAway = 4
 const flagHosts = 8
 const flagForgot = 16
-const flagWhole = 0x80
+const flagAllDots = 0x80
 const flagKeyAway = 0x40
 
 export function isSessionToken(text: string): boolean {
@@ -73,9 +73,9 @@ export function tokenOf(session: Session, datacenter: number): string {
     bytes.writeUIntLE(vnode % 2 ** 24, at, 3)
     at = bytes.writeUInt32LE(Math.floor(vnode / 2 ** 24), at + 3)
   }
-  for (const [mark, { dots, host, isWhole, isAway: isKeyAway }] of keys) {
+  for (const [mark, { dots, host, hasAllDots, isAway: isKeyAway }] of keys) {
     at = bytes.writeUIntLE(mark, at, markBytes)
-    bytes[at++] = (isWhole ? flagWhole : 0) | (isKeyAway ? flagKeyAway : 0) | host
+    bytes[at++] = (hasAllDots ? flagAllDots : 0) | (isKeyAway ? flagKeyAway : 0) | host
     bytes[at++] = dots.length
     for (const { vnode, counter } of dots) {
       bytes[at++] = vnodes.indexOf(vnode)
@@ -157,7 +157,7 @@ function readSession(bytes: Buffer, end: number): Session {
     }
     const host = hostAndFlags & hostBits
     if (host > anyOwner) throw new RangeError('there is no such host')
-    keys.set(mark, { dots, host, isWhole: (hostAndFlags & flagWhole) !== 0, isAway: (hostAndFlags & flagKeyAway) !== 0 })
+    keys.set(mark, { dots, host, hasAllDots: (hostAndFlags & flagAllDots) !== 0, isAway: (hostAndFlags & flagKeyAway) !== 0 })
   }
   return session
 }

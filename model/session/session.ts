@@ -35,7 +35,7 @@ export interface Keeper {
 export interface SeenKey extends Keeper {
   readonly dots: readonly Dot[]
   /** Whether the dots are all that the session has seen of the key, so that a reply covering them covers the session. */
-  readonly isWhole: boolean
+  readonly hasAllDots: boolean
 }
 
 /** A summary of where the versions are for keys that the session no longer lists. */
@@ -91,7 +91,7 @@ export class Session {
     if (versions.length === 0) return
     if (keeper === undefined && !this.#listsQuorumKeys) return this.#noteOnQuorum(datacenter)
     const dots = versions.map(({ vnode, counter }) => ({ vnode, counter }))
-    this.keys.set(mark, { ...(keeper ?? onQuorum), dots, isWhole: true })
+    this.keys.set(mark, { ...(keeper ?? onQuorum), dots, hasAllDots: true })
   }
 
   /**
@@ -112,14 +112,14 @@ export class Session {
     this.keys.delete(mark)
     if (keeper === undefined && !this.#listsQuorumKeys) {
       this.#noteOnQuorum(datacenter)
-      if (before !== undefined && uncovered.length > 0) this.keys.set(mark, { ...before, dots: uncovered, isWhole: false })
+      if (before !== undefined && uncovered.length > 0) this.keys.set(mark, { ...before, dots: uncovered, hasAllDots: false })
       return
     }
     const own = dotsOf(context).filter(({ vnode, counter }) => given === undefined || !covers(given, vnode, counter))
-    const { isWhole } = before ?? { isWhole: this.isComplete }
+    const { hasAllDots } = before ?? { hasAllDots: this.isComplete }
     const place = keeper ?? onQuorum
     const replacesAll = before === undefined || uncovered.length === 0
-    this.keys.set(mark, { ...(replacesAll ? place : combinedKeeper(before, place)), dots: [...uncovered, ...own], isWhole })
+    this.keys.set(mark, { ...(replacesAll ? place : combinedKeeper(before, place)), dots: [...uncovered, ...own], hasAllDots })
   }
 
   /** Forgets the least recently used key. If possible, it keeps keys that may not have reached any owner yet. */
@@ -146,15 +146,15 @@ export class Session {
     for (const [mark, seen] of other.keys) {
       const own = this.keys.get(mark)
       if (own === undefined) {
-        this.keys.set(mark, { ...seen, isWhole: seen.isWhole && this.isComplete })
+        this.keys.set(mark, { ...seen, hasAllDots: seen.hasAllDots && this.isComplete })
         continue
       }
       const dots = [...own.dots, ...seen.dots.filter(dot => !own.dots.some(each => isSameDot(each, dot)))]
-      this.keys.set(mark, { ...combinedKeeper(own, seen), dots, isWhole: own.isWhole && seen.isWhole })
+      this.keys.set(mark, { ...combinedKeeper(own, seen), dots, hasAllDots: own.hasAllDots && seen.hasAllDots })
     }
     // The other session may have forgotten versions of any key that this one lists.
     if (datacenter !== 0)
-      for (const [mark, seen] of this.keys) if (!other.keys.has(mark)) this.keys.set(mark, { ...seen, isWhole: false })
+      for (const [mark, seen] of this.keys) if (!other.keys.has(mark)) this.keys.set(mark, { ...seen, hasAllDots: false })
     forgotten.isOnQuorum ||= isOnQuorum
     forgotten.hosts = (forgotten.hosts | hosts) >>> 0
     forgotten.isAnywhere ||= isAnywhere

@@ -154,7 +154,7 @@ class PageMerger {
 
   /** Undefined if there is no record, or only one that was deleted and purged. */
   recordOf(key: Key): Uint8Array | undefined {
-    const n = this.#classes.of(key)
+    const n = this.#classes.nOf(key)
     // Skip hosts that no longer own the key: the owners may have purged the record that such a host still has.
     const sources = this.#sources.filter(({ place }) => place < n)
     const [only, ...others] = sources

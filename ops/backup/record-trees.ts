@@ -18,7 +18,7 @@ export class RecordTrees {
 
   /** @throws {MalformedBytes} */
   add(key: Key, record: Uint8Array): void {
-    this.#trees.get(this.#lookup.of(key))!.add(key, digestOf(record))
+    this.#trees.get(this.#lookup.nOf(key))!.add(key, digestOf(record))
   }
 
   treeOf(n: number): MerkleTree | undefined {

@@ -211,5 +211,5 @@ t.test('session token: several tokens of requests that ran at once → together 
   await clients[1]!.put(keys[1]!)
   const both = sessionOf(clients.map(({ token }) => token).join(', ')) as Session
   t.equal(both.keys.size, 2)
-  t.ok([...both.keys.values()].every(({ isWhole }) => isWhole))
+  t.ok([...both.keys.values()].every(({ hasAllDots }) => hasAllDots))
 })

@@ -94,7 +94,7 @@ export class MemoryCluster implements Cluster {
       const mutation = mutationOf(Buffer.from(JSON.stringify(operation)), 'map')
       if (isFault(mutation)) throw errorOf(mutation)
       const nowMs = systemClock.wallMs()
-      const minter = { vnode, next: () => ++this.#counter, isWhole: true, nowMs, modifiedMs: nowMs, expiresMs: 0 }
+      const minter = { vnode, next: () => ++this.#counter, hasNoGaps: true, nowMs, modifiedMs: nowMs, expiresMs: 0 }
       const after = applied(known, { known, mutation }, minter)
       if ('code' in after) throw errorOf(after)
       this.pairs.set(name, after)

@@ -1,31 +1,28 @@
 import t from 'tap'
-import { mergeMember, mergeMembership, ringMembers, withState, type Member } from '../../model/membership.ts'
+import { compareMembers, type Member, ringMembers, withState } from '../../model/membership.ts'
 import { membershipEpoch } from '../../model/ring-change.ts'
 import fc from '../properties.ts'
 import { anyMember, newHost } from './members.ts'
 
 const some = newHost('a', 1, { heartbeat: 5 })
-const view = fc.array(anyMember, { maxLength: 5 }).map(members => mergeMembership([], members))
 const text = JSON.stringify
+/** The row that a host keeps when it hears of both. */
+const mergeMember = (a: Member, b: Member): Member => (compareMembers(a, b) < 0 ? b : a)
 
-t.test(
-  'merge: any views → commutative, associative, idempotent, ascending by uid; the same object if nothing is new',
-  async () => {
-    fc.assert(
-      fc.property(view, view, view, (a, b, c) => {
-        const ab = mergeMembership(a, b)
-        return (
-          text(ab) === text(mergeMembership(b, a)) &&
-          text(mergeMembership(ab, c)) === text(mergeMembership(a, mergeMembership(b, c))) &&
-          mergeMembership(a, a) === a &&
-          mergeMembership(ab, b) === ab &&
-          ab.every((each, at) => at === 0 || ab[at - 1]!.uid < each.uid)
-        )
-      }),
-      { numRuns: 3000 }
-    )
-  }
-)
+t.test('merge: any rows of one member → commutative, associative and idempotent', async () => {
+  const row = anyMember.map(member => ({ ...member, uid: 1 }))
+  fc.assert(
+    fc.property(row, row, row, (a, b, c) => {
+      const ab = mergeMember(a, b)
+      return (
+        text(ab) === text(mergeMember(b, a)) &&
+        text(mergeMember(ab, c)) === text(mergeMember(a, mergeMember(b, c))) &&
+        mergeMember(a, { ...a }) === a
+      )
+    }),
+    { numRuns: 3000 }
+  )
+})
 
 t.test('I16 merge: a removed uid → stays removed, whatever incarnation arrives later', async () => {
   fc.assert(

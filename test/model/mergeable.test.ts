@@ -48,7 +48,7 @@ class Replicas {
     const minter = {
       vnode: vnodeIdOf(at + 1, this.#lives[at]!),
       next: () => ++this.#counter,
-      isWhole: true,
+      hasNoGaps: true,
       nowMs: now,
       modifiedMs: now + this.#counter,
       expiresMs

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { emptyContext, withCounter, withDot } from '../../model/causal-context.ts'
 import { MalformedBytes, readVarint, varintLength, writeVarint } from '../../model/dot-codec.ts'
-import { emptySiblings, merge, relation, type Sibling, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings, relationOfBytes } from '../../model/siblings-codec.ts'
+import { emptySiblings, relation, type Sibling, type Siblings } from '../../model/siblings.ts'
+import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import { vnodeIdOf } from '../../model/version-vector.ts'
 import fc from '../properties.ts'
 
@@ -158,27 +158,11 @@ t.test('digestOf: any siblings → equal exactly if context and dots are equal, 
   fc.assert(
     fc.property(siblings, siblings, (a, b) => {
       const changed: Siblings = { ...a, versions: a.versions.map(each => ({ ...each, value: new Uint8Array(7), modifiedMs: 1 })) }
-      const same =
-        relationOfBytes(encodeSiblings(a), encodeSiblings(b)) === 'equal' && a.context.vector.join() === b.context.vector.join()
+      const same = relation(a, b) === 'equal' && a.context.vector.join() === b.context.vector.join()
       return (
         digestOf(encodeSiblings(a)) === digestOf(encodeSiblings(changed)) &&
         (digestOf(encodeSiblings(a)) === digestOf(encodeSiblings(b))) === same
       )
-    }),
-    { numRuns: 2000 }
-  )
-})
-
-t.test('relationOfBytes: any siblings → the same as relation on the decoded ones', async () => {
-  fc.assert(
-    fc.property(siblings, siblings, (a, b) => {
-      const merged = merge(a, b)
-      return [
-        [a, b],
-        [a, a],
-        [a, merged],
-        [merged, b]
-      ].every(([x, y]) => relationOfBytes(encodeSiblings(x!), encodeSiblings(y!)) === relation(x!, y!))
     }),
     { numRuns: 2000 }
   )

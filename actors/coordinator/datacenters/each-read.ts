@@ -1,4 +1,4 @@
-import type { UndeliveredReason } from '../../../bus/bus.ts'
+import { refTo, type UndeliveredReason } from '../../../bus/bus.ts'
 import type { Fault } from '../../../model/fault.ts'
 import { merge } from '../../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/siblings-codec.ts'
@@ -18,8 +18,7 @@ import {
   type Taken
 } from '../coordinator-state.ts'
 import type { GetConsumer, GetResult } from '../reads/get-operation.ts'
-import { type DatacenterView, isReachable } from '../../ring/ring-view.ts'
-import { coordinatorOfHost } from '../../ring/datacenter-route.ts'
+import { coordinatorAddressOf, type DatacenterView, isReachable, isReachableDirectly } from '../../ring/ring-view.ts'
 import { endedRequest, noteEnded, noteRefused } from '../tracing/ended-request.ts'
 import type { EndedRequest, RequestCourse } from '../tracing/kept-request.ts'
 import { datacenterSpan, missingDatacenter, missingFault } from './other-datacenters.ts'
@@ -62,7 +61,7 @@ class EachRead implements RequestInFlight, GetConsumer {
     const { key, options } = this.#taken.request
     for (const [slot, { hosts, owners }] of this.#others.entries()) {
       const own = (owners[this.#taken.route.partition] ?? []).flatMap(index => hosts[index] ?? [])
-      const host = own.find(each => isReachable(each) && each.isDirect) ?? hosts.find(isReachable)
+      const host = own.find(isReachableDirectly) ?? hosts.find(isReachable)
       if (host === undefined) continue
       this.#asked[slot] = host.name
       const replyTo = context.replyRef<GetReply>(correlationOf(this.id, slot))
@@ -73,7 +72,11 @@ class EachRead implements RequestInFlight, GetConsumer {
         hops: 0,
         replyTo
       }
-      context.send(coordinatorOfHost(host, this.#taken.route.partition), asked, budgetOf(this, context))
+      context.send(
+        refTo<CoordinatorMessage>(coordinatorAddressOf(host, this.#taken.route.partition)),
+        asked,
+        budgetOf(this, context)
+      )
     }
   }
 

@@ -7,9 +7,15 @@ import type { Counter, Metrics } from '../../../runtime/metrics.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import type { CoordinatorMessage } from '../coordinator-protocol.ts'
 import type { StoreResources } from '../../vnode/store-resources.ts'
-import { type DatacenterView, type HostView, isReachable, type RingView, vnodeAddressOf } from '../../ring/ring-view.ts'
+import {
+  coordinatorAddressOf,
+  type DatacenterView,
+  type HostView,
+  isReachableDirectly,
+  type RingView,
+  vnodeAddressOf
+} from '../../ring/ring-view.ts'
 import type { VnodeMessage } from '../../vnode/vnode-protocol.ts'
-import { coordinatorOfHost } from '../../ring/datacenter-route.ts'
 import type { AdoptAck, AdoptMessage, AdoptReply } from './adopt-protocol.ts'
 
 type CoordinatorContext = Context<CoordinatorMessage, StoreResources>
@@ -111,7 +117,11 @@ export class Shipments {
         return undefined
       }
       const replyTo = context.replyRef<AdoptReply>(id * this.#slots + slot)
-      context.send<AdoptMessage>(coordinatorOfHost(host, partition), { kind: 'adopt', key, siblings, replyTo }, shipMsMax)
+      context.send<AdoptMessage>(
+        refTo<CoordinatorMessage>(coordinatorAddressOf(host, partition)),
+        { kind: 'adopt', key, siblings, replyTo },
+        shipMsMax
+      )
       return { dc: other.dc, tag: this.#tags![slot]!, host: host.name }
     })
     if (to.every(leg => leg === undefined)) return
@@ -187,7 +197,7 @@ function hostFor({ hosts, owners }: DatacenterView, partition: number, turn: num
   const own = owners[partition] ?? []
   for (let step = 0; step < own.length; step++) {
     const host = hosts[own[(turn + step) % own.length]!]
-    if (host !== undefined && isReachable(host) && host.isDirect) return host
+    if (host !== undefined && isReachableDirectly(host)) return host
   }
   return own.length === 0 ? undefined : hosts.find(host => host.state === 'up' && host.isDirect)
 }

@@ -1,7 +1,7 @@
 import type { UndeliveredReason } from '../../../bus/bus.ts'
 import type { Fault } from '../../../model/fault.ts'
 import { type Floor, type FloorAnswer, withoutPurged } from '../../../model/floor.ts'
-import { merge, relation, resolveLastWriteWins, type Siblings } from '../../../model/siblings.ts'
+import { keptBy, merge, relation, type Siblings } from '../../../model/siblings.ts'
 import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../../model/siblings-codec.ts'
 import {
   type CoordinatorContext,
@@ -282,7 +282,7 @@ export class GetOperation implements RequestInFlight {
   #merge(): Siblings {
     let merged = decodeSiblingsOrEmpty(this.#first)
     for (const bytes of this.#theirs?.values() ?? []) merged = merge(merged, decodeSiblingsOrEmpty(bytes))
-    return this.#taken.route.properties.resolver === 'last-write-wins' ? resolveLastWriteWins(merged) : merged
+    return keptBy(this.#taken.route.properties.resolver, merged)
   }
 
   /** Runs when all replies are in or the read has timed out. Sends stale replicas what they lack (read repair). */

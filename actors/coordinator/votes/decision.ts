@@ -253,7 +253,7 @@ export class Decision {
     const counter = dots.next()
     const { value, contentType, modifiedMs, expiresMs, tombstone } = after ?? neverWritten(context.wallMs())
     const version = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
-    const record = withValue(this.#known, round, version, dots.isWhole)
+    const record = withValue(this.#known, round, version, dots.hasNoGaps)
     this.#ask(this.#voteOn(record), 'write', state, context, (votes, state, context) => {
       const { result, slots } = votes
       state.decisions.settled.counted(this.#key, result === 'won' && slots.is(slots.ownSlot, 'answered'), dots)

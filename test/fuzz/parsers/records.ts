@@ -13,9 +13,9 @@ import {
   decodeSiblings,
   digestOf,
   encodeSiblings,
+  haveEqualHeaders,
   holdsAllOf,
-  outlineOf,
-  relationOfBytes
+  outlineOf
 } from '../../../model/siblings-codec.ts'
 import { planOfText, planText } from '../../../model/staged-plan.ts'
 import { decodeWords, differingChildren, differingKeys, encodeListed } from '../../../model/tree-codec.ts'
@@ -51,7 +51,7 @@ export const recordParsers: readonly FuzzedParser[] = [
       digestOf(bytes)
       contextOfBytes(bytes)
       holdsAllOf(outlineNow, bytes)
-      relationOfBytes(bytes, siblingsNow)
+      haveEqualHeaders(bytes, siblingsNow)
       plainVersions(siblings.versions)
       shownVersions(siblings, nowMs)
       return siblings

@@ -74,8 +74,8 @@ function session(draw: Draw): string {
   const made = new Session(draw.chance(0.5))
   for (let left = draw.below(8); left > 0; left--) {
     const dots = draw.list(3, () => ({ vnode: draw.whole(2 ** 52), counter: draw.whole() }))
-    const [host, isWhole, isAway] = [draw.below(33), draw.chance(0.5), draw.chance(0.5)]
-    made.keys.set(draw.whole(2 ** 38), { dots, host, isWhole, isAway })
+    const [host, hasAllDots, isAway] = [draw.below(33), draw.chance(0.5), draw.chance(0.5)]
+    made.keys.set(draw.whole(2 ** 38), { dots, host, hasAllDots, isAway })
   }
   return tokenOf(made, 1)
 }
