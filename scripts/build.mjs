@@ -32,7 +32,9 @@ export async function build(top = root) {
   await Promise.all([compile(top, 'tsconfig.json'), checkConsole(top)])
   mkdirSync(out, { recursive: true })
   for (const folder of sourceFolders(top)) removeStale(join(out, folder), join(top, folder))
-  await bundle(top, out)
+  // Imported on demand: this file is loaded before packages are installed.
+  const { bundleConsole, bundleThreads } = await import('./bundle.mjs')
+  await Promise.all([bundleThreads(out), bundleConsole(join(top, consoleFolder), out)])
   writeFileSync(join(out, stampName), before)
 }
 
@@ -42,7 +44,7 @@ export function packageIsCurrent(top = root) {
 }
 
 /**
- * Replaces build/ with what users of the package need: no tests, benchmarks or source maps, and no old files.
+ * Replaces build/ with what users of the package need: no tests, no old files, and nothing that its entry points do not load.
  * @param options.check false: skip type checks
  * @throws {SetUpError} with the compiler's messages, if there are errors; build/ is unchanged then
  */
@@ -52,7 +54,9 @@ export async function buildPackage({ check = true } = {}, top = root) {
   rmSync(fresh, { recursive: true, force: true })
   await compile(top, join('scripts', 'tsconfig.package.json'), check ? [] : ['--noCheck'])
   if (check) await checkConsole(top)
-  await bundle(top, fresh)
+  const { bundleConsole, shrinkToPackage } = await import('./bundle.mjs')
+  await shrinkToPackage(top, fresh)
+  await bundleConsole(join(top, consoleFolder), fresh)
   writeFileSync(join(fresh, packageStampName), before)
   rmSync(out, { recursive: true, force: true })
   renameSync(fresh, out)
@@ -69,16 +73,10 @@ async function compile(top, project, options = []) {
     throw new SetUpError(describeFailure(`tsc -p ${project}`, status, output, 'Fix these errors, then run the command again.'))
 }
 
-/** The console has types of its own, those of a browser. Its files are written by `bundle`. */
+/** The console has types of its own, those of a browser. Its files are written by `bundleConsole`. */
 async function checkConsole(top) {
   const project = join(consoleFolder, 'tsconfig.json')
   if (existsSync(join(top, project))) await compile(top, project)
-}
-
-/** Imported on demand: this file is loaded before packages are installed. */
-async function bundle(top, out) {
-  const { bundleConsole, bundleThreads } = await import('./bundle.mjs')
-  await Promise.all([bundleThreads(out), bundleConsole(join(top, consoleFolder), out)])
 }
 
 function compiler(top) {

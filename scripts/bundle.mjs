@@ -1,20 +1,22 @@
 // Bundles the modules of each host thread, since a host would spend most of its start finding and linking hundreds of files.
-// Bundles the console for browsers.
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+// Bundles the console for browsers, and shrinks a build to the package.
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { build } from 'esbuild'
+import { brotliCompressSync } from 'node:zlib'
+import { build, transform } from 'esbuild'
 
 const threads = ['data-thread', 'system-thread', 'api-thread']
+const mapComment = /^\/\/# sourceMappingURL=.*$/m
 
 /** Drops the compiler's source maps. So stack traces name the compiled modules, as they do without bundles. */
 const dropSourceMaps = {
   name: 'drop-source-maps',
   setup(build) {
     build.onLoad({ filter: /\.js$/, namespace: 'file' }, async ({ path }) => ({
-      contents: (await readFile(path, 'utf8')).replace(/^\/\/# sourceMappingURL=.*$/m, ''),
+      contents: (await readFile(path, 'utf8')).replace(mapComment, ''),
       loader: 'js'
     }))
   }
@@ -62,8 +64,11 @@ function isCommonJs(name) {
   return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).type !== 'module'
 }
 
-/** @param out folder with the compiler's output; the bundles are written to `deploy/bundles/` in it */
-export async function bundleThreads(out) {
+/**
+ * @param out folder with the compiler's output; the bundles are written to `deploy/bundles/` in it
+ * @param options.mapsToSources true: the source maps lead to the TypeScript files, not to the compiled modules
+ */
+export async function bundleThreads(out, { mapsToSources = false } = {}) {
   const outdir = join(out, 'deploy', 'bundles')
   rmSync(outdir, { recursive: true, force: true })
   const programs = threads.filter(name => existsSync(join(out, 'deploy', `${name}.js`)))
@@ -84,11 +89,72 @@ export async function bundleThreads(out) {
     minifyWhitespace: true,
     banner: { js: banner },
     inject: ['imported-globals'],
-    plugins: [dropSourceMaps, importedGlobals, thirdParty],
+    plugins: [...(mapsToSources ? [] : [dropSourceMaps]), importedGlobals, thirdParty],
     logLevel: 'error'
   })
   for (const name of programs)
     writeFileSync(join(outdir, `${name}.js`), `import '../named-stacks.js'\nimport './${name}-modules.js'\n`)
+}
+
+/** A relative path of a module in an import or a URL. Declarations name each other by `.ts`. */
+const modulePath = /['"](\.\.?\/[^'"\n]+)\.[jt]s['"]/g
+/** Names stay, for stack traces. Lines stay short, since Node prints the line of an uncaught error. */
+const compact = { minifyWhitespace: true, minifySyntax: true, charset: 'utf8', lineLimit: 120 }
+
+/**
+ * Replaces the compiler's output by the files of the package: the threads' bundles, and the modules and declarations that they or the
+ * entry points of package.json lead to. Modules lose their comments and spaces.
+ * @param top folder of package.json and the sources
+ */
+export async function shrinkToPackage(top, out) {
+  await bundleThreads(out, { mapsToSources: true })
+  const files = new Map()
+  const bundles = join(out, 'deploy', 'bundles')
+  for (const name of readdirSync(bundles)) {
+    const path = join(bundles, name)
+    const text = readFileSync(path, 'utf8')
+    if (name.endsWith('.map')) files.set(`${path}.br`, brotliCompressSync(movedMap(text, bundles, top, out)))
+    else files.set(path, text.replace(mapComment, ''))
+  }
+  const { bin, exports } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'))
+  const inOut = path => join(out, relative('build', path))
+  const doors = Object.values(exports).filter(door => door.types !== undefined)
+  const programs = [...Object.values(bin), ...doors.map(door => door.default)].map(inOut)
+  for (const path of reachable([...programs, ...threads.map(name => join(bundles, `${name}.js`))], '.js')) {
+    if (files.has(path)) continue
+    const { code } = await transform(readFileSync(path, 'utf8'), compact)
+    files.set(path, code)
+  }
+  const declarations = doors.map(door => inOut(door.types))
+  for (const path of reachable(declarations, '.d.ts')) files.set(path, withTabs(readFileSync(path, 'utf8')))
+  rmSync(out, { recursive: true })
+  for (const [path, content] of files) {
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(path, content)
+  }
+}
+
+function withTabs(text) {
+  return text.replace(/^(?: {4})+/gm, spaces => '\t'.repeat(spaces.length / 4))
+}
+
+/** Places a map's sources in `out`, where their modules are, so that its paths stay within the package. */
+function movedMap(text, folder, top, out) {
+  const map = JSON.parse(text)
+  const moved = source => relative(folder, join(out, relative(top, resolve(folder, source))))
+  return JSON.stringify({ ...map, sources: map.sources.map(source => (source.endsWith('.ts') ? moved(source) : source)) })
+}
+
+/** These files, and all files with the given ending that they name, directly or not. */
+function reachable(entries, ending) {
+  const found = new Set(entries)
+  for (const file of found) {
+    for (const [, stem] of readFileSync(file, 'utf8').matchAll(modulePath)) {
+      const path = join(dirname(file), stem + ending)
+      if (existsSync(path)) found.add(path)
+    }
+  }
+  return found
 }
 
 /**

@@ -32,5 +32,6 @@ async function listParts() {
   const [program, ...args] = npmCommand()
   const wanted = ['sbom', '--omit=dev', '--package-lock-only', '--sbom-format=cyclonedx', '--loglevel=error']
   const advice = 'Run "npm run lock", then pack again.'
-  writeFileSync(join(root, 'build', 'sbom.json'), await run(program, [...args, ...wanted], advice, { cwd: root }))
+  const parts = JSON.parse(await run(program, [...args, ...wanted], advice, { cwd: root }))
+  writeFileSync(join(root, 'build', 'sbom.json'), JSON.stringify(parts))
 }

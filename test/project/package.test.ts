@@ -2,6 +2,7 @@
 import { execFile, spawnSync } from 'node:child_process'
 import {
   cpSync,
+  existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -12,10 +13,11 @@ import {
   writeFileSync
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import { dirname, join, relative } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
-import { type Outcome, root, writeTree } from './checkout.ts'
+import type { positionInModule as positionInCheckout } from '../../ops/profile/bundle-positions.ts'
+import { type Outcome, read, root, writeTree } from './checkout.ts'
 
 interface Packed {
   readonly filename: string
@@ -23,7 +25,7 @@ interface Packed {
   readonly files: readonly { readonly path: string }[]
 }
 
-const unpackedBytesMax = 8_500_000
+const unpackedBytesMax = 5_000_000
 const installOptions = ['--prefer-offline', '--no-audit', '--no-fund']
 /** What npm prints if the registry is unreachable and its cache lacks a package. */
 const unreachable =
@@ -121,7 +123,7 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
     '|'
   )
   const wanted = new RegExp(
-    `^(?:LICENSE|README\\.md|package\\.json|build/(?:index|(?:${rooms})/.+)\\.(?:js|d\\.ts)|build/deploy/bundles/.+\\.js\\.map|build/console/site/.+|build/sbom\\.json)$`
+    `^(?:LICENSE|[A-Z]+\\.md|package\\.json|docs/[^/]+|examples/.+|build/(?:index|(?:${rooms})/.+)\\.(?:js|d\\.ts)|build/deploy/bundles/.+\\.map\\.br|build/console/site/.+|build/sbom\\.json)$`
   )
   t.strictSame(
     paths.filter(path => !wanted.test(path)),
@@ -129,6 +131,14 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
   )
   const needed = ['build/index.js', 'build/deploy/carillon.js', 'build/console/site/index.html', 'build/sbom.json']
   for (const path of ['LICENSE', 'README.md', ...needed]) t.ok(paths.includes(path), path)
+  // Decisions are for contributors, and stay in the repository. Only the README must do without them.
+  for (const page of paths.filter(path => path.endsWith('.md'))) {
+    for (const [, link = ''] of readFileSync(join(source, page), 'utf8').matchAll(/\]\((?![a-z]+:|#)([^)#\s]+)/g)) {
+      const target = join(dirname(page), link, '.')
+      const isShipped = paths.some(path => path === target || path.startsWith(`${target}/`))
+      t.ok(isShipped || (page !== 'README.md' && target.startsWith('docs/decisions')), `${page}: ${link}`)
+    }
+  }
   t.notMatch(readFileSync(join(source, 'build/index.js'), 'utf8'), /^old|sourceMappingURL/)
   renameSync(join(top, packed!.filename), join(top, 'carillon.tgz'))
 })
@@ -146,6 +156,31 @@ t.test('npm install of the tarball → the types compile, a host stores and read
   await checkApp(t)
 })
 
+t.test('the installed package → has the programs of its workers, and traces of its bundles name the sources', async t => {
+  const build = join(app, 'node_modules/carillon/build')
+  if (!existsSync(build)) {
+    t.pass('installed', { skip: 'the npm registry is unreachable' })
+    return
+  }
+  // Workers and child processes load these by URL.
+  const jobs = ['seed-job', 'profile-job', 'part-check', 'table-walk', 'nats-echo-thread']
+  const names = readdirSync(build, { recursive: true, encoding: 'utf8' })
+  for (const job of jobs)
+    t.ok(
+      names.some(name => name.endsWith(`/${job}.js`)),
+      job
+    )
+  const { positionInModule } = (await import(pathToFileURL(join(build, 'ops/profile/bundle-positions.js')).href)) as {
+    positionInModule: typeof positionInCheckout
+  }
+  const text = 'function profileThread('
+  const bundle = names.find(name => /bundles.*\.js$/.test(name) && readFileSync(join(build, name), 'utf8').includes(text))!
+  const lines = readFileSync(join(build, bundle), 'utf8').split('\n')
+  const line = lines.findIndex(each => each.includes(text))
+  const found = positionInModule(pathToFileURL(join(build, bundle)).href, line, lines[line]!.indexOf(text))!
+  t.match(read(relative(build, fileURLToPath(found.url))).split('\n')[found.line], text)
+})
+
 const hasGit = spawnSync('git', ['--version']).status === 0
 t.test(
   'npm install of a git URL → the package is built, and works as well',
@@ -158,7 +193,8 @@ t.test(
     const author = ['-c', 'user.name=Test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgSign=false']
     t.match(await run(source, 'git', ...author, 'commit', '--quiet', '--message', 'All'), { status: 0 })
     if (!(await install(t, `git+${pathToFileURL(source).href}`))) return
-    t.strictSame(readdirSync(join(app, 'node_modules/carillon')).toSorted(), ['LICENSE', 'README.md', 'build', 'package.json'])
+    const folders = readdirSync(join(app, 'node_modules/carillon')).filter(name => !name.includes('.'))
+    t.strictSame(folders.toSorted(), ['LICENSE', 'build', 'docs', 'examples'])
     t.notOk(readdirSync(join(app, 'node_modules/carillon/build')).includes('test'))
     await checkApp(t)
   }
