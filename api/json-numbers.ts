@@ -110,7 +110,10 @@ interface Visitor {
   scalar(name: string | number | undefined, scalar: string): void
 }
 
-/** Visits valid JSON in order. It does not recurse, since values may be nested very deeply. */
+/**
+ * Visits valid JSON in order. It does not recurse, since values may be nested very deeply; parsers such as lossless-json overflow
+ * the stack where `JSON.parse` does not.
+ */
 function visit(text: string, visitor: Visitor): void {
   /** Index of the current element for each open container; -1 for an object. */
   const indexes: number[] = []

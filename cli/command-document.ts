@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { Command } from 'commander'
-import { allCommands } from './all-commands.ts'
 import { wholeProgram } from './command-line.ts'
+import { allCommands } from './commands.ts'
 import { addConnectionOptions, addQuorumOptions } from './options.ts'
 import type { Terminal } from './terminal.ts'
 

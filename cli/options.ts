@@ -10,14 +10,29 @@ import {
 } from '../actors/coordinator/option-table.ts'
 import { serversIn, shownServer } from '../api/server-list.ts'
 import { printable } from '../api/wording.ts'
+import { isFault } from '../model/fault.ts'
 import { bucketFault, keyFault } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
+import { ageOf } from '../ops/age-text.ts'
 import type { ClusterOptions, Cluster, RequestOptions } from './connection/cluster.ts'
 import { tlsOf, tokenOf } from './connection/credentials.ts'
 import { UsageError, type Terminal } from './terminal.ts'
-import { keyOfLine } from './text/key-line.ts'
-import { bytesOfBase64 } from './text/pair-text.ts'
+import { bytesOfBase64, keyOfLine } from './text/pair-text.ts'
 import { type SilentHost, silenceText } from './text/silent-host.ts'
+
+const namesMax = 64
+
+/** Parses a comma-separated list of host names and IP addresses. */
+export function addressesOf(text: string): readonly string[] {
+  const names = text
+    .split(',')
+    .map(name => name.trim())
+    .filter(name => name !== '')
+  const isValid = names.every(name => /^(?:\*\.)?[0-9A-Za-z](?:[0-9A-Za-z.:-]{0,251}[0-9A-Za-z])?$|^::1$/.test(name))
+  if (!isValid || names.length === 0 || names.length > namesMax)
+    throw new InvalidArgumentError(`Expected 1 to ${namesMax} host names or IP addresses, separated by commas.`)
+  return [...new Set(names)]
+}
 
 /** Parsed values of the connection options. */
 export interface ConnectionFlags {
@@ -243,4 +258,15 @@ export function bucketName(text: string): string {
   const wrong = bucketFault(text)
   if (wrong !== undefined) throw new InvalidArgumentError(wrong.detail)
   return text
+}
+
+/** @throws {UsageError} `--since` or `--until` is not a valid age */
+export function checkAges(
+  { clock }: Terminal,
+  { since, until }: { readonly since?: string | undefined; readonly until?: string | undefined }
+): void {
+  for (const [name, text] of Object.entries({ '--since': since, '--until': until })) {
+    const age = text === undefined ? 0 : ageOf(name, text, clock.wallMs())
+    if (isFault(age)) throw new UsageError(age.detail)
+  }
 }

@@ -1,7 +1,7 @@
 import type { FunctionComponent } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useState, useRef } from 'preact/hooks'
 import type { ClusterShown } from '../ops/cluster/cluster.ts'
-import { currentAccess, listenToAccess } from './access.ts'
+import { currentAccess, listenToAccess, forgetToken, hasToken, type Access, keepToken } from './access.ts'
 import { mayOperate } from './model/rights.ts'
 import { oneLine } from './model/text.ts'
 import { ActorsPage } from './pages/actors.tsx'
@@ -10,9 +10,7 @@ import { LoadPage } from './pages/load.tsx'
 import { LogPage } from './pages/log.tsx'
 import { MovesPage } from './pages/moves.tsx'
 import { OverviewPage } from './pages/overview.tsx'
-import { Account } from './parts/account.tsx'
 import { SilentHost } from './parts/silent-host.tsx'
-import { TokenForm } from './parts/token-form.tsx'
 import { clusterPath } from './paths.ts'
 import { usePoll } from './polling.ts'
 import { useRights } from './rights.ts'
@@ -77,5 +75,52 @@ export function App() {
         )}
       </main>
     </>
+  )
+}
+
+/** The user who is logged in, and a button to log out. */
+function Account() {
+  const rights = useRights()
+  if (!hasToken()) return null
+  return (
+    <span class="account">
+      {rights !== undefined && `${rights.user === null ? 'the cluster’s token' : oneLine(rights.user, 32)}, ${rights.role} `}
+      <button type="button" class="link" onClick={forgetToken}>
+        Log out
+      </button>
+    </span>
+  )
+}
+
+/** Asks for the cluster's token, or a user's. */
+function TokenForm({ access }: { readonly access: Access }) {
+  const [token, setToken] = useState('')
+  const field = useRef<HTMLInputElement>(null)
+  useEffect(() => field.current?.focus(), [])
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    if (token.trim() !== '') keepToken(token.trim())
+  }
+  return (
+    <form class="panel narrow" onSubmit={submit}>
+      <h1>Token</h1>
+      <p>This cluster answers only to its token, or to that of a user. The browser keeps it until this tab is closed.</p>
+      {access === 'refused' && (
+        <p class="failure" role="alert">
+          The host refused this token. It is wrong, has expired, or was revoked.
+        </p>
+      )}
+      <label>
+        Token of the cluster
+        <input
+          type="password"
+          autocomplete="off"
+          value={token}
+          ref={field}
+          onInput={event => setToken(event.currentTarget.value)}
+        />
+      </label>
+      <button class="primary">Open the console</button>
+    </form>
   )
 }

@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import { currentAccess } from './access.ts'
-import { pause } from './pause.ts'
+import { pause } from './polling.ts'
 import { ask, messageOf } from './requests.ts'
 
 /** What a host answered, or why there is no answer. */

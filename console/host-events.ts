@@ -1,11 +1,13 @@
+import { EventSourceParserStream } from 'eventsource-parser/stream'
 import { useEffect, useState } from 'preact/hooks'
 import { currentAccess, listenToAccess } from './access.ts'
 import { changesMax, type HostChange, hostChangeOf } from './model/host-changes.ts'
-import { ServerEventReader } from './model/server-events.ts'
 import { send } from './requests.ts'
 
 /** A stream has no end, so its timeout is the longest that browsers support. */
 const streamMsMax = 2 ** 31 - 1
+/** Hosts never send an event this long. A longer one ends the stream. */
+const eventCharactersMax = 1024 * 1024
 const retryMs = 5_000
 
 let changes: readonly HostChange[] = []
@@ -43,14 +45,14 @@ listenToAccess(openOrCloseStream)
 async function read(controller: AbortController): Promise<void> {
   try {
     const reply = await send('api/v1/events', { signal: controller.signal, timeoutMs: streamMsMax })
-    const pieces = reply.body?.pipeThrough(new TextDecoderStream()).getReader()
-    const reader = new ServerEventReader()
+    const parser = new EventSourceParserStream({ maxBufferSize: eventCharactersMax })
+    const events = reply.body?.pipeThrough(new TextDecoderStream()).pipeThrough(parser).getReader()
     // Each stream begins with all changes that the host still knows.
     let known: readonly HostChange[] = []
-    for (let piece = await pieces?.read(); piece?.value !== undefined; piece = await pieces?.read()) {
-      const found = reader.read(piece.value).flatMap(event => hostChangeOf(event) ?? [])
-      if (found.length === 0) continue
-      known = [...known, ...found].slice(-changesMax)
+    for (let next = await events?.read(); next?.value !== undefined; next = await events?.read()) {
+      const change = hostChangeOf(next.value)
+      if (change === undefined) continue
+      known = [...known, change].slice(-changesMax)
       changes = known
       for (const listener of listeners) listener(changes)
     }

@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks'
 import type { LogLineShown, LogShown } from '../ops/log/log.ts'
 import { FollowedLog } from '../ops/log/followed-log.ts'
 import { currentAccess } from './access.ts'
-import { pause } from './pause.ts'
+import { pause } from './polling.ts'
 import { ask, messageOf } from './requests.ts'
 
 const everyMs = 2_000

@@ -1,6 +1,14 @@
-import type { KeysShown } from './model/keys-shown.ts'
 import { expiryOf, partsOf, type StoredKey, type StoredValue } from './model/stored-value.ts'
 import { ask, type Question, RequestFailure, send } from './requests.ts'
+
+/** A page of `/api/v1/buckets/{bucket}/keys`. */
+export interface KeysShown {
+  readonly keys: readonly string[]
+  /** Null after the last page. */
+  readonly cursor: string | null
+  /** Share of partitions that answered. */
+  readonly coverage: number
+}
 
 const keysPerPage = 100
 /** Hosts end a page after 3 s, and may be busy. */

@@ -1,9 +1,8 @@
 #!/usr/bin/env node
 import { existsSync, readFileSync } from 'node:fs'
-import { allCommands } from '../cli/all-commands.ts'
 import { runCommandLine } from '../cli/command-line.ts'
-import { processTerminal } from '../cli/process-terminal.ts'
-import { concealedTitle } from '../cli/process-title.ts'
+import { allCommands } from '../cli/commands.ts'
+import { processTerminal, concealedTitle } from '../cli/process-terminal.ts'
 
 /** How long open handles may keep the process alive after its work is done, in milliseconds. */
 const lingerMsMax = 2_000

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { ChangesPulled } from '../../actors/feed/feed-protocol.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
@@ -9,6 +9,7 @@ import { changeText } from '../change-text.ts'
 import { StoreError } from '../client/errors.ts'
 import { FeedReader } from '../client/feed-reader.ts'
 import type { Door } from './door.ts'
+import { openStream } from './exchange.ts'
 import { sendFault } from './problem.ts'
 import { bucketInPath, problem } from './schema-parts.ts'
 import type { Query } from './unused-input.ts'
@@ -107,15 +108,6 @@ async function send(stream: ServerResponse, reader: FeedReader, first: ChangesPu
     }
     pulled = await reader.next(quietMs, failuresMax, signal)
   }
-}
-
-function openStream(reply: FastifyReply): ServerResponse {
-  reply.hijack()
-  const stream = reply.raw
-  for (const [name, value] of Object.entries(reply.getHeaders())) if (value !== undefined) stream.setHeader(name, value)
-  stream.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' })
-  stream.write('retry: 1000\n\n')
-  return stream
 }
 
 function framesOf({ gap, changes, isCurrent, position, positionWithin }: ChangesPulled): string {

@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import type { FastifyRequest, FastifySchema } from 'fastify'
+import type { FastifyRequest, FastifySchema, FastifyReply } from 'fastify'
 
 type Members =
   | 'id'
@@ -50,4 +50,14 @@ export interface KeyRoute {
 /** The parameters in the path of a `KeyRoute`. */
 export function pathParameters({ params }: HttpRequest): { readonly bucket?: string; readonly key?: string } {
   return params as object
+}
+
+/** Takes a reply over from Fastify, and begins server-sent events. */
+export function openStream(reply: FastifyReply): ServerResponse {
+  reply.hijack()
+  const stream = reply.raw
+  for (const [name, value] of Object.entries(reply.getHeaders())) if (value !== undefined) stream.setHeader(name, value)
+  stream.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' })
+  stream.write('retry: 1000\n\n')
+  return stream
 }

@@ -1,18 +1,172 @@
-import type { Command } from 'commander'
-import { printable } from '../../api/wording.ts'
+import { type Command, Option } from 'commander'
+import { printable, counted } from '../../api/wording.ts'
+import { limits } from '../../model/limits.ts'
+import { watchDefaults, suspensionSeconds } from '../../ops/actors/actor-operations.ts'
 import type { ActorNamed } from '../../ops/actors/actors.ts'
 import { foldedActors } from '../../ops/actors/folded-actors.ts'
 import { shaped } from '../../ops/reply-shape.ts'
-import type { ActorShown } from '../../runtime/actor-order.ts'
-import { defineChanges } from '../actors/actor-changes.ts'
-import { type ActorFlags, addActorOptions, placeOf } from '../actors/actor-options.ts'
-import { defineWatch } from '../actors/actor-watch.ts'
+import type { ActorShown, ActorChanged } from '../../runtime/actor-order.ts'
+import { pause } from '../../runtime/clock.ts'
+import type { WatchedMessage, WatchShown } from '../../runtime/message-watch.ts'
+import type { Cluster } from '../connection/cluster.ts'
 import { describeActors, type ActorDescription } from '../connection/cluster-shapes.ts'
-import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import { interruptible } from '../interruption.ts'
+import { withCluster, type AdminFlags, addAdminOptions, wholeOption } from '../options.ts'
 import { type Colour, painted, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
-import { valueLines } from '../text/value-lines.ts'
-import { widthOf, wrapped, labelled } from '../text/wrapping.ts'
+import { tableOf } from '../text/table.ts'
+import { widthOf, wrapped, labelled, valueLines } from '../text/wrapping.ts'
+
+export interface ActorFlags extends AdminFlags {
+  readonly host?: string
+}
+
+/**
+ * The argument and the options of all commands for a single actor.
+ * @param isChange whether the command changes the actor. If so, `--host` is required, since otherwise any host might answer
+ */
+function addActorOptions(command: Command, isChange = false): Command {
+  const host = new Option('--host <NAME>', `the host of the actor${isChange ? '' : ' (default: the first that answers)'}`)
+  return addAdminOptions(
+    command
+      .argument('ACTOR', 'its name as in the tree, or THREAD.NAME if several threads have an actor of that name')
+      .addOption(host.makeOptionMandatory(isChange))
+  )
+}
+
+/** The members of a request that name the actor. */
+function placeOf(actor: string, { host }: ActorFlags): { readonly actor: string; readonly host?: string } {
+  return host === undefined ? { actor } : { actor, host }
+}
+
+interface SuspendFlags extends ActorFlags {
+  readonly seconds: number
+  readonly force?: boolean
+}
+
+/** `actors restart`, `actors suspend` and `actors resume` */
+function defineChanges(command: Command, terminal: Terminal): void {
+  const restart = command
+    .command('restart')
+    .summary('restart one actor')
+    .description('Restart one actor, with those that depend on it. They complete their work in progress first, for at most 5 s.')
+  addActorOptions(restart, true).action((actor: string, flags: ActorFlags) => change(terminal, actor, flags, 'actor-restart', {}))
+
+  const suspend = command
+    .command('suspend')
+    .summary('suspend one actor for a while')
+    .description('Let the messages of one actor wait, up to the limit of its mailbox. The suspension ends by itself.')
+    .addOption(
+      wholeOption('--seconds <S>', 'length of the suspension in seconds', 1, limits.suspensionSecondsMax).default(
+        suspensionSeconds
+      )
+    )
+    .option('--force', 'although others depend on the actor')
+  addActorOptions(suspend, true).action((actor: string, flags: SuspendFlags) =>
+    change(terminal, actor, flags, 'actor-suspend', { seconds: flags.seconds, force: flags.force === true })
+  )
+
+  const resume = command
+    .command('resume')
+    .summary('end the suspension of one actor')
+    .description('End the suspension of one actor now. It then handles the messages that have waited.')
+  addActorOptions(resume, true).action((actor: string, flags: ActorFlags) => change(terminal, actor, flags, 'actor-resume', {}))
+}
+
+function change(
+  terminal: Terminal,
+  actor: string,
+  flags: ActorFlags,
+  request: string,
+  more: Readonly<Record<string, unknown>>
+): Promise<void> {
+  return withCluster(terminal, flags, async cluster => {
+    const reply = await cluster.admin(request, { ...placeOf(actor, flags), ...more }, flags.timeout)
+    const changed = shaped<ActorNamed & ActorChanged>(reply, 'restarted', request)
+    if (flags.json === true) await terminal.output.write(jsonLine(cluster, changed))
+    else await terminal.output.write(`${labelled(terminal.output, '', changedText(changed))}\n`)
+  })
+}
+
+function changedText({ host, actor, state, restarted, suspended_ms: leftMs }: ActorNamed & ActorChanged): string {
+  const name = printable(actor)
+  const others = restarted.filter(other => !actor.endsWith(`.${other}`)).map(printable)
+  if (restarted.length > 0)
+    return `${name} of ${host} was restarted${others.length === 0 ? '' : `, and with it ${others.join(', ')}`}`
+  return leftMs > 0 ? `${name} of ${host} is suspended for ${Math.ceil(leftMs / 1_000)} s` : `${name} of ${host} is ${state}`
+}
+
+interface WatchFlags extends ActorFlags {
+  readonly seconds: number
+  readonly messages: number
+}
+
+type Watched = ActorNamed & WatchShown
+
+/** `actors watch ACTOR` */
+function defineWatch(command: Command, terminal: Terminal): void {
+  const watch = command
+    .command('watch')
+    .summary('watch the messages of one actor')
+    .description(
+      'Watch the messages that one actor handles: their kinds, senders and sizes, and how long they waited and took. Their contents are never shown.'
+    )
+    .addOption(
+      wholeOption('--seconds <S>', 'how long to watch, in seconds', 1, limits.watchSecondsMax).default(watchDefaults.seconds)
+    )
+    .addOption(
+      wholeOption('--messages <N>', 'messages to list; all are counted by kind', 0, limits.watchedMessagesMax).default(
+        watchDefaults.messages
+      )
+    )
+  addActorOptions(watch).action((actor: string, flags: WatchFlags) =>
+    withCluster(terminal, flags, async cluster => {
+      const watched = await runWatch(terminal, cluster, actor, flags)
+      if (flags.json === true) await terminal.output.write(jsonLine(cluster, watched))
+      else await terminal.output.write(await watchText(terminal, watched))
+    })
+  )
+}
+
+/** Waits until the watch has ended, or the command is interrupted. */
+async function runWatch(terminal: Terminal, cluster: Cluster, actor: string, flags: WatchFlags): Promise<Watched> {
+  const { seconds, messages, timeout } = flags
+  const begun = await cluster.admin('actor-watch', { ...placeOf(actor, flags), seconds, messages }, timeout)
+  const { host, actor: actorName, left_ms: leftMs } = shaped<Watched>(begun, 'handled', 'actor-watch')
+  await terminal.errors.write(`${printable(actorName)} of ${host} for ${seconds} s …\n`)
+  await interruptible(terminal, signal => pause(terminal.clock, leftMs, signal))
+  const listed: WatchedMessage[] = []
+  for (;;) {
+    const after = listed.at(-1)?.number ?? 0
+    const reply = await cluster.admin('actor-watched', { host, actor: actorName, after }, timeout)
+    const page = shaped<Watched>(reply, 'handled', 'actor-watched')
+    listed.push(...page.messages)
+    if (page.messages.length === 0 || listed.length >= messages) return { ...page, messages: listed }
+  }
+}
+
+async function watchText({ output }: Terminal, { handled, messages, kinds }: Watched): Promise<string> {
+  if (handled === 0) return 'it handled no message\n'
+  const rows = messages.map(({ at_ms, kind, from, bytes, waited_ms, took_ms, crashed }) => [
+    at_ms.toFixed(1),
+    crashed ? `${kind} (crashed)` : kind,
+    from ?? '',
+    bytes,
+    waited_ms?.toFixed(3) ?? '',
+    took_ms.toFixed(3)
+  ])
+  const list = rows.length === 0 ? '' : await tableOf(output, ['MS', 'MESSAGE', 'FROM', 'BYTES', 'WAITED', 'TOOK'], rows)
+  const sums = kinds.map(({ kind, messages: count, bytes, took_ms, slowest_ms }) => [
+    kind,
+    count,
+    bytes,
+    took_ms.toFixed(3),
+    slowest_ms.toFixed(3)
+  ])
+  const table = await tableOf(output, ['KIND', 'MESSAGES', 'BYTES', 'TOOK', 'SLOWEST'], sums)
+  const first = rows.length < handled ? `, the first ${rows.length} above` : ''
+  return `${list}${list === '' ? '' : '\n'}${table}${counted(handled, 'message')}${first}; times in ms\n`
+}
 
 interface Flags extends AdminFlags {
   readonly host?: string

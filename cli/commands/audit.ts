@@ -7,9 +7,8 @@ import { auditEntriesDefault, auditKinds } from '../../ops/audit/audit-operation
 import { callerText } from '../../ops/audit/caller-text.ts'
 import { fieldsText } from '../../ops/log/fields-text.ts'
 import { shaped } from '../../ops/reply-shape.ts'
-import { checkAges } from '../age-flags.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { refuseUnused, wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import { refuseUnused, wholeOption, withCluster, type AdminFlags, addAdminOptions, checkAges } from '../options.ts'
 import { CommandFailure, painted, type Terminal, type TextSink } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 

@@ -30,7 +30,7 @@ interface ReadFlags {
 }
 
 export const inFlightDefault = 4
-export const rateDefault = 32
+const rateDefault = 32
 const megabyte = 1024 * 1024
 
 export const notes = {
@@ -237,6 +237,6 @@ async function listCuts(terminal: Terminal, directory: BackupDirectory, { json }
   )
 }
 
-export function sizeText(bytes: number): string {
+function sizeText(bytes: number): string {
   return bytes < megabyte ? `${(bytes / 1024).toFixed(0)} KB` : `${(bytes / megabyte).toFixed(1)} MB`
 }

@@ -1,8 +1,7 @@
 import type { Command } from 'commander'
-import { addressesOf } from '../address-list.ts'
-import { clusterOf, oneMore, refuseUnused, wholeOption } from '../options.ts'
-import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { makeCertificates } from '../../deploy/security/certificates.ts'
+import { clusterOf, oneMore, refuseUnused, wholeOption, addressesOf } from '../options.ts'
+import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 
 interface Flags {
   readonly hosts?: readonly string[]

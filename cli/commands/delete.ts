@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { throwFailures } from '../key-failures.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
@@ -14,7 +13,7 @@ import {
 } from '../options.ts'
 import { type Terminal, UsageError } from '../terminal.ts'
 import { shownKey } from '../text/pair-text.ts'
-import { printWritten } from '../text/written-reply.ts'
+import { printWritten, throwFailures } from '../text/key-replies.ts'
 
 interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {
   readonly context?: string

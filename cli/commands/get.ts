@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { etagMember, valueMembers, textOfBytes } from '../../api/json-value.ts'
 import { printable } from '../../api/wording.ts'
 import type { Cluster, Found } from '../connection/cluster.ts'
-import { throwFailures } from '../key-failures.ts'
+import { throwFailures } from '../text/key-replies.ts'
 import {
   addConnectionOptions,
   addQuorumOptions,
@@ -15,8 +15,7 @@ import {
   addKeyOptions
 } from '../options.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
-import { keyLine } from '../text/key-line.ts'
-import { shownKey } from '../text/pair-text.ts'
+import { shownKey, keyLine } from '../text/pair-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
 interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {

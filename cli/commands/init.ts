@@ -2,8 +2,7 @@ import { join } from 'node:path'
 import type { Command } from 'commander'
 import { hostPort } from '../../bus/nats-tls.ts'
 import { type ClusterSetUp, setUpCluster } from '../../deploy/security/cluster-set-up.ts'
-import { addressesOf } from '../address-list.ts'
-import { clusterOf, wholeOption } from '../options.ts'
+import { clusterOf, wholeOption, addressesOf } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 
 interface Flags {

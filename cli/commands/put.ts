@@ -16,7 +16,7 @@ import {
 } from '../options.ts'
 import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
 import { guessedType, shownKey } from '../text/pair-text.ts'
-import { printWritten } from '../text/written-reply.ts'
+import { printWritten } from '../text/key-replies.ts'
 
 interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {
   readonly file?: string

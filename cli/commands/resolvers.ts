@@ -6,8 +6,7 @@ import { mergeTimeoutMsDefault, mergeTimeoutMsMax } from '../../api/client/merge
 import type { MergeTrial } from '../../api/client/merge-trial.ts'
 import { addConnectionOptions, bucketOption, type ConnectionFlags, wholeOption, withCluster } from '../options.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
-import { keyLine } from '../text/key-line.ts'
-import { shownKey, bytesOfKey } from '../text/pair-text.ts'
+import { shownKey, bytesOfKey, keyLine } from '../text/pair-text.ts'
 
 interface Flags extends ConnectionFlags {
   readonly bucket: string

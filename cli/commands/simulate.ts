@@ -124,7 +124,7 @@ export function define(command: Command, terminal: Terminal): void {
 async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
   const { replay } = flags
   if (replay !== undefined) {
-    const { replayRecording } = await import('../actors/replay.ts')
+    const { replayRecording } = await import('../replay.ts')
     return replayRecording(terminal, { ...flags, replay })
   }
   if (flags.until !== undefined || flags.actor !== undefined)

@@ -2,8 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import { errorOf, StoreError } from '../../api/client/errors.ts'
 import { fault } from '../../model/fault.ts'
 import type { Members } from '../../ops/request-members.ts'
-import type { HostContact } from './host-contact.ts'
-import type { HostSearch } from './host-search.ts'
+import type { HostSearch, HostContact } from './host-search.ts'
 
 /**
  * First pause before a request is sent again, in milliseconds and as a share of its timeout; it doubles each time. Higher: a

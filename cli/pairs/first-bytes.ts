@@ -1,3 +1,11 @@
+/** A file whose format cannot be imported. The message says what the file is, then what to do. */
+export class UnreadableForm extends Error {
+  constructor(text: string) {
+    super(text)
+    this.name = 'UnreadableForm'
+  }
+}
+
 /** A stream whose first bytes have been read ahead, to detect its format. */
 export interface HeadedStream extends AsyncIterable<Uint8Array> {
   /** The first bytes: at least as many as requested, or the whole stream if it is shorter. */

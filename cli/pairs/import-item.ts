@@ -1,6 +1,7 @@
+import { limits } from '../../model/limits.ts'
+import { UsageError } from '../terminal.ts'
 import { BadLine, pairOfLine, type PairLine } from './pair-line.ts'
 import { pairTexts } from './pair-texts.ts'
-import { UsageError } from '../terminal.ts'
 
 /** One item of an imported file, in file order: a pair, or something that cannot be stored as one. */
 export type ImportItem = PairItem | RefusedItem
@@ -103,4 +104,13 @@ export async function* ifBucketIsUsed(
   }
   if (!isUsed && other !== undefined) throw unused('all pairs')
   yield* heldBytes > heldBytesMax ? read() : held
+}
+
+/**
+ * Converts an expiry time to a time to live in seconds, rounded up so that nothing expires early.
+ * @returns undefined if the expiry time has passed
+ */
+export function secondsLeft(expiresMs: number, nowMs: number): number | undefined {
+  const seconds = Math.ceil((expiresMs - nowMs) / 1_000)
+  return seconds > 0 ? Math.min(seconds, limits.ttlSecondsMax - 1) : undefined
 }

@@ -1,7 +1,7 @@
 import { bufferOf } from '../../api/json-value.ts'
 import type { Line } from './ndjson-lines.ts'
 import { CollectedBytes, JsonStrings } from './split-text.ts'
-import { UnreadableForm } from './unreadable-form.ts'
+import { UnreadableForm } from './first-bytes.ts'
 
 const quote = 0x22
 const comma = 0x2c
@@ -13,7 +13,7 @@ const lineFeed = 0x0a
 
 /**
  * Yields the elements of a JSON array, or JSON values that follow each other, one at a time. Values may span several lines; each
- * comes with the line where it begins. Invalid values are yielded as well.
+ * comes with the line where it begins. Invalid values are yielded as well: a streaming parser would stop at the first one.
  * @param valueBytesMax a longer value is never held in memory; it is yielded once, without its bytes
  * @throws {UnreadableForm} the array is not closed
  */

@@ -1,6 +1,6 @@
 /** Most lines that wait for an earlier one. Beyond it, no new work is started. */
 export const linesHeldMax = 1_000
-export const charactersHeldMax = 16 * 1024 * 1024
+const charactersHeldMax = 16 * 1024 * 1024
 /** Lines are written in batches of about this many characters. */
 const textCharacters = 64 * 1024
 

@@ -1,7 +1,6 @@
-import { headThenRest } from './first-bytes.ts'
+import { headThenRest, UnreadableForm } from './first-bytes.ts'
 import { valuesOf } from './json-values.ts'
 import { linesOf, type Line } from './ndjson-lines.ts'
-import { UnreadableForm } from './unreadable-form.ts'
 
 /** How many bytes to search for the end of the first line. */
 const headBytesMax = 64 * 1024

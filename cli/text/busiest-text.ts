@@ -1,7 +1,6 @@
 import { printable, bytesText, truncated } from '../../api/wording.ts'
 import type { BusiestOfHosts, BusyBucket, BusyClient, BusyKey } from '../../ops/busiest/busiest.ts'
 import type { TextSink } from '../terminal.ts'
-import { rateText } from './figure-text.ts'
 import { tableOf } from './table.ts'
 
 /** Width of the numeric columns, including the gaps between them. */
@@ -71,4 +70,16 @@ function leadingCells(name: string, { requests, share }: BusyBucket['minute'], w
 
 function nameOf({ key, key_base64: encoded = '' }: BusyKey): string {
   return key ?? `${encoded} (base64)`
+}
+
+/** Formats a number of up to 999 million in at most five characters. Null becomes a dash. */
+export function rateText(value: number | null): string {
+  if (value === null) return '–'
+  if (value > 0 && value < 9.95) return value.toFixed(1)
+  for (const [unit, size] of [
+    ['M', 1e6],
+    ['k', 1e3]
+  ] as const)
+    if (value >= 10 * size) return `${value < 99.95 * size ? (value / size).toFixed(1) : Math.round(value / size)}${unit}`
+  return `${Math.round(value)}`
 }

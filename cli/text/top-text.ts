@@ -2,8 +2,7 @@ import { printable, counted, truncated } from '../../api/wording.ts'
 import { paintedState } from '../connection/cluster-shapes.ts'
 import type { ClusterNow, HostFigures, HostNow } from '../connection/cluster-watch.ts'
 import { painted, type TextSink } from '../terminal.ts'
-import { busiestLines } from './busiest-text.ts'
-import { rateText } from './figure-text.ts'
+import { busiestLines, rateText } from './busiest-text.ts'
 import { tableOf } from './table.ts'
 
 /** Thresholds at which a host needs attention. The Prometheus alerts use the same values. */

@@ -1,4 +1,4 @@
-import type { ServerEvent } from './server-events.ts'
+import type { EventSourceMessage } from 'eventsource-parser'
 
 /** A change of a host's state, as the host that serves the page saw it. */
 export interface HostChange {
@@ -13,8 +13,8 @@ export interface HostChange {
 export const changesMax = 256
 
 /** @returns undefined for other events */
-export function hostChangeOf({ type, data }: ServerEvent): HostChange | undefined {
-  if (type !== 'host') return undefined
+export function hostChangeOf({ event, data }: EventSourceMessage): HostChange | undefined {
+  if (event !== 'host') return undefined
   const { at, host, state, before } = JSON.parse(data) as Record<string, unknown>
   const atMs = Date.parse(String(at))
   if (typeof host !== 'string' || typeof state !== 'string' || Number.isNaN(atMs)) return undefined

@@ -1,14 +1,16 @@
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { PlanShown } from '../../ops/plans/plan.ts'
 import { mayOperate } from '../model/rights.ts'
-import { DeadHosts } from '../parts/dead-hosts.tsx'
+import { counted, oneLine } from '../model/text.ts'
+import { ConfirmButton } from '../parts/confirm-button.tsx'
 import { JoinPreview } from '../parts/join-preview.tsx'
 import { Failure, PollNote } from '../parts/notes.tsx'
 import { PlanView } from '../parts/plan-view.tsx'
 import { RepairView } from '../parts/repair-view.tsx'
 import { StageForm } from '../parts/stage-form.tsx'
 import { clusterPath, planPath, planTimeoutMs } from '../paths.ts'
-import { usePoll } from '../polling.ts'
+import { usePoll, refresh } from '../polling.ts'
+import { post } from '../requests.ts'
 import { useRights } from '../rights.ts'
 import type { Route } from '../route.ts'
 
@@ -43,5 +45,34 @@ export function MovesPage({ route: { query } }: { readonly route: Route }) {
       <JoinPreview cluster={cluster.value} />
       <RepairView />
     </>
+  )
+}
+
+/** Offers to remove hosts that are down, for when there is no new host to replace them. */
+function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
+  const down = cluster.hosts.filter(({ state }) => state === 'down')
+  if (down.length === 0) return null
+  return (
+    <section aria-labelledby="dead">
+      <h2 id="dead">Hosts that are down</h2>
+      <p>If a host returns, it catches up by itself. Remove it only if it is gone for good and no new host replaces it.</p>
+      <div class="buttons">
+        {down.map(({ name, uid, partitions }) => (
+          <ConfirmButton
+            key={uid}
+            label={`Remove ${oneLine(name, 64)}`}
+            act={async () => {
+              await post(`api/v1/hosts/${encodeURIComponent(name)}/removal`)
+              refresh(clusterPath)
+            }}
+          >
+            <p>
+              The other hosts take over its {counted(partitions, 'replica')} of partitions, and copy the data from each other. It
+              must not come back with its old data.
+            </p>
+          </ConfirmButton>
+        ))}
+      </div>
+    </section>
   )
 }

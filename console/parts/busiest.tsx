@@ -7,9 +7,25 @@ import { grouped, oneLine } from '../model/text.ts'
 import { busiestPath, busiestTimeoutMs } from '../paths.ts'
 import { usePoll } from '../polling.ts'
 import { hashOf } from '../route.ts'
-import { useFirstOf } from './first-of.tsx'
 import { Badge, PollNote } from './notes.tsx'
-import { Trend } from './trend.tsx'
+import { Table, useFirstOf } from './table.tsx'
+
+/** Width of one bar with its gap, and height of the highest bar, in SVG units. */
+const step = 2
+const height = 24
+
+/** Bars for equal periods, oldest first. The surrounding table has the figures. */
+function Trend({ values, title }: { readonly values: readonly number[]; readonly title: string }) {
+  const highest = Math.max(...values, 1)
+  return (
+    <svg class="trend" viewBox={`0 0 ${values.length * step} ${height}`} preserveAspectRatio="none" role="img" aria-label={title}>
+      {values.map((value, at) => {
+        const size = value === 0 ? 0 : Math.max(1, (value / highest) * height)
+        return size === 0 ? null : <rect key={at} x={at * step} y={height - size} width={step - 0.5} height={size} />
+      })}
+    </svg>
+  )
+}
 
 /** Hosts update their counts at this interval. */
 const everyMs = 10_000
@@ -95,45 +111,32 @@ function BusyTable({ kind, wide, rows }: TableProps) {
   const [shown, more] = useFirstOf(rows, initialRows, kind)
   if (rows.length === 0) return null
   return (
-    <div class="scroll">
-      <table>
-        <thead>
-          <tr>
-            <th scope="col">{kind[0]!.toUpperCase() + kind.slice(1)}</th>
-            <th scope="col" class="number">
-              Requests
-            </th>
-            <th scope="col" class="number">
-              Share
-            </th>
-            {wide.map(heading => (
-              <th key={heading} scope="col" class="wide number">
-                {heading}
-              </th>
-            ))}
-            <th scope="col">Last hour</th>
-          </tr>
-        </thead>
-        <tbody>
-          {shown.map(({ id, name, minute, hour, requests_per_minute: trend, wide }) => (
-            <tr key={id}>
-              <th scope="row">{name}</th>
-              <td class="number">{minuteRateText(minute.requests)}</td>
-              <td class="number">{shareText(minute.share)}</td>
-              {wide.map((cell, index) => (
-                <td key={index} class="wide number">
-                  {cell}
-                </td>
-              ))}
-              <td>
-                <Trend values={trend} title={`requests in each of the last ${trend.length} minutes`} />
-                <small>{grouped(hour.requests)} requests</small>
-              </td>
-            </tr>
+    <Table
+      columns={[
+        kind[0]!.toUpperCase() + kind.slice(1),
+        ['Requests', 'number'],
+        ['Share', 'number'],
+        ...wide.map(heading => [heading, 'wide number'] as const),
+        'Last hour'
+      ]}
+      below={more}
+    >
+      {shown.map(({ id, name, minute, hour, requests_per_minute: trend, wide }) => (
+        <tr key={id}>
+          <th scope="row">{name}</th>
+          <td class="number">{minuteRateText(minute.requests)}</td>
+          <td class="number">{shareText(minute.share)}</td>
+          {wide.map((cell, index) => (
+            <td key={index} class="wide number">
+              {cell}
+            </td>
           ))}
-        </tbody>
-      </table>
-      {more}
-    </div>
+          <td>
+            <Trend values={trend} title={`requests in each of the last ${trend.length} minutes`} />
+            <small>{grouped(hour.requests)} requests</small>
+          </td>
+        </tr>
+      ))}
+    </Table>
   )
 }

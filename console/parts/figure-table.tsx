@@ -4,8 +4,8 @@ import type { HostHistoryShown } from '../../ops/history/history.ts'
 import { coresText, percentText, rateText } from '../model/figure-text.ts'
 import { diskLevel, diskOf, latest } from '../model/host-figures.ts'
 import { durationText, oneLine } from '../model/text.ts'
-import { useFirstOf } from './first-of.tsx'
 import { Badge } from './notes.tsx'
+import { Table, useFirstOf } from './table.tsx'
 
 /** With more hosts than this, the busiest come first, and the others are shown on request. */
 const initialHosts = 12
@@ -25,33 +25,20 @@ export function FigureTable({ histories }: { readonly histories: readonly HostHi
   return (
     <section aria-labelledby="now">
       <h2 id="now">{isLong ? 'The busiest hosts now' : 'Each host now'}</h2>
-      <div class="scroll">
-        <table>
-          <thead>
-            <tr>
-              <th scope="col">Host</th>
-              <th scope="col" class="number">
-                Requests
-              </th>
-              <th scope="col" class="wide number">
-                Failed or refused
-              </th>
-              <th scope="col" class="wide number">
-                Cores
-              </th>
-              <th scope="col" class="wide number">
-                Memory
-              </th>
-              <th scope="col">Disk</th>
-            </tr>
-          </thead>
-          <tbody>
-            {shown.map(history => (
-              <FigureRow key={history.host} history={history} />
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table
+        columns={[
+          'Host',
+          ['Requests', 'number'],
+          ['Failed or refused', 'wide number'],
+          ['Cores', 'wide number'],
+          ['Memory', 'wide number'],
+          'Disk'
+        ]}
+      >
+        {shown.map(history => (
+          <FigureRow key={history.host} history={history} />
+        ))}
+      </Table>
       {more}
     </section>
   )

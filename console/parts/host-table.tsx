@@ -6,8 +6,8 @@ import { mayOperate } from '../model/rights.ts'
 import { durationText, grouped, oneLine } from '../model/text.ts'
 import { useRights } from '../rights.ts'
 import { hashOf } from '../route.ts'
-import { useFirstOf } from './first-of.tsx'
 import { Badge } from './notes.tsx'
+import { Table, useFirstOf } from './table.tsx'
 
 /** With more hosts than this, a filter field appears and only the first hosts are shown. */
 const unfilteredMax = 12
@@ -30,40 +30,23 @@ export function HostTable({ cluster, disks }: { readonly cluster: ClusterShown; 
           <input type="search" value={filter} onInput={event => setFilter(event.currentTarget.value)} />
         </label>
       )}
-      <div class="scroll">
-        <table>
-          <thead>
-            <tr>
-              <th scope="col">Host</th>
-              <th scope="col">State</th>
-              <th scope="col" class="wide">
-                Datacenter
-              </th>
-              <th scope="col" class="wide">
-                Zone
-              </th>
-              <th scope="col">Disk</th>
-              <th scope="col" class="wide number">
-                Replicas
-              </th>
-              <th scope="col" class="wide number">
-                Weight
-              </th>
-              <th scope="col" class="wide">
-                Version
-              </th>
-              <th scope="col" class="wide">
-                Address
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {shown.map(host => (
-              <HostRow key={host.uid} host={host} disk={disks.find(disk => disk.host === host.name)} />
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table
+        columns={[
+          'Host',
+          'State',
+          ['Datacenter', 'wide'],
+          ['Zone', 'wide'],
+          'Disk',
+          ['Replicas', 'wide number'],
+          ['Weight', 'wide number'],
+          ['Version', 'wide'],
+          ['Address', 'wide']
+        ]}
+      >
+        {shown.map(host => (
+          <HostRow key={host.uid} host={host} disk={disks.find(disk => disk.host === host.name)} />
+        ))}
+      </Table>
       {more}
       {hosts.length === 0 && <p class="muted">No host matches.</p>}
     </>

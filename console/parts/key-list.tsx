@@ -1,10 +1,9 @@
 import { useEffect, useState } from 'preact/hooks'
 import { encodedKey, shownKey } from '../model/key-name.ts'
-import type { KeysShown } from '../model/keys-shown.ts'
 import { counted, oneLine } from '../model/text.ts'
 import { messageOf } from '../requests.ts'
 import { hashOf } from '../route.ts'
-import { listKeys } from '../store.ts'
+import { listKeys, type KeysShown } from '../store.ts'
 import { Failure } from './notes.tsx'
 
 /** The keys of a bucket, page by page. Each page replaces the one before, so that long lists stay fast. */

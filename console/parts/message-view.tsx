@@ -5,6 +5,7 @@ import { actorPath } from '../paths.ts'
 import { refresh, usePoll } from '../polling.ts'
 import { messageOf, post } from '../requests.ts'
 import { Failure } from './notes.tsx'
+import { Table } from './table.tsx'
 
 const lookMs = 1_000
 const watchSeconds = 10
@@ -44,38 +45,17 @@ function Watched({ watch: { handled, kinds, messages } }: { readonly watch: Watc
   if (handled === 0) return <p class="muted">It has handled no message so far.</p>
   return (
     <>
-      <div class="scroll">
-        <table>
-          <thead>
-            <tr>
-              <th scope="col">Kind</th>
-              <th scope="col" class="number">
-                Messages
-              </th>
-              <th scope="col" class="wide number">
-                Bytes
-              </th>
-              <th scope="col" class="number">
-                Took
-              </th>
-              <th scope="col" class="wide number">
-                Slowest
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {kinds.map(({ kind, messages: count, bytes, took_ms, slowest_ms }) => (
-              <tr key={kind}>
-                <th scope="row">{oneLine(kind, 60)}</th>
-                <td class="number">{grouped(count)}</td>
-                <td class="wide number">{grouped(bytes)}</td>
-                <td class="number">{msText(took_ms)}</td>
-                <td class="wide number">{msText(slowest_ms)}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table columns={['Kind', ['Messages', 'number'], ['Bytes', 'wide number'], ['Took', 'number'], ['Slowest', 'wide number']]}>
+        {kinds.map(({ kind, messages: count, bytes, took_ms, slowest_ms }) => (
+          <tr key={kind}>
+            <th scope="row">{oneLine(kind, 60)}</th>
+            <td class="number">{grouped(count)}</td>
+            <td class="wide number">{grouped(bytes)}</td>
+            <td class="number">{msText(took_ms)}</td>
+            <td class="wide number">{msText(slowest_ms)}</td>
+          </tr>
+        ))}
+      </Table>
       <details>
         <summary>The first {counted(messages.length, 'message')}</summary>
         <MessageTable messages={messages} />
@@ -86,40 +66,21 @@ function Watched({ watch: { handled, kinds, messages } }: { readonly watch: Watc
 
 function MessageTable({ messages }: { readonly messages: readonly WatchedMessage[] }) {
   return (
-    <div class="scroll">
-      <table>
-        <thead>
-          <tr>
-            <th scope="col">After</th>
-            <th scope="col">Message</th>
-            <th scope="col" class="wide number">
-              Bytes
-            </th>
-            <th scope="col" class="wide number">
-              Waited
-            </th>
-            <th scope="col" class="number">
-              Took
-            </th>
-          </tr>
-        </thead>
-        <tbody>
-          {messages.map(({ number, at_ms, kind, from, bytes, waited_ms, took_ms, crashed }) => (
-            <tr key={number}>
-              <td>{msText(at_ms)}</td>
-              <th scope="row">
-                {oneLine(kind, 60)}
-                {crashed && ' (crashed)'}
-                {from !== null && <small>from {oneLine(from, 130)}</small>}
-              </th>
-              <td class="wide number">{grouped(bytes)}</td>
-              <td class="wide number">{waited_ms === null ? '' : msText(waited_ms)}</td>
-              <td class="number">{msText(took_ms)}</td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </div>
+    <Table columns={['After', 'Message', ['Bytes', 'wide number'], ['Waited', 'wide number'], ['Took', 'number']]}>
+      {messages.map(({ number, at_ms, kind, from, bytes, waited_ms, took_ms, crashed }) => (
+        <tr key={number}>
+          <td>{msText(at_ms)}</td>
+          <th scope="row">
+            {oneLine(kind, 60)}
+            {crashed && ' (crashed)'}
+            {from !== null && <small>from {oneLine(from, 130)}</small>}
+          </th>
+          <td class="wide number">{grouped(bytes)}</td>
+          <td class="wide number">{waited_ms === null ? '' : msText(waited_ms)}</td>
+          <td class="number">{msText(took_ms)}</td>
+        </tr>
+      ))}
+    </Table>
   )
 }
 

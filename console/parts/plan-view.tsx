@@ -1,12 +1,39 @@
-import { bytesText } from '../../api/wording.ts'
+import { bytesText, percentOf } from '../../api/wording.ts'
 import type { PlanShown } from '../../ops/plans/plan.ts'
 import { changeWords, marginWords } from '../model/plan-words.ts'
-import { counted, durationText, grouped, visible } from '../model/text.ts'
+import { counted, durationText, grouped, visible, oneLine } from '../model/text.ts'
 import { clusterPath, planPath } from '../paths.ts'
 import { refresh } from '../polling.ts'
 import { post } from '../requests.ts'
 import { ConfirmButton } from './confirm-button.tsx'
-import { LoadTable } from './load-table.tsx'
+import { Table, useFirstOf } from './table.tsx'
+
+/** With more hosts than this, those that change most come first, and the others are shown on request. */
+const initialHosts = 12
+
+/** How much each host holds before and after a plan. */
+function LoadTable({ loads }: { readonly loads: PlanShown['loads'] }) {
+  const change = ({ replicas_before: before, replicas_after: after }: PlanShown['loads'][number]): number =>
+    Math.abs(after - before)
+  const sorted = loads.length > initialHosts ? loads.toSorted((a, b) => change(b) - change(a)) : loads
+  const [shown, more] = useFirstOf(sorted, initialHosts, 'host')
+  return (
+    <Table
+      columns={['Host', ['Replicas now', 'number'], ['After', 'number'], ['Share now', 'wide number'], ['After', 'wide number']]}
+      below={more}
+    >
+      {shown.map(load => (
+        <tr key={load.host}>
+          <th scope="row">{oneLine(load.host, 64)}</th>
+          <td class="number">{grouped(load.replicas_before)}</td>
+          <td class="number">{grouped(load.replicas_after)}</td>
+          <td class="wide number">{percentOf(load.share_before)}</td>
+          <td class="wide number">{percentOf(load.share_after)}</td>
+        </tr>
+      ))}
+    </Table>
+  )
+}
 
 const waitsShown = 10
 
@@ -21,39 +48,20 @@ export function PlanView({ plan }: { readonly plan: PlanShown }) {
         {by === 'autoscaler' ? 'The autoscaler made this plan. ' : ''}
         {amountWords(plan)} <span class={margin < 0 ? 'failure' : ''}>{marginWords(margin)}</span>
       </p>
-      <div class="scroll">
-        <table>
-          <thead>
-            <tr>
-              <th scope="col">Change</th>
-              <th scope="col">Status</th>
-              <th scope="col" class="number">
-                Replicas
-              </th>
-              <th scope="col" class="number">
-                Data
-              </th>
-              <th scope="col" class="wide number">
-                Time
-              </th>
+      <Table columns={['Change', 'Status', ['Replicas', 'number'], ['Data', 'number'], ['Time', 'wide number']]}>
+        {changes.map((change, index) => {
+          const step = steps.find(each => each.host === change.host && each.change === change.change)
+          return (
+            <tr key={index}>
+              <th scope="row">{words[index]}</th>
+              <td>{change.stands}</td>
+              <td class="number">{step === undefined ? '' : grouped(step.replicas)}</td>
+              <td class="number">{step === undefined ? '' : bytesText(Math.round(step.bytes))}</td>
+              <td class="wide number">{step === undefined ? '' : durationText(step.seconds * 1_000)}</td>
             </tr>
-          </thead>
-          <tbody>
-            {changes.map((change, index) => {
-              const step = steps.find(each => each.host === change.host && each.change === change.change)
-              return (
-                <tr key={index}>
-                  <th scope="row">{words[index]}</th>
-                  <td>{change.stands}</td>
-                  <td class="number">{step === undefined ? '' : grouped(step.replicas)}</td>
-                  <td class="number">{step === undefined ? '' : bytesText(Math.round(step.bytes))}</td>
-                  <td class="wide number">{step === undefined ? '' : durationText(step.seconds * 1_000)}</td>
-                </tr>
-              )
-            })}
-          </tbody>
-        </table>
-      </div>
+          )
+        })}
+      </Table>
       {waits.slice(0, waitsShown).map(text => (
         <p key={text}>Waits for {visible(text)}.</p>
       ))}

@@ -7,6 +7,7 @@ import { hostNow } from '../requests.ts'
 import { go, hashOf } from '../route.ts'
 import { NameOptions } from './name-options.tsx'
 import { Badge, PollNote } from './notes.tsx'
+import { Table } from './table.tsx'
 
 export const reachPath = 'api/v1/reach'
 export const reachPolling = { everyMs: 15_000, timeoutMs: 10_000 }
@@ -97,30 +98,18 @@ function Connections({ host }: { readonly host: string }) {
   return (
     <>
       <PollNote poll={poll} what={`the connections of ${host}`} />
-      <div class="scroll">
-        <table>
-          <thead>
-            <tr>
-              <th scope="col">To</th>
-              <th scope="col">Probes</th>
-              <th scope="col">Route</th>
-              <th scope="col">Direct links</th>
+      <Table columns={['To', 'Probes', 'Route', 'Direct links']}>
+        {pairs
+          .toSorted((one, other) => rank(one) - rank(other))
+          .map(({ to, probes, route, links }) => (
+            <tr key={to}>
+              <th scope="row">{oneLine(to, 64)}</th>
+              <State good="directly" connected={probes} />
+              <State good="open" connected={route} />
+              <State good="open" connected={links} />
             </tr>
-          </thead>
-          <tbody>
-            {pairs
-              .toSorted((one, other) => rank(one) - rank(other))
-              .map(({ to, probes, route, links }) => (
-                <tr key={to}>
-                  <th scope="row">{oneLine(to, 64)}</th>
-                  <State good="directly" connected={probes} />
-                  <State good="open" connected={route} />
-                  <State good="open" connected={links} />
-                </tr>
-              ))}
-          </tbody>
-        </table>
-      </div>
+          ))}
+      </Table>
     </>
   )
 }

@@ -1,14 +1,14 @@
 import { useState } from 'preact/hooks'
-import type { WorkShown } from '../../ops/repair/work.ts'
 import { RepairProgress } from '../../ops/repair/repair-progress.ts'
+import type { WorkShown } from '../../ops/repair/work.ts'
 import { counted, grouped, oneLine } from '../model/text.ts'
 import { figureWords, notableWork, waitWords, workSentence, workWords } from '../model/work-words.ts'
 import { workPath } from '../paths.ts'
 import { refresh, usePoll } from '../polling.ts'
 import { post } from '../requests.ts'
 import { ConfirmButton } from './confirm-button.tsx'
-import { useFirstOf } from './first-of.tsx'
 import { PollNote } from './notes.tsx'
+import { Table, useFirstOf } from './table.tsx'
 
 const initialRows = 12
 const rowsMax = 200
@@ -39,34 +39,17 @@ export function RepairView() {
         </ConfirmButton>
       </p>
       {rows.length > 0 && (
-        <div class="scroll">
-          <table>
-            <thead>
-              <tr>
-                <th scope="col">Host</th>
-                <th scope="col">Job</th>
-                <th scope="col">State</th>
-                <th scope="col" class="wide">
-                  Current or last run
-                </th>
-                <th scope="col" class="wide number">
-                  Restarted
-                </th>
-              </tr>
-            </thead>
-            <tbody>
-              {shown.map(row => (
-                <tr key={`${row.host} ${row.item.job}`}>
-                  <th scope="row">{oneLine(row.host, 64)}</th>
-                  <td>{workWords(row.item)}</td>
-                  <td>{waitWords(row)}</td>
-                  <td class="wide">{figureWords(row.item)}</td>
-                  <td class="wide number">{grouped(row.item.lost)}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <Table columns={['Host', 'Job', 'State', ['Current or last run', 'wide'], ['Restarted', 'wide number']]}>
+          {shown.map(row => (
+            <tr key={`${row.host} ${row.item.job}`}>
+              <th scope="row">{oneLine(row.host, 64)}</th>
+              <td>{workWords(row.item)}</td>
+              <td>{waitWords(row)}</td>
+              <td class="wide">{figureWords(row.item)}</td>
+              <td class="wide number">{grouped(row.item.lost)}</td>
+            </tr>
+          ))}
+        </Table>
       )}
       {more}
       {rows.length > rowsMax && more === null && (

@@ -5,6 +5,7 @@ import { durationText, oneLine } from '../model/text.ts'
 import { clusterPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
 import { Badge, PollNote } from './notes.tsx'
+import { Table } from './table.tsx'
 
 const everyMs = 5_000
 const hintsShown = 20
@@ -21,38 +22,27 @@ export function ReplicaTable({ path }: { readonly path: string }) {
       {value !== undefined && (
         <>
           <p>{verdictOf(value)}</p>
-          <div class="scroll">
-            <table>
-              <thead>
-                <tr>
-                  <th scope="col">Host</th>
-                  <th scope="col">Holds</th>
-                  <th scope="col" class="number">
-                    Size
-                  </th>
-                  <th scope="col" class="wide">
-                    Writes, by the host that accepted them
-                  </th>
-                  <th scope="col" class="wide">
-                    Digest
-                  </th>
-                </tr>
-              </thead>
-              <tbody>
-                {value.preference.map(replica => (
-                  <tr key={replica.host}>
-                    <th scope="row">{oneLine(replica.host, 64)}</th>
-                    <td>
-                      <Holding replica={replica} />
-                    </td>
-                    <td class="number">{replica.found ? bytesText(replica.bytes) : ''}</td>
-                    <td class="wide">{replica.dots.map(([vnode, count]) => `${writerOf(vnode, hosts)} ${count}`).join(', ')}</td>
-                    <td class="wide">{oneLine(replica.digest, 32)}</td>
-                  </tr>
-                ))}
-              </tbody>
-            </table>
-          </div>
+          <Table
+            columns={[
+              'Host',
+              'Holds',
+              ['Size', 'number'],
+              ['Writes, by the host that accepted them', 'wide'],
+              ['Digest', 'wide']
+            ]}
+          >
+            {value.preference.map(replica => (
+              <tr key={replica.host}>
+                <th scope="row">{oneLine(replica.host, 64)}</th>
+                <td>
+                  <Holding replica={replica} />
+                </td>
+                <td class="number">{replica.found ? bytesText(replica.bytes) : ''}</td>
+                <td class="wide">{replica.dots.map(([vnode, count]) => `${writerOf(vnode, hosts)} ${count}`).join(', ')}</td>
+                <td class="wide">{oneLine(replica.digest, 32)}</td>
+              </tr>
+            ))}
+          </Table>
           {value.hints.slice(0, hintsShown).map(({ target, keeper, age_ms: ageMs }, index) => (
             <p key={index}>
               {oneLine(keeper, 64)} has kept a write for {oneLine(target, 64)} for {durationText(ageMs)}, and delivers it once

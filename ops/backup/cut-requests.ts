@@ -1,17 +1,17 @@
+import { StoreError } from '../../api/client/errors.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
-import { limits } from '../../model/limits.ts'
-import { type Key, keyBase64Of } from '../../model/key.ts'
 import { faultStatus } from '../../model/fault.ts'
+import { type Key, keyBase64Of } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { encodeWords } from '../../model/tree-codec.ts'
-import type { Clock } from '../../runtime/clock.ts'
-import type { CutBegun, PartitionOpened } from './backup.ts'
-import type { UsersRestored } from '../users/users.ts'
-import type { RestoredRecord, RestoreOutcome } from './restore-outcome.ts'
+import { type Clock, pause } from '../../runtime/clock.ts'
 import { shaped } from '../reply-shape.ts'
+import type { UsersRestored } from '../users/users.ts'
 import { WorkFailure } from '../work-failure.ts'
-import { StoreError } from '../../api/client/errors.ts'
+import type { CutBegun, PartitionOpened } from './backup.ts'
 import type { PartRecord } from './part-records.ts'
+import type { RestoredRecord, RestoreOutcome } from './restore-outcome.ts'
 
 const requestMs = 30_000
 const pauseMsMin = 100
@@ -178,10 +178,6 @@ export function isPassing(error: unknown): error is StoreError {
 /** @param attempt number of the attempt, from 1 */
 export function pauseBetween(clock: Clock, attempt: number): Promise<void> {
   return pause(clock, Math.min(pauseMsMin * 2 ** (attempt - 1), pauseMsMax))
-}
-
-export function pause(clock: Clock, ms: number): Promise<void> {
-  return ms <= 0 ? Promise.resolve() : new Promise(resolve => void clock.after(ms, resolve))
 }
 
 function keyOf(text: string): Key {

@@ -7,11 +7,11 @@ import { levelOf, type MerkleTree } from '../../model/merkle-tree.ts'
 import { NodeSet } from '../../model/node-set.ts'
 import type { Pace } from '../../model/pace.ts'
 import { differingChildren, encodeChildren } from '../../model/tree-codec.ts'
-import type { Clock } from '../../runtime/clock.ts'
+import { type Clock, pause } from '../../runtime/clock.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { CutBegun, PartitionOpened, TreeShown } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
-import { type CutRequests, isPassing, pause, pauseBetween } from './cut-requests.ts'
+import { type CutRequests, isPassing, pauseBetween } from './cut-requests.ts'
 import type { Manifest, PartCut } from './manifest.ts'
 import { recordsOfPart } from './part-records.ts'
 import { type PartBase, PartWriter } from './part-writer.ts'
@@ -168,7 +168,8 @@ async function readPart(
       terms.counted(page.pairs.length, bytes)
       after = page.next
       const tookMs = terms.clock.now() - startMs
-      await pause(terms.clock, terms.pace.stepped(bytes, tookMs))
+      const pauseMs = terms.pace.stepped(bytes, tookMs)
+      if (pauseMs > 0) await pause(terms.clock, pauseMs)
     } while (after !== undefined)
     const figures = await writer.finish()
     const isProven = bucket === undefined && trees !== null && areRootsEqual(figures.trees, trees)

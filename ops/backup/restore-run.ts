@@ -1,17 +1,17 @@
+import { BadRequest } from '../../api/client/errors.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { BucketType } from '../../model/mergeable/bucket-type.ts'
 import { Pace } from '../../model/pace.ts'
-import type { Clock } from '../../runtime/clock.ts'
-import type { CutBegun } from './backup.ts'
-import type { UsersRestored } from '../users/users.ts'
+import { type Clock, pause } from '../../runtime/clock.ts'
 import { settableProperties } from '../buckets/consistent-bucket.ts'
-import type { RestoredRecord, RestoreOutcome } from './restore-outcome.ts'
-import { BadRequest } from '../../api/client/errors.ts'
+import type { UsersRestored } from '../users/users.ts'
+import type { CutBegun } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
-import { type CutRequests, isPassing, pause, pauseBetween } from './cut-requests.ts'
+import { type CutRequests, isPassing, pauseBetween } from './cut-requests.ts'
 import type { Manifest, PartCut } from './manifest.ts'
 import { type PartRecord, recordsOfPart } from './part-records.ts'
+import type { RestoredRecord, RestoreOutcome } from './restore-outcome.ts'
 
 export interface RestoreOptions {
   readonly isDry: boolean
@@ -219,7 +219,8 @@ export class RestoreRun {
         else this.#count(pair, restored)
       }
       const bytes = asked.reduce((sum, { key, record }) => sum + key.length + record.length, 0)
-      await pause(this.#clock, this.#pace.stepped(bytes, this.#clock.now() - startMs))
+      const pauseMs = this.#pace.stepped(bytes, this.#clock.now() - startMs)
+      if (pauseMs > 0) await pause(this.#clock, pauseMs)
       if (again.length > 0) await pauseBetween(this.#clock, attempt)
       left = again
     }

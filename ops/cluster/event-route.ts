@@ -1,8 +1,9 @@
 import type { FastifyInstance, RouteOptions } from 'fastify'
+import type { Door } from '../../api/http/door.ts'
+import { openStream } from '../../api/http/exchange.ts'
+import { sendFault } from '../../api/http/problem.ts'
 import { fault } from '../../model/fault.ts'
 import type { SeenEvent } from './events.ts'
-import type { Door } from '../../api/http/door.ts'
-import { sendFault } from '../../api/http/problem.ts'
 
 /** Interval of comments that keep proxies from closing a quiet stream. */
 const heartbeatMs = 15_000
@@ -21,11 +22,7 @@ export function eventRoute(app: FastifyInstance, { feed, settings }: Door): Pick
       const detail = `${streams.size} event streams are open, which is the limit: close one`
       return sendFault(reply, fault('overloaded', detail, { limit: settings.eventStreamsMax, size: streams.size }))
     }
-    reply.hijack()
-    const stream = reply.raw
-    for (const [name, value] of Object.entries(reply.getHeaders())) if (value !== undefined) stream.setHeader(name, value)
-    stream.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' })
-    stream.write('retry: 1000\n\n')
+    const stream = openStream(reply)
     const write = (text: string): void => {
       if (stream.writableLength > unreadBytesMax) end()
       else stream.write(text)

@@ -3,6 +3,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import type { Test } from 'tap'
 import t from 'tap'
 import { greetingOf, greetingServers, tlsFor } from '../../bus/server-search.ts'
+import { ownPorts } from '../bus/nats-fixture.ts'
 
 /** Starts a TCP server on loopback. @returns its address */
 async function listener(t: Test, greet: (socket: Socket) => void): Promise<string> {
@@ -45,8 +46,7 @@ t.test('server greeting: none, or not one of NATS → the error says what the se
   await t.rejects(greetingOf(`nats://${broken}`, soon()), { message: 'it is not a NATS server' })
   const closing = await listener(t, socket => socket.end())
   await t.rejects(greetingOf(`nats://${closing}`, soon()), { message: 'it closed the connection without a greeting' })
-  // Port 1 has no listener.
-  await t.rejects(greetingOf('nats://127.0.0.1:1', soon()), { code: 'ECONNREFUSED' })
+  await t.rejects(greetingOf(`nats://127.0.0.1:${(await ownPorts()).client}`, soon()), { code: 'ECONNREFUSED' })
 })
 
 t.test('search: a frozen server, a web server and two that greet → those two, each once', async t => {

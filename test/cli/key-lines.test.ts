@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { keyLine, keyOfLine } from '../../cli/text/key-line.ts'
+import { keyLine, keyOfLine } from '../../cli/text/pair-text.ts'
 import { limits } from '../../model/limits.ts'
 import fc from '../properties.ts'
 import { MemoryCluster, putBlind } from './memory-cluster.ts'

@@ -1,4 +1,4 @@
-import { Crc64 } from '../../cli/dumps/redis/crc64.ts'
+import { Crc64 } from '../../cli/dumps/redis/rdb-entries.ts'
 
 type Part = Buffer | string
 

@@ -2,14 +2,14 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { connect } from 'nats'
-import t from 'tap'
 import type { Test } from 'tap'
-import { connectCluster } from '../../cli/connection/nats-cluster.ts'
-import { mayRepeat } from '../../ops/operations.ts'
-import type { SilentHost } from '../../cli/text/silent-host.ts'
+import t from 'tap'
 import { StoreError } from '../../api/client/errors.ts'
-import { natsServerFor } from '../bus/nats-fixture.ts'
+import { connectCluster } from '../../cli/connection/nats-cluster.ts'
+import type { SilentHost } from '../../cli/text/silent-host.ts'
+import { mayRepeat } from '../../ops/operations.ts'
 import { ringOfHosts } from '../api/small-store.ts'
+import { natsServerFor, ownPorts } from '../bus/nats-fixture.ts'
 
 const options = { token: '', cluster: 'carillon', connectTimeoutMs: 1_500 }
 
@@ -54,7 +54,7 @@ t.test(
   'connect: one server frozen, one absent, one alive → the last one answers, the others are named with the reason',
   async t => {
     const frozen = await frozenServer(t)
-    const absent = 'nats://127.0.0.1:1'
+    const absent = `nats://127.0.0.1:${(await ownPorts()).client}`
     const { address } = await hostWith(t, 'alive', { buckets: { buckets: ['x'] } })
     const silent: SilentHost[] = []
     const cluster = await connectCluster({ ...options, servers: [frozen, absent, address], onSilent: host => silent.push(host) })

@@ -1,8 +1,8 @@
-import { allCommands } from '../../cli/all-commands.ts'
 import { runCommandLine, type CommandEntry } from '../../cli/command-line.ts'
+import { allCommands } from '../../cli/commands.ts'
 import type { Cluster, ClusterOptions } from '../../cli/connection/cluster.ts'
-import type { SilentHost } from '../../cli/text/silent-host.ts'
 import type { ClientEnvironment, Terminal } from '../../cli/terminal.ts'
+import type { SilentHost } from '../../cli/text/silent-host.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 
 /** A terminal that is not a screen, and records what is written to it. */

@@ -1,18 +1,5 @@
 import t from 'tap'
 import { awaySince, hostChangeOf, type HostChange } from '../../console/model/host-changes.ts'
-import { ServerEventReader } from '../../console/model/server-events.ts'
-
-t.test('server-sent events: cut at any place → the same events; comments and retry times → none', async t => {
-  const text = 'retry: 1000\n\nid: 1\nevent: host\ndata: {"a":\ndata: 1}\n\n: still here\n\ndata:é\n\n'
-  const wanted = [
-    { type: 'host', data: '{"a":\n1}' },
-    { type: 'message', data: 'é' }
-  ]
-  for (let at = 0; at <= text.length; at++) {
-    const reader = new ServerEventReader()
-    t.strictSame([...reader.read(text.slice(0, at)), ...reader.read(text.slice(at))], wanted)
-  }
-})
 
 const change = (seconds: number, host: string, before: string | null, state: string): HostChange => ({
   atMs: seconds * 1_000,
@@ -41,7 +28,7 @@ t.test(
 
 t.test('an event of the ring, or one without a time → no change of a host', async t => {
   const data = JSON.stringify({ at: '2026-01-01T00:00:00.000Z', host: 'a', state: 'up', before: null })
-  t.strictSame(hostChangeOf({ type: 'host', data }), { atMs: Date.UTC(2026), host: 'a', state: 'up', before: null })
-  t.equal(hostChangeOf({ type: 'ring', data }), undefined)
-  t.equal(hostChangeOf({ type: 'host', data: '{"host":"a","state":"up"}' }), undefined)
+  t.strictSame(hostChangeOf({ event: 'host', data }), { atMs: Date.UTC(2026), host: 'a', state: 'up', before: null })
+  t.equal(hostChangeOf({ event: 'ring', data }), undefined)
+  t.equal(hostChangeOf({ event: 'host', data: '{"host":"a","state":"up"}' }), undefined)
 })

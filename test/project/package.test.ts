@@ -70,11 +70,9 @@ function copySource(): void {
   for (const name of readdirSync(root))
     if (name !== '.git' && !made.includes(name)) cpSync(join(root, name), join(source, name), { recursive: true })
   const manifest = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8')) as { devDependencies: Record<string, string> }
-  const { typescript = '', esbuild = '', preact = '', uplot = '' } = manifest.devDependencies
-  writeFileSync(
-    join(source, 'package.json'),
-    JSON.stringify({ ...manifest, devDependencies: { typescript, esbuild, preact, uplot } })
-  )
+  const forBuild = ['typescript', 'esbuild', 'preact', 'uplot', 'eventsource-parser']
+  const devDependencies = Object.fromEntries(forBuild.map(name => [name, manifest.devDependencies[name]]))
+  writeFileSync(join(source, 'package.json'), JSON.stringify({ ...manifest, devDependencies }))
 }
 
 /** @returns false if the registry is unreachable */

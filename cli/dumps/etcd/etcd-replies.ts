@@ -1,7 +1,7 @@
 import { bufferOf } from '../../../api/json-value.ts'
 import { isSpace } from '../../pairs/json-values.ts'
 import { CollectedBytes, JsonStrings } from '../../pairs/split-text.ts'
-import { UnreadableForm } from '../../pairs/unreadable-form.ts'
+import { UnreadableForm } from '../../pairs/first-bytes.ts'
 
 /** Part of what etcdctl printed. */
 export interface EtcdPart {

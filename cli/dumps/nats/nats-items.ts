@@ -1,10 +1,9 @@
 import { counted } from '../../../api/wording.ts'
 import { keyFault } from '../../../model/key.ts'
-import type { ImportItem } from '../../pairs/import-item.ts'
-import { UnreadableForm } from '../../pairs/unreadable-form.ts'
+import { UnreadableForm } from '../../pairs/first-bytes.ts'
+import { type ImportItem, secondsLeft } from '../../pairs/import-item.ts'
 import { guessedType, keyText } from '../../text/pair-text.ts'
 import { DamagedDump } from '../byte-reader.ts'
-import { secondsLeft } from '../time-left.ts'
 import { LastWrites } from './last-writes.ts'
 import { backupRecords } from './stream-backup.ts'
 

@@ -5,7 +5,7 @@ import { unpackedBlock } from '../../../cli/dumps/nats/s2-block.ts'
 import { unpackedS2 } from '../../../cli/dumps/nats/s2-stream.ts'
 import { listpackElements, ziplistElements } from '../../../cli/dumps/redis/packed-lists.ts'
 import { ImportFile } from '../../../cli/pairs/import-file.ts'
-import { UnreadableForm } from '../../../cli/pairs/unreadable-form.ts'
+import { UnreadableForm } from '../../../cli/pairs/first-bytes.ts'
 import { systemClock } from '../../../runtime/system-clock.ts'
 import { archive, archived, index, message, s2, tar } from '../../cli/nats-backup-file.ts'
 import { entry, length, listpack, rdbFile, string, ziplist } from '../../cli/rdb-file.ts'
@@ -29,7 +29,7 @@ export const importParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'import of gzip',
     share: 0.02,
-    covers: ['cli/pairs/unzipped.ts'],
+    covers: ['cli/pairs/input-form.ts'],
     make: draw => gzipSync(pairLines(draw).join('\n')),
     call: bytes => itemsOf(bytes, undefined),
     refusals: [UnreadableForm, DamagedDump]
@@ -63,12 +63,7 @@ export const importParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'import from NATS',
     share: 0.1,
-    covers: [
-      'cli/dumps/nats/message-block.ts',
-      'cli/dumps/nats/nats-items.ts',
-      'cli/dumps/nats/stream-backup.ts',
-      'cli/dumps/nats/tar-files.ts'
-    ],
+    covers: ['cli/dumps/nats/message-block.ts', 'cli/dumps/nats/nats-items.ts', 'cli/dumps/nats/stream-backup.ts'],
     make: draw =>
       draw.chance(0.3)
         ? archive(
