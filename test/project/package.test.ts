@@ -64,11 +64,15 @@ function run(folder: string, command: string, ...args: string[]): Promise<Outcom
   })
 }
 
-/** Copies this checkout without generated files, and without the development tools that a build does not need. */
+/** Copies this checkout without generated files. */
 function copySource(): void {
   const made = readFileSync(join(root, '.gitignore'), 'utf8').replaceAll('/\n', '\n').split('\n')
   for (const name of readdirSync(root))
     if (name !== '.git' && !made.includes(name)) cpSync(join(root, name), join(source, name), { recursive: true })
+}
+
+/** Spares an installation from git the development tools that a build does not need. */
+function dropTools(): void {
   const manifest = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8')) as { devDependencies: Record<string, string> }
   const forBuild = ['typescript', 'esbuild', 'preact', 'uplot', 'eventsource-parser']
   const devDependencies = Object.fromEntries(forBuild.map(name => [name, manifest.devDependencies[name]]))
@@ -186,6 +190,7 @@ t.test(
   async t => {
     for (const name of ['build', 'node_modules', 'token', 'tls', 'data', '.setup'])
       rmSync(join(source, name), { recursive: true, force: true })
+    dropTools()
     await run(source, 'git', 'init', '--quiet')
     await run(source, 'git', 'add', '--all')
     const author = ['-c', 'user.name=Test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgSign=false']
