@@ -1,7 +1,6 @@
 import type { NatsConnection } from 'nats'
 import { dataTree } from '../actors/tree.ts'
-import type { HostRoom } from '../actors/vnode/host-room.ts'
-import { type StoreResources, storeResources } from '../actors/vnode/store-resources.ts'
+import { type StoreResources, storeResources, type HostRoom } from '../actors/vnode/store-resources.ts'
 import { ClientLimits } from '../api/client-limits.ts'
 import type { DoorTraces } from '../api/door-traces.ts'
 import { ClientDoor } from '../api/nats/client-door.ts'

@@ -4,6 +4,7 @@ import type { QuorumNeeds } from '../../model/quorum.ts'
 import type { ActorSpec, Context } from '../../runtime/actor.ts'
 import type { IdTable } from '../../runtime/id-table.ts'
 import type { Counter, Histogram } from '../../runtime/metrics.ts'
+import type { Durability } from '../../storage/record-store.ts'
 import type { BucketLimits } from './admission/bucket-limits.ts'
 import type { BucketRequests } from './tracing/bucket-requests.ts'
 import type { BucketTable, ServedProperties } from '../ring/bucket-table.ts'
@@ -23,7 +24,7 @@ import type {
 import type { DeadlineWheel } from './deadline-wheel.ts'
 import type { DecisionQueue } from './votes/decision-queue.ts'
 import type { FullHosts } from './admission/full-hosts.ts'
-import type { RequestCourse } from './tracing/kept-request.ts'
+import type { RequestProgress } from './tracing/kept-request.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import type { ListReply } from '../vnode/list-protocol.ts'
 import type { HotReads } from './tracing/hot-reads.ts'
@@ -119,7 +120,7 @@ export interface Route {
 }
 
 /** A request that this coordinator serves, and what it has done so far. */
-export interface Taken<R extends StoreRequest = StoreRequest> extends RequestCourse {
+export interface Taken<R extends StoreRequest = StoreRequest> extends RequestProgress {
   readonly request: R
   readonly route: Route
   readonly needs: QuorumNeeds
@@ -238,19 +239,24 @@ export function timeoutFault(what: string, needed: number, answered: number, out
   return fault('timeout', detail, outcome === undefined ? { needed, answered } : { needed, answered, outcome })
 }
 
+/** @param durability what the replicas did before they answered */
 export function receiptOf(
   consistency: Strength,
   needed: number,
-  acks: readonly { readonly replica: Replica; readonly durability: 'committed' | 'flushed' }[],
-  context: CoordinatorContext,
-  epoch: string
+  replicas: readonly Replica[],
+  durability: Durability,
+  epoch: string,
+  context: CoordinatorContext
 ): Receipt {
-  const acknowledgements: Acknowledgement[] = acks.map(({ replica, durability }) => ({
-    host: replica.host.name,
-    zone: replica.host.zone,
-    dc: replica.host.dc,
-    role: replica.isFallback ? 'fallback' : 'primary',
+  return { consistency, needed, acks: acksOf(replicas, durability), coordinator: context.host, epoch }
+}
+
+export function acksOf(replicas: readonly Replica[], durability: Durability): Acknowledgement[] {
+  return replicas.map(({ host, isFallback }) => ({
+    host: host.name,
+    zone: host.zone,
+    dc: host.dc,
+    role: isFallback ? 'fallback' : 'primary',
     durability
   }))
-  return { consistency, needed, acks: acknowledgements, coordinator: context.host, epoch }
 }

@@ -1,6 +1,10 @@
+import type { SnapshotPlace } from '../../model/feed-position.ts'
+import { quorumOf } from '../../model/quorum.ts'
 import type { GetReply, GetRequest } from '../coordinator/coordinator-protocol.ts'
-import { partitionOf, positionOf, type Key } from '../../model/key.ts'
-import { coordinatorAddressOf, type HostView, isReachable } from '../ring/ring-view.ts'
+import { bucketOf, type Key, keyBefore, partitionOf, positionOf } from '../../model/key.ts'
+import { coordinatorAddressOf, type HostView, isReachable, ownersOf, vnodeAddressOf } from '../ring/ring-view.ts'
+import { mergedBytes } from '../vnode/merged-bytes.ts'
+import type { Page, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { FeedPorts } from './feed-ports.ts'
 
 const readTimeoutMs = 1_000
@@ -8,16 +12,24 @@ const retryMs = 100
 const retryMsMax = 1_000
 /** After this many attempts, a single replica is enough: the others are assumed to be unreachable. */
 const quorumAttempts = 3
+const scanTimeoutMs = 2_000
+const scanRetryMs = 500
+const pairsMax = 500
 
-/**
- * Reads the current records of keys. Uses a coordinator on the host that reported the change, so that the read includes that
- * host's replica.
- */
+/** One page of a snapshot, and where the snapshot continues. `next` is undefined once it is complete. */
+export interface SnapshotPage {
+  readonly records: ReadonlyMap<Key, Uint8Array>
+  readonly next: SnapshotPlace | undefined
+}
+
+/** Reads the records that a feed needs: single keys, and the pages of a snapshot. */
 export class FeedReads {
   readonly #ports: FeedPorts
+  readonly #prefix: Key
   #hasEnded = false
 
-  constructor(ports: FeedPorts) {
+  constructor(prefix: Key, ports: FeedPorts) {
+    this.#prefix = prefix
     this.#ports = ports
   }
 
@@ -26,7 +38,10 @@ export class FeedReads {
     this.#hasEnded = true
   }
 
-  /** @param done receives the records in the order of the keys; a record is empty if its key has none */
+  /**
+   * Uses a coordinator on the host that reported the change, so that the read includes that host's replica.
+   * @param done receives the records in the order of the keys; a record is empty if its key has none
+   */
   read(keys: readonly Key[], host: string, done: (records: readonly Uint8Array[]) => void): void {
     const records: Uint8Array[] = []
     let left = keys.length
@@ -68,5 +83,55 @@ export class FeedReads {
 
   #partitionOf(key: Key): number {
     return partitionOf(positionOf(key), this.#ports.view().partitions)
+  }
+
+  /**
+   * Reads a page of a snapshot. A majority of the owners is asked, so the page contains everything that a quorum has
+   * acknowledged.
+   */
+  page(place: SnapshotPlace, done: (page: SnapshotPage) => void): void {
+    const { partition } = place
+    const counts = this.#ports.replicaCountsOf(bucketOf(this.#prefix))
+    const lists = counts.map(n => ownersOf(this.#ports.view(), partition, n))
+    const areEnough = (hosts: readonly HostView[]): boolean =>
+      lists.every(owners => owners.filter(owner => hosts.includes(owner)).length >= quorumOf(owners.length))
+    const asked = lists[0]!.filter(isReachable)
+    const retry = (): void => this.#ports.after(scanRetryMs, () => void (this.#hasEnded || this.page(place, done)))
+    if (!areEnough(asked)) return retry()
+    const pages = new Map<HostView, Page>()
+    let left = asked.length
+    const answered = (host: HostView, reply: VnodeReply | undefined): void => {
+      left--
+      if (this.#hasEnded || areEnough([...pages.keys()])) return
+      if (reply?.kind === 'page') pages.set(host, reply)
+      if (areEnough([...pages.keys()])) done(this.#merged(place, [...pages.values()]))
+      else if (left === 0) retry()
+    }
+    const request = { kind: 'scan', after: place.after ?? keyBefore(this.#prefix), pairsMax, keysOnly: false } as const
+    for (const host of asked)
+      this.#ports.ask<VnodeReply>(vnodeAddressOf(host, partition), request, scanTimeoutMs, reply => answered(host, reply))
+  }
+
+  /** Merges the pages, up to the last key that all of them cover. */
+  #merged({ partition }: SnapshotPlace, pages: readonly Page[]): SnapshotPage {
+    const resolver = this.#ports.resolverOf(bucketOf(this.#prefix))
+    const records = new Map<Key, Uint8Array>()
+    let to: Key | undefined
+    for (const { next } of pages) if (next !== undefined && (to === undefined || next < to)) to = next
+    let isPast = to === undefined
+    for (const { pairs } of pages) {
+      for (const { key, siblings } of pairs) {
+        if (to !== undefined && key > to) break
+        if (!key.startsWith(this.#prefix)) {
+          // Keys are in order, so none with the prefix follows.
+          isPast ||= key > this.#prefix
+          continue
+        }
+        records.set(key, mergedBytes(records.get(key), siblings, resolver))
+      }
+    }
+    if (!isPast) return { records, next: { partition, after: to } }
+    const isLast = partition + 1 >= this.#ports.view().partitions
+    return { records, next: isLast ? undefined : { partition: partition + 1, after: undefined } }
   }
 }

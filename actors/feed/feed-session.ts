@@ -9,7 +9,6 @@ import { changeListerOf, type Change, type ChangesListed, type ChangesPulled, ty
 import type { FeedPorts } from './feed-ports.ts'
 import { FeedQueue, type Mark } from './feed-queue.ts'
 import { FeedReads } from './feed-reads.ts'
-import { FeedSnapshot } from './feed-snapshot.ts'
 import { areAllBroken, FeedSource, isCovered } from './feed-source.ts'
 
 export interface FeedStart {
@@ -44,7 +43,6 @@ export class FeedSession {
   readonly #startedMs: number
   readonly #queue: FeedQueue
   readonly #reads: FeedReads
-  readonly #scan: FeedSnapshot
   readonly #delivered: DeliveredChanges
   readonly #sources = new Map<string, FeedSource>()
   #snapshot: SnapshotPlace | undefined
@@ -64,8 +62,7 @@ export class FeedSession {
     this.#hasPosition = start.from !== undefined
     this.#snapshot = start.isFirst ? { partition: 0, after: undefined } : start.from?.snapshot
     this.#queue = new FeedQueue(start.place, start.from ?? { marks: [], snapshot: this.#snapshot })
-    this.#reads = new FeedReads(ports)
-    this.#scan = new FeedSnapshot(start.prefix, ports)
+    this.#reads = new FeedReads(start.prefix, ports)
     this.#delivered = new DeliveredChanges(this.#startedMs, start.from?.marks ?? [], ports, vnode => this.#isForeign(vnode))
     this.follow(ports.view())
   }
@@ -98,7 +95,6 @@ export class FeedSession {
   end(): void {
     this.#hasEnded = true
     this.#reads.end()
-    this.#scan.end()
     this.#onNews = undefined
   }
 
@@ -310,7 +306,7 @@ export class FeedSession {
     if (place === undefined || this.#isScanning || this.#hasEnded || !this.#isReady || this.#queue.isFull) return
     this.#isScanning = true
     const scanMs = this.#ports.now()
-    this.#scan.read(place, ({ records, next }) => {
+    this.#reads.page(place, ({ records, next }) => {
       const keys = [...records.keys()]
       if (!this.#ports.isConsistent(bucketOf(this.#start.prefix)))
         return this.#onScanned(place, next, keys, [...records.values()], scanMs)

@@ -1,5 +1,5 @@
 import { Dissemination } from '../../model/dissemination.ts'
-import { LocalHealth } from '../../model/local-health.ts'
+import { LocalHealth } from '../../model/suspicion.ts'
 import { MemberList } from '../../model/member-list.ts'
 import { isGone, type Member, withStanding, withState } from '../../model/membership.ts'
 import { ProbeOrder } from '../../model/probe-order.ts'

@@ -1,22 +1,21 @@
 import { type Ref, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { ClockReading } from '../../model/clock-offset.ts'
-import type { Dissemination } from '../../model/dissemination.ts'
-import { spreadLimit } from '../../model/dissemination.ts'
 import { membersIn } from '../../model/datacenter.ts'
+import { type Dissemination, spreadLimit } from '../../model/dissemination.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { HostRun } from '../../model/host-run.ts'
 import { limits } from '../../model/limits.ts'
-import type { LocalHealth } from '../../model/local-health.ts'
 import { type Brief, briefOf, type MemberList } from '../../model/member-list.ts'
 import { isGone, type Member } from '../../model/membership.ts'
 import type { ProbeOrder } from '../../model/probe-order.ts'
 import type { Promised } from '../../model/ring-change.ts'
-import type { Suspicion } from '../../model/suspicion.ts'
+import type { Suspicion, LocalHealth } from '../../model/suspicion.ts'
+import { wireSpoken } from '../../model/wire-version.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import { wireSpoken } from '../../model/wire-version.ts'
 import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
+import type { SystemResources } from '../ring/system-resources.ts'
 import {
   type Beat,
   type ClusterShape,
@@ -26,7 +25,6 @@ import {
   type RunClaim,
   type SwimMessage
 } from './gossip-protocol.ts'
-import type { SystemResources } from '../ring/system-resources.ts'
 
 export type GossipContext = Context<GossipMessage, SystemResources>
 

@@ -1,24 +1,105 @@
-import { type Ref, refTo, threadOf } from '../../bus/bus.ts'
+import { type Ref, refTo, threadOf, type ThreadAddress } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { arrivalOf } from '../../model/ring-change.ts'
 import { wireOfPlans, wireSpoken } from '../../model/wire-version.ts'
-import type { Behaviour, Context } from '../../runtime/actor.ts'
+import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
+import type { Metrics } from '../../runtime/metrics.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
+import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import { type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
 import { gainsOf, hasSources, isLost, isLostSource } from '../ring/gained-partitions.ts'
-import { hostNamed, hostsOfAll, type HostView, isReachable, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
-import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
+import { hostNamed, hostsOfAll, type HostView, isReachable, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
-import type { TransferCheckReply } from './transfer-check.ts'
-import { type CheckDue, TransferChecks } from './transfer-checks.ts'
-import { countRecords, later, rest, type Run, type RunDue, runOf, watch } from './transfer-run.ts'
+import {
+  type PullMessage,
+  pullMs,
+  type Resolver,
+  type VnodeMessage,
+  type VnodeReply,
+  type PulledPage
+} from '../vnode/vnode-protocol.ts'
 import { TransferBudget } from './transfer-budget.ts'
-import type { TransferQuestion, TransferTold } from './transfer-protocol.ts'
-import { pullMs } from '../vnode/page-pull.ts'
-import type { PullMessage, Resolver, VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
+import { type TransferCheckReply, type CheckDue, TransferChecks } from './transfer-check.ts'
+import type { TransferQuestion, TransferStatus } from './transfer-protocol.ts'
+
+/** The transfer of one partition from one source. */
+export interface Run {
+  /** Changes with each request, so that late replies to an earlier one are ignored. */
+  id: number
+  readonly partition: number
+  /** Uid of the source. */
+  readonly source: number
+  /** Identifies the transfer to the vnode here, from the first page to the last. */
+  intake: string
+  after: Key | undefined
+  /** `due`: the next page can be requested; `reading`: it was requested; undefined: waiting for anything else. */
+  step: 'due' | 'reading' | undefined
+  /** The thread that was last asked. */
+  thread: ThreadAddress | undefined
+  /** Timer for a missing reply, or for the next attempt. */
+  timer: TimerId | undefined
+  attempt: number
+  /** Set if the source has damaged records that are not being repaired, so that its floors are not reliable. */
+  isWithoutFloors: boolean
+  /** Set if records here changed while the page was fetched. The page is then fetched again, with whole records. */
+  hasChanged: boolean
+}
+
+/** A reply is missing, or it is time for the next attempt. */
+export interface RunDue {
+  readonly kind: 'retry'
+  readonly run: number
+}
+
+type Timers = Pick<Context<RunDue>, 'after' | 'cancel'>
+
+function runOf(partition: number, source: number): Run {
+  return {
+    id: 0,
+    partition,
+    source,
+    intake: '',
+    after: undefined,
+    step: undefined,
+    thread: undefined,
+    timer: undefined,
+    attempt: 0,
+    isWithoutFloors: false,
+    hasChanged: false
+  }
+}
+
+function countRecords({ whole, known }: PulledPage, metrics: Metrics): void {
+  const help = 'Records of partitions that this host takes over: transferred (whole) or already here (known)'
+  metrics.counter('transfer_records_total', help, { form: 'whole' }).add(whole)
+  metrics.counter('transfer_records_total', help, { form: 'known' }).add(known)
+}
+
+/** Sets a timer for when the current attempt should have ended. */
+function watch(run: Run, context: Timers): void {
+  wake(run, pullMs + 500 * run.attempt, context)
+}
+
+/** Retries after a pause. */
+function later(run: Run, context: Timers): void {
+  run.step = undefined
+  wake(run, Math.min(200 * 2 ** run.attempt, pullMs), context)
+}
+
+/** Stops waiting for a reply. */
+function rest(run: Run, context: Timers): void {
+  if (run.timer !== undefined) context.cancel(run.timer)
+  run.timer = undefined
+  run.step = undefined
+}
+
+function wake(run: Run, delayMs: number, context: Timers): void {
+  if (run.timer !== undefined) context.cancel(run.timer)
+  run.timer = context.after(delayMs, { kind: 'retry', run: run.id })
+}
 
 type TransferMessage =
   | VnodeReply
@@ -43,7 +124,7 @@ interface TransferState {
   readonly active: Map<number, Run>
   /** Uids of all hosts to fetch from. */
   sources: ReadonlySet<number>
-  readonly checks: TransferChecks<TransferMessage>
+  readonly checks: TransferChecks
   /** Whether everything has been fetched and is being compared with its sources. */
   isChecking: boolean
   nextRun: number
@@ -319,7 +400,7 @@ function replied(state: TransferState, run: Run, reply: VnodeReply, context: Tra
   }
 }
 
-function progressOf({ arrival, waiting, active, checks, pairs, budget, hasArrived }: TransferState): TransferTold {
+function progressOf({ arrival, waiting, active, checks, pairs, budget, hasArrived }: TransferState): TransferStatus {
   const runs = hasArrived ? 0 : waiting.length + active.size + checks.left
   return { kind: 'transfer', arrival, runs, pairs, bytes: budget.bytes, bytesPerSecond: budget.measuredBytesPerSecond }
 }

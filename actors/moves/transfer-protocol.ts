@@ -3,10 +3,10 @@ import type { Ref } from '../../bus/bus.ts'
 /** Handled by the transfer agent of a host: `HOST.system.transfer-agent`. */
 export type TransferQuestion =
   /** Asks for the progress of the transfers to this host. The reply is `transfer`. */
-  { readonly kind: 'describe-transfer'; readonly replyTo: Ref<TransferTold> }
+  { readonly kind: 'describe-transfer'; readonly replyTo: Ref<TransferStatus> }
 
 /** Reply to `describe-transfer`. */
-export interface TransferTold {
+export interface TransferStatus {
   readonly kind: 'transfer'
   /** The future ring of the current or last transfer, see `arrivalOf`; '' if there was none since the start. */
   readonly arrival: string

@@ -1,17 +1,13 @@
-import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { RingKeeperReply } from '../membership/ring-keeper-protocol.ts'
 import { hostsOfAll, isReachable } from '../ring/ring-view.ts'
-import type { VnodeReply } from '../vnode/vnode-protocol.ts'
-import { ExchangeMessenger, messengerCorrelations, type MessengerTimer } from './exchange-messenger.ts'
-import { type ExchangeReply, exchangeResponderName } from './exchange-protocol.ts'
+import { ExchangeMessenger, type MessengerMessage } from './exchange-messenger.ts'
 import { ExchangeRun } from './exchange-run.ts'
 import { partOfReturned } from './exchange-shares.ts'
 import type { WorkFigures } from './work-protocol.ts'
 import { endWork, selfIn, workerBehaviour, type WorkerContext, type WorkerState } from './worker.ts'
 
-type AgentMessage = VnodeReply | ExchangeReply | MessengerTimer
-type AgentContext = WorkerContext<AgentMessage>
+type AgentContext = WorkerContext<MessengerMessage>
 
 interface AgentState extends WorkerState {
   /** Undefined until the ring is known. */
@@ -25,7 +21,7 @@ interface AgentState extends WorkerState {
  * Worker for `exchange/HOST`: runs one exchange with that host, then stops. Idempotent: it only merges.
  * @see DeCandia et al., Dynamo (SOSP 2007), section 4.7
  */
-export const exchangeAgent = workerBehaviour<AgentState, AgentMessage>({
+export const exchangeAgent = workerBehaviour<AgentState, MessengerMessage>({
   kind: 'exchange-agent',
 
   begin: state => ({ ...state, messenger: undefined, run: undefined, isPart: false }),
@@ -36,21 +32,8 @@ export const exchangeAgent = workerBehaviour<AgentState, AgentMessage>({
     if (before === undefined) begin(state, cluster, context)
   },
 
-  receive(state, message) {
-    switch (message.kind) {
-      case 'vnode-request-timeout':
-      case 'ask-again':
-      case 'go-on':
-        return state.messenger?.timer(message)
-      default:
-        return state.messenger?.replied(message)
-    }
-  },
-
-  undelivered(state, _reason, context) {
-    if (context.correlation >= messengerCorrelations) state.messenger?.replied(undefined)
-  },
-
+  receive: (state, message) => state.messenger?.receive(message),
+  undelivered: state => state.messenger?.undelivered(),
   summary: state => ({ job: state.args.job, ...figures(state) })
 })
 
@@ -64,8 +47,7 @@ function begin(state: AgentState, { view, table }: RingKeeperReply, context: Age
   const self = selfIn(state, context)
   const peer = hostsOfAll(view).find(host => host.name === state.args.subject)
   if (self === undefined || peer === undefined || !isReachable(peer)) return endWork(state, figures(state), 'done', context)
-  const address = addressOf(threadAddressOf(peer.name, 'system'), exchangeResponderName)
-  state.messenger = new ExchangeMessenger(context, refTo(address), (again, why) => end(state, again, why, context))
+  state.messenger = new ExchangeMessenger(context, peer, (again, why) => end(state, again, why, context))
   const part = state.args.afterReturn === true ? partOfReturned(view, self, peer) : undefined
   state.isPart = part !== undefined
   state.run = new ExchangeRun(state.messenger, { view, table, self, peer, part })

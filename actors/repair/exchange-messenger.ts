@@ -1,10 +1,10 @@
-import type { Ref } from '../../bus/bus.ts'
+import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { fault, type Fault } from '../../model/fault.ts'
 import { Pace } from '../../model/pace.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import type { ExchangePort } from './exchange-port.ts'
-import type { ExchangeMessage, ExchangeReply } from './exchange-protocol.ts'
+import type { HostView } from '../ring/ring-view.ts'
+import { type ExchangeMessage, type ExchangeReply, exchangeResponderName } from './exchange-protocol.ts'
 import { sizeOfMessage } from '../ring/message-size.ts'
 import { exchangeDefaults, type SystemResources } from '../ring/system-resources.ts'
 import {
@@ -17,11 +17,13 @@ import {
 } from '../vnode/vnode-requests.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 
-/** Timer messages that the actor must pass on to `timer`. */
-export type MessengerTimer =
-  | VnodeRequestTimeout
-  | { readonly kind: 'ask-again'; readonly question: number }
-  | { readonly kind: 'go-on' }
+/** Messages that the actor must pass on to `receive`. */
+export type MessengerMessage = VnodeReply | ExchangeReply | MessengerTimer
+
+type MessengerTimer = VnodeRequestTimeout | { readonly kind: 'ask-again'; readonly question: number } | { readonly kind: 'go-on' }
+
+/** What an exchange run needs from its messenger. */
+export type ExchangePort = Pick<ExchangeMessenger, 'resources' | 'askVnodes' | 'askPeer' | 'pause' | 'wait' | 'ended'>
 
 /** The request to the peer that is in flight. */
 interface Question {
@@ -34,7 +36,7 @@ interface Question {
 }
 
 /** The messenger uses correlation ids from this one on. */
-export const messengerCorrelations = 2
+const messengerCorrelations = 2
 const attemptsMax = 5
 const retryMs = 300
 /**
@@ -47,11 +49,12 @@ const firstReplyMs = 4_000
  * Handles the messages of an exchange run. It sends the peer one request at a time, retries if there is no reply, and keeps to
  * the pace.
  */
-export class ExchangeMessenger implements ExchangePort {
+export class ExchangeMessenger {
   readonly resources: SystemResources
   readonly #context: Context<MessengerTimer, SystemResources>
   readonly #peer: Ref<ExchangeMessage>
-  readonly #ended: (again: boolean, why: Fault | undefined) => void
+  /** Ends the run. */
+  readonly ended: (again: boolean, why: Fault | undefined) => void
   readonly #vnodes = new VnodeRequests<MessengerTimer, SystemResources>()
   readonly #pace: Pace
   readonly #bytesIn: Counter
@@ -65,13 +68,13 @@ export class ExchangeMessenger implements ExchangePort {
 
   constructor(
     context: Context<MessengerTimer, SystemResources>,
-    peer: Ref<ExchangeMessage>,
+    peer: HostView,
     ended: (again: boolean, why: Fault | undefined) => void
   ) {
     this.#context = context
     this.resources = context.resources
-    this.#peer = peer
-    this.#ended = ended
+    this.#peer = refTo(addressOf(threadAddressOf(peer.name, 'system'), exchangeResponderName))
+    this.ended = ended
     this.#pace = new Pace(context.resources.exchange ?? exchangeDefaults)
     const help = 'Bytes of exchanges between hosts'
     this.#bytesIn = context.metrics.counter('exchange_bytes_total', help, { direction: 'in' })
@@ -82,12 +85,14 @@ export class ExchangeMessenger implements ExchangePort {
     this.#vnodes.ask(asks, terms, this.#context, done)
   }
 
+  /** Sends a request to the peer's responder. If there is no reply, the run ends. */
   askPeer(message: Question['message'], timeoutMs: number, done: Question['done']): void {
     const id = messengerCorrelations + (this.#questions++ % (vnodeRequestCorrelations - messengerCorrelations))
     this.#question = { id, message, timeoutMs, done, sentMs: 0, attempt: 0 }
     this.#ask(this.#question)
   }
 
+  /** Continues once the pace allows for this many bytes. */
   pause(bytes: number, done: () => void): void {
     this.wait(this.#pace.stepped(bytes, this.#tookMs), done)
   }
@@ -97,12 +102,12 @@ export class ExchangeMessenger implements ExchangePort {
     this.#context.after(delayMs, { kind: 'go-on' })
   }
 
-  ended(again: boolean, why: Fault | undefined): void {
-    this.#ended(again, why)
+  undelivered(): void {
+    if (this.#context.correlation >= messengerCorrelations) this.#replied(undefined)
   }
 
   /** @param message undefined if the request was not delivered */
-  replied(message: VnodeReply | ExchangeReply | undefined): void {
+  #replied(message: VnodeReply | ExchangeReply | undefined): void {
     const { correlation } = this.#context
     if (correlation >= vnodeRequestCorrelations)
       return this.#vnodes.replied(correlation, message as VnodeReply | undefined, this.#context)
@@ -119,7 +124,7 @@ export class ExchangeMessenger implements ExchangePort {
     else question.done(reply)
   }
 
-  timer(message: MessengerTimer): void {
+  receive(message: MessengerMessage): void {
     switch (message.kind) {
       case 'vnode-request-timeout':
         return this.#vnodes.timedOut(message)
@@ -129,8 +134,10 @@ export class ExchangeMessenger implements ExchangePort {
       case 'go-on': {
         const resume = this.#resume
         this.#resume = undefined
-        resume?.()
+        return resume?.()
       }
+      default:
+        this.#replied(message)
     }
   }
 

@@ -1,19 +1,17 @@
 import type { Key } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
 import { treeHashOf } from '../../model/merkle-tree.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
 import { decodeWords } from '../../model/tree-codec.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
-import type { ExchangePort, ExchangeFigures } from './exchange-port.ts'
-import type { NodesAsk, ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
+import type { ExchangePort } from './exchange-messenger.ts'
+import type { ExchangeFigures, NodesAsk, ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
 import { askOf, ExchangeQueue, leftOf, type Portion } from './exchange-queue.ts'
-import { mergeAsks, mergedOf, recordsOf } from './exchange-records.ts'
+import { fetchAsks, mergeAsks, mergedOf, recordsOf } from './exchange-records.ts'
 import type { Share } from './exchange-shares.ts'
 import type { KeyClasses } from '../ring/key-classes.ts'
 import { sizeOfMessage } from '../ring/message-size.ts'
 import type { HostView } from '../ring/ring-view.ts'
 import type { VnodeRequest } from '../vnode/vnode-requests.ts'
-import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 
 /** The two hosts of an exchange, and the rules for moving records. */
 export interface MoveTerms {
@@ -39,24 +37,16 @@ export class ExchangeMoves {
   isIncomplete = false
   readonly #port: ExchangePort
   readonly #figures: ExchangeFigures
-  readonly #self: HostView
-  readonly #peer: HostView
-  readonly #table: BucketTable
-  readonly #classes: KeyClasses
-  readonly #givesFirst: boolean
+  readonly #terms: MoveTerms
   readonly #wanted = new ExchangeQueue()
   readonly #given = new ExchangeQueue()
   /** Digests of records from the peer. A record here with the same digest need not be sent back. */
   readonly #receivedDigests = new Map<Key, number>()
 
-  constructor(port: ExchangePort, figures: ExchangeFigures, { self, peer, table, classes, givesFirst }: MoveTerms) {
+  constructor(port: ExchangePort, figures: ExchangeFigures, terms: MoveTerms) {
     this.#port = port
     this.#figures = figures
-    this.#self = self
-    this.#peer = peer
-    this.#table = table
-    this.#classes = classes
-    this.#givesFirst = givesFirst
+    this.#terms = terms
   }
 
   /** Number of keys waiting to be moved. */
@@ -66,14 +56,14 @@ export class ExchangeMoves {
 
   /** @param wanted hashes of keys to fetch from the peer @param given hashes of keys to send to it */
   add(share: Share, wanted: readonly number[], given: readonly number[]): void {
-    const later = this.#givesFirst ? new Set(given) : undefined
+    const later = this.#terms.givesFirst ? new Set(given) : undefined
     this.#wanted.add(share, later === undefined ? wanted : wanted.filter(hash => !later.has(hash)))
     this.#given.add(share, given)
   }
 
   /** Moves one batch. Records are usually fetched first, because merging them may change what has to be sent. */
   move(done: () => void): void {
-    if (this.#wanted.size > 0 && !(this.#givesFirst && this.#given.size > 0)) this.#pull(done)
+    if (this.#wanted.size > 0 && !(this.#terms.givesFirst && this.#given.size > 0)) this.#pull(done)
     else this.#push(done)
   }
 
@@ -105,27 +95,15 @@ export class ExchangeMoves {
 
   #push(done: () => void): void {
     const portions = this.#given.take(moveMax)
-    let left: number = limits.exchangeBatchBytes
-    const asks = portions.map(
-      ({ share, numbers }): VnodeRequest => ({
-        host: this.#self,
-        partition: share.partition,
-        message: replyTo => ({ kind: 'fetch', n: share.n, hashes: numbers, bytesMax: left, replyTo })
-      })
-    )
-    const isEnough = (answer: VnodeReply) => {
-      left -= sizeOfMessage(answer)
-      return left <= 0
-    }
-    this.#port.askVnodes(asks, { inFlightMax: 1, timeoutMs: recordsMs, isEnough }, replies => {
+    this.#port.askVnodes(...fetchAsks(this.#terms.self, portions, recordsMs), replies => {
       const taken = replies.map(answer => (answer?.kind === 'fetched' ? answer.taken : undefined))
       this.#putBack(this.#given, portions, taken)
       const records = replies.flatMap(recordsOf).map(each => ({ ...each, pairs: each.pairs.filter(pair => this.#isNews(pair)) }))
       this.#mergeThere(
         records.filter(({ pairs }) => pairs.length > 0),
-        this.#givesFirst,
+        this.#terms.givesFirst,
         richer => {
-          if (this.#givesFirst) this.#askBack(portions, taken, records, richer)
+          if (this.#terms.givesFirst) this.#askBack(portions, taken, records, richer)
           done()
         }
       )
@@ -171,9 +149,9 @@ export class ExchangeMoves {
   #streamOut(share: Share, after: Key | undefined, done: () => void): void {
     const { partition, n } = share
     const ask: VnodeRequest = {
-      host: this.#self,
+      host: this.#terms.self,
       partition,
-      message: replyTo => ({ kind: 'fetch-page', n, classes: this.#classes, after, replyTo })
+      message: replyTo => ({ kind: 'fetch-page', n, classes: this.#terms.classes, after, replyTo })
     }
     this.#port.askVnodes([ask], { inFlightMax: 1, timeoutMs: recordsMs }, ([reply]) => {
       if (reply?.kind !== 'fetched') {
@@ -200,12 +178,12 @@ export class ExchangeMoves {
   }
 
   #mergeHere(records: readonly RecordsOf[], done: () => void): void {
-    const asks = mergeAsks(this.#self, records, this.#table, this.#port.resources)
+    const asks = mergeAsks(this.#terms.self, records, this.#terms.table, this.#port.resources)
     this.#port.askVnodes(asks, { inFlightMax: writesAtOnce, timeoutMs: recordsMs }, replies => {
       const { stored, failed, obsolete } = mergedOf(records, replies)
       this.#figures.pulled += stored
       this.#figures.failed += failed
-      this.#strip(this.#peer, obsolete, done)
+      this.#strip(this.#terms.peer, obsolete, done)
     })
   }
 
@@ -220,7 +198,7 @@ export class ExchangeMoves {
         if (reply.kind !== 'records-pushed') return done(undefined)
         this.#figures.pushed += reply.stored
         this.#figures.failed += reply.failed
-        this.#strip(this.#self, reply.obsolete, () => this.#port.pause(bytes, () => done(reply.richer)))
+        this.#strip(this.#terms.self, reply.obsolete, () => this.#port.pause(bytes, () => done(reply.richer)))
       }
     )
   }

@@ -98,3 +98,18 @@ export type ExchangeReply =
 
 /** A key that was purged, with the floor that covers it. */
 export type ObsoleteKey = readonly [partition: number, key: Key, floor: VersionVector]
+
+/** Progress of an exchange. */
+export interface ExchangeFigures {
+  /** Trees that both hosts have. */
+  trees: number
+  /** How many of these differed. */
+  differing: number
+  /** Records that were merged here, and at the peer. */
+  pulled: number
+  pushed: number
+  /** Keys that had been purged on one side, and are now purged on the other too. */
+  purged: number
+  /** Records that could not be merged, because they are damaged here or were refused. */
+  failed: number
+}

@@ -1,13 +1,16 @@
 import { bucketOf } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { treeHashOf } from '../../model/merkle-tree.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
 import { encodeWords } from '../../model/tree-codec.ts'
 import { type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
+import { sizeOfMessage } from '../ring/message-size.ts'
 import type { NodesAsk, ObsoleteKey, RecordsOf } from './exchange-protocol.ts'
 import type { HostView } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
-import type { VnodeRequest, VnodeReplies } from '../vnode/vnode-requests.ts'
+import type { VnodeReplies, VnodeRequest, VnodeRequestTerms } from '../vnode/vnode-requests.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
+import type { Portion } from './exchange-queue.ts'
 
 /** Converts a vnode's reply to the form that is sent to other hosts. */
 export function recordsOf(reply: VnodeReply | undefined): RecordsOf[] {
@@ -74,4 +77,24 @@ export function richerOf(records: readonly RecordsOf[], replies: VnodeReplies): 
     const hashes = pairs.flatMap(([key]) => (replies[at++]?.kind === 'same' ? [] : treeHashOf(key)))
     return hashes.length === 0 ? [] : [[partition, n, encodeWords(hashes)]]
   })
+}
+
+/**
+ * One `fetch` for each list of hashes, until a message is full. They are sent one after the other, because each may use what the
+ * previous ones left of its size.
+ */
+export function fetchAsks(
+  host: HostView,
+  wanted: readonly Portion[],
+  timeoutMs: number
+): readonly [asks: readonly VnodeRequest[], terms: VnodeRequestTerms] {
+  let left: number = limits.exchangeBatchBytes
+  const asks = wanted.map(
+    ({ share: { partition, n }, numbers }): VnodeRequest => ({
+      host,
+      partition,
+      message: replyTo => ({ kind: 'fetch', n, hashes: numbers, bytesMax: left, replyTo })
+    })
+  )
+  return [asks, { inFlightMax: 1, timeoutMs, isEnough: reply => (left -= sizeOfMessage(reply)) <= 0 }]
 }

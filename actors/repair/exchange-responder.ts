@@ -7,7 +7,7 @@ import type { Behaviour, Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { type BucketTable, keyClassesOf } from '../ring/bucket-table.ts'
 import type { ExchangeMessage, ExchangeReply, NodesAsk } from './exchange-protocol.ts'
-import { compareAsks, mergeAsks, mergedOf, recordsOf, richerOf } from './exchange-records.ts'
+import { compareAsks, fetchAsks, mergeAsks, mergedOf, recordsOf, richerOf } from './exchange-records.ts'
 import { gainedShares, rootAsks, rootsOf, sharesAcross, sharesOf, sharesWithin } from './exchange-shares.ts'
 import { classesHash } from '../ring/key-classes.ts'
 import { sizeOfMessage } from '../ring/message-size.ts'
@@ -179,20 +179,8 @@ function fetchRecords(
   reply: Reply,
   context: ResponderContext
 ): void {
-  let left: number = limits.exchangeBatchBytes
-  const questions = asks.map(
-    ([partition, n, hashes]): VnodeRequest => ({
-      host: self,
-      partition,
-      message: replyTo => ({ kind: 'fetch', n, hashes: decodeWords(hashes), bytesMax: left, replyTo })
-    })
-  )
-  const isEnough = (answer: VnodeReply) => {
-    left -= sizeOfMessage(answer)
-    return left <= 0
-  }
-  // Sent one after the other, because each may use what the previous ones left of the message size.
-  state.vnodes.ask(questions, { inFlightMax: 1, timeoutMs: recordsMs, isEnough }, context, replies =>
+  const wanted = asks.map(([partition, n, hashes]) => ({ share: { partition, n }, numbers: decodeWords(hashes) }))
+  state.vnodes.ask(...fetchAsks(self, wanted, recordsMs), context, replies =>
     reply({
       kind: 'records',
       records: replies.flatMap(recordsOf),

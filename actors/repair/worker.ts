@@ -117,14 +117,16 @@ export function tellOwn<M extends Message>(
  * Reports the outcome to the work keeper, and exits.
  * @param isPart the run covered only some partitions, as it does after a host has come back
  */
-export function endWork<M extends Message>(
-  { args }: WorkerState,
+export function endWork<M extends Message, R>(
+  { args: { job, fence } }: Pick<WorkerState, 'args'>,
   figures: WorkFigures,
   outcome: Outcome,
-  context: WorkerContext<M>,
+  context: Context<M, R>,
   isPart = false
 ): void {
-  endLease(args, figures, outcome === 'again', context, isPart)
+  const again = outcome === 'again'
+  context.signal(keeperOf(context), { kind: 'done', job, fence, figures: { ...figures }, again, ...(isPart && { isPart }) })
+  context.exit('normal')
 }
 
 /**
@@ -144,22 +146,6 @@ export function renewLease<M extends { readonly kind: string }, R>(
     figures: { ...figures },
     replyTo: context.replyRef<WorkReply>(correlation)
   })
-}
-
-/**
- * Reports that the work is done, and exits.
- * @param again there is more to do soon
- * @param isPart the run covered only some partitions, as it does after a host has come back
- */
-export function endLease<M extends { readonly kind: string }, R>(
-  { job, fence }: WorkArguments,
-  figures: WorkFigures,
-  again: boolean,
-  context: Context<M, R>,
-  isPart = false
-): void {
-  context.signal(keeperOf(context), { kind: 'done', job, fence, figures: { ...figures }, again, ...(isPart && { isPart }) })
-  context.exit('normal')
 }
 
 function keeperOf<M extends { readonly kind: string }, R>(context: Context<M, R>): Ref<WorkMessage> {

@@ -1,11 +1,5 @@
 import type { Counter, Metrics } from '../../runtime/metrics.ts'
-
-export interface OwedFigures {
-  readonly created: number
-  readonly superseded: number
-  readonly delivered: number
-  readonly pending: number
-}
+import type { HintFigures } from './hint-ledger.ts'
 
 /** Owed notes of one partition for one datacenter. */
 interface Debt {
@@ -101,7 +95,7 @@ export class OwedLedger {
     else debt.seconds.set(second, count)
   }
 
-  get figures(): OwedFigures {
+  get figures(): HintFigures {
     let pending = 0
     for (const partition of this.#partitions.keys()) pending += this.pendingIn(partition)
     return { created: this.#created, superseded: this.#superseded, delivered: this.#delivered, pending }

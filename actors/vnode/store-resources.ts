@@ -2,16 +2,37 @@ import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { RequestLoads } from '../../model/busiest/request-loads.ts'
 import { SteadyClock } from '../../model/clock-offset.ts'
 import type { Key } from '../../model/key.ts'
-import type { DotClock, RecordStore } from '../../storage/record-store.ts'
+import type { Context } from '../../runtime/actor.ts'
 import type { SpanSink } from '../../runtime/finished-span.ts'
+import type { DotClock, RecordStore } from '../../storage/record-store.ts'
 import { ChangeList } from './change-list.ts'
 import { ErasureLists } from './expiries.ts'
 import { HintLedger } from './hint-ledger.ts'
-import type { HostRoom } from './host-room.ts'
 import { OwedLedger } from './owed-ledger.ts'
-import { ReplicaReader } from './replica-reader.ts'
-import type { ServedRing } from './served-ring.ts'
-import { WriteFaults } from './write-faults.ts'
+import { ReplicaReader, type ServedRing } from './replica-reader.ts'
+import type { VnodeMessage } from './vnode-protocol.ts'
+
+/** What data threads need to know about this host's disk space. The main thread measures it; coordinators read it. */
+export interface HostRoom {
+  /** Share of the disk in use, if that is above the high-water mark; otherwise 0. Clients may then only delete. */
+  fullShare: number
+}
+
+/**
+ * Counts the writes of each partition that failed after readers could see them: a Merkle tree that includes one is wrong. Such
+ * a write may outlive its vnode.
+ */
+export class WriteFaults {
+  readonly #counts = new Map<number, number>()
+
+  add(partition: number): void {
+    this.#counts.set(partition, this.countIn(partition) + 1)
+  }
+
+  countIn(partition: number): number {
+    return this.#counts.get(partition) ?? 0
+  }
+}
 
 /** What a data thread provides to its actors. */
 export interface StoreResources {
@@ -22,6 +43,8 @@ export interface StoreResources {
   /** Where the spans of traced requests go; undefined: they are not exported. */
   readonly spans: SpanSink | undefined
 }
+
+export type VnodeContext = Context<VnodeMessage, StoreResources>
 
 /** State that the coordinator and the vnodes of one data thread share. It outlives them, so counts survive their restarts. */
 export interface SharedState {

@@ -7,12 +7,8 @@ import { shownVersions } from '../../model/mergeable/folded.ts'
 import type { Mutation } from '../../model/mergeable/mutation.ts'
 import { emptySiblings, merge, type Sibling, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblingsOrEmpty, encodeSiblings } from '../../model/siblings-codec.ts'
-import type { Context } from '../../runtime/actor.ts'
-import type { StoreResources } from './store-resources.ts'
-import type { VnodeMessage } from './vnode-protocol.ts'
-
-type Write = Extract<VnodeMessage, { kind: 'write' }>
-type VnodeContext = Context<VnodeMessage, StoreResources>
+import type { VnodeContext } from './store-resources.ts'
+import type { Write } from './vnode-protocol.ts'
 
 /** Limit on what one vnode adds to a counter, so that the sum over all vnodes is a safe integer. */
 const totalMax = Math.floor(Number.MAX_SAFE_INTEGER / limits.replicasMax)

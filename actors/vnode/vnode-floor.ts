@@ -4,17 +4,15 @@ import { admitted, type Floor, isPurgeable, stripped } from '../../model/floor.t
 import { hintsStart, standInIdOf } from '../../model/hint.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { owedEnd } from '../../model/owed.ts'
 import { holdsLog } from '../../model/mergeable/entry.ts'
 import { deletedLogKeptMs } from '../../model/mergeable/mutation-log.ts'
+import { owedEnd } from '../../model/owed.ts'
 import { emptySiblings, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import { counterOf, covers, join } from '../../model/version-vector.ts'
-import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { type Completion, readIfSound, retiredMs, type RecordStore } from '../../storage/record-store.ts'
 import { decodeFloor, encodeFloor, floorKeysOf, floorsEnd, floorsStart, type KeptFloor } from '../ring/floor-codec.ts'
-import { type ReceivedVersions, noteReceived } from './received-versions.ts'
 import {
   allBuckets,
   type BucketChoice,
@@ -24,19 +22,26 @@ import {
   classesWithout,
   type KeyClasses
 } from '../ring/key-classes.ts'
-import { FloorIntake, type LookedUpFloor, vectorIn, withLookup } from './kept-floors.ts'
-import { refuse } from './refusal.ts'
-import { SettledWrite } from './settled-write.ts'
-import { SettledWrites } from './settled-writes.ts'
-import type { StoreResources } from './store-resources.ts'
+import { acknowledge, refuse, SettledWrites } from './acknowledgement.ts'
+import { firstChosen } from './chosen-keys.ts'
 import type { NoteRepair } from './damage-protocol.ts'
 import type { FloorMessage, FloorReply, Settlement } from './floor-protocol.ts'
-import type { VnodeMessage } from './vnode-protocol.ts'
-import { firstChosen } from './chosen-keys.ts'
+import { FloorIntake, type LookedUpFloor, vectorIn, withLookup } from './kept-floors.ts'
+import type { VnodeContext } from './store-resources.ts'
 import { isRestoreOpen } from './vnode-restore.ts'
 import type { VnodeTree } from './vnode-tree.ts'
 
-type VnodeContext = Context<VnodeMessage, StoreResources>
+/** For each vnode id, the lowest counter among the versions received from other replicas since a floor was prepared. */
+export type ReceivedVersions = Map<number, number>
+
+/** Records the incoming versions that this replica did not have. */
+function noteReceived(received: ReceivedVersions, local: Siblings, incoming: Siblings): void {
+  for (const { vnode, counter } of incoming.versions) {
+    if (local.versions.some(version => version.vnode === vnode && version.counter === counter)) continue
+    received.set(vnode, Math.min(received.get(vnode) ?? Number.POSITIVE_INFINITY, counter))
+  }
+}
+
 type FloorRef = Ref<FloorReply | Settlement>
 type Raise = Extract<FloorMessage, { kind: 'raise-floor' }>
 
@@ -149,7 +154,7 @@ export class VnodeFloors {
   endIntake(onSettled: (why: Fault | undefined) => void, context: VnodeContext): void {
     const adopted = this.#intake?.floors ?? []
     this.#intake = undefined
-    const all = new SettledWrites(this.#partition, context.resources.shared.writeFaults, onSettled)
+    const all = new SettledWrites(this.#partition, context, onSettled)
     for (const { n, vector, classes } of adopted) {
       const own = this.#kept.find(kept => kept.n === n)
       const isSame = own !== undefined && classesHash(own.classes) === classesHash(classes)
@@ -173,7 +178,7 @@ export class VnodeFloors {
   narrow(buckets: BucketChoice, onSettled: (why: Fault | undefined) => void, context: VnodeContext): void {
     this.#prepared = undefined
     this.#intake = undefined
-    const all = new SettledWrites(this.#partition, context.resources.shared.writeFaults, onSettled)
+    const all = new SettledWrites(this.#partition, context, onSettled)
     for (const own of [...this.#kept]) {
       const completion = all.expect()
       const narrowed = { n: own.n, vector: own.vector, classes: classesWithout(own.classes, buckets) }
@@ -335,9 +340,7 @@ export class VnodeFloors {
       if (counterOf(floor, vnode) >= lowest) return refuse(replyTo, changed, context)
     const before = this.#kept.find(kept => kept.n === n)
     const kept: KeptFloor = { n, vector: join(before?.vector ?? [], floor), classes }
-    const onSettled = (why: Fault | undefined): void =>
-      context.send(replyTo, why === undefined ? stored : { kind: 'failed', fault: why })
-    this.#enforce(before, kept, onSettled, context)
+    this.#enforce(before, kept, why => acknowledge(replyTo, why, context), context)
   }
 
   /** Writes a floor that replaces `before`. */
@@ -363,13 +366,7 @@ export class VnodeFloors {
     // Takes effect at once: versions that it covers and that are not here must not be accepted any more.
     this.#keep(floor)
     this.#store.write(this.#partition, first, record, 'flushed', ignored)
-    this.#store.write(
-      this.#partition,
-      second,
-      record,
-      'flushed',
-      new SettledWrite(this.#partition, context.resources.shared.writeFaults, settled)
-    )
+    this.#store.write(this.#partition, second, record, 'flushed', new SettledWrites(this.#partition, context, settled))
   }
 
   #startSweep(purges: boolean, replyTo: FloorRef | undefined, context: VnodeContext): void {
@@ -424,7 +421,7 @@ export class VnodeFloors {
     const isCovered = sweep.purges && floor !== undefined && isPurgeable(floor, siblings)
     if (isCovered && (!siblings.versions.some(holdsLog) || this.#hasAged(siblings, n, floor, context.now()))) {
       const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.tombstoneCame(key))
-      this.#erase(key, record, new SettledWrite(this.#partition, context.resources.shared.writeFaults, settled), context)
+      this.#erase(key, record, new SettledWrites(this.#partition, context, settled), context)
       this.#purged.add()
       sweep.purged++
     } else {
@@ -449,12 +446,10 @@ export class VnodeFloors {
     const { store } = context.resources
     const record = store.read(this.#partition, key)
     const held = record === undefined ? undefined : decodeSiblings(record)
-    if (record === undefined || held === undefined) return context.send(replyTo, stored)
+    if (record === undefined || held === undefined) return acknowledge(replyTo, undefined, context)
     const left = stripped(held, this.vectorFor(key), others)
-    if (left === held) return context.send(replyTo, stored)
-    const settled = (why: Fault | undefined): void =>
-      context.send(replyTo, why === undefined ? stored : { kind: 'failed', fault: why })
-    const done = new SettledWrite(this.#partition, context.resources.shared.writeFaults, settled)
+    if (left === held) return acknowledge(replyTo, undefined, context)
+    const done = new SettledWrites(this.#partition, context, why => acknowledge(replyTo, why, context))
     if (left === undefined) return this.#erase(key, record, done, context)
     const bytes = encodeSiblings(left)
     this.mayBeDeleted(key)
@@ -462,7 +457,6 @@ export class VnodeFloors {
   }
 }
 
-const stored: Settlement = Object.freeze({ kind: 'stored', durability: 'flushed' })
 const outdated = fault('unavailable', 'another floor round or a restart has replaced this one: start over', {
   outcome: 'refused'
 })

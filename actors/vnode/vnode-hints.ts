@@ -1,36 +1,21 @@
 import type { Ref } from '../../bus/bus.ts'
 import { counterSeen, emptyContext, entriesOf } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import {
-  hintKeyOf,
-  hintsEnd,
-  hintsStart,
-  hintsStartOf,
-  keyOfHint,
-  standInIdOf,
-  targetOfHint,
-  writeStandIn
-} from '../../model/hint.ts'
+import { hintKeyOf, hintsEnd, hintsStart, hintsStartOf, keyOfHint, standInIdOf, targetOfHint } from '../../model/hint.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { applied } from '../../model/mergeable/apply.ts'
-import { contextAfterWrite, emptySiblings, keptBy, merge, newest, type Siblings } from '../../model/siblings.ts'
+import { contextAfterWrite, emptySiblings, merge, newest, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
-import type { Context } from '../../runtime/actor.ts'
-import { type Completion, CorruptRecord, type Durability } from '../../storage/record-store.ts'
-import { type HintLedger, type PartitionHints } from './hint-ledger.ts'
-import { refuse } from './refusal.ts'
-import type { VnodeOwed } from './vnode-owed.ts'
+import { CorruptRecord, type Durability } from '../../storage/record-store.ts'
+import { refuse, stored } from './acknowledgement.ts'
+import type { HintLedger, PartitionHints } from './hint-ledger.ts'
 import { mergedBytes } from './merged-bytes.ts'
-import type { StoreResources } from './store-resources.ts'
-import { noSize, roomFault, sizeOf } from './key-room.ts'
-import type { HintInspected, HintMessage, VnodeMessage, VnodeReply } from './vnode-protocol.ts'
+import type { VnodeContext } from './store-resources.ts'
 import { updateFault } from './value-update.ts'
+import type { VnodeOwed } from './vnode-owed.ts'
+import type { HintInspected, HintMessage, VnodeReply, Write } from './vnode-protocol.ts'
 import { conditionFault } from './write-condition.ts'
-import { stampOf } from './write-stamp.ts'
-
-type VnodeContext = Context<VnodeMessage, StoreResources>
-type Write = Extract<VnodeMessage, { kind: 'write' }>
+import { stampOf, withVersion, noSize, roomFault, sizeOf } from './minting.ts'
 
 const scanPairs = 1_000
 const pageBytesMax = 256 * 1024
@@ -86,21 +71,11 @@ export class VnodeHints {
     if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
     const vnode = standInIdOf(dots.vnode)
     const counter = dots.next()
-    if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) {
-      const detail =
-        'the context refers to writes that this host never made: read the key again and send the context of that read'
-      return refuse(message.replyTo, fault('bad_request', detail, { outcome: 'refused' }), context)
-    }
     const { value, contentType, expiresMs, tombstone } = message
     const modifiedMs = stampOf(message.modifiedMs, known, message.resolver)
     const sibling = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
-    const hasNoGaps = this.#hints.isComplete && dots.hasNoGaps
-    const written =
-      message.update === undefined
-        ? writeStandIn(local, seen, sibling, hasNoGaps)
-        : applied(local, message.update, { ...sibling, hasNoGaps, next: () => dots.next(), nowMs: context.wallMs() })
-    if ('code' in written) return refuse(message.replyTo, written, context)
-    const resolved = keptBy(message.resolver, written)
+    const resolved = withVersion(message, local, sibling, this.#hints.isComplete && dots.hasNoGaps, context)
+    if ('code' in resolved) return refuse(message.replyTo, resolved, context)
     const siblings = encodeSiblings(resolved)
     const sizeBefore = local === emptySiblings ? noSize : sizeOf(local, encodeSiblings(local).length)
     const size = sizeOf(resolved, siblings.length)
@@ -128,10 +103,6 @@ export class VnodeHints {
   }
 
   get pending(): number {
-    return this.#pending()
-  }
-
-  #pending(): number {
     let pending = 0
     for (const count of this.#hints.pending.values()) pending += count
     return pending
@@ -182,8 +153,14 @@ export class VnodeHints {
     const replaces = store.read(this.#partition, hintKey) !== undefined
     this.#hints.targets.add(target)
     this.#hints.unsettled++
-    const completion = new HintKept(this.#ledger, this.#hints, target, replaces, replyTo, durability, context)
-    return store.write(this.#partition, hintKey, siblings, durability, completion)
+    const settled = (why: Fault | undefined): void => {
+      if (why === undefined) this.#ledger.kept(this.#hints, target, replaces)
+      // This may have been a write that this host minted and other hosts have.
+      else this.#hints.isComplete = false
+      this.#ledger.settled(this.#hints)
+      context.send<VnodeReply>(replyTo, why === undefined ? stored[durability] : { kind: 'failed', fault: why })
+    }
+    return store.write(this.#partition, hintKey, siblings, durability, { settled })
   }
 
   #forget({ target, key, digest }: Extract<HintMessage, { kind: 'hint-delivered' }>, context: VnodeContext): void {
@@ -194,7 +171,13 @@ export class VnodeHints {
     if (record === undefined || digestOf(record) !== digest) return
     if (counterSeen(decodeSiblings(record).context, standInIdOf(dots.vnode)) > 0) this.#hints.isComplete = false
     this.#hints.unsettled++
-    store.erase(this.#partition, hintKey, new HintErased(this.#ledger, this.#hints, target, context))
+    const settled = (why: Fault | undefined): void => {
+      if (why === undefined) this.#ledger.delivered(this.#hints, target)
+      // The hint is still on disk, and will be delivered again.
+      else context.log.warn({ target, code: why.code }, `could not erase a delivered hint: ${why.detail}`)
+      this.#ledger.settled(this.#hints)
+    }
+    store.erase(this.#partition, hintKey, { settled })
   }
 
   /** A damaged hint was never delivered, so it is kept. */
@@ -244,67 +227,4 @@ function entriesFault(written: Siblings, local: Siblings): Fault | undefined {
   if (entries <= limits.standInEntriesMax || entries <= entriesOf(local.context)) return undefined
   const detail = `the owners of the key are away, and ${entries} writes were made in their place, over the limit of ${limits.standInEntriesMax}: try again when they are back`
   return fault('unavailable', detail, { limit: limits.standInEntriesMax, size: entries, outcome: 'refused' })
-}
-
-/** Counts the hint once it is as durable as requested, then acknowledges it. */
-class HintKept implements Completion {
-  readonly #ledger: HintLedger
-  readonly #hints: PartitionHints
-  readonly #target: number
-  readonly #replaces: boolean
-  readonly #to: Ref<VnodeReply>
-  readonly #durability: Durability
-  readonly #context: VnodeContext
-
-  constructor(
-    ledger: HintLedger,
-    hints: PartitionHints,
-    target: number,
-    replaces: boolean,
-    to: Ref<VnodeReply>,
-    durability: Durability,
-    context: VnodeContext
-  ) {
-    this.#ledger = ledger
-    this.#hints = hints
-    this.#target = target
-    this.#replaces = replaces
-    this.#to = to
-    this.#durability = durability
-    this.#context = context
-  }
-
-  settled(why: Fault | undefined): void {
-    if (why === undefined) this.#ledger.kept(this.#hints, this.#target, this.#replaces)
-    this.#ledger.settled(this.#hints)
-    if (why === undefined) {
-      this.#context.send<VnodeReply>(this.#to, { kind: 'stored', durability: this.#durability })
-    } else {
-      // This may have been a write that this host minted and other hosts have.
-      this.#hints.isComplete = false
-      this.#context.send<VnodeReply>(this.#to, { kind: 'failed', fault: why })
-    }
-  }
-}
-
-class HintErased implements Completion {
-  readonly #ledger: HintLedger
-  readonly #hints: PartitionHints
-  readonly #target: number
-  readonly #context: VnodeContext
-
-  constructor(ledger: HintLedger, hints: PartitionHints, target: number, context: VnodeContext) {
-    this.#ledger = ledger
-    this.#hints = hints
-    this.#target = target
-    this.#context = context
-  }
-
-  settled(why: Fault | undefined): void {
-    if (why === undefined) this.#ledger.delivered(this.#hints, this.#target)
-    this.#ledger.settled(this.#hints)
-    if (why === undefined) return
-    // The hint is still on disk, and will be delivered again.
-    this.#context.log.warn({ target: this.#target, code: why.code }, `could not erase a delivered hint: ${why.detail}`)
-  }
 }

@@ -1,27 +1,37 @@
 import type { Fault } from '../../model/fault.ts'
 import { admitted, keptBeside } from '../../model/floor.ts'
-import { type Key, systemKeysEnd } from '../../model/key.ts'
+import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import type { Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
-import type { Context } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
-import { noteExpiry, type StoreResources } from './store-resources.ts'
+import { noteExpiry, type VnodeContext } from './store-resources.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
-import { PagePull } from './page-pull.ts'
-import { SettledWrites } from './settled-writes.ts'
-import type { IntakeMessage, IntakeReply, TakenPair, VnodeMessage } from './vnode-protocol.ts'
+import { SettledWrites } from './acknowledgement.ts'
+import {
+  type Failed,
+  type IntakeMessage,
+  type IntakeReply,
+  type KnownRecord,
+  type Page,
+  type PulledPage,
+  type PullMessage,
+  pullMs,
+  type TakenPair,
+  type VnodeReply
+} from './vnode-protocol.ts'
 import type { VnodeTree } from './vnode-tree.ts'
 
-type VnodeContext = Context<VnodeMessage, StoreResources>
 type Take = Extract<IntakeMessage, { kind: 'take' }>
 
-interface Page {
+interface TakenPage {
   readonly writes: SettledWrites
   /** False if the store refused one of the writes at once. */
   isTaken: boolean
 }
 
+/** Records per page. A vnode reads or stores a whole page in one turn, and serves no requests meanwhile. */
+const pairsPerPage = 256
 /** Limit on this vnode's own keys that are compared in one turn. */
 const ownKeysMax = 256
 
@@ -33,26 +43,66 @@ const ownKeysMax = 256
  */
 export class VnodeIntake {
   readonly #partition: number
-  readonly #pull: PagePull
   readonly #tree: VnodeTree
   readonly #floors: VnodeFloors
+  /** The page in flight; undefined if there is none. */
+  #order: PullMessage | undefined
+  /** Correlation id of the current request. Late replies to earlier requests have other ids. */
+  #correlation = 0
 
   constructor(partition: number, tree: VnodeTree, floors: VnodeFloors) {
     this.#partition = partition
-    this.#pull = new PagePull(partition)
     this.#tree = tree
     this.#floors = floors
   }
 
   receive(message: IntakeMessage, context: VnodeContext): void {
     if (message.kind === 'take') this.#take(message, context)
-    else if (message.kind === 'pull-page') this.#pull.ask(message, context)
-    else this.#pull.answered(message, context)
+    else if (message.kind === 'pull-page') this.#ask(message, context)
+    else this.#answered(message, context)
   }
 
-  /** A request from this vnode did not reach the owner. */
+  /** Pages travel from vnode to vnode, over the link between their threads. */
+  #ask(order: PullMessage, context: VnodeContext): void {
+    this.#order = order
+    const { after, source, isWhole } = order
+    const known = isWhole ? undefined : this.#known(order, context)
+    const replyTo = context.replyRef<VnodeReply>(++this.#correlation)
+    context.send(source, { kind: 'scan', after, pairsMax: pairsPerPage, keysOnly: false, known, replyTo }, pullMs)
+  }
+
+  #answered(answer: Page | Failed, context: VnodeContext): void {
+    const order = this.#order
+    if (order === undefined || context.correlation !== this.#correlation) return
+    this.#order = undefined
+    if (answer.kind === 'failed') return context.send(order.replyTo, answer)
+    context.send(order.replyTo, summaryOf(answer))
+    if ((answer.corrupt ?? 0) > 0 && !order.isWithoutFloors) return
+    const resolvers = new Map(order.resolvers)
+    const defaultResolver = context.resources.settings.defaults.resolver
+    const pairs: TakenPair[] = answer.pairs.map(({ key, siblings, digest }) => ({
+      key,
+      siblings,
+      digest,
+      resolver: resolvers.get(bucketOf(key)) ?? defaultResolver
+    }))
+    const { intake, after, replyTo } = order
+    const floors = order.isWithoutFloors ? [] : (answer.floors ?? [])
+    context.send(context.self, { kind: 'take', intake, after, upTo: answer.next, pairs, floors, replyTo })
+  }
+
+  /** The request did not reach the owner. */
   missed(context: VnodeContext): void {
-    this.#pull.missed(context)
+    const order = this.#order
+    if (order === undefined || context.correlation !== this.#correlation) return
+    this.#order = undefined
+    context.send(order.replyTo, { kind: 'pull-missed' })
+  }
+
+  /** Records that are already here, from an earlier attempt or ownership. The owner sends only their digests. */
+  #known({ after }: PullMessage, { resources }: VnodeContext): readonly KnownRecord[] | undefined {
+    const { pairs } = resources.store.scan(this.#partition, after ?? systemKeysEnd, pairsPerPage)
+    return pairs.length === 0 ? undefined : pairs.map(({ key, record }) => [key, digestOf(record)])
   }
 
   #take(message: Take, context: VnodeContext): void {
@@ -71,7 +121,7 @@ export class VnodeIntake {
       if (this.#floors.intake !== current) context.send(replyTo, lost)
       else this.#settled(message, own.upTo, why, context)
     }
-    const page: Page = { writes: new SettledWrites(this.#partition, context.resources.shared.writeFaults, settle), isTaken: true }
+    const page: TakenPage = { writes: new SettledWrites(this.#partition, context, settle), isTaken: true }
     for (const pair of pairs) {
       this.#merge(pair, own.records.get(pair.key), page, context)
       own.records.delete(pair.key)
@@ -96,7 +146,7 @@ export class VnodeIntake {
     return { records, upTo: end }
   }
 
-  #merge(pair: TakenPair, before: Uint8Array | undefined, page: Page, context: VnodeContext): void {
+  #merge(pair: TakenPair, before: Uint8Array | undefined, page: TakenPage, context: VnodeContext): void {
     const { key, resolver } = pair
     const siblings = pair.digest === undefined ? pair.siblings : before!
     const theirs = decodeSiblings(siblings)
@@ -112,7 +162,7 @@ export class VnodeIntake {
   }
 
   /** Compares a record with an owner that does not have the key. */
-  #compare(key: Key, before: Uint8Array, page: Page, context: VnodeContext): void {
+  #compare(key: Key, before: Uint8Array, page: TakenPage, context: VnodeContext): void {
     const floor = this.#floors.intake?.theirsFor(key)
     if (floor === undefined) return
     const own = decodeSiblings(before)
@@ -120,7 +170,7 @@ export class VnodeIntake {
     if (kept !== own) this.#keep(key, before, bytesOf(kept), page, context)
   }
 
-  #keep(key: Key, before: Uint8Array | undefined, record: Uint8Array | undefined, page: Page, context: VnodeContext): void {
+  #keep(key: Key, before: Uint8Array | undefined, record: Uint8Array | undefined, page: TakenPage, context: VnodeContext): void {
     const { store } = context.resources
     if (record !== undefined) {
       // An identical record is written again, because the one here may not be flushed yet.
@@ -156,4 +206,14 @@ function isAsKnown({ key, digest }: TakenPair, records: ReadonlyMap<Key, Uint8Ar
 
 function bytesOf(siblings: Siblings | undefined): Uint8Array | undefined {
   return siblings === undefined ? undefined : encodeSiblings(siblings)
+}
+
+function summaryOf({ pairs, corrupt = 0 }: Page): PulledPage {
+  let whole = 0
+  let bytes = 0
+  for (const { key, siblings } of pairs) {
+    if (siblings.length > 0) whole++
+    bytes += key.length + siblings.length
+  }
+  return { kind: 'page-pulled', corrupt, whole, known: pairs.length - whole, bytes }
 }

@@ -12,16 +12,13 @@ import {
   tagOfOwed
 } from '../../model/owed.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
-import type { Context } from '../../runtime/actor.ts'
 import { type Completion, CorruptRecord } from '../../storage/record-store.ts'
 import type { NoteRepair } from './damage-protocol.ts'
-import type { StoreResources } from './store-resources.ts'
 import { mergedBytes } from './merged-bytes.ts'
-import type { Resolver, VnodeMessage } from './vnode-protocol.ts'
+import type { VnodeContext } from './store-resources.ts'
+import type { Resolver } from './vnode-protocol.ts'
 import type { OwedLedger } from './owed-ledger.ts'
 import type { OwedMessage, OwedPair } from './owed-protocol.ts'
-
-type VnodeContext = Context<VnodeMessage, StoreResources>
 
 const scanPairs = 1_000
 const recountMs = 1_000

@@ -8,12 +8,11 @@ import type { VersionVector } from '../../model/version-vector.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { KeptFloor } from '../ring/floor-codec.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
-import type { FloorMessage, FloorReply } from './floor-protocol.ts'
-import type { OwedMessage, OwedReply } from './owed-protocol.ts'
 import type { RepairMessage, RepairReply } from './damage-protocol.ts'
-import type { PeekMessage } from './peek-protocol.ts'
-import type { RestoreMessage } from './restore-protocol.ts'
+import type { FloorMessage, FloorReply, RestoreMessage } from './floor-protocol.ts'
 import type { TreeMessage, TreeReply } from './merkle-protocol.ts'
+import type { OwedMessage, OwedReply } from './owed-protocol.ts'
+import type { PeekMessage } from './peek-protocol.ts'
 import type { StrayMessage, StrayReply } from './stray-protocol.ts'
 import type { VoteMessage, VoteReply } from './vote-protocol.ts'
 import type { WriteCondition } from './write-condition.ts'
@@ -303,3 +302,9 @@ export type IntakeReply =
 
 /** In `compare`: asks a future owner for whatever it has, even if it is still fetching its partitions. */
 export const futureDigest = -2
+
+export type Write = Extract<VnodeMessage, { kind: 'write' }>
+export type Replicate = Extract<VnodeMessage, { kind: 'replicate' }>
+
+/** How long a vnode waits for a page of a partition that it takes over. */
+export const pullMs = 5_000

@@ -5,17 +5,15 @@ import { type Key, keyBytesOf, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { emptySiblings, merge } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
-import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import { CorruptRecord, readIfSound } from '../../storage/record-store.ts'
-import type { Settlement } from './floor-protocol.ts'
+import { type Completion, CorruptRecord, readIfSound } from '../../storage/record-store.ts'
 import type { RepairWanted } from '../repair/record-repairer-protocol.ts'
-import { noteExpiry, type StoreResources } from './store-resources.ts'
-import type { Failed, VnodeMessage } from './vnode-protocol.ts'
+import { acknowledge, SettledWrites } from './acknowledgement.ts'
 import type { NoteRepair, RepairMessage, RepairReply } from './damage-protocol.ts'
+import type { Settlement } from './floor-protocol.ts'
+import { noteExpiry, type VnodeContext } from './store-resources.ts'
+import type { Failed, VnodeMessage } from './vnode-protocol.ts'
 import type { VnodeTree } from './vnode-tree.ts'
-
-type VnodeContext = Context<VnodeMessage, StoreResources>
 
 const scrubPairs = 64
 /** How often to remind the repairer, which forgets its queue when it restarts. */
@@ -130,11 +128,15 @@ export class VnodeRepair {
     const { store } = context.resources
     const sound = readIfSound(context.resources.store, this.#partition, key)
     const isHint = key > hintsStart && key < hintsEnd
+    const countedIn = (counter: Counter): Completion =>
+      new SettledWrites(this.#partition, context, why => {
+        if (why === undefined) this.#settled(key, counter, context)
+        acknowledge(replyTo, why, context)
+      })
     if (sound === undefined && siblings.length === 0 && !isHint) {
       // No owner knows the key, so there is nothing to repair it with. What only this replica had is lost; a permanent error
       // would not help.
-      const done = new RepairedRecord(this.#partition, replyTo, () => this.#settled(key, this.#lost, context), context)
-      if (store.erase(this.#partition, key, done)) this.#tree.forget()
+      if (store.erase(this.#partition, key, countedIn(this.#lost))) this.#tree.forget()
       return
     }
     const known = siblings.length === 0 ? emptySiblings : decodeSiblings(siblings)
@@ -145,8 +147,7 @@ export class VnodeRepair {
           ? encodeSiblings(emptySiblings)
           : siblings
         : encodeSiblings(merge(decodeSiblings(sound), known))
-    const done = new RepairedRecord(this.#partition, replyTo, () => this.#settled(key, this.#repaired, context), context)
-    if (store.write(this.#partition, key, repaired, 'flushed', done)) this.#tree.forget()
+    if (store.write(this.#partition, key, repaired, 'flushed', countedIn(this.#repaired))) this.#tree.forget()
     if (!isHint) noteExpiry(context.resources.shared, this.#partition, key, outlineOf(repaired).expiresMs)
   }
 
@@ -162,27 +163,4 @@ export class VnodeRepair {
 function tellRepairer(partition: number, key: Key, context: VnodeContext): void {
   const repairer: Ref<RepairWanted> = refTo(addressOf(context.thread, 'record-repairer'))
   context.send(repairer, { kind: 'repair-wanted', partition, key })
-}
-
-class RepairedRecord {
-  readonly #partition: number
-  readonly #replyTo: Ref<RepairReply | Settlement>
-  readonly #done: () => void
-  readonly #context: VnodeContext
-
-  constructor(partition: number, replyTo: Ref<RepairReply | Settlement>, done: () => void, context: VnodeContext) {
-    this.#partition = partition
-    this.#replyTo = replyTo
-    this.#done = done
-    this.#context = context
-  }
-
-  settled(why: Fault | undefined): void {
-    if (why === undefined) this.#done()
-    else this.#context.resources.shared.writeFaults.add(this.#partition)
-    this.#context.send(
-      this.#replyTo,
-      why === undefined ? { kind: 'stored', durability: 'flushed' } : { kind: 'failed', fault: why }
-    )
-  }
 }

@@ -4,14 +4,11 @@ import { hasValue } from '../../model/mergeable/folded.ts'
 import { NodeSet } from '../../model/node-set.ts'
 import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
-import type { Context } from '../../runtime/actor.ts'
 import { scanChosen } from './chosen-keys.ts'
-import type { StoreResources } from './store-resources.ts'
+import type { VnodeContext } from './store-resources.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
 import type { VnodeRepair } from './vnode-repair.ts'
-
-type VnodeContext = Context<VnodeMessage, StoreResources>
 
 interface Scanned {
   readonly partition: number

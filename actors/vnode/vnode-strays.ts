@@ -4,22 +4,19 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { contextOfBytes, digestOf } from '../../model/siblings-codec.ts'
-import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import { encodeFloor, floorsEnd, floorsStart } from '../ring/floor-codec.ts'
 import { allBuckets, type BucketChoice, isChosen } from '../ring/key-classes.ts'
+import { refuse, SettledWrites } from './acknowledgement.ts'
 import type { Settlement } from './floor-protocol.ts'
-import { refuse } from './refusal.ts'
-import type { StoreResources } from './store-resources.ts'
-import type { VnodeOwed } from './vnode-owed.ts'
-import { SettledWrites } from './settled-writes.ts'
+import type { VnodeContext } from './store-resources.ts'
 import type { Stray, StrayMessage, StrayReply } from './stray-protocol.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
+import type { VnodeOwed } from './vnode-owed.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
 import type { VnodeTree } from './vnode-tree.ts'
 
-type VnodeContext = Context<VnodeMessage, StoreResources>
 type StrayRef = Ref<StrayReply | Settlement>
 
 /**
@@ -108,8 +105,9 @@ export class VnodeStrays {
   }
 
   /** Erases all floors on disk, whether or not they were in force, so that a restarted vnode finds none. */
-  #eraseFloors(onSettled: (why: Fault | undefined) => void, { resources: { store, shared } }: VnodeContext): void {
-    const writes = new SettledWrites(this.#partition, shared.writeFaults, onSettled)
+  #eraseFloors(onSettled: (why: Fault | undefined) => void, context: VnodeContext): void {
+    const { store } = context.resources
+    const writes = new SettledWrites(this.#partition, context, onSettled)
     let after: Key | undefined = floorsStart
     while (after !== undefined && after < floorsEnd) {
       const { pairs, corrupt, next } = store.scan(this.#partition, after, floorsPerScan)
@@ -135,7 +133,7 @@ export class VnodeStrays {
       this.#cleared.add(erased)
       context.send(replyTo, { kind: 'strays-forgotten', partition: this.#partition, erased, kept: strays.length - erased })
     }
-    const writes = new SettledWrites(this.#partition, context.resources.shared.writeFaults, onSettled)
+    const writes = new SettledWrites(this.#partition, context, onSettled)
     for (const stray of strays) if (this.#erase(stray, writes, context)) erased++
     writes.close()
   }

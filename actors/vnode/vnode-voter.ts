@@ -1,22 +1,18 @@
-import { type Fault } from '../../model/fault.ts'
+import type { Ref } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
 import { compareBallots, isIntent, noBallot, roundsId } from '../../model/consistent/ballot.ts'
 import { heldIn, mergeHeld, replacesAll, votesFor } from '../../model/consistent/held.ts'
 import { hasVersion } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import { counterOf } from '../../model/version-vector.ts'
-import type { Context } from '../../runtime/actor.ts'
-import type { Completion } from '../../storage/record-store.ts'
-import type { ListedChange } from './change-list.ts'
+import { Acknowledgement } from './acknowledgement.ts'
 import { ReplicaSpan } from './replica-span.ts'
-import { noteExpiry, type StoreResources } from './store-resources.ts'
-import type { Settlement } from './floor-protocol.ts'
+import { noteExpiry, type VnodeContext } from './store-resources.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
-import type { VnodeMessage } from './vnode-protocol.ts'
+import type { VnodeReply } from './vnode-protocol.ts'
 import type { VnodeTree } from './vnode-tree.ts'
 import type { VoteMessage, VoteReply } from './vote-protocol.ts'
 
-type VnodeContext = Context<VnodeMessage, StoreResources>
 type Vote = Extract<VoteMessage, { kind: 'vote' }>
 type Confirm = Extract<VoteMessage, { kind: 'confirm' }>
 
@@ -33,20 +29,17 @@ export class VnodeVoter {
   readonly #tree: VnodeTree
   readonly #floors: VnodeFloors
   /** Number of votes that are not flushed yet. */
-  #unflushed = 0
+  readonly #votes: { readonly partition: number; unsettled: number }
 
   constructor(partition: number, tree: VnodeTree, floors: VnodeFloors) {
     this.#partition = partition
+    this.#votes = { partition, unsettled: 0 }
     this.#tree = tree
     this.#floors = floors
   }
 
   get isIdle(): boolean {
-    return this.#unflushed === 0
-  }
-
-  settled(): void {
-    this.#unflushed--
+    return this.#votes.unsettled === 0
   }
 
   receive(message: VoteMessage, context: VnodeContext): void {
@@ -106,8 +99,7 @@ export class VnodeVoter {
     context: VnodeContext
   ): void {
     const { store, shared } = context.resources
-    const done = new CastVote(this, this.#partition, key, replyTo, reply, context)
-    this.#unflushed++
+    const done = new Acknowledgement(replyTo as Ref<VnodeReply>, key, this.#votes, context, reply)
     if (!store.write(this.#partition, key, record, 'flushed', done)) return
     this.#tree.changed(key, before, record)
     noteExpiry(shared, this.#partition, key, expiresMs)
@@ -124,34 +116,3 @@ export class VnodeVoter {
 }
 
 const nothingHeld = Object.freeze({ ballot: noBallot, isOpen: false })
-
-/** Replies to the host that asked for the vote, once the vote is flushed or the write has failed. */
-class CastVote implements Completion {
-  readonly #voter: VnodeVoter
-  readonly #partition: number
-  readonly #replyTo: Vote['replyTo']
-  readonly #reply: VoteReply
-  readonly #context: VnodeContext
-  readonly #span: ReplicaSpan | undefined
-  /** Set if the change is listed for consumers of changes. */
-  listed: ListedChange | undefined = undefined
-
-  constructor(voter: VnodeVoter, partition: number, key: Key, replyTo: Vote['replyTo'], reply: VoteReply, context: VnodeContext) {
-    this.#voter = voter
-    this.#partition = partition
-    this.#replyTo = replyTo
-    this.#reply = reply
-    this.#context = context
-    this.#span = ReplicaSpan.begin('write', key, context)
-  }
-
-  settled(why: Fault | undefined): void {
-    this.#voter.settled()
-    this.#span?.end(why)
-    this.listed?.settled(why === undefined)
-    const { dots, shared } = this.#context.resources
-    if (why === undefined) dots.recovered()
-    else shared.writeFaults.add(this.#partition)
-    this.#context.send<VoteReply | Settlement>(this.#replyTo, why === undefined ? this.#reply : { kind: 'failed', fault: why })
-  }
-}

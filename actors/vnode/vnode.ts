@@ -1,47 +1,47 @@
-import { counterSeen, emptyContext } from '../../model/causal-context.ts'
+import { emptyContext } from '../../model/causal-context.ts'
 import { isErased, nextExpiryOf } from '../../model/erasure.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { applied } from '../../model/mergeable/apply.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
-import { contextAfterWrite, emptySiblings, keptBy, write } from '../../model/siblings.ts'
+import { contextAfterWrite, emptySiblings } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, haveEqualHeaders, outlineOf } from '../../model/siblings-codec.ts'
 import { epochOf, uidOf, type VersionVector } from '../../model/version-vector.ts'
-import type { Behaviour, Context } from '../../runtime/actor.ts'
+import type { Behaviour } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
+import { Acknowledgement, refuse, stored } from './acknowledgement.ts'
 import type { NoteRepair, RepairMessage } from './damage-protocol.ts'
-import type { FloorMessage } from './floor-protocol.ts'
+import type { FloorMessage, RestoreMessage } from './floor-protocol.ts'
+import { mergedBytes } from './merged-bytes.ts'
 import type { TreeMessage } from './merkle-protocol.ts'
 import type { OwedMessage } from './owed-protocol.ts'
-import type { RestoreMessage } from './restore-protocol.ts'
-import type { StrayMessage } from './stray-protocol.ts'
-import { refuse } from './refusal.ts'
+import type { PeekMessage } from './peek-protocol.ts'
 import type { ReplicaReader } from './replica-reader.ts'
 import { ReplicaSpan } from './replica-span.ts'
-import { noteExpiry, type StoreResources } from './store-resources.ts'
-import { Acknowledgement, stored } from './acknowledgement.ts'
-import type { PeekMessage } from './peek-protocol.ts'
-import { isCrowded, roomFault, sizeOf } from './key-room.ts'
-import { futureDigest, type IntakeMessage, type VnodeMessage, type VnodeReply } from './vnode-protocol.ts'
-import { mergedBytes } from './merged-bytes.ts'
+import { noteExpiry, type StoreResources, type VnodeContext } from './store-resources.ts'
+import type { StrayMessage } from './stray-protocol.ts'
+import { updateFault } from './value-update.ts'
 import { VnodeFloors } from './vnode-floor.ts'
-import { VnodeOwed } from './vnode-owed.ts'
 import { VnodeHints } from './vnode-hints.ts'
 import { VnodeIntake } from './vnode-intake.ts'
-import { markRestore } from './vnode-restore.ts'
+import { VnodeOwed } from './vnode-owed.ts'
+import {
+  futureDigest,
+  type IntakeMessage,
+  type Replicate,
+  type VnodeMessage,
+  type VnodeReply,
+  type Write
+} from './vnode-protocol.ts'
 import { VnodeRepair } from './vnode-repair.ts'
+import { markRestore } from './vnode-restore.ts'
 import { count, scan } from './vnode-scan.ts'
 import { VnodeStrays } from './vnode-strays.ts'
 import { VnodeTree } from './vnode-tree.ts'
 import { VnodeVoter } from './vnode-voter.ts'
-import { updateFault } from './value-update.ts'
 import { conditionFault } from './write-condition.ts'
-import { newerStampOf, stampOf } from './write-stamp.ts'
+import { newerStampOf, stampOf, withVersion, isCrowded, roomFault, sizeOf } from './minting.ts'
 
-type VnodeContext = Context<VnodeMessage, StoreResources>
-type Write = Extract<VnodeMessage, { kind: 'write' }>
-type Replicate = Extract<VnodeMessage, { kind: 'replicate' }>
 type Background = TreeMessage | RepairMessage | FloorMessage | IntakeMessage | StrayMessage | RestoreMessage | OwedMessage
 
 interface VnodeState {
@@ -246,24 +246,11 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   if (!dots.hasNoGaps && local.context.cloud.length / 2 > limits.brokenEpochDotsMax)
     return refuse(message.replyTo, beginsEpoch, context)
   const counter = dots.next()
-  if (counterSeen(seen, dots.vnode) >= counter || counterSeen(local.context, dots.vnode) >= counter) {
-    const detail = 'the context refers to writes that this host never made: read the key again and send the context of that read'
-    return refuse(message.replyTo, fault('bad_request', detail, { outcome: 'refused' }), context)
-  }
   const { value, contentType, expiresMs, tombstone } = message
   const modifiedMs = isErased(message) ? message.modifiedMs : stampOf(message.modifiedMs, local, message.resolver)
   const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
-  const written =
-    message.update === undefined
-      ? write(local, seen, sibling, dots.hasNoGaps)
-      : applied(local, message.update, {
-          hasNoGaps: dots.hasNoGaps,
-          next: () => dots.next(),
-          nowMs: context.wallMs(),
-          ...sibling
-        })
-  if ('code' in written) return refuse(message.replyTo, written, context)
-  const resolved = keptBy(message.resolver, written)
+  const resolved = withVersion(message, local, sibling, dots.hasNoGaps, context)
+  if ('code' in resolved) return refuse(message.replyTo, resolved, context)
   const siblings = encodeSiblings(resolved)
   const sizeBefore = sizeOf(local, before?.length ?? 0)
   const size = sizeOf(resolved, siblings.length)
@@ -272,7 +259,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   const excess = message.update === undefined ? roomFault(sizeBefore, size) : updateFault(message, resolved, before, context)
   if (excess !== undefined) return refuse(message.replyTo, excess, context)
   state.writes++
-  const done = new Acknowledgement(message, state, context)
+  const done = new Acknowledgement(message.replyTo, message.key, state, context, stored[message.durability])
   if (message.owes !== undefined) state.owed.owe(message.key, message.owes, siblings, true, message.resolver, context)
   // If the store refuses at once, no other host knows the dot, so the write has no effect.
   if (!store.write(state.partition, message.key, siblings, message.durability, done)) return
@@ -319,7 +306,8 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   const newerMs = newerStampOf(merged, incoming, message.resolver)
   const { durability } = message
   const isPlain = purged === undefined && newerMs === undefined
-  const done = new Acknowledgement(message, state, context, isPlain ? undefined : { kind: 'stored', durability, purged, newerMs })
+  const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }
+  const done = new Acknowledgement(message.replyTo, message.key, state, context, reply)
   if (!store.write(state.partition, message.key, merged, durability, done)) return
   state.tree.changed(message.key, before, merged)
   if (outline.expiresMs !== 0 && (before === undefined || !haveEqualHeaders(before, merged)))

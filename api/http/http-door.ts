@@ -92,7 +92,7 @@ function countClient(clients: LoadCounts, request: HttpRequest, reply: HttpReply
   const address = request.ip.replace(/^::ffff:/, '')
   const given = request.headers[nameHeader]
   const name = typeof given === 'string' ? given.trim().slice(0, nameCharactersMax) : ''
-  const load = clients.of(name === '' ? address : name)
+  const load = clients.countOf(name === '' ? address : name)
   if (name !== '') load.place = address
   load.add(request.operations, lengthOf(request.headers['content-length']) + lengthOf(reply.getHeader('content-length')))
   // A missing key is a normal answer.

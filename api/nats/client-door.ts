@@ -107,8 +107,8 @@ export class ClientDoor implements Receiver {
   send(envelope: Envelope): boolean {
     const { message, to } = envelope
     const bytes = valueBytesOf(message)
-    if (bytes > 0) this.clients.of(to.address).bytes += bytes
-    else if (isError(message)) this.clients.of(to.address).errors++
+    if (bytes > 0) this.clients.countOf(to.address).bytes += bytes
+    else if (isError(message)) this.clients.countOf(to.address).errors++
     if (this.limits.isAny) this.limits.end(idOf(to), bytes)
     return this.#bus.send(envelope)
   }
@@ -145,7 +145,7 @@ export class ClientDoor implements Receiver {
       if (this.limits.isAny) return this.#oneByOne(request, envelope)
       this.#counted.taken.add(request.asked.length)
     } else this.#counted.taken.add()
-    countRequest(request, this.clients.of(replyTo.address))
+    countRequest(request, this.clients.countOf(replyTo.address))
     this.#system?.deliver({
       to: this.#coordinator,
       lane: 'data',
@@ -199,7 +199,7 @@ export class ClientDoor implements Receiver {
 
   #refuse(to: Ref, why: Fault): void {
     this.#counted.refused.add()
-    this.clients.of(to.address).errors++
+    this.clients.countOf(to.address).errors++
     if (this.limits.isAny) this.limits.end(idOf(to), 0)
     const refused: StoreReply = { kind: 'refused', fault: why, epoch: '' }
     this.#bus.send({ to, lane: 'data', budgetMs: 0, traceparent: undefined, message: refused })

@@ -247,7 +247,7 @@ export function refuse(state: State, incoming: Incoming, why: Fault, context: Do
 
 /** The load of the client to whose inbox this reply goes. */
 export function clientOf({ args }: State, reply: string): LoadCount {
-  return args.clients.of(connectionInbox(reply))
+  return args.clients.countOf(connectionInbox(reply))
 }
 
 /** The user whose limits apply: the one in the subject, or in the name of the inbox. */

@@ -51,7 +51,7 @@ export class LoadCounts {
   }
 
   /** @returns the count for a name. Use it immediately: the next call to `take` removes it */
-  of(name: string): LoadCount {
+  countOf(name: string): LoadCount {
     if (name === this.#lastName) return this.#last
     let count = this.#counts.get(name)
     if (count === undefined) {

@@ -16,12 +16,12 @@ export class RequestLoads {
   #random = 1
 
   note(bucket: string, key: Key): void {
-    this.#buckets.of(bucket).requests++
+    this.#buckets.countOf(bucket).requests++
     if (this.#exactLeft > 0) {
       this.#exactLeft--
-      this.#keys.of(key).requests++
+      this.#keys.countOf(key).requests++
     } else if (--this.#untilSample <= 0) {
-      this.#keys.of(key).requests += limits.requestsOfSample
+      this.#keys.countOf(key).requests += limits.requestsOfSample
       this.#untilSample = this.#randomGap()
     }
   }

@@ -1,7 +1,7 @@
 import type { GossipMessage, PlanOrder, PlanReply, WantedChange } from '../../actors/membership/gossip-protocol.ts'
 import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
-import type { TransferTold } from '../../actors/moves/transfer-protocol.ts'
+import type { TransferStatus } from '../../actors/moves/transfer-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
@@ -149,12 +149,12 @@ export class PlanAdmin {
     return { ...brief, ...figuresOf(reply, preview, sizes, transfers, brief.throttle) }
   }
 
-  async #transfers(view: RingView): Promise<readonly (TransferTold & { readonly host: string })[]> {
+  async #transfers(view: RingView): Promise<readonly (TransferStatus & { readonly host: string })[]> {
     const transfers = await Promise.all(
       view.hosts.map(async ({ name }) => {
         const to = refTo(addressOf(threadAddressOf(name, 'system'), 'transfer-agent'))
         try {
-          return { host: name, ...(await this.#core.ask<TransferTold>(to, { kind: 'describe-transfer' }, this.#timeoutMs)) }
+          return { host: name, ...(await this.#core.ask<TransferStatus>(to, { kind: 'describe-transfer' }, this.#timeoutMs)) }
         } catch (error) {
           if (error instanceof StoreError) return undefined
           throw error
@@ -195,7 +195,7 @@ function figuresOf(
   { members }: PlanState,
   { steps, loads, margin, before, after }: Preview,
   sizes: ReadonlyMap<number, PartitionSize>,
-  transfers: readonly (TransferTold & { readonly host: string })[],
+  transfers: readonly (TransferStatus & { readonly host: string })[],
   throttle: number
 ): Omit<PlanShown, keyof PlanBrief> {
   const measured = transfers.map(({ bytesPerSecond }) => bytesPerSecond).filter(each => each > 0)

@@ -63,7 +63,7 @@ async function door(t: Test, isFastifyOnly: boolean, options: Partial<HttpOption
       .flatMap(({ name, series }) =>
         series.map(each => [name, each.labels, each.buckets?.reduce((sum, n) => sum + n) ?? each.value])
       )
-  return { ask, store, passed, effects: () => ({ counted: counted(), noted, load: clients.of('127.0.0.1') }) }
+  return { ask, store, passed, effects: () => ({ counted: counted(), noted, load: clients.countOf('127.0.0.1') }) }
 }
 
 /** Two doors that get the same requests: one as a host runs it, and one with Fastify alone. */

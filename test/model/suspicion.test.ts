@@ -1,6 +1,5 @@
 import t from 'tap'
-import { LocalHealth } from '../../model/local-health.ts'
-import { Suspicion, suspicionTimes } from '../../model/suspicion.ts'
+import { Suspicion, suspicionTimes, LocalHealth } from '../../model/suspicion.ts'
 import fc from '../properties.ts'
 
 t.test('suspicion: one accuser → the longest time; each confirmation shortens it, down to the shortest', async t => {

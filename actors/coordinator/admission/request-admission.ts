@@ -1,7 +1,6 @@
-import { Admission, admissionTerms } from '../../../model/admission.ts'
+import { Admission, admissionTerms, QueueWait } from '../../../model/admission.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import { limits } from '../../../model/limits.ts'
-import { QueueWait } from '../../../model/queue-wait.ts'
 import type { Context } from '../../../runtime/actor.ts'
 import type { CoordinatorMessage, PeekRequest, StoreRequest } from '../coordinator-protocol.ts'
 

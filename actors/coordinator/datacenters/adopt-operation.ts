@@ -1,9 +1,9 @@
 import { hostOf, type Ref, type UndeliveredReason } from '../../../bus/bus.ts'
 import { fault } from '../../../model/fault.ts'
-import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { quorumOf } from '../../../model/quorum.ts'
 import {
+  acksOf,
   begin,
   budgetOf,
   type CoordinatorContext,
@@ -18,7 +18,7 @@ import { routeBy } from '../request-route.ts'
 import { hostsOfAll } from '../../ring/ring-view.ts'
 import type { ReplicaSet } from '../../ring/ring-index.ts'
 import type { Resolver, VnodeReply } from '../../vnode/vnode-protocol.ts'
-import type { AdoptAck, AdoptMessage, AdoptReply } from './adopt-protocol.ts'
+import type { AdoptMessage, AdoptReply } from './adopt-protocol.ts'
 
 type Adopt = Extract<AdoptMessage, { kind: 'adopt' }>
 
@@ -37,20 +37,11 @@ export function adopt(state: CoordinatorState, message: Adopt, context: Coordina
   const from = hostOf(message.replyTo.address)
   if (!hostsOfAll(ring.view).some(({ name }) => name === from))
     return refuse('unavailable', `${context.host} does not know ${from} yet`)
-  const { key, siblings } = message
-  const { set, properties } = routeBy(ring, state, key)
+  const { set, properties } = routeBy(ring, state, message.key)
   if (set.present === 0) return refuse('unavailable', `the datacenter of ${context.host} has no ring yet`)
-  const operation = new AdoptOperation(
-    state.nextOperation++,
-    key,
-    siblings,
-    set,
-    properties.resolver,
-    context.now() + adoptMs,
-    message.replyTo
-  )
+  const operation = new AdoptOperation(state.nextOperation++, message, set, context.now() + adoptMs)
   begin(operation, state, context)
-  operation.start(state, context)
+  operation.start(message, properties.resolver, state, context)
 }
 
 /**
@@ -61,28 +52,14 @@ class AdoptOperation implements RequestInFlight {
   readonly id: number
   readonly deadlineMs: number
   readonly bytes: number
-  readonly #key: Key
-  #siblings: Uint8Array
-  readonly #resolver: Resolver
   readonly #replyTo: Ref<AdoptReply>
   readonly #slots: ReplicaSlots
   #isAnswered = false
 
-  constructor(
-    id: number,
-    key: Key,
-    siblings: Uint8Array,
-    set: ReplicaSet,
-    resolver: Resolver,
-    deadlineMs: number,
-    replyTo: Ref<AdoptReply>
-  ) {
+  constructor(id: number, { siblings, replyTo }: Adopt, set: ReplicaSet, deadlineMs: number) {
     this.id = id
     this.deadlineMs = deadlineMs
     this.bytes = siblings.length
-    this.#key = key
-    this.#siblings = siblings
-    this.#resolver = resolver
     this.#replyTo = replyTo
     this.#slots = new ReplicaSlots(set, {
       id,
@@ -95,19 +72,17 @@ class AdoptOperation implements RequestInFlight {
     })
   }
 
-  start(state: CoordinatorState, context: CoordinatorContext): void {
+  start({ key, siblings }: Adopt, resolver: Resolver, state: CoordinatorState, context: CoordinatorContext): void {
     for (const [slot, replica] of this.#slots.set.replicas.entries()) {
       if (this.#slots.is(slot, 'failed')) continue
       this.#slots.asked(slot)
       const replyTo = context.replyRef<VnodeReply>(correlationOf(this.id, slot))
-      const [key, siblings, resolver] = [this.#key, this.#siblings, this.#resolver]
       context.send(
         replica.vnode,
         { kind: 'replicate', key, siblings, resolver, durability: 'flushed', replyTo },
         budgetOf(this, context)
       )
     }
-    this.#siblings = nothing
     this.#proceed(state, context)
   }
 
@@ -141,19 +116,12 @@ class AdoptOperation implements RequestInFlight {
     if (!this.#isAnswered && verdict !== 'waiting') {
       this.#isAnswered = true
       noteAnswer(state)
-      context.send<AdoptReply>(this.#replyTo, verdict === 'unmet' ? this.#refusal() : { kind: 'adopted', acks: this.#acks() })
+      context.send<AdoptReply>(
+        this.#replyTo,
+        verdict === 'unmet' ? this.#refusal() : { kind: 'adopted', acks: acksOf(this.#slots.counted(), 'flushed') }
+      )
     }
     if (this.#isAnswered && !this.#slots.isWaiting) end(this, state)
-  }
-
-  #acks(): AdoptAck[] {
-    return this.#slots.counted().map(({ host }) => ({
-      host: host.name,
-      zone: host.zone,
-      dc: host.dc,
-      role: 'primary',
-      durability: 'flushed'
-    }))
   }
 
   #refusal(): AdoptReply {
@@ -164,5 +132,3 @@ class AdoptOperation implements RequestInFlight {
     return { kind: 'not-adopted', fault: fault('quorum_unavailable', detail, { needed, answered: acknowledgements }) }
   }
 }
-
-const nothing = new Uint8Array(0)

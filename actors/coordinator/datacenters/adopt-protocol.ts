@@ -2,6 +2,7 @@ import type { Ref } from '../../../bus/bus.ts'
 import type { Fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import type { Durability } from '../../../storage/record-store.ts'
+import type { HintFigures } from '../../vnode/hint-ledger.ts'
 
 /** Messages between datacenters, handled by the coordinator. */
 export type AdoptMessage =
@@ -25,7 +26,7 @@ export interface AdoptAck {
   readonly host: string
   readonly zone: string
   readonly dc: string
-  readonly role: 'primary'
+  readonly role: 'primary' | 'fallback'
   readonly durability: Durability
 }
 
@@ -37,10 +38,5 @@ export interface OwedListed {
   /** Wall-clock time of the oldest owed write, for each datacenter. */
   readonly oldest: readonly { readonly tag: number; readonly sinceMs: number }[]
   /** Counts since the thread started: created = delivered + superseded + pending. */
-  readonly figures: {
-    readonly created: number
-    readonly superseded: number
-    readonly delivered: number
-    readonly pending: number
-  }
+  readonly figures: HintFigures
 }

@@ -20,7 +20,7 @@ import {
 import type { GetConsumer, GetResult } from '../reads/get-operation.ts'
 import { coordinatorAddressOf, type DatacenterView, isReachable, isReachableDirectly } from '../../ring/ring-view.ts'
 import { endedRequest, noteEnded, noteRefused } from '../tracing/ended-request.ts'
-import type { EndedRequest, RequestCourse } from '../tracing/kept-request.ts'
+import type { EndedRequest, RequestProgress } from '../tracing/kept-request.ts'
 import { datacenterSpan, missingDatacenter, missingFault } from './other-datacenters.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 
@@ -154,7 +154,7 @@ class EachRead implements RequestInFlight, GetConsumer {
       const heardMs = this.#heardMs[slot]
       return datacenterSpan(dc, 0, heardMs === undefined ? undefined : heardMs - begunMs, '')
     })
-    const parts: RequestCourse['parts'] = slots === undefined ? [] : [{ step: 'read', slots }]
+    const parts: RequestProgress['parts'] = slots === undefined ? [] : [{ step: 'read', slots }]
     return { ...endedRequest(this.#taken.request, { begunMs, parts, trace: slots?.trace }), others }
   }
 

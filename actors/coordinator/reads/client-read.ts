@@ -30,15 +30,7 @@ export function gotOf(
   context: CoordinatorContext
 ): Got {
   const grade = strength(needs.needed, properties.w || quorumOf(set.present), set.present, !isStrict)
-  const receipt =
-    acks &&
-    receiptOf(
-      grade,
-      needs.needed,
-      acks.map(replica => ({ replica, durability: 'committed' })),
-      context,
-      view.epoch
-    )
+  const receipt = acks && receiptOf(grade, needs.needed, acks, 'committed', view.epoch, context)
   return { kind: 'got', siblings, strength: grade, answered, epoch: view.epoch, receipt, differed }
 }
 

@@ -179,7 +179,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
     answer(request.replyTo, gotOf(taken, record, needs.needed, acks, true, false, context), state, context)
     state.figures.get.record((nowMs - taken.startedMs) / 1000)
     const ms = nowMs - taken.begunMs
-    if (ms >= state.slow.fromMs) noteEnded(endedRequest(request, this.#courseOf(entry)), ms, state, context)
+    if (ms >= state.slow.fromMs) noteEnded(endedRequest(request, this.#withProgress(entry)), ms, state, context)
   }
 
   /** These gets start over, and ask all replicas. If a get has its answer already, that only repairs them. */
@@ -188,14 +188,14 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
       const place = firstOf(rest)
       const entry = this.entries[place]!
       if (this.release(place, state)) {
-        const taken = takeAgain(this.#courseOf(entry), state, context)
+        const taken = takeAgain(this.#withProgress(entry), state, context)
         if (taken !== undefined) startRead(state, taken, new ClientRead(taken), context, true)
       } else if (entry.taken.route.view === state.ring?.view) startRead(state, entry.taken, discard, context, true)
     }
     this.#left |= places
   }
 
-  #courseOf(entry: ListedGet): Taken<GetRequest> {
+  #withProgress(entry: ListedGet): Taken<GetRequest> {
     const { taken } = entry
     const slots = slotsOf(this.id, taken, 'read', taken.startedMs)
     slots.asked(slots.ownSlot)

@@ -2,7 +2,7 @@ import type { Fault } from '../../../model/fault.ts'
 import { isProbeKey } from '../../../model/probe-key.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState, refuse } from '../coordinator-state.ts'
-import type { EndedRequest, RequestCourse } from './kept-request.ts'
+import type { EndedRequest, RequestProgress } from './kept-request.ts'
 import type { RequestPart } from './request-spans.ts'
 import { traceOf } from './request-trace.ts'
 
@@ -27,18 +27,18 @@ export function noteRefused(
 /** Describes a request that succeeded. */
 export function endedRequest(
   { kind, key, replyTo }: StoreRequest,
-  { begunMs, queuedMs = 0, parts, trace }: RequestCourse
+  { begunMs, queuedMs = 0, parts, trace }: RequestProgress
 ): EndedRequest {
   return { operation: kind, key, replyTo, fault: undefined, begunMs, queuedMs, parts, trace }
 }
 
-/** The course of a request after one more read or write. */
-export function withPart<C extends RequestCourse>(course: C, step: RequestPart['step'], slots: RequestPart['slots']): C {
-  return { ...course, parts: [...course.parts, { step, slots }] }
+/** The progress of a request after one more read or write. */
+export function withPart<C extends RequestProgress>(progress: C, step: RequestPart['step'], slots: RequestPart['slots']): C {
+  return { ...progress, parts: [...progress.parts, { step, slots }] }
 }
 
 /** Starts tracking a request. It must be the current message, and no work may have been done for it yet. */
-function beginCourse(request: StoreRequest, state: CoordinatorState, context: CoordinatorContext): RequestCourse {
+function beginProgress(request: StoreRequest, state: CoordinatorState, context: CoordinatorContext): RequestProgress {
   return {
     begunMs: context.recently() - state.admission.ageMs(request, context),
     queuedMs: state.admission.queuedMs,
@@ -49,16 +49,15 @@ function beginCourse(request: StoreRequest, state: CoordinatorState, context: Co
 
 /**
  * Refuses a request.
- * @param course what the request has done so far; omit it if the request has just arrived
+ * @param progress what the request has done so far; omit it if the request has just arrived
  */
 export function refuseRequest(
   request: StoreRequest,
   why: Fault,
   state: CoordinatorState,
   context: CoordinatorContext,
-  course?: RequestCourse
+  progress = beginProgress(request, state, context)
 ): void {
-  const courseSoFar = course ?? beginCourse(request, state, context)
-  noteRefused({ ...endedRequest(request, courseSoFar), fault: why }, state, context)
+  noteRefused({ ...endedRequest(request, progress), fault: why }, state, context)
   refuse(request.replyTo, why, state, context)
 }

@@ -7,7 +7,7 @@ import type { RequestTrace } from './request-trace.ts'
 import type { RequestSpan, SlowRequest } from './slow-protocol.ts'
 
 /** What a request has done so far. */
-export interface RequestCourse {
+export interface RequestProgress {
   /** When the client sent the request, as far as the coordinator knows. */
   readonly begunMs: number
   /** How long the request waited in the coordinator's mailbox. Default: 0. */
@@ -17,7 +17,7 @@ export interface RequestCourse {
 }
 
 /** A request that was answered. */
-export interface EndedRequest extends RequestCourse {
+export interface EndedRequest extends RequestProgress {
   readonly operation: SlowRequest['operation']
   readonly key: Key
   readonly replyTo: Ref<never>
@@ -33,10 +33,10 @@ const followedMs = 2_000
 const waitMsMin = 1
 
 /**
- * Whether the course of a request is final: every replica has answered or is too late.
+ * Whether the progress of a request is final: every replica has answered or is too late.
  * @param ms time from the start of the request to the reply
  */
-export function isOver({ begunMs, parts }: RequestCourse, ms: number, nowMs: number): boolean {
+export function isOver({ begunMs, parts }: RequestProgress, ms: number, nowMs: number): boolean {
   return nowMs >= begunMs + ms + followedMs || !parts.some(({ slots }) => slots.isWaiting)
 }
 
@@ -45,7 +45,7 @@ export class KeptRequest {
   readonly atMs: number
   readonly ms: number
   readonly #host: string
-  /** Dropped once the course is final, because its parts keep a reference to the ring of that time. */
+  /** Dropped once the progress is final, because its parts keep a reference to the ring of that time. */
   #request: EndedRequest | undefined
   #shown: SlowRequest | undefined
 
@@ -61,7 +61,7 @@ export class KeptRequest {
     this.ms = ms
   }
 
-  /** @returns whether the course of the request is final */
+  /** @returns whether the progress of the request is final */
   settle(nowMs: number): boolean {
     if (this.#request === undefined) return true
     if (!isOver(this.#request, this.ms, nowMs)) return false

@@ -20,9 +20,9 @@ export function spansOf({ step, slots }: RequestPart, startedMs: number): Reques
     const replica = slots.replicaAt(slot)!
     const fromMs = slots.askedMsOf(slot)
     const endedMs = slots.endedMsOf(slot)
-    const of = { host: replica.host.name, role: roleOf(replica), isHedge: slots.isHedge(slot) }
+    const source = { host: replica.host.name, role: roleOf(replica), isHedge: slots.isHedge(slot) }
     const span = (step: RequestSpan['step'], fromMs: number, toMs: number | undefined, trouble: string): void => {
-      spans.push({ step, ...of, startMs: offsetMs + fromMs, ms: toMs === undefined ? null : toMs - fromMs, trouble })
+      spans.push({ step, ...source, startMs: offsetMs + fromMs, ms: toMs === undefined ? null : toMs - fromMs, trouble })
     }
     const trouble = slots.is(slot, 'failed') ? troubleOf(slots, slot, replica) : ''
     const { mintedMs } = slots

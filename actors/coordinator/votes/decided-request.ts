@@ -3,7 +3,7 @@ import { type Fault, fault } from '../../../model/fault.ts'
 import type { Sibling } from '../../../model/siblings.ts'
 import type { TypedValue } from '../../../model/value-coding.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
-import type { RequestCourse } from '../tracing/kept-request.ts'
+import type { RequestProgress } from '../tracing/kept-request.ts'
 
 type Write = Exclude<StoreRequest, { kind: 'get' }>
 
@@ -12,7 +12,7 @@ export interface DecidedRequest {
   readonly request: StoreRequest
   readonly startedMs: number
   readonly deadlineMs: number
-  readonly course: RequestCourse
+  readonly progress: RequestProgress
   /** Number of votes that the request asks for. A majority is always required, even if this is lower. */
   readonly needed: number
   /** What a put stores, and when it expires. */
@@ -24,7 +24,7 @@ export interface DecidedRequest {
 
 /** The result of applying a request to a given value. */
 export interface Effect {
-  readonly of: DecidedRequest
+  readonly decided: DecidedRequest
   /** The value or tombstone after the request; undefined if the key was never written. Its dot is not set yet. */
   readonly value: Sibling | undefined
   readonly isChange: boolean
@@ -41,30 +41,30 @@ export function effectsOf(requests: readonly DecidedRequest[], before: Sibling |
   })
 }
 
-function effectOf(of: DecidedRequest, before: Sibling | undefined, wallMs: number): Effect {
-  const { request, stored, expiresMs } = of
-  if (request.kind === 'get') return unchanged(of, before, undefined)
-  if (of.erasesByMs !== undefined) return erased(of, before, of.erasesByMs, wallMs)
+function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: number): Effect {
+  const { request, stored, expiresMs } = decided
+  if (request.kind === 'get') return unchanged(decided, before, undefined)
+  if (decided.erasesByMs !== undefined) return erased(decided, before, decided.erasesByMs, wallMs)
   const isLive = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
   const refusal = refusalOf(request, before, isLive)
-  if (refusal !== undefined) return unchanged(of, before, refusal)
+  if (refusal !== undefined) return unchanged(decided, before, refusal)
   const isDelete = request.kind === 'delete'
-  if (isDelete && !isLive) return unchanged(of, before, undefined)
+  if (isDelete && !isLive) return unchanged(decided, before, undefined)
   const { value, contentType } = stored
   const modifiedMs = nextModifiedMs(before, wallMs)
   const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone: isDelete }
-  return { of, value: after, isChange: true, refusal: undefined }
+  return { decided, value: after, isChange: true, refusal: undefined }
 }
 
-function erased(of: DecidedRequest, before: Sibling | undefined, byMs: number, wallMs: number): Effect {
+function erased(decided: DecidedRequest, before: Sibling | undefined, byMs: number, wallMs: number): Effect {
   if (before === undefined || before.tombstone || before.expiresMs === 0 || before.expiresMs > byMs)
-    return unchanged(of, before, undefined)
-  const value: Sibling = { ...before, ...of.stored, modifiedMs: nextModifiedMs(before, wallMs), tombstone: true }
-  return { of, value, isChange: true, refusal: undefined }
+    return unchanged(decided, before, undefined)
+  const value: Sibling = { ...before, ...decided.stored, modifiedMs: nextModifiedMs(before, wallMs), tombstone: true }
+  return { decided, value, isChange: true, refusal: undefined }
 }
 
-function unchanged(of: DecidedRequest, value: Sibling | undefined, refusal: Fault | undefined): Effect {
-  return { of, value, isChange: false, refusal }
+function unchanged(decided: DecidedRequest, value: Sibling | undefined, refusal: Fault | undefined): Effect {
+  return { decided, value, isChange: false, refusal }
 }
 
 function refusalOf(request: Write, before: Sibling | undefined, isLive: boolean): Fault | undefined {

@@ -5,7 +5,7 @@ import type { Sibling } from '../../../model/siblings.ts'
 import { encodeSiblings } from '../../../model/siblings-codec.ts'
 import { plainType } from '../../../model/value-coding.ts'
 import { wireOfWrittenEtags } from '../../../model/wire-version.ts'
-import type { Accepted, Got, Receipt, Written } from '../coordinator-protocol.ts'
+import type { Accepted, Got, Written } from '../coordinator-protocol.ts'
 import { answer, type CoordinatorContext, type CoordinatorState, receiptOf } from '../coordinator-state.ts'
 import type { DecidedRequest, Effect } from './decided-request.ts'
 import { endedRequest, noteEnded, refuseRequest } from '../tracing/ended-request.ts'
@@ -20,18 +20,19 @@ const nothing = new Uint8Array(0)
  * @param parts the reads and writes that were made for the request
  */
 export function answerEffect(
-  { of, value, isChange, refusal }: Effect,
+  { decided, value, isChange, refusal }: Effect,
   slots: ReplicaSlots,
   parts: readonly RequestPart[],
   state: CoordinatorState,
   context: CoordinatorContext
 ): void {
-  if (refusal !== undefined) return refuseDecided(of, refusal, parts, state, context)
-  const { request, startedMs, course } = of
-  release(of, state)
+  if (refusal !== undefined) return refuseDecided(decided, refusal, parts, state, context)
+  const { request, startedMs, progress } = decided
+  release(decided, state)
   const epoch = state.ring?.view.epoch ?? ''
   const answered = slots.present.acknowledgements
-  const receipt = request.options.receipt === true ? receiptBy(slots, epoch, context) : undefined
+  const acks = request.options.receipt === true ? slots.counted() : undefined
+  const receipt = acks && receiptOf('strong', slots.present.needed, acks, 'flushed', epoch, context)
   const seen = shownContext(value)
   const hasEtag = request.kind === 'put' && state.ring!.wire >= wireOfWrittenEtags
   const digest = hasEtag ? shownDigest(value!) : undefined
@@ -40,37 +41,32 @@ export function answerEffect(
       ? { kind: 'got', siblings: encodedValue(value), strength: 'strong', answered, epoch, receipt }
       : { kind: 'written', context: seen, strength: 'strong', answered, epoch, receipt, digest }
   answer(request.replyTo, reply, state, context)
-  if (of.erasesByMs !== undefined) return
+  if (decided.erasesByMs !== undefined) return
   const nowMs = context.now()
   state.figures[request.kind === 'get' ? 'get' : 'put'].record((nowMs - startedMs) / 1000)
-  const ms = nowMs - course.begunMs
-  if (ms >= state.slow.fromMs || course.trace !== undefined)
-    noteEnded(endedRequest(request, { ...course, parts: [...parts] }), ms, state, context)
+  const ms = nowMs - progress.begunMs
+  if (ms >= state.slow.fromMs || progress.trace !== undefined)
+    noteEnded(endedRequest(request, { ...progress, parts: [...parts] }), ms, state, context)
   if (request.kind === 'delete') state.figures.deleted.add()
-  if (isChange) publish(of, seen, state, context)
+  if (isChange) publish(decided, seen, state, context)
 }
 
 function encodedValue(value: Sibling | undefined): Uint8Array {
   return value === undefined ? nothing : encodeSiblings(shownRecord(value))
 }
 
-function receiptBy(slots: ReplicaSlots, epoch: string, context: CoordinatorContext): Receipt {
-  const acks = slots.counted().map(replica => ({ replica, durability: 'flushed' as const }))
-  return receiptOf('strong', slots.present.needed, acks, context, epoch)
-}
-
 export function refuseDecided(
-  of: DecidedRequest,
+  decided: DecidedRequest,
   why: Fault,
   parts: readonly RequestPart[],
   state: CoordinatorState,
   context: CoordinatorContext
 ): void {
-  release(of, state)
+  release(decided, state)
   const { outcome, ...withoutOutcome } = why
   // A read has no outcome.
-  const shown = of.request.kind === 'get' || outcome === undefined ? withoutOutcome : why
-  refuseRequest(of.request, shown, state, context, { ...of.course, parts: [...parts] })
+  const shown = decided.request.kind === 'get' || outcome === undefined ? withoutOutcome : why
+  refuseRequest(decided.request, shown, state, context, { ...decided.progress, parts: [...parts] })
 }
 
 /** Stops counting the request as in flight. */

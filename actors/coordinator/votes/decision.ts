@@ -4,6 +4,7 @@ import { neverWritten } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
+import { mutationType } from '../../../model/mergeable/mutation.ts'
 import { quorumOf } from '../../../model/quorum.ts'
 import { emptySiblings, type Sibling, type Siblings } from '../../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/siblings-codec.ts'
@@ -17,11 +18,13 @@ import {
   begin,
   end,
   noteAnswer,
-  type RequestInFlight
+  type RequestInFlight,
+  type Taken
 } from '../coordinator-state.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 import { routeBy, routeOf } from '../request-route.ts'
 import type { RequestPart } from '../tracing/request-spans.ts'
+import { expiresMsOf, noValue } from '../writes/put-terms.ts'
 import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
 import { answerEffect, refuseDecided, release } from './decision-reply.ts'
 import { SentValues } from './sent-values.ts'
@@ -97,7 +100,6 @@ const ringChangeTimeout = fault(
 )
 for (const each of [overtaken, damaged, tooLate, contentionTimeout, ringChangeTimeout]) Object.freeze(each)
 
-type Continuation = (state: CoordinatorState, context: CoordinatorContext) => void
 type OnCounted = (votes: VoteRound, state: CoordinatorState, context: CoordinatorContext) => void
 
 /** Maximum pause before the second attempt. It doubles with each further attempt, up to `pauseMsMax`. */
@@ -112,7 +114,7 @@ const pauseMsMax = 250
  */
 export class Decision {
   readonly #key: Key
-  readonly #onDone: Continuation
+  readonly #firstRoute: Route
   readonly #parts: RequestPart[] = []
   #requests: readonly DecidedRequest[]
   #effects: readonly Effect[] = []
@@ -128,12 +130,11 @@ export class Decision {
   /** The fault to report for requests whose deadline has passed. */
   #timeoutFault: Fault = tooLate
 
-  /** @param onDone called once all requests have been answered */
-  constructor(key: Key, requests: readonly DecidedRequest[], route: Route, onDone: Continuation) {
-    this.#key = key
+  constructor(requests: readonly DecidedRequest[], route: Route) {
+    this.#key = requests[0]!.request.key
     this.#requests = requests
     this.#route = route
-    this.#onDone = onDone
+    this.#firstRoute = route
   }
 
   /** Starts an attempt with what this host's replica holds. */
@@ -143,7 +144,7 @@ export class Decision {
     this.#refuse(({ deadlineMs }) => deadlineMs <= nowMs, this.#timeoutFault, state, context)
     if (state.ring!.view !== this.#route.view) this.#route = routeBy(state.ring!, state, this.#key)
     const own = this.#requests.length === 0 ? undefined : this.#ownRecord(state, context)
-    if (own === undefined) return this.#onDone(state, context)
+    if (own === undefined) return this.#decideNext(state, context)
     this.#ring = shared.ring.voting
     this.#known = own
     const held = heldIn(own)
@@ -238,9 +239,9 @@ export class Decision {
       this.#refuse(request => this.#sent.hasChanged(request), overtaken, state, context)
       this.#sent.forget()
     }
-    if (this.#requests.length === 0) return this.#onDone(state, context)
+    if (this.#requests.length === 0) return this.#decideNext(state, context)
     this.#effects =
-      effects?.filter(({ of }) => this.#requests.includes(of)) ?? effectsOf(this.#requests, present, context.wallMs())
+      effects?.filter(({ decided }) => this.#requests.includes(decided)) ?? effectsOf(this.#requests, present, context.wallMs())
     if (effects !== undefined) return this.#write(round, present, state, context)
     this.#write(round, this.#effects.at(-1)!.value, state, context)
   }
@@ -288,7 +289,7 @@ export class Decision {
       needed: Math.min(needed, set.present),
       startedMs: context.now(),
       deadlineMs,
-      trace: this.#requests[0]!.course.trace,
+      trace: this.#requests[0]!.progress.trace,
       messageOf,
       counted
     })
@@ -298,7 +299,7 @@ export class Decision {
 
   #answer({ slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
     for (const effect of this.#effects) answerEffect(effect, slots, this.#parts, state, context)
-    this.#onDone(state, context)
+    this.#decideNext(state, context)
   }
 
   #onVoteLost({ result, heardOf, hasAbstained, slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
@@ -307,8 +308,14 @@ export class Decision {
     if (result === 'outvoted') this.#timeoutFault = hasAbstained ? ringChangeTimeout : contentionTimeout
     const why = result === 'outvoted' ? this.#timeoutFault : tooFewVotes(slots, this.#route.set)
     this.#refuse(({ deadlineMs }) => result === 'too-few' || deadlineMs <= untilMs, why, state, context)
-    if (this.#requests.length === 0) return this.#onDone(state, context)
+    if (this.#requests.length === 0) return this.#decideNext(state, context)
     new DecisionPause(state.nextOperation++, untilMs, (state, context) => this.start(state, context)).start(state, context)
+  }
+
+  /** All requests are answered: those that have waited for the key are next. */
+  #decideNext(state: CoordinatorState, context: CoordinatorContext): void {
+    const waiting = state.decisions.next(this.#key)
+    if (waiting.length > 0) new Decision(waiting, this.#firstRoute).start(state, context)
   }
 
   /** Refuses some of the requests, and forgets them. */
@@ -325,6 +332,44 @@ export class Decision {
       refuseDecided(request, { ...why, outcome }, this.#parts, state, context)
     }
     this.#requests = this.#requests.filter(request => !refused.includes(request))
-    this.#effects = this.#effects.filter(({ of }) => !refused.includes(of))
+    this.#effects = this.#effects.filter(({ decided }) => !refused.includes(decided))
   }
+}
+
+/** Handles a request for a key of a consistent bucket. @param erasesByMs see `DecidedRequest` */
+export function decide(
+  state: CoordinatorState,
+  taken: Taken,
+  context: CoordinatorContext,
+  erasesByMs?: number
+): Fault | undefined {
+  const { request, route, startedMs, deadlineMs } = taken
+  if (route.properties.type !== 'consistent') return fault('unavailable', 'the type of the bucket has changed')
+  const misuse = misuseOf(taken, state)
+  if (misuse !== undefined) return fault('bad_request', `the bucket ${route.bucket} ${misuse}`, { outcome: 'refused' })
+  const decided: DecidedRequest = {
+    request,
+    startedMs,
+    deadlineMs,
+    progress: taken,
+    needed: taken.needs.needed,
+    stored: request.kind === 'put' ? state.compression.toStore(request, route.properties.compression, context) : noValue,
+    expiresMs: expiresMsOf(taken, context),
+    erasesByMs
+  }
+  state.unanswered++
+  state.bytes += decided.stored.value.length
+  if (state.decisions.begin(decided)) new Decision([decided], route).start(state, context)
+  return undefined
+}
+
+function misuseOf({ request, route }: Taken, state: CoordinatorState): string | undefined {
+  const { home } = route.properties
+  if (request.kind === 'put' && request.contentType === mutationType)
+    return 'holds consistent values, which have no operations: put the whole value, with If-Match to be sure that it has not changed'
+  if (home !== undefined && home !== state.ring?.self?.dc)
+    return `is consistent, and decided by the hosts of datacenter ${home}: send the request there`
+  return request.kind !== 'get' && request.options.level === 'each_quorum' && state.shipments.others.length > 0
+    ? 'is consistent, so its writes wait for no other datacenter: use quorum instead of each_quorum'
+    : undefined
 }

@@ -35,7 +35,7 @@ export class SentValues {
 
   /** Whether any of the sent values includes a change made by this request. */
   hasChanged(request: DecidedRequest): boolean {
-    return this.#values.some(({ effects }) => effects.some(({ of, isChange }) => of === request && isChange))
+    return this.#values.some(({ effects }) => effects.some(({ decided, isChange }) => decided === request && isChange))
   }
 
   /** @returns the effects that came with the value, if it is one of the sent values */

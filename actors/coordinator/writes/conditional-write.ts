@@ -148,7 +148,7 @@ function answerUnchanged(
 ): undefined {
   const epoch = state.ring?.view.epoch ?? ''
   const grade = strength(1, route.set.present, route.set.present, false)
-  const receipt = request.options.receipt === true ? receiptOf(grade, 0, [], context, epoch) : undefined
+  const receipt = request.options.receipt === true ? receiptOf(grade, 0, [], 'committed', epoch, context) : undefined
   const reply = { kind: 'written', context: emptyContext, strength: grade, answered: 0, epoch, receipt, value } as const
   answer(request.replyTo, reply, state, context)
 }

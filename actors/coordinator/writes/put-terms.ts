@@ -116,16 +116,7 @@ export function acceptWrite(
   const { present } = route.set
   const grade = strength(route.properties.r || quorumOf(present), needs.needed, present, !isStrict)
   const isGone = (request.kind === 'delete' || update !== undefined) && !hasValue(decodeSiblings(siblings), context.wallMs())
-  const durability = durabilityOf(taken)
-  const receipt =
-    acks &&
-    receiptOf(
-      grade,
-      needs.needed,
-      acks.map(replica => ({ replica, durability })),
-      context,
-      view.epoch
-    )
+  const receipt = acks && receiptOf(grade, needs.needed, acks, durabilityOf(taken), view.epoch, context)
   const reply: Written = {
     kind: 'written',
     context: written,

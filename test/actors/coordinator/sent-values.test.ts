@@ -45,7 +45,12 @@ t.test('sent values: another host wrote on top of them, or again after a purge â
 
 t.test('sent values: one of them is present after all â†’ what it meant for each request', async t => {
   const [first, second] = [{}, {}] as DecidedRequest[] as [DecidedRequest, DecidedRequest]
-  const effectOf = (of: DecidedRequest, isChange: boolean): Effect => ({ of, value: undefined, isChange, refusal: undefined })
+  const effectOf = (decided: DecidedRequest, isChange: boolean): Effect => ({
+    decided,
+    value: undefined,
+    isChange,
+    refusal: undefined
+  })
   const values = new SentValues()
   const effects = [effectOf(first, true), effectOf(second, false)]
   values.add({ vnode: ours, counter: 2 }, effects, before)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ExchangePort } from '../../../actors/repair/exchange-port.ts'
+import type { ExchangePort } from '../../../actors/repair/exchange-messenger.ts'
 import { ExchangeMoves } from '../../../actors/repair/exchange-moves.ts'
 import type { NodesAsk } from '../../../actors/repair/exchange-protocol.ts'
 import type { HostView } from '../../../actors/ring/ring-view.ts'

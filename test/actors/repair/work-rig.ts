@@ -1,4 +1,4 @@
-import { endLease, renewLease } from '../../../actors/repair/worker.ts'
+import { endWork, renewLease } from '../../../actors/repair/worker.ts'
 import {
   type WorkArguments,
   type WorkItem,
@@ -77,7 +77,12 @@ export function testWorker(conductOf: (run: Run) => Conduct, runs: Run[]): Behav
           return
         case 'end':
           state.run.end = 'done'
-          return endLease(state.args, { keys: 10 }, state.conduct.does === 'work' && state.conduct.again === true, context)
+          return endWork(
+            state,
+            { keys: 10 },
+            state.conduct.does === 'work' && state.conduct.again === true ? 'again' : 'done',
+            context
+          )
         case 'crash':
           throw new Error('the worker crashed on purpose')
         case 'lapsed':

@@ -3,24 +3,24 @@ import { LoadCounts, loadOf } from '../../../model/busiest/load-counts.ts'
 
 t.test('load: counted by name → taken once, then it begins again', async t => {
   const counts = new LoadCounts(4)
-  counts.of('a').add(1, 10)
-  counts.of('b').add(2, 0)
-  counts.of('a').add(1, 5)
-  counts.of('a').errors++
+  counts.countOf('a').add(1, 10)
+  counts.countOf('b').add(2, 0)
+  counts.countOf('a').add(1, 5)
+  counts.countOf('a').errors++
   const { named, others } = counts.take()
   t.match(new Map(named).get('a'), { requests: 2, bytes: 15, errors: 1 })
   t.match(new Map(named).get('b'), { requests: 2, bytes: 0, errors: 0 })
   t.match(others, { requests: 0 })
-  counts.of('a').add(1, 0)
+  counts.countOf('a').add(1, 0)
   t.match(counts.take().named, [['a', { requests: 1, bytes: 0, errors: 0 }]])
 })
 
 t.test('load: 10,000 names, two of them busy → both are found, memory is bounded, and nothing is lost', async t => {
   const counts = new LoadCounts(8)
   for (let at = 0; at < 10_000; at++) {
-    counts.of(`client-${at}`).add(1, 0)
-    if (at % 4 === 0) counts.of('many requests').add(1, 0)
-    if (at % 16 === 0) counts.of('large values').add(1, 100_000)
+    counts.countOf(`client-${at}`).add(1, 0)
+    if (at % 4 === 0) counts.countOf('many requests').add(1, 0)
+    if (at % 16 === 0) counts.countOf('large values').add(1, 100_000)
   }
   const { named, others } = counts.take()
   t.ok(named.length <= 8)

@@ -1,0 +1,104 @@
+import { counterSeen, emptyContext } from '../../model/causal-context.ts'
+import { type Fault, fault } from '../../model/fault.ts'
+import { writeStandIn } from '../../model/hint.ts'
+import { limits } from '../../model/limits.ts'
+import { applied } from '../../model/mergeable/apply.ts'
+import { keptBy, newest, type Sibling, type Siblings, write } from '../../model/siblings.ts'
+import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { plainRecordLength } from '../../model/value-coding.ts'
+import type { VnodeContext } from './store-resources.ts'
+import type { Resolver, Write } from './vnode-protocol.ts'
+
+/** Size of a key on one replica: its concurrent versions, and the bytes of its record with uncompressed values. */
+export interface KeySize {
+  readonly versions: number
+  readonly bytes: number
+}
+
+export const noSize: KeySize = Object.freeze({ versions: 0, bytes: 0 })
+
+/**
+ * Uses the uncompressed size of the values: replicas may store the same value in different forms, but all readers receive the
+ * plain one.
+ * @param recordBytes size of the siblings as stored here
+ */
+export function sizeOf({ versions }: Siblings, recordBytes: number): KeySize {
+  return { versions: versions.length, bytes: plainRecordLength(versions, recordBytes) }
+}
+
+/**
+ * The fault for a write that would take the key over its limits. A write that makes the key smaller is always accepted.
+ * Replicas that were cut off from each other may exceed the limits together, and clients must be able to resolve such a key.
+ */
+export function roomFault(before: KeySize, after: KeySize): Fault | undefined {
+  const remedy = 'read it and write a merged value with the context of that read, or delete it'
+  if (after.versions > limits.siblingsMax && after.versions > before.versions) {
+    const detail = `the key has reached its limit of ${limits.siblingsMax} concurrent values: ${remedy}`
+    return fault('too_many_siblings', detail, { limit: limits.siblingsMax, size: before.versions, outcome: 'refused' })
+  }
+  if (after.bytes > limits.keyRecordBytesMax && after.bytes > before.bytes) {
+    const detail = `the key would be ${after.bytes} bytes in ${after.versions} concurrent values, over the limit of ${limits.keyRecordBytesMax}: ${remedy}`
+    return fault('too_many_siblings', detail, { limit: limits.keyRecordBytesMax, size: after.bytes, outcome: 'refused' })
+  }
+  return undefined
+}
+
+/**
+ * Whether only the first owner may add versions to the key, so that concurrent writes on several hosts cannot exceed its limits.
+ */
+export function isCrowded(before: KeySize, after: KeySize): boolean {
+  return (
+    after.versions > before.versions &&
+    before.versions > 0 &&
+    (after.versions > limits.siblingsMax / 8 || after.bytes > limits.keyRecordBytesMax / 8)
+  )
+}
+
+/**
+ * Timestamp for a new version. In a last-write-wins bucket it is later than that of any known version, so that the later write
+ * wins even if the hosts' clocks differ.
+ */
+export function stampOf(modifiedMs: number, known: Siblings, resolver: Resolver): number {
+  if (resolver !== 'last-write-wins') return modifiedMs
+  return Math.max(modifiedMs, (newest(known)?.modifiedMs ?? -1) + 1)
+}
+
+/**
+ * For a last-write-wins bucket, after a merge.
+ * @returns timestamp of the version that won over the one in `incoming`; undefined if the incoming version won
+ */
+export function newerStampOf(merged: Uint8Array, incoming: Uint8Array, resolver: Resolver): number | undefined {
+  if (resolver !== 'last-write-wins' || merged === incoming) return undefined
+  const won = newest(decodeSiblings(merged))
+  const received = newest(decodeSiblings(incoming))
+  if (won === undefined || received === undefined || (won.vnode === received.vnode && won.counter === received.counter))
+    return undefined
+  return won.modifiedMs
+}
+
+const unknownDots = fault(
+  'bad_request',
+  'the context refers to writes that this host never made: read the key again and send the context of that read',
+  { outcome: 'refused' }
+)
+
+/**
+ * Adds the version of a write to what this replica holds, as an owner or as a stand-in.
+ * @param hasNoGaps see `write`
+ */
+export function withVersion(
+  message: Write,
+  local: Siblings,
+  sibling: Sibling,
+  hasNoGaps: boolean,
+  context: VnodeContext
+): Siblings | Fault {
+  const { vnode, counter } = sibling
+  const seen = message.context ?? emptyContext
+  if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) return unknownDots
+  const add = message.standIn === undefined ? write : writeStandIn
+  if (message.update === undefined) return keptBy(message.resolver, add(local, seen, sibling, hasNoGaps))
+  const { dots } = context.resources
+  const written = applied(local, message.update, { hasNoGaps, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })
+  return 'code' in written ? written : keptBy(message.resolver, written)
+}
