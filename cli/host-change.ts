@@ -1,8 +1,9 @@
 import type { Command } from 'commander'
-import { shaped } from '../ops/reply-shape.ts'
+import type { ChangeOrder } from '../actors/membership/gossip-protocol.ts'
+import type { ChangeShown, DatacenterRemoved } from '../ops/admin.ts'
 import { pause } from '../runtime/clock.ts'
 import type { Cluster } from './connection/cluster.ts'
-import { type ChangeShown, type DatacenterRemoved, describeCluster } from './connection/cluster-shapes.ts'
+import { describeCluster, askAdmin } from './connection/cluster-shapes.ts'
 import { interruptible } from './interruption.ts'
 import { refuseUnused, withCluster, type AdminFlags, type WaitFlags, addAdminOptions, addWaitOptions } from './options.ts'
 import { CommandFailure, type Terminal, UsageError } from './terminal.ts'
@@ -56,7 +57,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
           throw new UsageError('--wait and --abort need --now: for a staged change use carillon commit --wait or carillon abort')
         return stageChange(terminal, flags, cluster, { change: 'leave', host })
       }
-      const ask = (order: string) => requestChange(cluster, change, host, order, flags.timeout)
+      const ask = (order: ChangeOrder) => requestChange(cluster, change, host, order, flags.timeout)
       let shown = await ask(flags.abort === true ? 'give-up' : 'begin')
       if (flags.wait !== true) return print(terminal, flags, cluster, shown)
       const endMs = terminal.clock.now() + flags.within * 1_000
@@ -86,11 +87,7 @@ async function removeDatacenter(
   cluster: Cluster,
   datacenter: string
 ): Promise<void> {
-  const shown: DatacenterRemoved = shaped(
-    await cluster.admin('remove-datacenter', { datacenter }, timeout),
-    'removed',
-    'remove-datacenter'
-  )
+  const shown: DatacenterRemoved = await askAdmin(cluster, 'remove-datacenter', { datacenter }, timeout, 'removed')
   const { removed } = shown
   const text = `datacenter ${datacenter} was removed from the cluster, with ${removed.join(', ')}`
   await output.write(json === true ? jsonLine(cluster, shown) : `${text}\n`)
@@ -101,11 +98,11 @@ async function requestChange(
   cluster: Cluster,
   { request, done }: HostChange,
   host: string,
-  order: string,
+  order: ChangeOrder,
   timeoutMs: number
 ): Promise<ChangeShown> {
   try {
-    return shaped(await cluster.admin(request, { host, order }, timeoutMs), 'stands', request)
+    return await askAdmin(cluster, request, { host, order }, timeoutMs, 'stands')
   } catch (error) {
     if (order !== 'tell' || request !== 'leave') throw error
     const { hosts } = await describeCluster(cluster, timeoutMs)

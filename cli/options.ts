@@ -68,6 +68,9 @@ export interface QuorumFlags extends QuorumOptions {
   readonly timeout: number
 }
 
+/** Parsed values of `addDataOptions`. */
+export type DataFlags = ConnectionFlags & QuorumFlags
+
 /** NATS port of the single host, then those of the first three hosts of `npm start`. */
 export const defaultServers: readonly string[] = Object.freeze([7420, 7421, 7422, 7423].map(port => `nats://127.0.0.1:${port}`))
 const connectTimeoutMsDefault = 2_000
@@ -111,6 +114,11 @@ export function addQuorumOptions(command: Command, side: Side, printsReceipt = f
   for (const option of optionsBySide[side])
     if (printsReceipt || option.member !== 'receipt') command.addOption(renamed(quorumOption(option), option.member))
   return command.addOption(timeoutOption())
+}
+
+/** Adds the quorum and connection options, for commands that read or write keys. */
+export function addDataOptions(command: Command, side: Side, printsReceipt = false): Command {
+  return addConnectionOptions(addQuorumOptions(command, side, printsReceipt))
 }
 
 function quorumOption({ name, flags = `--${name}`, about, type }: SpeltOption): Option {

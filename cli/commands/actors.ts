@@ -5,11 +5,12 @@ import { watchDefaults, suspensionSeconds } from '../../ops/actors/actor-operati
 import type { ActorNamed } from '../../ops/actors/actors.ts'
 import { foldedActors } from '../../ops/actors/folded-actors.ts'
 import { shaped } from '../../ops/reply-shape.ts'
+import type { ActorDescription } from '../../runtime/actor.ts'
 import type { ActorShown, ActorChanged } from '../../runtime/actor-order.ts'
 import { pause } from '../../runtime/clock.ts'
 import type { WatchedMessage, WatchShown } from '../../runtime/message-watch.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { describeActors, type ActorDescription } from '../connection/cluster-shapes.ts'
+import { askAdmin } from '../connection/cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'
 import { withCluster, type AdminFlags, addAdminOptions, wholeOption } from '../options.ts'
 import { type Colour, painted, type Terminal } from '../terminal.ts'
@@ -77,12 +78,11 @@ function change(
   terminal: Terminal,
   actor: string,
   flags: ActorFlags,
-  request: string,
+  request: 'actor-restart' | 'actor-suspend' | 'actor-resume',
   more: Readonly<Record<string, unknown>>
 ): Promise<void> {
   return withCluster(terminal, flags, async cluster => {
-    const reply = await cluster.admin(request, { ...placeOf(actor, flags), ...more }, flags.timeout)
-    const changed = shaped<ActorNamed & ActorChanged>(reply, 'restarted', request)
+    const changed = await askAdmin(cluster, request, { ...placeOf(actor, flags), ...more }, flags.timeout, 'restarted')
     if (flags.json === true) await terminal.output.write(jsonLine(cluster, changed))
     else await terminal.output.write(`${labelled(terminal.output, '', changedText(changed))}\n`)
   })
@@ -131,15 +131,14 @@ function defineWatch(command: Command, terminal: Terminal): void {
 /** Waits until the watch has ended, or the command is interrupted. */
 async function runWatch(terminal: Terminal, cluster: Cluster, actor: string, flags: WatchFlags): Promise<Watched> {
   const { seconds, messages, timeout } = flags
-  const begun = await cluster.admin('actor-watch', { ...placeOf(actor, flags), seconds, messages }, timeout)
-  const { host, actor: actorName, left_ms: leftMs } = shaped<Watched>(begun, 'handled', 'actor-watch')
+  const begun = await askAdmin(cluster, 'actor-watch', { ...placeOf(actor, flags), seconds, messages }, timeout, 'handled')
+  const { host, actor: actorName, left_ms: leftMs } = begun
   await terminal.errors.write(`${printable(actorName)} of ${host} for ${seconds} s …\n`)
   await interruptible(terminal, signal => pause(terminal.clock, leftMs, signal))
   const listed: WatchedMessage[] = []
   for (;;) {
     const after = listed.at(-1)?.number ?? 0
-    const reply = await cluster.admin('actor-watched', { host, actor: actorName, after }, timeout)
-    const page = shaped<Watched>(reply, 'handled', 'actor-watched')
+    const page = await askAdmin(cluster, 'actor-watched', { host, actor: actorName, after }, timeout, 'handled')
     listed.push(...page.messages)
     if (page.messages.length === 0 || listed.length >= messages) return { ...page, messages: listed }
   }
@@ -189,7 +188,8 @@ export function define(command: Command, terminal: Terminal): void {
     .option('-a, --all', 'list every actor')
   addAdminOptions(list).action((flags: Flags) =>
     withCluster(terminal, flags, async cluster => {
-      const { host, tree } = await describeActors(cluster, flags.host, flags.timeout)
+      const request = flags.host === undefined ? {} : { host: flags.host }
+      const { host, tree } = await askAdmin(cluster, 'actors', request, flags.timeout, 'tree')
       if (flags.json === true) await terminal.output.write(jsonLine(cluster, { host, tree }))
       else
         await terminal.output.write(

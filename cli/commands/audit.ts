@@ -2,12 +2,12 @@ import { type Command, Option } from 'commander'
 import { printable, counted } from '../../api/wording.ts'
 import type { AuditKind } from '../../model/audit/audit-note.ts'
 import { limits } from '../../model/limits.ts'
-import type { AuditChecked, AuditEntryShown, AuditShown } from '../../ops/audit/audit.ts'
+import type { AuditEntryShown } from '../../ops/audit/audit.ts'
 import { auditEntriesDefault, auditKinds } from '../../ops/audit/audit-operations.ts'
 import { callerText } from '../../ops/audit/caller-text.ts'
 import { fieldsText } from '../../ops/log/fields-text.ts'
-import { shaped } from '../../ops/reply-shape.ts'
 import type { Cluster } from '../connection/cluster.ts'
+import { askAdmin } from '../connection/cluster-shapes.ts'
 import { refuseUnused, wholeOption, withCluster, type AdminFlags, addAdminOptions, checkAges } from '../options.ts'
 import { CommandFailure, painted, type Terminal, type TextSink } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -55,7 +55,7 @@ async function list(terminal: Terminal, cluster: Cluster, flags: Flags): Promise
   const { host, since, until, kind, grep, limit, timeout } = flags
   const wanted = { host, since, until, kind, text: grep, limit: String(limit) }
   const given = Object.fromEntries(Object.entries(wanted).filter(([, value]) => value !== undefined))
-  const { entries, more, hosts } = shaped<AuditShown>(await cluster.admin('audit', given, timeout), 'entries', 'audit')
+  const { entries, more, hosts } = await askAdmin(cluster, 'audit', given, timeout, 'entries')
   const lines = entries
     .toReversed()
     .map(entry => (flags.json === true ? JSON.stringify(entry) : entryText(terminal.output, entry)))
@@ -67,8 +67,7 @@ async function list(terminal: Terminal, cluster: Cluster, flags: Flags): Promise
 
 async function verify(terminal: Terminal, cluster: Cluster, { host, timeout, json }: Flags): Promise<void> {
   const request = host === undefined ? {} : { host }
-  const reply = await cluster.admin('audit-check', request, Math.max(verifyMs, timeout))
-  const checked = shaped<AuditChecked>(reply, 'intact', 'audit-check')
+  const checked = await askAdmin(cluster, 'audit-check', request, Math.max(verifyMs, timeout), 'intact')
   if (json === true) await terminal.output.write(jsonLine(cluster, checked))
   else {
     const lines = checked.hosts.flatMap(({ host, reached, entries, faults }) => {

@@ -1,15 +1,9 @@
 import type { Command } from 'commander'
-import type { BucketSize } from '../../ops/buckets/bucket-sizes.ts'
+import type { AdminReply } from '../../ops/operations.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { tableOf } from '../text/table.ts'
-
-interface BucketsShown {
-  readonly buckets: readonly string[]
-  readonly sizes: readonly BucketSize[]
-  readonly coverage: number
-}
 
 const timeoutMsDefault = 10_000
 
@@ -20,9 +14,9 @@ seconds.`
 export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command, timeoutMsDefault).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
-      const shown = (await cluster.admin('buckets', { sizes: true }, flags.timeout)) as BucketsShown
+      const shown = (await cluster.admin('buckets', { sizes: true }, flags.timeout)) as AdminReply<'buckets'>
       if (flags.json === true) return terminal.output.write(jsonLine(cluster, shown))
-      const { buckets, sizes, coverage } = shown
+      const { buckets, sizes = [], coverage = 1 } = shown
       const names = [...new Set([...sizes.map(({ bucket }) => bucket), ...buckets])].sort()
       const rows = names.map(name => {
         const { keys = 0, bytes = 0 } = sizes.find(({ bucket }) => bucket === name) ?? {}

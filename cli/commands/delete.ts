@@ -1,21 +1,19 @@
 import type { Command } from 'commander'
 import {
-  addConnectionOptions,
-  addQuorumOptions,
   ifMatchOption,
   keyOfArgument,
   requestOptionsOf,
   withCluster,
-  type ConnectionFlags,
-  type QuorumFlags,
   type KeyFlags,
-  addKeyOptions
+  addKeyOptions,
+  addDataOptions,
+  type DataFlags
 } from '../options.ts'
 import { type Terminal, UsageError } from '../terminal.ts'
-import { shownKey } from '../text/pair-text.ts'
 import { printWritten, throwFailures } from '../text/key-replies.ts'
+import { shownKey } from '../text/pair-text.ts'
 
-interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {
+interface Flags extends DataFlags, KeyFlags {
   readonly context?: string
   readonly ifMatch?: string
 }
@@ -31,7 +29,7 @@ export function define(command: Command, terminal: Terminal): void {
       'delete the versions that the read with this context returned (default: those that a quorum holds now)'
     )
     .addOption(ifMatchOption())
-  addConnectionOptions(addQuorumOptions(command, 'write', true)).action(async (texts: string[], flags: Flags) => {
+  addDataOptions(command, 'write', true).action(async (texts: string[], flags: Flags) => {
     const keys = texts.map(text => keyOfArgument(text, flags.keyBase64 === true))
     if (keys.length > 1 && flags.context !== undefined)
       throw new UsageError('--context belongs to a single key: delete the others in another command')

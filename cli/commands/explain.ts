@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
+import type { Explanation } from '../../ops/keys/explain.ts'
 import { shaped } from '../../ops/reply-shape.ts'
-import type { Explanation } from '../connection/cluster-shapes.ts'
 import { keyOfArgument, withCluster, type AdminFlags, type KeyFlags, addAdminOptions, addKeyOptions } from '../options.ts'
 import { painted, type Terminal } from '../terminal.ts'
 import { shownKey, keyLine } from '../text/pair-text.ts'

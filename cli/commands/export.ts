@@ -3,23 +3,14 @@ import { printable, counted } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { interruptible } from '../interruption.ts'
-import {
-  addConnectionOptions,
-  addQuorumOptions,
-  bucketOption,
-  requestOptionsOf,
-  wholeOption,
-  withCluster,
-  type ConnectionFlags,
-  type QuorumFlags
-} from '../options.ts'
+import { bucketOption, requestOptionsOf, wholeOption, withCluster, addDataOptions, type DataFlags } from '../options.ts'
 import { PairExport } from '../pairs/export-pairs.ts'
 import { gapSentence } from '../pairs/key-pages.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 import { startProgress } from '../text/progress.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
-interface Flags extends ConnectionFlags, QuorumFlags {
+interface Flags extends DataFlags {
   readonly bucket: string
   readonly prefix?: string
   readonly siblings?: boolean
@@ -46,7 +37,7 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--siblings', 'export all versions of a key that has several, under "siblings", newest first')
     .option('--strict', 'stop at the first partition that does not answer, rather than export the others first')
     .addOption(wholeOption('--in-flight <N>', 'most reads in flight', 1, 1024).default(inFlightDefault))
-  addConnectionOptions(addQuorumOptions(command, 'read')).action((flags: Flags) =>
+  addDataOptions(command, 'read').action((flags: Flags) =>
     withCluster(
       terminal,
       flags,

@@ -2,23 +2,21 @@ import type { Command } from 'commander'
 import { etagMember, valueMembers, textOfBytes } from '../../api/json-value.ts'
 import { printable } from '../../api/wording.ts'
 import type { Cluster, Found } from '../connection/cluster.ts'
-import { throwFailures } from '../text/key-replies.ts'
 import {
-  addConnectionOptions,
-  addQuorumOptions,
   keyOfArgument,
   requestOptionsOf,
   withCluster,
-  type ConnectionFlags,
-  type QuorumFlags,
   type KeyFlags,
-  addKeyOptions
+  addKeyOptions,
+  addDataOptions,
+  type DataFlags
 } from '../options.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
+import { throwFailures } from '../text/key-replies.ts'
 import { shownKey, keyLine } from '../text/pair-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
-interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {
+interface Flags extends DataFlags, KeyFlags {
   readonly all?: boolean
 }
 
@@ -37,7 +35,7 @@ export function define(command: Command, terminal: Terminal): void {
   addKeyOptions(command)
     .argument('KEY...', 'one or more keys; with several, each line has the key, a tab and the value')
     .option('-a, --all', 'print every concurrent version, newest first, one per line')
-  addConnectionOptions(addQuorumOptions(command, 'read', true)).action((texts: string[], flags: Flags) => {
+  addDataOptions(command, 'read', true).action((texts: string[], flags: Flags) => {
     const keys = texts.map(text => keyOfArgument(text, flags.keyBase64 === true))
     return withCluster(terminal, flags, cluster =>
       keys.length === 1 ? showOne(terminal, cluster, keys[0]!, flags) : showMany(terminal, cluster, keys, flags)

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { releaseOf, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
-import { type ClusterShown, describeCluster, type HostShown, paintedState } from '../connection/cluster-shapes.ts'
+import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
+import { describeCluster, paintedState } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'

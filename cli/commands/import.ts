@@ -7,21 +7,19 @@ import { fileItems, type ImportFormat, importFormats } from '../dumps/file-items
 import type { TypedBuckets } from '../dumps/redis/redis-items.ts'
 import { interruptible } from '../interruption.ts'
 import {
-  addConnectionOptions,
-  addQuorumOptions,
   bucketName,
   bucketOption,
   requestOptionsOf,
   wholeOption,
   withCluster,
-  type ConnectionFlags,
-  type QuorumFlags
+  addDataOptions,
+  type DataFlags
 } from '../options.ts'
+import { UnreadableForm } from '../pairs/first-bytes.ts'
 import { type ImportFile, importFileOf } from '../pairs/import-file.ts'
 import { ifBucketIsUsed, type ImportItem, intoBucket, withPrefix } from '../pairs/import-item.ts'
 import { PairImport, type ImportMode, type Refusal } from '../pairs/import-pairs.ts'
 import { RefusalReport } from '../pairs/refusal-report.ts'
-import { UnreadableForm } from '../pairs/first-bytes.ts'
 import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
 import { startProgress } from '../text/progress.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -55,7 +53,7 @@ async function setBucketTypes(cluster: Cluster, typed: TypedBuckets, timeoutMs: 
   }
 }
 
-interface Flags extends ConnectionFlags, QuorumFlags {
+interface Flags extends DataFlags {
   readonly bucket: string
   readonly into?: string
   readonly from?: ImportFormat
@@ -118,7 +116,7 @@ export function define(command: Command, terminal: Terminal): void {
         ttlMax
       )
     )
-  addConnectionOptions(addQuorumOptions(command, 'write'))
+  addDataOptions(command, 'write')
     .optionsGroup('From Redis:')
     .addOption(typedBucketsOption())
     .addOption(wholeOption('--database <N>', 'number of the database (default: the first one that has keys)', 0, databaseMax))

@@ -12,6 +12,7 @@ import type { AdminRequest } from '../../ops/operations.ts'
 import { shaped } from '../../ops/reply-shape.ts'
 import { pause } from '../../runtime/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
+import { askAdmin } from '../connection/cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'
 import { wholeOption, withCluster, type AdminFlags, addAdminOptions, checkAges } from '../options.ts'
 import { type Colour, CommandFailure, painted, type Terminal, type TextSink, UsageError } from '../terminal.ts'
@@ -165,7 +166,7 @@ async function search(cluster: Cluster, flags: Flags, more: AdminRequest<'log'>)
   const { host, since, until, level, part, grep, limit, timeout } = flags
   const wanted = { host, since, until, level, part, text: grep, limit: String(limit), ...more }
   const given = Object.fromEntries(Object.entries(wanted).filter(([, value]) => value !== undefined))
-  return shaped(await cluster.admin('log', given, timeout), 'lines', 'log')
+  return await askAdmin(cluster, 'log', given, timeout, 'lines')
 }
 
 async function print({ output }: Terminal, { json }: Flags, lines: readonly LogLineShown[]): Promise<void> {

@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { printable } from '../../api/wording.ts'
 import { limits } from '../../model/limits.ts'
+import type { ProfileShown } from '../../ops/profile/profile.ts'
 import { profileDefaults } from '../../ops/profile/profile-operations.ts'
-import { shaped } from '../../ops/reply-shape.ts'
 import { pause } from '../../runtime/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import type { ProfileShown } from '../connection/cluster-shapes.ts'
+import { askAdmin } from '../connection/cluster-shapes.ts'
 import { downloadFile } from '../connection/downloaded-file.ts'
 import { wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
@@ -67,11 +67,11 @@ export function define(command: Command, terminal: Terminal): void {
 async function takeProfile(terminal: Terminal, cluster: Cluster, flags: Flags): Promise<ProfileShown> {
   const { host: named, thread, seconds, top, timeout } = flags
   const order = { thread, seconds, ...(named === undefined ? {} : { host: named }) }
-  const { host, id } = shaped<ProfileShown>(await cluster.admin('profile-begin', order, timeout), 'id', 'profile-begin')
+  const { host, id } = await askAdmin(cluster, 'profile-begin', order, timeout, 'id')
   await terminal.errors.write(`${printable(thread)} of ${host} for ${seconds} s …\n`)
   await pause(terminal.clock, seconds * 1_000)
   for (let poll = 0; poll < pollsMax; poll++) {
-    const profile = shaped<ProfileShown>(await cluster.admin('profile', { host, top }, timeout), 'state', 'profile')
+    const profile = await askAdmin(cluster, 'profile', { host, top }, timeout, 'state')
     if (profile.id !== id) throw new CommandFailure(`another profile was started on ${host} before this one was read: try again`)
     if (profile.state !== 'running') return profile
     await pause(terminal.clock, Math.max(pollMs, profile.left_ms))

@@ -2,23 +2,21 @@ import { open } from 'node:fs/promises'
 import { Option, type Command } from 'commander'
 import { limits } from '../../model/limits.ts'
 import {
-  addConnectionOptions,
-  addQuorumOptions,
   ifMatchOption,
   keyOfArgument,
   requestOptionsOf,
   wholeOption,
   withCluster,
-  type ConnectionFlags,
-  type QuorumFlags,
   type KeyFlags,
-  addKeyOptions
+  addKeyOptions,
+  addDataOptions,
+  type DataFlags
 } from '../options.ts'
 import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
-import { guessedType, shownKey } from '../text/pair-text.ts'
 import { printWritten } from '../text/key-replies.ts'
+import { guessedType, shownKey } from '../text/pair-text.ts'
 
-interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {
+interface Flags extends DataFlags, KeyFlags {
   readonly file?: string
   readonly context?: string
   readonly ifMatch?: string
@@ -49,22 +47,20 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(
       wholeOption('--ttl <SECONDS>', 'seconds to live; 0: the value never expires (default: the bucket’s)', 0, 2 ** 31 - 1)
     )
-  addConnectionOptions(addQuorumOptions(command, 'write', true)).action(
-    async (text: string, argument: string | undefined, flags: Flags) => {
-      const key = keyOfArgument(text, flags.keyBase64 === true)
-      if (flags.create === true && flags.context !== undefined)
-        throw new UsageError('--create and --context exclude each other: give only one')
-      if (flags.create === true && flags.ifMatch !== undefined)
-        throw new UsageError('--create and --if-match exclude each other: give only one')
-      const value = await valueOf(terminal, argument, flags.file)
-      const contentType = flags.contentType ?? guessedType(value)
-      await withCluster(terminal, flags, async cluster => {
-        const pair = { value, contentType, context: flags.context, create: flags.create === true, ttl: flags.ttl }
-        const written = await cluster.put(flags.bucket, key, pair, { ...requestOptionsOf(flags), ifMatch: flags.ifMatch })
-        await printWritten(terminal, cluster, flags, { message: 'key stored', ...shownKey(key) }, written)
-      })
-    }
-  )
+  addDataOptions(command, 'write', true).action(async (text: string, argument: string | undefined, flags: Flags) => {
+    const key = keyOfArgument(text, flags.keyBase64 === true)
+    if (flags.create === true && flags.context !== undefined)
+      throw new UsageError('--create and --context exclude each other: give only one')
+    if (flags.create === true && flags.ifMatch !== undefined)
+      throw new UsageError('--create and --if-match exclude each other: give only one')
+    const value = await valueOf(terminal, argument, flags.file)
+    const contentType = flags.contentType ?? guessedType(value)
+    await withCluster(terminal, flags, async cluster => {
+      const pair = { value, contentType, context: flags.context, create: flags.create === true, ttl: flags.ttl }
+      const written = await cluster.put(flags.bucket, key, pair, { ...requestOptionsOf(flags), ifMatch: flags.ifMatch })
+      await printWritten(terminal, cluster, flags, { message: 'key stored', ...shownKey(key) }, written)
+    })
+  })
 }
 
 async function valueOf(terminal: Terminal, argument: string | undefined, file: string | undefined): Promise<Uint8Array> {

@@ -3,7 +3,7 @@ import { counted } from '../../api/wording.ts'
 import { type RepairFigures, RepairProgress } from '../../ops/repair/repair-progress.ts'
 import { pause } from '../../runtime/clock.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { beginRepair, describeWork } from '../connection/cluster-shapes.ts'
+import { askAdmin } from '../connection/cluster-shapes.ts'
 import { interruptible } from '../interruption.ts'
 import { refuseUnused, withCluster, type AdminFlags, type WaitFlags, addAdminOptions, addWaitOptions } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
@@ -32,7 +32,7 @@ export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command).action((flags: Flags) => {
     if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
     return withCluster(terminal, flags, async cluster => {
-      const start = await beginRepair(cluster, flags.timeout)
+      const start = await askAdmin(cluster, 'repair', {}, flags.timeout, 'hosts')
       const work = new RepairProgress(start)
       let figures = work.figures(start)
       if (flags.wait !== true) {
@@ -51,11 +51,11 @@ export function define(command: Command, terminal: Terminal): void {
           while (figures.through < figures.pieces && !signal.aborted && terminal.clock.now() < endMs) {
             await pause(terminal.clock, pollMs)
             const { through } = figures
-            figures = work.figures(await describeWork(cluster, flags.timeout))
+            figures = work.figures(await askAdmin(cluster, 'work', {}, flags.timeout, 'hosts'))
             if (figures.through !== through) lastProgressMs = terminal.clock.now()
             if (figures.through === figures.pieces || terminal.clock.now() < lastProgressMs + askAgainMs) continue
             lastProgressMs = terminal.clock.now()
-            await beginRepair(cluster, flags.timeout)
+            await askAdmin(cluster, 'repair', {}, flags.timeout, 'hosts')
           }
         } finally {
           await progress.end()

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { OwedKeysPage } from '../../ops/cluster/replication.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import { describeReplication, listOwed } from '../connection/cluster-shapes.ts'
+import { askAdmin } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -28,7 +28,7 @@ export function define(command: Command, terminal: Terminal): void {
 }
 
 async function show({ output }: Terminal, flags: Flags, cluster: Cluster): Promise<void> {
-  const shown = await describeReplication(cluster, flags.timeout)
+  const shown = await askAdmin(cluster, 'replication', {}, flags.timeout, 'pairs')
   if (flags.json === true) return output.write(jsonLine(cluster, shown))
   if (shown.pairs.length === 0) return output.write('There is only one datacenter: nothing is replicated.\n')
   const rows = shown.pairs.map(({ from, to, keys, oldest_seconds: oldest }) => [
@@ -46,7 +46,13 @@ async function show({ output }: Terminal, flags: Flags, cluster: Cluster): Promi
 async function list({ output }: Terminal, flags: Flags, to: string, cluster: Cluster): Promise<void> {
   let cursor: string | null = ''
   while (cursor !== null) {
-    const page: OwedKeysPage = await listOwed(cluster, { to, cursor, limit: keysPerPage }, flags.timeout)
+    const page: OwedKeysPage = await askAdmin(
+      cluster,
+      'replication-keys',
+      { to, cursor, limit: `${keysPerPage}` },
+      flags.timeout,
+      'keys'
+    )
     for (const owed of page.keys) {
       const key = JSON.stringify(Buffer.from(owed.key_base64, 'base64').toString())
       await output.write(

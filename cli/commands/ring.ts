@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { percentOf } from '../../api/wording.ts'
-import { describeRing, type RingShown } from '../connection/cluster-shapes.ts'
+import type { RingShown } from '../../ops/cluster/cluster.ts'
+import { describeRing } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { limits } from '../../model/limits.ts'
-import { shaped } from '../../ops/reply-shape.ts'
 import type { SlowShown } from '../../ops/slow/slow.ts'
+import { askAdmin } from '../connection/cluster-shapes.ts'
 import { refuseUnused, wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -31,8 +31,8 @@ export function define(command: Command, terminal: Terminal): void {
     if (id !== undefined) refuseUnused(command, ['--slowest'], 'with an ID')
     return withCluster(terminal, flags, async cluster => {
       const { host, slowest, limit, timeout, json } = flags
-      const question = { host, order: slowest === true ? 'slowest' : 'latest', limit, id }
-      const shown = shaped<SlowShown>(await cluster.admin('slow', question, timeout), 'requests', 'slow')
+      const question = { host, order: slowest === true ? 'slowest' : 'latest', limit, id } as const
+      const shown = await askAdmin(cluster, 'slow', question, timeout, 'requests')
       if (json === true) await terminal.output.write(jsonLine(cluster, shown))
       else if (id === undefined) await terminal.output.write(await slowTable(terminal, shown))
       else for (const request of shown.requests) await terminal.output.write(await requestText(terminal, request))

@@ -1,18 +1,10 @@
 import type { Command } from 'commander'
 import { printable, counted } from '../../api/wording.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
+import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
-import {
-  describeCluster,
-  describeRing,
-  describeWork,
-  marginOf,
-  type ClusterShown,
-  type HostShown,
-  type Margin,
-  type RingShown,
-  type WorkShown
-} from '../connection/cluster-shapes.ts'
+import type { WorkShown } from '../../ops/repair/work.ts'
+import { describeCluster, describeRing, marginOf, type Margin, askAdmin } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
@@ -35,7 +27,7 @@ export function define(command: Command, terminal: Terminal): void {
         describeCluster(cluster, flags.timeout),
         describeRing(cluster, flags.timeout),
         // If a host is slow to answer or of an earlier release, the repair line is omitted.
-        describeWork(cluster, flags.timeout).catch(() => undefined)
+        askAdmin(cluster, 'work', {}, flags.timeout, 'hosts').catch(() => undefined)
       ])
       const isFounding = about.health?.reasons.some(({ code }) => code === 'founding')
       const margin = marginOf(ring, about.hosts, isFounding)

@@ -2,21 +2,19 @@ import { Option, type Command } from 'commander'
 import type { ValueOperation } from '../../api/client/apply-operation.ts'
 import { parseWithBigints } from '../../api/json-numbers.ts'
 import {
-  addConnectionOptions,
-  addQuorumOptions,
   keyOfArgument,
   requestOptionsOf,
   wholeOption,
   withCluster,
-  type ConnectionFlags,
-  type QuorumFlags,
   type KeyFlags,
-  addKeyOptions
+  addKeyOptions,
+  addDataOptions,
+  type DataFlags
 } from '../options.ts'
 import { UsageError, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
-interface Flags extends ConnectionFlags, QuorumFlags, KeyFlags {
+interface Flags extends DataFlags, KeyFlags {
   readonly id?: string
   readonly ttl?: number
 }
@@ -37,7 +35,7 @@ export function define(command: Command, terminal: Terminal): void {
         2 ** 31 - 1
       )
     )
-  addConnectionOptions(addQuorumOptions(command, 'write')).action(async (text: string, argument: string, flags: Flags) => {
+  addDataOptions(command, 'write').action(async (text: string, argument: string, flags: Flags) => {
     const key = keyOfArgument(text, flags.keyBase64 === true)
     const given = operationOf(argument)
     if (flags.id !== undefined && 'id' in given && given.id !== flags.id)

@@ -1,69 +1,30 @@
-import type { ActorDescription } from '../../runtime/actor.ts'
-import { shaped } from '../../ops/reply-shape.ts'
-import type { ChangeShown, DatacenterRemoved } from '../../ops/admin.ts'
-import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
-import type { Explanation } from '../../ops/keys/explain.ts'
-import type { PlanBrief, PlanShown } from '../../ops/plans/plan.ts'
-import type { ProfileShown } from '../../ops/profile/profile.ts'
-import type { OwedKeysPage, ReplicationShown } from '../../ops/cluster/replication.ts'
-import type { WorkShown } from '../../ops/repair/work.ts'
 import { quorumOf } from '../../model/quorum.ts'
-import type { Cluster } from './cluster.ts'
+import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
+import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
+import { shaped } from '../../ops/reply-shape.ts'
 import { painted, type TextSink } from '../terminal.ts'
+import type { Cluster } from './cluster.ts'
 
-export type {
-  ActorDescription,
-  ChangeShown,
-  DatacenterRemoved,
-  ClusterShown,
-  Explanation,
-  HostShown,
-  PlanBrief,
-  PlanShown,
-  ProfileShown,
-  RingShown,
-  WorkShown
-}
-
-export async function describeCluster(cluster: Cluster, timeoutMs: number): Promise<ClusterShown> {
-  return shaped(await cluster.admin('cluster', {}, timeoutMs), 'hosts', 'cluster')
-}
-
-export async function describeRing(cluster: Cluster, timeoutMs: number): Promise<RingShown> {
-  return shaped(await cluster.admin('ring', {}, timeoutMs), 'owners', 'ring')
-}
-
-export async function describeActors(
+/**
+ * Sends an admin request. The types of request and reply come from the table of operations.
+ * @param member one that the reply must have: a host of another version may answer differently
+ */
+export async function askAdmin<Name extends AdminName>(
   cluster: Cluster,
-  host: string | undefined,
-  timeoutMs: number
-): Promise<{ host: string; tree: ActorDescription }> {
-  return shaped(await cluster.admin('actors', host === undefined ? {} : { host }, timeoutMs), 'tree', 'actors')
+  name: Name,
+  request: AdminRequest<Name>,
+  timeoutMs: number,
+  member: keyof AdminReply<Name> & string
+): Promise<AdminReply<Name>> {
+  return shaped(await cluster.admin(name, request, timeoutMs), member, name)
 }
 
-export async function describeWork(cluster: Cluster, timeoutMs: number): Promise<WorkShown> {
-  return shaped(await cluster.admin('work', {}, timeoutMs), 'hosts', 'work')
+export function describeCluster(cluster: Cluster, timeoutMs: number): Promise<ClusterShown> {
+  return askAdmin(cluster, 'cluster', {}, timeoutMs, 'hosts')
 }
 
-export async function describeReplication(cluster: Cluster, timeoutMs: number): Promise<ReplicationShown> {
-  return shaped(await cluster.admin('replication', {}, timeoutMs), 'pairs', 'replication')
-}
-
-export async function listOwed(
-  cluster: Cluster,
-  query: { readonly to: string; readonly cursor: string; readonly limit: number },
-  timeoutMs: number
-): Promise<OwedKeysPage> {
-  return shaped(
-    await cluster.admin('replication-keys', { ...query, limit: `${query.limit}` }, timeoutMs),
-    'keys',
-    'replication-keys'
-  )
-}
-
-/** @returns the state of the work when the repair begins */
-export async function beginRepair(cluster: Cluster, timeoutMs: number): Promise<WorkShown> {
-  return shaped(await cluster.admin('repair', {}, timeoutMs), 'hosts', 'repair')
+export function describeRing(cluster: Cluster, timeoutMs: number): Promise<RingShown> {
+  return askAdmin(cluster, 'ring', {}, timeoutMs, 'owners')
 }
 
 /** A host's state, coloured by severity. */

@@ -1,10 +1,10 @@
-import type { HostHistoryShown } from '../../ops/history/history.ts'
-import type { BusiestOfHosts } from '../../ops/busiest/busiest.ts'
-import { shaped } from '../../ops/reply-shape.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
+import type { BusiestOfHosts } from '../../ops/busiest/busiest.ts'
+import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { Cancellable, Clock } from '../../runtime/clock.ts'
 import type { Cluster } from './cluster.ts'
-import { type ClusterShown, describeCluster, type HostShown } from './cluster-shapes.ts'
+import { describeCluster, askAdmin } from './cluster-shapes.ts'
 
 /** If a host has not answered for this long, it counts as silent and its figures as outdated. */
 const silentMs = 5_000
@@ -98,9 +98,7 @@ export class ClusterWatch {
   async #askBusiest(): Promise<BusiestOfHosts> {
     const polled = this.#busiest
     if (polled.heardMs === undefined || this.#clock.now() - polled.heardMs >= busiestEveryMs)
-      polled.ask(this.#clock, async () =>
-        shaped<BusiestOfHosts>(await this.#cluster.admin('busiest', {}, this.#timeoutMs), 'clients', 'busiest')
-      )
+      polled.ask(this.#clock, () => askAdmin(this.#cluster, 'busiest', {}, this.#timeoutMs, 'clients'))
     if (polled.value === undefined) await polled.ended
     if (polled.value === undefined) throw polled.error
     return polled.value
@@ -112,8 +110,7 @@ export class ClusterWatch {
     if (polled === undefined) this.#hosts.set(host, (polled = new Polled()))
     const isWaitedFor = isPatient || (polled.ended === undefined && !polled.hasFailed)
     polled.ask(this.#clock, async () => {
-      const reply = await this.#cluster.admin('history', { host, live: true }, this.#timeoutMs)
-      return latestOf(shaped<HostHistoryShown>(reply, 'figures', 'history'))
+      return latestOf(await askAdmin(this.#cluster, 'history', { host, live: true }, this.#timeoutMs, 'figures'))
     })
     if (isWaitedFor) await polled.ended
   }

@@ -1,8 +1,9 @@
 import type { Command } from 'commander'
 import { bytesText, counted, percentOf } from '../../api/wording.ts'
-import { shaped } from '../../ops/reply-shape.ts'
+import type { AdminRequest } from '../../ops/operations.ts'
+import type { PlanBrief, PlanShown } from '../../ops/plans/plan.ts'
 import type { Cluster } from '../connection/cluster.ts'
-import type { PlanBrief, PlanShown } from '../connection/cluster-shapes.ts'
+import { askAdmin } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { painted, type Terminal } from '../terminal.ts'
 import { jsonLine } from './silent-host.ts'
@@ -13,13 +14,14 @@ import { labelled } from './wrapping.ts'
 const planTimeoutMsMin = 20_000
 
 export async function describePlan(cluster: Cluster, timeoutMs: number): Promise<PlanShown | null> {
-  const { plan } = shaped<{ plan: PlanShown | null }>(await cluster.admin('plan', {}, planTimeoutMs(timeoutMs)), 'plan', 'plan')
-  return plan
+  const { plan } = await askAdmin(cluster, 'plan', {}, planTimeoutMs(timeoutMs), 'plan')
+  // Only a request with `brief` gets less.
+  return plan as PlanShown | null
 }
 
 /** The plan without the figures that require querying many hosts. */
 export async function briefPlan(cluster: Cluster, timeoutMs: number): Promise<PlanBrief | null> {
-  return shaped<{ plan: PlanBrief | null }>(await cluster.admin('plan', { brief: true }, timeoutMs), 'plan', 'plan').plan
+  return (await askAdmin(cluster, 'plan', { brief: true }, timeoutMs, 'plan')).plan
 }
 
 /** Stages a change, and prints the plan that includes it. @param change as `POST /api/v1/plan` takes it */
@@ -27,10 +29,10 @@ export async function stageChange(
   terminal: Terminal,
   flags: AdminFlags,
   cluster: Cluster,
-  change: Readonly<Record<string, unknown>>
+  change: AdminRequest<'plan.stage'>
 ): Promise<void> {
-  const reply = await cluster.admin('plan.stage', change, planTimeoutMs(flags.timeout))
-  await printPlan(terminal, flags, cluster, shaped<{ plan: PlanShown | null }>(reply, 'plan', 'plan.stage').plan)
+  const { plan } = await askAdmin(cluster, 'plan.stage', change, planTimeoutMs(flags.timeout), 'plan')
+  await printPlan(terminal, flags, cluster, plan)
 }
 
 function planTimeoutMs(timeoutMs: number): number {
@@ -54,11 +56,11 @@ export function definePlanOrder(
 export async function orderPlan(
   cluster: Cluster,
   what: 'commit' | 'pause' | 'resume' | 'abort' | 'throttle',
-  request: Readonly<Record<string, unknown>>,
+  request: AdminRequest<'plan.commit' | 'plan.throttle'>,
   timeoutMs: number
 ): Promise<PlanBrief | null> {
-  const name = `plan.${what}`
-  return shaped<{ plan: PlanBrief | null }>(await cluster.admin(name, request, timeoutMs), 'plan', name).plan
+  const name = `plan.${what}` as const
+  return (await askAdmin(cluster, name, request, timeoutMs, 'plan')).plan
 }
 
 export async function printBrief(

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { RingShown } from '../../ops/cluster/cluster.ts'
-import { type HostShown, marginOf } from '../../cli/connection/cluster-shapes.ts'
+import { marginOf } from '../../cli/connection/cluster-shapes.ts'
+import type { RingShown, HostShown } from '../../ops/cluster/cluster.ts'
 
 t.test(
   'margin: one host of a cluster that is still being founded → its partitions have no quorum; as a whole cluster they do',

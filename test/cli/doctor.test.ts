@@ -1,10 +1,10 @@
 import t from 'tap'
-import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
-import type { HostShown } from '../../cli/connection/cluster-shapes.ts'
 import type { ClusterFacts } from '../../cli/doctor/cluster-findings.ts'
 import { type DoctorFacts, findingsOf } from '../../cli/doctor/findings.ts'
 import type { LocalFacts } from '../../cli/doctor/local-findings.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
+import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
+import type { HostShown } from '../../ops/cluster/cluster.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
