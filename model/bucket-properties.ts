@@ -1,7 +1,6 @@
 import { fault, type Fault } from './fault.ts'
 import { limits } from './limits.ts'
 import { bucketTypes } from './mergeable/bucket-type.ts'
-import { resolverNameFault } from './resolver-name.ts'
 import { isObject, isWhole } from './value-checks.ts'
 
 /*
@@ -43,6 +42,7 @@ const presets = {
   balanced: () => ({ r: 0, w: 0 })
 }
 
+const namePattern = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/
 const quorum = { kind: 'whole', max: 'n', zero: 'a quorum' } as const
 const oneOf = <const V extends string>(...values: V[]) => ({ kind: 'choice', values }) as const
 const limit = (unit: string, max: number) =>
@@ -227,4 +227,14 @@ function valueFault(name: keyof Schema, value: unknown, n: number): Fault | unde
 function unknownProperty(name: string): Fault {
   const shown = JSON.stringify(name.slice(0, 64))
   return fault('bad_request', `bucket property ${shown} is unknown: use one of ${propertyNames.join(', ')}`)
+}
+
+/** Validates the name of a merge function. Applications register these names, and buckets refer to them. */
+export function resolverNameFault(name: unknown): Fault | undefined {
+  if (typeof name === 'string' && namePattern.test(name)) return undefined
+  const shown = JSON.stringify(name)?.slice(0, 80)
+  return fault(
+    'bad_request',
+    `${shown} is not a name for a merge function: use 1 to 64 of A-Z a-z 0-9 _ . -, beginning with a letter or digit`
+  )
 }

@@ -1,6 +1,6 @@
 import type { Member } from './membership.ts'
 import { seatsMax } from './seat-rows.ts'
-import { wireOfSeatBlocks, wireSpoken } from './wire-version.ts'
+import { wireOfAll, wireOfSeatBlocks } from './wire-version.ts'
 
 /** Most rows that one host can have. */
 const rowsMax = 16
@@ -41,7 +41,7 @@ export function freeSeat(members: readonly Member[], host: Seating): number | un
   const present = members.filter(({ state }) => state !== 'left' && state !== 'removed')
   const seated = present.filter(({ dc, seat }) => dc === host.dc && seat !== undefined)
   const near = seated.filter(({ zone }) => zone === host.zone)
-  const hasBlocks = (wireSpoken([...present, host].map(({ version }) => version)) ?? 0) >= wireOfSeatBlocks
+  const hasBlocks = wireOfAll([...present, host]) >= wireOfSeatBlocks
   if (!hasBlocks && near.some(({ weight }) => weight !== host.weight)) return undefined
   const count = hasBlocks ? rowsFor(host.weight, seated) : 1
   const taken = new Set<number>()

@@ -105,3 +105,8 @@ export function wireRefusal(version: string, others: readonly string[]): string 
   if (least > spoken) return `it is too new: ${mismatch}; first upgrade the other hosts to a release that supports ${least}`
   return undefined
 }
+
+/** As `wireSpoken`, for hosts; 0 if there is no version that all of them support. */
+export function wireOfAll(hosts: readonly { readonly version: string }[]): number {
+  return wireSpoken(hosts.map(({ version }) => version)) ?? 0
+}

@@ -10,7 +10,7 @@ import { isGone, type Member } from '../../model/membership.ts'
 import type { ProbeOrder } from '../../model/probe-order.ts'
 import type { Promised } from '../../model/ring-change.ts'
 import type { Suspicion, LocalHealth } from '../../model/suspicion.ts'
-import { wireSpoken } from '../../model/wire-version.ts'
+import { wireOfAll } from '../../model/wire-version.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import type { Refused } from '../coordinator/coordinator-protocol.ts'
@@ -259,7 +259,7 @@ export function hasSettled(
 
 /** Whether all members support this version of the protocol between hosts. */
 export function speaks({ members }: GossipState, wire: number): boolean {
-  return (wireSpoken(members.members.flatMap(({ state, version }) => (isGone(state) ? [] : version))) ?? 0) >= wire
+  return wireOfAll(members.members.filter(({ state }) => !isGone(state))) >= wire
 }
 
 /** Saves the state that this host needs after a restart. */

@@ -9,16 +9,15 @@ import {
 } from '../../model/autoscale/autoscale.ts'
 import { type HostLoad, loadBetween, type LoadSample } from '../../model/autoscale/load.ts'
 import { type Fate, fateOf, planSeen, type Submitted } from '../../model/autoscale/plan-watch.ts'
-import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import { type PlanReply, gossipAgentOf, type PlanOrder, type WantedChange } from '../membership/gossip-protocol.ts'
+import { gossipAgentOf, type PlanOrder, type PlanReply } from '../membership/gossip-protocol.ts'
 import type { HostMessage, HostReply } from '../membership/host-protocol.ts'
 import { workerBehaviour, type WorkerContext, type WorkerState } from '../repair/worker.ts'
 import { highestN } from '../ring/bucket-table.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import type { ScaleSettings } from './autoscaler-protocol.ts'
 
-export type PlanStatus = Extract<PlanReply, { kind: 'plan-told' }>
+type PlanStatus = Extract<PlanReply, { kind: 'plan-told' }>
 
 /** How long to wait for a reply from the gossip agent of this host. */
 const answerMs = 5_000
@@ -26,7 +25,7 @@ const answerMs = 5_000
 const abortChecks = 2
 
 /** What the autoscaler knows about plans. */
-export interface PlanWatch {
+interface PlanWatch {
   /** The reply received since the last check. */
   status: PlanStatus | undefined
   /** The plan submitted by this autoscaler or an earlier one, until its outcome is known. */
@@ -39,81 +38,11 @@ export interface PlanWatch {
 }
 
 /** The result of checking the plan. */
-export interface WatchedPlan {
+interface WatchedPlan {
   /** Why the autoscaler must wait, as the second half of a sentence; undefined if no plan prevents a step. */
   readonly text: string | undefined
   /** The autoscaler's own plan, if it has just ended. */
   readonly ended?: { readonly plan: Submitted; readonly fate: Exclude<Fate, 'open'> }
-}
-
-function planWatch<M extends { readonly kind: string }, R>({ metrics }: Context<M, R>): PlanWatch {
-  const fate = (outcome: string): Counter =>
-    metrics.counter('autoscaler_plans_total', 'Plans submitted by the autoscaler, by outcome', { outcome })
-  const watch: PlanWatch = {
-    status: undefined,
-    own: undefined,
-    aborts: 0,
-    waitsFor: 0,
-    fates: { completed: fate('through'), aborted: fate('aborted'), void: fate('void'), refused: fate('refused') }
-  }
-  metrics.observe('autoscaler_waits_for_plan', "1 while the autoscaler is waiting for an operator's plan", () =>
-    watch.waitsFor === 0 ? 0 : 1
-  )
-  return watch
-}
-
-/** @param correlation id of the reply, `plan-told` or `refused` */
-function askForPlan<M extends { readonly kind: string }, R>(watch: PlanWatch, correlation: number, context: Context<M, R>): void {
-  watch.status = undefined
-  sendOrder({ what: 'tell' }, correlation, context)
-}
-
-/**
- * The autoscaler changes the ring only in this way: with a plan of one change. Operators can see, pause and abort it like their
- * own. The plan is kept by the autoscaler's host. It is refused if there is another plan, or if too few hosts would remain.
- * @param correlation id of the reply, `plan-told` or `refused`
- */
-function submitPlan<M extends { readonly kind: string }, R>(
-  change: WantedChange,
-  correlation: number,
-  context: Context<M, R>
-): void {
-  sendOrder({ what: 'submit', change }, correlation, context)
-}
-
-function sendOrder<M extends { readonly kind: string }, R>(order: PlanOrder, correlation: number, context: Context<M, R>): void {
-  context.send(gossipAgentOf(context.host), { kind: 'plan', order, replyTo: context.replyRef<PlanReply>(correlation) }, answerMs)
-}
-
-/** Also handles the reply to a submitted plan, which may be aborted before the next check. */
-function takeStatus(watch: PlanWatch, status: PlanStatus): void {
-  watch.status = status
-  const seen = planSeen(status.members, status.waitsFor)
-  if (seen.kind === 'own' && watch.own?.id !== seen.plan.id) watch.own = seen.plan
-}
-
-/** Determines whose plan exists, if any, and the outcome of the autoscaler's own. Must be called once per check. */
-function watchPlan<M extends { readonly kind: string }, R>(watch: PlanWatch, job: string, context: Context<M, R>): WatchedPlan {
-  const { status } = watch
-  if (status === undefined) return { text: 'it is not known whether there is a plan' }
-  const seen = planSeen(status.members, status.waitsFor)
-  if (seen.kind === 'operators' && seen.id !== watch.waitsFor) context.log.info({ job, plan: seen.id }, `waiting: ${seen.text}`)
-  watch.waitsFor = seen.kind === 'operators' ? seen.id : 0
-  if (seen.kind === 'own') {
-    watch.aborts = 0
-    return { text: seen.text }
-  }
-  const { own } = watch
-  const text = seen.kind === 'operators' ? seen.text : undefined
-  if (own === undefined) return { text }
-  const fate = fateOf(own, status.members)
-  watch.aborts = fate === 'aborted' ? watch.aborts + 1 : 0
-  if (fate === 'open' || (fate === 'aborted' && watch.aborts < abortChecks))
-    return { text: text ?? `the outcome of its plan for ${own.host} is not known yet` }
-  watch.own = undefined
-  watch.aborts = 0
-  watch.fates[fate].add()
-  return { text, ended: { plan: own, fate } }
 }
 
 type ScaleMessage =
@@ -232,7 +161,8 @@ function measure(state: ScaleState, context: ScaleContext): void {
   if (state.cluster === undefined) return
   state.looks++
   state.asked.clear()
-  askForPlan(state.plans, tellCorrelation, context)
+  state.plans.status = undefined
+  sendOrder({ what: 'tell' }, tellCorrelation, context)
   for (const { name } of state.cluster.view.hosts) {
     state.asked.set(++state.correlation, name)
     context.send(
@@ -302,7 +232,7 @@ function carryOut(state: ScaleState, { step, why, host }: Decision, present: num
   state.steps[step].add()
   if (step === 'shrink') state.leaving = host
   context.log.info({ job, host, present }, `submitting a plan for ${host} to ${step === 'join' ? 'join' : 'leave'}: ${why}`)
-  submitPlan({ kind: step === 'join' ? 'join' : 'leave', host }, submitCorrelation, context)
+  sendOrder({ what: 'submit', change: { kind: step === 'join' ? 'join' : 'leave', host } }, submitCorrelation, context)
 }
 
 /**
@@ -366,4 +296,60 @@ function refused(state: ScaleState, why: string, context: ScaleContext): void {
 
 function coolDown(state: ScaleState, context: ScaleContext): void {
   state.memory = { ...state.memory, wanted: undefined, restUntilMs: context.now() + state.settings.cooldownMs }
+}
+
+function planWatch({ metrics }: ScaleContext): PlanWatch {
+  const fate = (outcome: string): Counter =>
+    metrics.counter('autoscaler_plans_total', 'Plans submitted by the autoscaler, by outcome', { outcome })
+  const watch: PlanWatch = {
+    status: undefined,
+    own: undefined,
+    aborts: 0,
+    waitsFor: 0,
+    fates: { completed: fate('through'), aborted: fate('aborted'), void: fate('void'), refused: fate('refused') }
+  }
+  metrics.observe('autoscaler_waits_for_plan', "1 while the autoscaler is waiting for an operator's plan", () =>
+    watch.waitsFor === 0 ? 0 : 1
+  )
+  return watch
+}
+
+/**
+ * The autoscaler changes the ring only in this way: with a plan of one change. Operators can see, pause and abort it like their
+ * own. The plan is kept by the autoscaler's host. It is refused if there is another plan, or if too few hosts would remain.
+ * @param correlation id of the reply, `plan-told` or `refused`
+ */
+function sendOrder(order: PlanOrder, correlation: number, context: ScaleContext): void {
+  context.send(gossipAgentOf(context.host), { kind: 'plan', order, replyTo: context.replyRef<PlanReply>(correlation) }, answerMs)
+}
+
+/** Also handles the reply to a submitted plan, which may be aborted before the next check. */
+function takeStatus(watch: PlanWatch, status: PlanStatus): void {
+  watch.status = status
+  const seen = planSeen(status.members, status.waitsFor)
+  if (seen.kind === 'own' && watch.own?.id !== seen.plan.id) watch.own = seen.plan
+}
+
+/** Determines whose plan exists, if any, and the outcome of the autoscaler's own. Must be called once per check. */
+function watchPlan(watch: PlanWatch, job: string, context: ScaleContext): WatchedPlan {
+  const { status } = watch
+  if (status === undefined) return { text: 'it is not known whether there is a plan' }
+  const seen = planSeen(status.members, status.waitsFor)
+  if (seen.kind === 'operators' && seen.id !== watch.waitsFor) context.log.info({ job, plan: seen.id }, `waiting: ${seen.text}`)
+  watch.waitsFor = seen.kind === 'operators' ? seen.id : 0
+  if (seen.kind === 'own') {
+    watch.aborts = 0
+    return { text: seen.text }
+  }
+  const { own } = watch
+  const text = seen.kind === 'operators' ? seen.text : undefined
+  if (own === undefined) return { text }
+  const fate = fateOf(own, status.members)
+  watch.aborts = fate === 'aborted' ? watch.aborts + 1 : 0
+  if (fate === 'open' || (fate === 'aborted' && watch.aborts < abortChecks))
+    return { text: text ?? `the outcome of its plan for ${own.host} is not known yet` }
+  watch.own = undefined
+  watch.aborts = 0
+  watch.fates[fate].add()
+  return { text, ended: { plan: own, fate } }
 }

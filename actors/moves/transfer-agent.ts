@@ -3,7 +3,7 @@ import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { arrivalOf } from '../../model/ring-change.ts'
-import { wireOfPlans, wireSpoken } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfPlans } from '../../model/wire-version.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Metrics } from '../../runtime/metrics.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
@@ -26,7 +26,7 @@ import { type TransferCheckReply, type CheckDue, TransferChecks } from './transf
 import type { TransferQuestion, TransferStatus } from './transfer-protocol.ts'
 
 /** The transfer of one partition from one source. */
-export interface Run {
+interface Run {
   /** Changes with each request, so that late replies to an earlier one are ignored. */
   id: number
   readonly partition: number
@@ -49,56 +49,9 @@ export interface Run {
 }
 
 /** A reply is missing, or it is time for the next attempt. */
-export interface RunDue {
+interface RunDue {
   readonly kind: 'retry'
   readonly run: number
-}
-
-type Timers = Pick<Context<RunDue>, 'after' | 'cancel'>
-
-function runOf(partition: number, source: number): Run {
-  return {
-    id: 0,
-    partition,
-    source,
-    intake: '',
-    after: undefined,
-    step: undefined,
-    thread: undefined,
-    timer: undefined,
-    attempt: 0,
-    isWithoutFloors: false,
-    hasChanged: false
-  }
-}
-
-function countRecords({ whole, known }: PulledPage, metrics: Metrics): void {
-  const help = 'Records of partitions that this host takes over: transferred (whole) or already here (known)'
-  metrics.counter('transfer_records_total', help, { form: 'whole' }).add(whole)
-  metrics.counter('transfer_records_total', help, { form: 'known' }).add(known)
-}
-
-/** Sets a timer for when the current attempt should have ended. */
-function watch(run: Run, context: Timers): void {
-  wake(run, pullMs + 500 * run.attempt, context)
-}
-
-/** Retries after a pause. */
-function later(run: Run, context: Timers): void {
-  run.step = undefined
-  wake(run, Math.min(200 * 2 ** run.attempt, pullMs), context)
-}
-
-/** Stops waiting for a reply. */
-function rest(run: Run, context: Timers): void {
-  if (run.timer !== undefined) context.cancel(run.timer)
-  run.timer = undefined
-  run.step = undefined
-}
-
-function wake(run: Run, delayMs: number, context: Timers): void {
-  if (run.timer !== undefined) context.cancel(run.timer)
-  run.timer = context.after(delayMs, { kind: 'retry', run: run.id })
 }
 
 type TransferMessage =
@@ -276,7 +229,7 @@ function runChecks(state: TransferState, context: TransferContext): void {
 
 /** Hosts of earlier releases only compare trees with owners. */
 function canBeCompared({ hosts }: RingView): boolean {
-  return (wireSpoken(hosts.map(({ version }) => version)) ?? 0) >= wireOfPlans
+  return wireOfAll(hosts) >= wireOfPlans
 }
 
 function checked(state: TransferState, message: TransferCheckReply, context: TransferContext): void {
@@ -436,4 +389,49 @@ function taken(state: TransferState, run: Run, upTo: Key | undefined, context: T
 function failed(run: Run, why: Fault, context: TransferContext): void {
   context.log.warn({ partition: run.partition, source: run.source, code: why.code }, `retrying a transfer later: ${why.detail}`)
   later(run, context)
+}
+
+function runOf(partition: number, source: number): Run {
+  return {
+    id: 0,
+    partition,
+    source,
+    intake: '',
+    after: undefined,
+    step: undefined,
+    thread: undefined,
+    timer: undefined,
+    attempt: 0,
+    isWithoutFloors: false,
+    hasChanged: false
+  }
+}
+
+function countRecords({ whole, known }: PulledPage, metrics: Metrics): void {
+  const help = 'Records of partitions that this host takes over: transferred (whole) or already here (known)'
+  metrics.counter('transfer_records_total', help, { form: 'whole' }).add(whole)
+  metrics.counter('transfer_records_total', help, { form: 'known' }).add(known)
+}
+
+/** Sets a timer for when the current attempt should have ended. */
+function watch(run: Run, context: TransferContext): void {
+  wake(run, pullMs + 500 * run.attempt, context)
+}
+
+/** Retries after a pause. */
+function later(run: Run, context: TransferContext): void {
+  run.step = undefined
+  wake(run, Math.min(200 * 2 ** run.attempt, pullMs), context)
+}
+
+/** Stops waiting for a reply. */
+function rest(run: Run, context: TransferContext): void {
+  if (run.timer !== undefined) context.cancel(run.timer)
+  run.timer = undefined
+  run.step = undefined
+}
+
+function wake(run: Run, delayMs: number, context: TransferContext): void {
+  if (run.timer !== undefined) context.cancel(run.timer)
+  run.timer = context.after(delayMs, { kind: 'retry', run: run.id })
 }

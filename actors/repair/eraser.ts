@@ -6,7 +6,7 @@ import { erasureOf, nextExpiryOf } from '../../model/erasure.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { isEntry } from '../../model/mergeable/entry.ts'
 import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
-import { wireOfErasure, wireSpoken } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfErasure } from '../../model/wire-version.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { readIfSound } from '../../storage/record-store.ts'
@@ -283,7 +283,7 @@ class Eraser {
 function usableRing({ resources }: EraserContext): RingNews | undefined {
   const { news } = resources.shared.ring
   if (news === undefined || !isStable(news.view)) return undefined
-  return (wireSpoken(hostsOfAll(news.view).map(({ version }) => version)) ?? 0) >= wireOfErasure ? news : undefined
+  return wireOfAll(hostsOfAll(news.view)) >= wireOfErasure ? news : undefined
 }
 
 /** Values that expired by this time are due, if the other hosts' clocks agree. */

@@ -5,7 +5,7 @@ import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import type { HostView } from '../ring/ring-view.ts'
 import { type ExchangeMessage, type ExchangeReply, exchangeResponderName } from './exchange-protocol.ts'
-import { sizeOfMessage } from '../ring/message-size.ts'
+import { sizeOfMessage } from './exchange-records.ts'
 import { exchangeDefaults, type SystemResources } from '../ring/system-resources.ts'
 import {
   type VnodeRequestTerms,

@@ -9,7 +9,7 @@ import { FloorRound, phases } from './floor-round.ts'
 import { bucketsOfClasses, classesHash, type KeyClasses } from '../ring/key-classes.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
-import { awayOf, epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
+import { awayOf, epochOfAll, isStable, leaderOf } from '../ring/floor-owners.ts'
 import { hostNamed, ownersOf, preferenceOf, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import { floorDefaults, type SystemResources } from '../ring/system-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
@@ -99,7 +99,7 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
   undelivered(state, reason, context) {
     const round = state.rounds.get(Math.floor(context.correlation / correlations))
     if (round === undefined) return
-    round.give(`not reached (${reason})`)
+    round.abandon(`not reached (${reason})`)
     settle(state, Math.floor(context.correlation / correlations), round, context)
   },
 
@@ -117,7 +117,7 @@ function roundMsOf(context: AgentContext): number {
 function takeRing(state: AgentState, view: RingView): void {
   // Rounds in progress assume that the members have not changed.
   if (state.view === undefined || epochOfAll(state.view) !== epochOfAll(view) || !isStable(view)) {
-    for (const round of state.rounds.values()) round.give('the ring is changing')
+    for (const round of state.rounds.values()) round.abandon('the ring is changing')
     state.waiting.clear()
   }
   state.view = view
@@ -193,15 +193,13 @@ function startRounds(state: AgentState, context: AgentContext): void {
     // A round covers one class; the next round takes another.
     const n = classes[led.rounds++ % classes.length]!
     const id = state.nextRound++
-    const round = new FloorRound(partition, n, ownersOfAll(view, partition, n), view, classesOf(state, view))
+    const round = new FloorRound(partition, n, view, classesOf(state, view), (phase, slot) =>
+      context.replyRef(id * correlations + phases.indexOf(phase) * slots + slot)
+    )
     state.rounds.set(id, round)
-    round.start(refsOf(id, round, context), context)
+    round.start(context)
     watch(id, round, context)
   }
-}
-
-function refsOf(id: number, round: FloorRound, context: AgentContext): (slot: number) => Ref<VnodeReply> {
-  return slot => context.replyRef<VnodeReply>(id * correlations + phases.indexOf(round.phase) * slots + slot)
 }
 
 function watch(id: number, round: FloorRound, context: AgentContext): void {
@@ -211,7 +209,7 @@ function watch(id: number, round: FloorRound, context: AgentContext): void {
 function late(state: AgentState, message: Extract<AgentMessage, { kind: 'late' }>, context: AgentContext): void {
   const round = state.rounds.get(message.round)
   if (round === undefined || round.phase !== message.phase) return
-  round.give('no answer in time')
+  round.abandon('no answer in time')
   settle(state, message.round, round, context)
 }
 
@@ -221,7 +219,7 @@ function replied(state: AgentState, reply: VnodeReply, context: AgentContext): v
   if (round === undefined) return
   const { phase } = round
   if (Math.floor((context.correlation % correlations) / slots) !== phases.indexOf(phase)) return
-  round.replied(context.correlation % slots, reply, refsOf(id, round, context), context)
+  round.replied(context.correlation % slots, reply, context)
   if (round.end !== undefined) settle(state, id, round, context)
   else if (round.phase !== phase) watch(id, round, context)
 }

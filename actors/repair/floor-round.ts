@@ -4,7 +4,7 @@ import type { Key } from '../../model/key.ts'
 import { MerkleTree } from '../../model/merkle-tree.ts'
 import { decodeSiblingsOrEmpty, digestOf } from '../../model/siblings-codec.ts'
 import { descends, type VersionVector } from '../../model/version-vector.ts'
-import { wireOfErasure, wireSpoken } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfErasure } from '../../model/wire-version.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
 import { classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
@@ -17,6 +17,7 @@ import type { TreeRoot } from '../vnode/merkle-protocol.ts'
 
 export const phases = ['before', 'guard', 'prepare', 'roots', 'snapshot', 'compare', 'raise', 'sweep'] as const
 type Phase = (typeof phases)[number]
+type ReplyToOf = (phase: Phase, slot: number) => Ref<VnodeReply>
 type RoundContext = Context<never, SystemResources>
 
 /** The outcome of a round. */
@@ -50,6 +51,7 @@ export class FloorRound {
   readonly #view: RingView
   readonly #classes: KeyClasses
   readonly #owners: readonly HostView[]
+  readonly #replyToOf: ReplyToOf
   #phase: Phase = 'before'
   /** The hosts that this phase asks, and their replies. */
   #asked: readonly HostView[] = []
@@ -64,12 +66,14 @@ export class FloorRound {
   #changed: readonly Key[] = []
   #end: RoundEnd | undefined
 
-  constructor(partition: number, n: number, owners: readonly HostView[], view: RingView, classes: KeyClasses) {
+  /** @param replyToOf returns the reference to which the host in `slot` replies */
+  constructor(partition: number, n: number, view: RingView, classes: KeyClasses, replyToOf: ReplyToOf) {
     this.partition = partition
     this.n = n
     this.#view = view
     this.#classes = classes
-    this.#owners = owners
+    this.#owners = ownersOfAll(view, partition, n)
+    this.#replyToOf = replyToOf
   }
 
   get end(): RoundEnd | undefined {
@@ -80,22 +84,21 @@ export class FloorRound {
     return this.#phase
   }
 
-  /** @param refOf returns the reference to which the host in `slot` replies */
-  start(refOf: (slot: number) => Ref<VnodeReply>, context: RoundContext): void {
-    this.#enter('before', this.#owners, refOf, context)
+  start(context: RoundContext): void {
+    this.#enter('before', this.#owners, context)
   }
 
-  replied(slot: number, reply: VnodeReply, refOf: (slot: number) => Ref<VnodeReply>, context: RoundContext): void {
+  replied(slot: number, reply: VnodeReply, context: RoundContext): void {
     const host = this.#asked[slot]
     if (this.#end !== undefined || host === undefined || this.#replies[slot] !== undefined) return
     if (reply.kind === 'failed') return this.#stop(`${host.name}: ${reply.fault.detail}`)
     this.#replies[slot] = reply
     for (let index = 0; index < this.#asked.length; index++) if (this.#replies[index] === undefined) return
-    this.#proceed(refOf, context)
+    this.#proceed(context)
   }
 
   /** Ends the round after a timeout, or because the ring has changed. */
-  give(why: string): void {
+  abandon(why: string): void {
     const missing = this.#asked.filter((_, slot) => this.#replies[slot] === undefined).map(host => host.name)
     this.#stop(missing.length === 0 ? why : `${why}: ${missing.join(', ')}`)
   }
@@ -104,11 +107,11 @@ export class FloorRound {
     this.#end ??= { why: `${this.#phase}: ${why}`, purged: 0 }
   }
 
-  #enter(phase: Phase, hosts: readonly HostView[], refOf: (slot: number) => Ref<VnodeReply>, context: RoundContext): void {
+  #enter(phase: Phase, hosts: readonly HostView[], context: RoundContext): void {
     this.#phase = phase
     this.#asked = hosts
     this.#replies = new Array<VnodeReply | undefined>(hosts.length).fill(undefined)
-    for (const [slot, host] of hosts.entries()) this.#ask(slot, host, refOf(slot), context)
+    for (const [slot, host] of hosts.entries()) this.#ask(slot, host, this.#replyToOf(phase, slot), context)
   }
 
   #ask(slot: number, host: HostView, replyTo: Ref<VnodeReply>, context: RoundContext): void {
@@ -142,17 +145,17 @@ export class FloorRound {
     }
   }
 
-  #proceed(refOf: (slot: number) => Ref<VnodeReply>, context: RoundContext): void {
+  #proceed(context: RoundContext): void {
     switch (this.#phase) {
       case 'before': {
         const roots = this.#roots()
         if (roots === undefined) return
         this.#seenBefore = roots.map(({ seen }) => seen)
-        return this.#enter('guard', hostsOfAll(this.#view), refOf, context)
+        return this.#enter('guard', hostsOfAll(this.#view), context)
       }
       case 'guard':
         if (!this.#guarded(context)) return
-        return this.#enter('prepare', this.#owners, refOf, context)
+        return this.#enter('prepare', this.#owners, context)
       case 'prepare':
         for (const reply of this.#replies) {
           if (reply?.kind !== 'floor-prepared') return this.#stop('unexpected reply')
@@ -160,21 +163,21 @@ export class FloorRound {
           this.#floors.push(reply.floor)
           this.#hasOtherClasses ||= reply.classes !== undefined && reply.classes !== classesHash(this.#classes)
         }
-        return this.#enter('roots', this.#owners, refOf, context)
+        return this.#enter('roots', this.#owners, context)
       case 'roots': {
         const roots = this.#roots()
         if (roots === undefined) return
-        if (areEqual(roots)) return this.#raise(roots, refOf, context)
-        const wire = wireSpoken(this.#owners.map(({ version }) => version)) ?? 0
-        return wire < wireOfErasure ? this.#stop(differ) : this.#enter('snapshot', this.#owners, refOf, context)
+        if (areEqual(roots)) return this.#raise(roots, context)
+        const wire = wireOfAll(this.#owners)
+        return wire < wireOfErasure ? this.#stop(differ) : this.#enter('snapshot', this.#owners, context)
       }
       case 'snapshot':
         this.#changed = [...new Set(this.#replies.flatMap(reply => (reply?.kind === 'changed' ? reply.keys : [])))]
-        return this.#enter('compare', this.#owners, refOf, context)
+        return this.#enter('compare', this.#owners, context)
       case 'compare':
-        return this.#compare(refOf, context)
+        return this.#compare(context)
       case 'raise':
-        return this.#enter('sweep', this.#owners, refOf, context)
+        return this.#enter('sweep', this.#owners, context)
       case 'sweep': {
         let purged = 0
         for (const reply of this.#replies) if (reply?.kind === 'swept') purged += reply.purged
@@ -184,25 +187,25 @@ export class FloorRound {
   }
 
   /** Raises the floor that the owners prove with these roots. */
-  #raise(roots: readonly TreeRoot[], refOf: (slot: number) => Ref<VnodeReply>, context: RoundContext): void {
+  #raise(roots: readonly TreeRoot[], context: RoundContext): void {
     const witnesses = this.#floors.map(
       (floor, slot): FloorWitness => ({ floor, seen: roots[slot]!.seen, seenBefore: this.#seenBefore[slot]! })
     )
     const floor = provenFloor(witnesses, this.#minting)
     const isKept = !this.#hasOtherClasses && this.#floors.every(kept => descends(kept, floor))
     this.#floors = [floor]
-    this.#enter(isKept ? 'sweep' : 'raise', this.#owners, refOf, context)
+    this.#enter(isKept ? 'sweep' : 'raise', this.#owners, context)
   }
 
   /** Compares the snapshots without the changed keys. What is unsettled in those keys limits the floor. */
-  #compare(refOf: (slot: number) => Ref<VnodeReply>, context: RoundContext): void {
+  #compare(context: RoundContext): void {
     const snapshots = this.#replies.filter(reply => reply?.kind === 'snapshot-read')
     if (snapshots.length < this.#owners.length) return this.#stop('unexpected reply')
     const roots = snapshots.map(({ root, records }) => rootWithout(root, this.#changed, records))
     if (!areEqual(roots)) return this.#stop(differ)
     for (const at of this.#changed.keys())
       this.#minting.push(...unsettledIn(snapshots.map(({ records }) => decodeSiblingsOrEmpty(records[at]!))))
-    this.#raise(roots, refOf, context)
+    this.#raise(roots, context)
   }
 
   #guarded(context: RoundContext): boolean {

@@ -1,6 +1,6 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { quorumOf } from '../../model/quorum.ts'
-import { wireSpoken } from '../../model/wire-version.ts'
+import { wireOfAll } from '../../model/wire-version.ts'
 import type { ServedProperties } from './bucket-table.ts'
 import type { Replication } from './resize.ts'
 import { dataThreadOf, type HostView, isReachableDirectly, preferenceOf, type RingView, vnodeAddressOf } from './ring-view.ts'
@@ -64,7 +64,7 @@ export class RingIndex {
   constructor(view: RingView, self: string) {
     this.view = view
     this.self = view.hosts.find(host => host.name === self)
-    this.wire = wireSpoken(view.hosts.map(({ version }) => version)) ?? 0
+    this.wire = wireOfAll(view.hosts)
   }
 
   /** @param properties those of the key's bucket */

@@ -1,4 +1,4 @@
-import { resolverNameFault } from '../../model/resolver-name.ts'
+import { resolverNameFault } from '../../model/bucket-properties.ts'
 import { errorOf, type StoreError } from './errors.ts'
 import type { Found } from './found.ts'
 import { checkSource, MergeCalls, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
