@@ -115,9 +115,7 @@ const profile: ProfileShown = {
     ...share,
     busy_ms: 500,
     functions_seen: 1,
-    functions: [
-      { ...row, function: 'repliesOfOtherDatacenters', place: 'actors/coordinator/datacenters/other-datacenters.js:1234' }
-    ]
+    functions: [{ ...row, function: 'repliesOfOtherDatacenters', place: 'actors/coordinator/coordinator-protocol.js:1234' }]
   }
 }
 
@@ -137,6 +135,20 @@ const replies: Readonly<Record<string, unknown>> = {
   },
   explain: explanation,
   replication,
+  'log-levels-get': {
+    hosts: names.map((host, at) => ({
+      host,
+      reached: true,
+      levels: [
+        {
+          part: 'membership',
+          level: at === 0 ? 'info' : 'debug',
+          changed: at > 0,
+          until: at > 0 ? '2026-01-01T00:00:00.000Z' : null
+        }
+      ]
+    }))
+  },
   profile,
   'profile-begin': profile
 }
@@ -167,6 +179,7 @@ const cases: readonly (readonly [words: readonly string[], kept: readonly string
   [['status'], [...allHosts, 'eu-central-1c']],
   [['hosts'], [...hosts.flatMap(({ http, nats, pid }) => [http, nats, `${pid}`]), 'VERSION 0.12.3']],
   [['ring'], allHosts],
+  [['log', 'level'], allHosts],
   [['actors'], ['1234567890', 'exchange-responder-of-host']],
   [['bucket', 'get', 'users'], ['resolver']],
   [['buckets'], ['1234567890', '35184372088832']],
@@ -185,7 +198,7 @@ const cases: readonly (readonly [words: readonly string[], kept: readonly string
     ['config', 'print', '--data', '/var/lib/carillon'],
     ['/var/lib/carillon', '--data']
   ],
-  [['profile', '--seconds', '1'], ['actors/coordinator/datacenters/other-datacenters.js:1234']],
+  [['profile', '--seconds', '1'], ['actors/coordinator/coordinator-protocol.js:1234']],
   [['doctor'], [names[2]]]
 ]
 
