@@ -26,7 +26,8 @@ import { httpLoadOf } from '../ops/busiest/thread-load.ts'
 import { breakThread, type Fault } from './threads/fault-injection.ts'
 import { requestPrefixOf } from './nats/host-gateway.ts'
 import { certificateSecretOf } from './security/host-secrets.ts'
-import { followRing, httpSettings, renewDoor } from './threads/http-port.ts'
+import { followRing } from '../ops/local-store.ts'
+import { httpSettings, renewDoor } from './threads/http-port.ts'
 import { logOf } from '../ops/log/log-parts.ts'
 import { threadBus } from './threads/thread-bus.ts'
 import { type ProfileOrder, profileThread } from '../ops/profile/thread-profile.ts'
@@ -51,7 +52,7 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   const audit = auditOf(seat)
   const gate = new Gate(host.token, settings.users, certificateSecretOf(host))
   const adminDoor = openAdminDoor(host, connection, admin, seat.log, audit, gate)
-  const subscription = followRing(core, host.name, view => {
+  const subscription = followRing(core, systemClock, host.name, view => {
     feed.viewChanged(view)
     adminDoor.follow(view)
   })

@@ -255,7 +255,7 @@ export class Admin {
   async keys(wanted: KeysWanted, request: Members): Promise<JsonText<KeysShown>> {
     const query = keysQueryOf(wanted, request)
     const replicas = await this.buckets.filledOwners(query.bucket, query.timeoutMs)
-    return pageJson(wanted, await listOverNats(this.#core, this.#ordered, { ...query, replicas }))
+    return pageJson(wanted, await listOverNats(this.#core, this.#ordered, { ...query, replicas }), this.#core.wallMs())
   }
 
   /** The sizes are cached for ten seconds, because counting reads every record. */

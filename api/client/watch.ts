@@ -85,3 +85,14 @@ export function eventOf(data: Uint8Array): NumberedEvent | undefined {
     ? { event, publisher, number: number as number }
     : { event, publisher: '', number: 0 }
 }
+
+/** An exception in a program's callback must not affect the client. */
+export function callBack(callback: () => void): void {
+  try {
+    callback()
+  } catch (thrown) {
+    queueMicrotask(() => {
+      throw thrown
+    })
+  }
+}

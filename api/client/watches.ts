@@ -7,7 +7,7 @@ import { type Counted, EventLedger } from './event-ledger.ts'
 import { EventQueue } from './event-queue.ts'
 import type { ServerConnection } from './server-connection.ts'
 import type { Interruption } from './standing-connection.ts'
-import { eventOf, type GapReason, type NumberedEvent, type StoreEvent, type WatchOptions } from './watch.ts'
+import { callBack, eventOf, type GapReason, type NumberedEvent, type StoreEvent, type WatchOptions } from './watch.ts'
 
 /** Interval at which the server and the publishers of events are probed while there are watches, in milliseconds. */
 const tickMs = 1_000
@@ -182,18 +182,7 @@ export class Watches {
 function begin(watch: Watch): void {
   watch.readyMs = Date.now()
   const { onReady } = watch.options
-  if (onReady !== undefined) call(onReady)
-}
-
-/** An exception in a program's callback must not affect the client. */
-function call(callback: () => void): void {
-  try {
-    callback()
-  } catch (thrown) {
-    queueMicrotask(() => {
-      throw thrown
-    })
-  }
+  if (onReady !== undefined) callBack(onReady)
 }
 
 function isNew({ ledger, unnumbered }: Watch, { event, publisher, number }: NumberedEvent): boolean {
@@ -217,7 +206,7 @@ function reportGap(
   const { onGap } = options
   if (readyMs === undefined || onGap === undefined) return
   const from = new Date(Math.min(Math.max(fromMs, readyMs), toMs))
-  call(() => onGap({ bucket, from, to: new Date(toMs), why, hosts }))
+  callBack(() => onGap({ bucket, from, to: new Date(toMs), why, hosts }))
 }
 
 /** @returns undefined for anything else, such as an error or a notice that nothing listens */

@@ -1,15 +1,14 @@
 import type { FastifyInstance } from 'fastify'
-import { ringKeeperOf, type RingKeeperMessage, ringLeaseMs } from '../../actors/membership/ring-keeper-protocol.ts'
-import { isOutdated, type RingNews } from '../../actors/ring/ring-news.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { buildHttp, type HttpOptions, renewCertificate } from '../../api/http/http-door.ts'
 import type { HttpSettings } from '../../api/http/settings.ts'
-import { type Bus, threadAddressOf } from '../../bus/bus.ts'
+import type { Bus } from '../../bus/bus.ts'
 import { joinedBuses } from '../../bus/joined-buses.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
+import { followRing } from '../../ops/local-store.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
 import { threadBus } from './thread-bus.ts'
 import type { CommonSettings, DataThreadSettings } from './thread-settings.ts'
@@ -39,7 +38,7 @@ export async function keyPort(
   const [bus, doorBus] = joinedBuses(actorsBus, own)
   const core = new StoreCore({ bus: doorBus, clock: systemClock, random: Math.random, preferredHost: host.name })
   await own.ready()
-  const subscription = followRing(core, host.name)
+  const subscription = followRing(core, systemClock, host.name)
   const clients = new LoadCounts(limits.clientsCountedMax)
   const shared = { ports: threads, ...httpSettings(settings) }
   const app = await buildHttp({ core, admin: undefined, clients, log: logOf(log, 'http'), settings: shared, ...parts })
@@ -75,26 +74,4 @@ function doorTls({ tls, asksClients }: CommonSettings): HttpSettings['tls'] {
   const { ca, cert, key } = tls ?? {}
   if (ca === undefined || cert === undefined || key === undefined) return undefined
   return { cert, key, minVersion: 'TLSv1.2', ...(asksClients ? { ca, requestCert: true, rejectUnauthorized: true } : {}) }
-}
-
-/** Keeps the core's view of the ring up to date, from this host's ring keeper. */
-export function followRing(core: StoreCore, host: string, changed?: (view: RingNews['view']) => void): { end(): void } {
-  const keeper = ringKeeperOf(threadAddressOf(host, 'system'))
-  const replyTo = core.listen<RingNews>(({ view }) => {
-    if (isOutdated(view, core.view)) return
-    core.setView(view)
-    changed?.(view)
-  })
-  let timer: NodeJS.Timeout
-  const subscribe = (): void => {
-    core.tell(keeper, { kind: 'subscribe', have: core.view?.revision ?? '', replyTo } as RingKeeperMessage)
-    timer = setTimeout(subscribe, core.view === undefined ? ringLeaseMs / 8 : ringLeaseMs)
-  }
-  subscribe()
-  return {
-    end() {
-      clearTimeout(timer)
-      core.unlisten(replyTo)
-    }
-  }
 }

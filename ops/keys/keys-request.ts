@@ -41,7 +41,7 @@ export function keysQueryOf(wanted: KeysWanted, request: Members): OrderedQuery 
   }
 }
 
-export function pageJson({ bucket, values }: KeysWanted, page: KeysPage): JsonText<KeysShown> {
+export function pageJson({ bucket, values }: KeysWanted, page: KeysPage, wallMs: number): JsonText<KeysShown> {
   const shown: string[] = []
   for (const { key, siblings } of page.pairs) {
     const text = isUtf8(key) ? JSON.stringify(key.toString('utf8')) : undefined
@@ -50,7 +50,7 @@ export function pageJson({ bucket, values }: KeysWanted, page: KeysPage): JsonTe
       shown.push(text ?? `{${encoded}}`)
       continue
     }
-    const members = listedMembers(siblings, Date.now())
+    const members = listedMembers(siblings, wallMs)
     if (members !== undefined) shown.push(`{${text === undefined ? encoded : `"key":${text}`},${members}}`)
   }
   const list = values ? 'pairs' : 'keys'

@@ -1,0 +1,88 @@
+import { ringKeeperOf, type RingKeeperMessage, ringLeaseMs } from '../actors/membership/ring-keeper-protocol.ts'
+import { isOutdated, type RingNews } from '../actors/ring/ring-news.ts'
+import { errorOf, StoreError } from '../api/client/errors.ts'
+import { LocalWatches } from '../api/client/local-watches.ts'
+import type { StorePorts } from '../api/client/store.ts'
+import type { StoreCore } from '../api/client/store-core.ts'
+import { threadAddressOf } from '../bus/bus.ts'
+import { fault } from '../model/fault.ts'
+import type { Cancellable, Clock } from '../runtime/clock.ts'
+import type { Admin } from './admin.ts'
+import type { Act } from './audit/audit-trail.ts'
+
+export interface LocalOptions {
+  /** A core on the bus of the host's threads. The ports close it. */
+  readonly core: StoreCore
+  readonly clock: Clock
+  readonly host: string
+  /** Called for each admin request that belongs in the audit. */
+  readonly note?: ((act: Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>) => void) | undefined
+}
+
+/**
+ * The ports of a `Store` whose only host is in the same process, without NATS. The host's data threads must run
+ * `eventRelaySpec` as their publisher. Await `core.ready()` before the first request.
+ */
+export function localPorts({ core, clock, host, note }: LocalOptions): StorePorts {
+  const ring = followRing(core, clock, host)
+  const watches = new LocalWatches(core, clock, host)
+  let admin: Admin | undefined
+  const answer = async (name: string, request: object): Promise<unknown> => {
+    // Loaded on demand, since the table of operations takes longer to load than the store itself.
+    const [{ Admin }, { adminAnswer }] = await Promise.all([import('./admin.ts'), import('./admin-requests.ts')])
+    admin ??= new Admin({ core, host, isOpen: true })
+    const text = await adminAnswer(admin, name, Buffer.from(JSON.stringify(request)), note)
+    // Metrics are plain text, not JSON.
+    return name === 'metrics' ? text : JSON.parse(text)
+  }
+  return {
+    core,
+    clock,
+    random: Math.random,
+    admin: (name, request, timeoutMs) =>
+      new Promise((resolve, reject) => {
+        if (core.isClosed) return reject(errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' })))
+        const late = clock.after(timeoutMs, () => reject(errorOf(fault('timeout', `there was no answer to ${name} in time`))))
+        answer(name, request)
+          .finally(() => late.cancel())
+          .then(resolve, (error: Error) => reject(error instanceof StoreError ? error : unexpected(name, error)))
+      }),
+    watch: (bucket, eventsMax, options) => watches.add(bucket, eventsMax, options),
+    async close() {
+      ring.end()
+      watches.close()
+      await core.close()
+    }
+  }
+}
+
+function unexpected(name: string, cause: Error): StoreError {
+  return Object.assign(errorOf(fault('internal', `the request ${name} failed unexpectedly: ${cause.message}`)), { cause })
+}
+
+/** Keeps the core's view of the ring up to date, from this host's ring keeper. */
+export function followRing(
+  core: StoreCore,
+  clock: Clock,
+  host: string,
+  changed?: (view: RingNews['view']) => void
+): { end(): void } {
+  const keeper = ringKeeperOf(threadAddressOf(host, 'system'))
+  const replyTo = core.listen<RingNews>(({ view }) => {
+    if (isOutdated(view, core.view)) return
+    core.setView(view)
+    changed?.(view)
+  })
+  let timer: Cancellable
+  const subscribe = (): void => {
+    core.tell(keeper, { kind: 'subscribe', have: core.view?.revision ?? '', replyTo } as RingKeeperMessage)
+    timer = clock.after(core.view === undefined ? ringLeaseMs / 8 : ringLeaseMs, subscribe)
+  }
+  subscribe()
+  return {
+    end() {
+      timer.cancel()
+      core.unlisten(replyTo)
+    }
+  }
+}
