@@ -1,4 +1,5 @@
 // Rules for imports and files, as data. scripts/lint-structure.mjs checks them, and CONTRIBUTING.md explains them.
+import { readFileSync } from 'node:fs'
 
 export const linesWarned = 500
 
@@ -61,7 +62,9 @@ export const rooms = {
 }
 
 /** Files that may consist of re-exports: the entry points of the package. */
-export const barrels = ['index.ts', 'runtime/index.ts', 'simulation/index.ts']
+export const barrels = Object.values(
+  JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')).exports
+).flatMap(door => door.default?.replace(/^\.\/build\/(.+)\.js$/, '$1.ts') ?? [])
 
 /** Folders whose code may use clock, randomness, timers, process, disk and network only through the context or a port. */
 export const pureFolders = ['model/', 'actors/', 'runtime/']

@@ -23,7 +23,7 @@ t.test('operations: the client loads nothing of ops/, and the table loads no cod
   const loadedBy = (entry: string): readonly string[] => {
     const files = new Set([entry])
     for (const file of files)
-      for (const [, path = ''] of read(file).matchAll(/^(?:import|export) \{[^}]*\} from '(\.[^']+)'/gm))
+      for (const [, path = ''] of read(file).matchAll(/^(?:import|export) (?:\{[^}]*\}|\*) from '(\.[^']+)'/gm))
         files.add(join(dirname(file), path))
     return [...files].filter(file => file.startsWith('ops/'))
   }

@@ -26,6 +26,7 @@ interface Packed {
 }
 
 const unpackedBytesMax = 5_000_000
+const { exports: entryPoints } = JSON.parse(read('package.json')) as { exports: object }
 const installOptions = ['--prefer-offline', '--no-audit', '--no-fund']
 /** What npm prints if the registry is unreachable and its cache lacks a package. */
 const unreachable =
@@ -121,11 +122,11 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
   const [packed] = JSON.parse(stdout) as Packed[]
   t.ok(packed!.unpackedSize < unpackedBytesMax, `${packed!.unpackedSize} bytes`)
   const paths = packed!.files.map(file => file.path)
-  const rooms = ['actors', 'api', 'bench/peers', 'bus', 'cli', 'deploy', 'model', 'ops', 'runtime', 'simulation', 'storage'].join(
-    '|'
-  )
+  const { include } = JSON.parse(read('tsconfig.json')) as { include: string[] }
+  const rooms = [...include.filter(name => !/^(?:\*.*|bench|chaos|examples|test)$/.test(name)), 'bench/peers'].join('|')
+  const doors = ['index', ...Object.keys(entryPoints).map(name => name.slice(2))].filter(Boolean).join('|')
   const wanted = new RegExp(
-    `^(?:LICENSE|[A-Z]+\\.md|package\\.json|docs/[^/]+|examples/.+|build/(?:index|(?:${rooms})/.+)\\.(?:js|d\\.ts)|build/deploy/bundles/.+\\.map\\.br|build/console/site/.+|build/sbom\\.json)$`
+    `^(?:LICENSE|[A-Z]+\\.md|package\\.json|docs/[^/]+|examples/.+|build/(?:${doors}|(?:${rooms})/.+)\\.(?:js|d\\.ts)|build/deploy/bundles/.+\\.map\\.br|build/console/site/.+|build/sbom\\.json)$`
   )
   t.strictSame(
     paths.filter(path => !wanted.test(path)),

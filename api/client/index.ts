@@ -1,0 +1,61 @@
+/// <reference types="node" preserve="true" />
+// This import has to come first.
+import { withdrawRequire } from './bundled-require.ts'
+
+/*
+ * What applications import from 'carillon/client'. It loads nothing of a host.
+ */
+
+withdrawRequire()
+
+export { connect } from './client.ts'
+export type { ConnectOptions } from './client-options.ts'
+export {
+  Store,
+  type BucketOptions,
+  type ClientSession,
+  type Session,
+  type SessionOptions,
+  type StoreFigures
+} from './store.ts'
+export { Bucket } from './bucket.ts'
+export type { BatchOptions, KeyOutcome, Operation, Outcome } from './batch.ts'
+export type { KeysOptions } from './bucket-ports.ts'
+export { ChangeFeed, type ChangesGap, type ChangesOptions, type StoreChange } from './change-feed.ts'
+export type { ApplyOptions, ValueOperation } from './apply-operation.ts'
+export type { MergeFunction, MergeSource } from './merge-function.ts'
+export type { MergeTrial, TrialOptions } from './merge-trial.ts'
+export type { MergeFailure, ResolverOptions } from './resolvers.ts'
+export type { Found, Stored, Version } from './found.ts'
+export type { PutBytesOptions, PutOptions, ReadOptions, WriteOptions } from './operation-options.ts'
+export type { StoreKey } from './store-key.ts'
+export type { Updated, UpdateOptions } from './update.ts'
+export type { EncodedValue, ValueCodec } from './value-codec.ts'
+export type { GapReason, StoreEvent, WatchGap, WatchOptions } from './watch.ts'
+export {
+  AlreadyRunning,
+  BadRequest,
+  CorruptRecord,
+  Forbidden,
+  InternalError,
+  KeyExists,
+  NotAllowed,
+  NotFound,
+  Overloaded,
+  PreconditionFailed,
+  QuorumUnavailable,
+  RateLimited,
+  StorageFailed,
+  StorageFull,
+  StoreError,
+  Timeout,
+  TooLarge,
+  TooManySiblings,
+  Unauthorized,
+  Unavailable,
+  UnsupportedMediaType
+} from './errors.ts'
+export type { Fault, FaultCode, FaultFigures } from '../../model/fault.ts'
+export type { Acknowledgement, Receipt, Strength } from '../../actors/coordinator/coordinator-protocol.ts'
+export type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
+export type { RingView } from '../../actors/ring/ring-view.ts'
