@@ -126,11 +126,55 @@ export async function shrinkToPackage(top, out) {
     files.set(path, code)
   }
   const declarations = doors.map(door => inOut(door.types))
+  dropUnusedDeclarations(declarations)
   for (const path of reachable(declarations, '.d.ts')) files.set(path, withTabs(readFileSync(path, 'utf8')))
   rmSync(out, { recursive: true })
   for (const [path, content] of files) {
     mkdirSync(dirname(path), { recursive: true })
     writeFileSync(path, content)
+  }
+}
+
+/** The place between two statements of the compiler's declarations, before the comments of the second. */
+const statementStart = /(?<=[;}]\n)(?=(?:\/\*(?:[^*]|\*(?!\/))*\*\/\n)*(?:import|export|declare|interface|type) )/
+const declaredName = /^(?:export )?(?:declare )?(?:abstract )?(?:class|const|function|interface|type) (\w+)/
+const namedImports = /^(import (?:type )?\{)(.*)(\}.*\n)/gm
+
+/**
+ * Rewrites the declarations without those that the entry points do not lead to. It goes by names alone, so it keeps a few too many.
+ * @param entries paths of the entry points' declarations
+ */
+function dropUnusedDeclarations(entries) {
+  const used = new Set()
+  const files = [...reachable(entries, '.d.ts')].map(path => ({ path, text: readFileSync(path, 'utf8') }))
+  const exportedWhole = files.flatMap(({ path, text }) =>
+    [...text.matchAll(/^export (?:type )?\*.* '(.+)\.ts'/gm)].map(([, stem]) => join(dirname(path), `${stem}.d.ts`))
+  )
+  const unused = new Set()
+  for (const file of files) {
+    const isWhole = [...entries, ...exportedWhole].includes(file.path)
+    file.parts = file.text.split(statementStart).map(text => {
+      const code = text.replace(/^\s*\/\*[^]*?\*\/\n?/gm, '')
+      const words = code.match(code.startsWith('import') ? /\w+(?= as )/g : /\w+/g) ?? []
+      return { text, words, name: isWhole ? undefined : declaredName.exec(code)?.[1] }
+    })
+    for (const part of file.parts) unused.add(part)
+  }
+  for (let before; before !== unused.size; ) {
+    before = unused.size
+    for (const part of unused) {
+      if (part.name !== undefined && !used.has(part.name)) continue
+      unused.delete(part)
+      for (const word of part.words) used.add(word)
+    }
+  }
+  for (const { path, parts } of files) {
+    const kept = parts.flatMap(part => (unused.has(part) ? [] : part.text)).join('')
+    const text = kept.replace(namedImports, (_, start, list, end) => {
+      const names = list.split(',').filter(name => used.has(name.trim().split(' ').at(-1)))
+      return names.length === 0 ? '' : start + names.join(',') + end
+    })
+    writeFileSync(path, /^(?:import|export) /m.test(text) ? text : `${text}export {};\n`)
   }
 }
 
@@ -142,7 +186,29 @@ function withTabs(text) {
 function movedMap(text, folder, top, out) {
   const map = JSON.parse(text)
   const moved = source => relative(folder, join(out, relative(top, resolve(folder, source))))
-  return JSON.stringify({ ...map, sources: map.sources.map(source => (source.endsWith('.ts') ? moved(source) : source)) })
+  const sources = map.sources.map(source => (source.endsWith('.ts') ? moved(source) : source))
+  return JSON.stringify({ ...map, sources, names: [], mappings: byLines(map.mappings) })
+}
+
+const digits = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
+
+/** Keeps only the mappings at which another line of the sources begins. Traces then name the right line, and its first column. */
+function byLines(mappings) {
+  // Each segment holds differences to the one before: column in the bundle, file, line. A line of the bundle resets the column.
+  const lines = mappings.split(';').map(line => {
+    let skipped = 0
+    const kept = (line.match(/[^,]+/g) ?? []).flatMap((segment, index) => {
+      const [column, file = 'A', row = 'A'] = segment.match(/[g-z0-9+/]*[A-Za-f]/g)
+      skipped += [...column].reduceRight((sum, digit) => sum * 32 + (digits.indexOf(digit) % 32), 0) / 2
+      if (index > 0 && file === 'A' && row === 'A') return []
+      let [text, rest] = ['', skipped * 2]
+      for (; rest >= 32; rest >>= 5) text += digits[32 + (rest % 32)]
+      skipped = 0
+      return `${text}${digits[rest]}${file}${row}A`
+    })
+    return kept.join(',')
+  })
+  return lines.join(';')
 }
 
 /** These files, and all files with the given ending that they name, directly or not. */
