@@ -105,6 +105,24 @@ export interface Bus {
   close(): Promise<void>
 }
 
+/** A bus to a broker. */
+export interface ReadyBus extends Bus {
+  /** After `listen`: waits until other threads can reach this one. */
+  ready(): Promise<void>
+}
+
+/** How an application's own actors reach those of other hosts. */
+export interface NatsOptions {
+  /** One or more `nats://host:port`. */
+  readonly servers: string | readonly string[]
+  readonly user?: string | undefined
+  readonly password?: string | undefined
+  /** PEM texts. If given, TLS is required. */
+  readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string }
+  /** First token of all subjects, which keeps systems on the same servers apart. Default 'actors'. */
+  readonly cluster?: string
+}
+
 /**
  * Wildcard for the host part of an address: it selects the named thread on every reachable host. A host that knows no others
  * uses it to find them.

@@ -34,8 +34,8 @@ const locateMsMax = 1_000
 export interface NatsBusOptions {
   /** One or more `nats://host:port`. */
   readonly servers: string | readonly string[]
-  readonly user?: string
-  readonly password?: string
+  readonly user?: string | undefined
+  readonly password?: string | undefined
   /** Used for all connections, including direct ones; undefined: no TLS. */
   readonly tls?: TlsMaterial | undefined
   readonly scheme: SubjectScheme

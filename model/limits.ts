@@ -147,6 +147,8 @@ export const limits = Object.freeze({
   schedulerTurnMsMax: 5,
   actorsPerThreadMax: 200_000,
   timersPerActorMax: 65_536,
+  /** Calls of `ask` that wait for their replies on one thread. */
+  asksPerThreadMax: 65_536,
   requestTimeoutMsDefault: 2_000,
   requestTimeoutMsMax: 60_000,
   /** Requests that one coordinator has in flight and not yet answered. */

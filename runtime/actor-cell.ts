@@ -4,6 +4,7 @@ import { limits } from '../model/limits.ts'
 import { ActorContext, type ContextOwner } from './actor-context.ts'
 import type { HostOfCells } from './cell-host.ts'
 import type { ActorDescription, ActorSpec, AnyBehaviour } from './actor.ts'
+import { crashReplyTo } from './ask.ts'
 import { type Child, type EndReason, type Parent, Shutdown } from './child.ts'
 import type { Cancellable } from './clock.ts'
 import { type CrashReport, errorOf, errorText } from './crash.ts'
@@ -46,8 +47,12 @@ export class ActorCell implements Child, ContextOwner {
   #crashes: CrashReport[] | undefined = undefined
   #shutdown: Cancellable | undefined = undefined
   #isSuspended = false
-  /** Whether the suspended actor was taken off the run queue while messages wait. */
+  /** Whether the actor was taken off the run queue while messages wait, because it is suspended or awaits a handler. */
   #isParked = false
+  /** The handler whose promise has not settled. */
+  #awaited: 'start' | 'receive' | 'stop' | undefined = undefined
+  /** The message of that handler. */
+  #awaitedItem: unknown = undefined
 
   constructor(host: CellHost, parent: Parent, spec: ActorSpec) {
     this.#host = host
@@ -73,7 +78,9 @@ export class ActorCell implements Child, ContextOwner {
     this.#exit = undefined
     this.state = 'starting'
     try {
-      this.#actorState = this.#behaviour.start(this.spec.args, context)
+      const started: unknown = this.#behaviour.start(this.spec.args, context)
+      if (isPromise(started)) this.#await('start', started, context, undefined)
+      else this.#actorState = started
     } catch (thrown) {
       const error = errorOf(thrown)
       this.#report(error, null)
@@ -148,11 +155,11 @@ export class ActorCell implements Child, ContextOwner {
   exit(reason: 'normal' | Error): void {
     if (this.#exit !== undefined) return
     this.#exit = reason
-    // If a message is being handled, `run` ends the actor afterwards. Otherwise it must be scheduled here.
+    // If a message is being handled, the actor ends afterwards. Otherwise its end must be scheduled here.
     const { incarnation } = this
     if (this.#host.running !== this) {
       this.#host.soon(() => {
-        if (this.incarnation === incarnation && this.alive) this.#exited(null)
+        if (this.incarnation === incarnation && this.alive && this.#awaited === undefined) this.#exited(undefined)
       })
     }
   }
@@ -164,6 +171,10 @@ export class ActorCell implements Child, ContextOwner {
 
   resume(): void {
     this.#isSuspended = false
+    this.#unpark()
+  }
+
+  #unpark(): void {
     if (!this.#isParked) return
     this.#isParked = false
     this.queued = false
@@ -182,7 +193,7 @@ export class ActorCell implements Child, ContextOwner {
     const context = this.#context
     const state = this.#actorState
     if (context === undefined) return
-    if (this.#isSuspended) {
+    if (this.#isSuspended || this.#awaited !== undefined) {
       // Marking the actor as queued keeps it from being scheduled again.
       this.queued = true
       this.#isParked = true
@@ -204,23 +215,54 @@ export class ActorCell implements Child, ContextOwner {
           continue
         }
         handled += 1
-        if (lane === mailbox.control) this.#control(item, behaviour, state, context)
-        else behaviour.receive(state, item, context)
+        const result =
+          lane === mailbox.control ? this.#control(item, behaviour, state, context) : behaviour.receive(state, item, context)
+        if (result !== undefined && isPromise(result)) {
+          this.#await('receive', result, context, item)
+          host.tick()
+          break
+        }
         if (this.#exit !== undefined) break
         if (host.tick()) break
       }
     } catch (thrown) {
       this.#handled += handled
       this.#figures.handled.add(handled)
-      this.#crash(errorOf(thrown), kindOf(item))
+      this.#crash(errorOf(thrown), item)
       return
     }
-    context.correlation = 0
-    context.deadlineMs = Number.POSITIVE_INFINITY
-    context.traceparent = undefined
     this.#handled += handled
     this.#figures.handled.add(handled)
-    if (this.#exit !== undefined) this.#exited(kindOf(item))
+    if (this.#awaited !== undefined) return
+    context.clear()
+    if (this.#exit !== undefined) this.#exited(item)
+  }
+
+  /** Holds back all messages until a handler's promise settles. The outcome takes effect in a turn, like that of any handler. */
+  #await(handler: 'start' | 'receive', promise: PromiseLike<unknown>, context: ActorContext<ActorCell>, item: unknown): void {
+    this.#awaited = handler
+    this.#awaitedItem = item
+    const resolved = (value: unknown): void => {
+      if (!context.alive) {
+        // The state came too late, but may hold something that has to be closed.
+        if (handler === 'start') void this.#callStop(value, new Shutdown(`${this.name} ended while it started`), context)
+        return
+      }
+      if (handler === 'start') this.#actorState = value
+      this.#awaited = undefined
+      this.#awaitedItem = undefined
+      context.clear()
+      if (this.#exit !== undefined) this.#exited(item)
+      else this.#unpark()
+    }
+    const rejected = (error: Error): void => {
+      if (context.alive) this.#crash(error, item)
+      else this.#host.log.warn({ actor: this.name, error: errorText(error) }, 'a handler failed after its actor had ended')
+    }
+    Promise.resolve(promise).then(
+      value => this.#host.soon(() => resolved(value)),
+      (thrown: unknown) => this.#host.soon(() => rejected(errorOf(thrown)))
+    )
   }
 
   drain(): boolean {
@@ -277,11 +319,12 @@ export class ActorCell implements Child, ContextOwner {
   describe(): ActorDescription {
     const last = this.#crashes?.at(-1)
     const summary = this.alive ? this.#summary() : null
-    const description = {
+    const isStarting = this.state === 'running' && this.#awaited === 'start'
+    const description: ActorDescription = {
       name: this.name,
       kind: this.#behaviour.kind,
       thread: this.#host.thread,
-      state: this.#isSuspended ? ('suspended' as const) : this.state,
+      state: this.#isSuspended ? 'suspended' : isStarting ? 'starting' : this.state,
       incarnation: this.incarnation,
       restarts: this.#restarts,
       mailbox: { length: this.mailbox.length, limit: this.mailbox.data.limit, handled: this.#handled, refused: this.refused },
@@ -291,21 +334,23 @@ export class ActorCell implements Child, ContextOwner {
     return summary === null ? description : { ...description, summary }
   }
 
-  #control(item: unknown, behaviour: AnyBehaviour, state: unknown, context: ActorContext<ActorCell>): void {
+  #control(item: unknown, behaviour: AnyBehaviour, state: unknown, context: ActorContext<ActorCell>): unknown {
     if (item instanceof Timer) {
       // The timer was cancelled after it fell due.
-      if (item.owner !== this) return
+      if (item.owner !== this) return undefined
       this.#host.timers.release(item)
-      behaviour.receive(state, item.message, context)
-    } else if (item instanceof Undelivered) behaviour.undelivered?.(state, item.reason, context)
-    else if (item instanceof Unreachable) behaviour.unreachable?.(state, item.thread, context)
-    else behaviour.receive(state, item, context)
+      return behaviour.receive(state, item.message, context)
+    }
+    if (item instanceof Undelivered) return behaviour.undelivered?.(state, item.reason, context)
+    if (item instanceof Unreachable) return behaviour.unreachable?.(state, item.thread, context)
+    return behaviour.receive(state, item, context)
   }
 
-  #exited(messageKind: string | null): void {
+  /** @param item the message that was handled last, if the exit follows one */
+  #exited(item: unknown): void {
     const reason = this.#exit!
     if (reason !== 'normal' && !(reason instanceof Shutdown)) {
-      this.#crash(reason, messageKind)
+      this.#crash(reason, item)
       return
     }
     const draining = this.state === 'draining'
@@ -313,43 +358,71 @@ export class ActorCell implements Child, ContextOwner {
     this.#parent.childEnded(this, draining ? 'drained' : reason)
   }
 
-  #crash(error: Error, messageKind: string | null): void {
+  #crash(error: Error, item: unknown): void {
     const draining = this.state === 'draining'
-    this.#report(error, messageKind)
-    this.#end(error)
+    this.#report(error, kindOf(item))
+    this.#end(error, item)
     this.#parent.childEnded(this, draining ? 'drained' : error)
   }
 
   /** @returns true if the actor has drained and has now ended */
   #drained(): boolean {
-    if (this.mailbox.length > 0) return false
+    if (this.mailbox.length > 0 || this.#awaited !== undefined) return false
     try {
-      if (this.#behaviour.idle?.(this.#actorState) === false) return false
-      this.#end('drained')
+      if (notPromise('idle', this.#behaviour.idle?.(this.#actorState)) === false) return false
     } catch (thrown) {
       const error = errorOf(thrown)
       this.#report(error, null)
       this.#end(error)
+      return true
     }
-    return true
+    const context = this.#context!
+    const stopping = this.#callStop(this.#actorState, 'drained', context)
+    if (stopping === undefined) {
+      this.#end(undefined)
+      return true
+    }
+    this.#awaited = 'stop'
+    const stopped = (): void => {
+      if (!context.alive) return
+      this.#end(undefined)
+      this.#parent.childEnded(this, 'drained')
+    }
+    void stopping.then(() => this.#host.soon(stopped))
+    return false
   }
 
-  /** Ends an incarnation. @param reason passed to `stop`; undefined if `start` failed, so that there is no state */
-  #end(reason: EndReason | undefined): void {
+  /** A failure is only logged, since the actor ends anyway. @returns a promise that never rejects, if `stop` is asynchronous */
+  #callStop(state: unknown, reason: EndReason, context: ActorContext<ActorCell>): Promise<unknown> | undefined {
+    const failed = (thrown: unknown): void =>
+      this.#host.log.error({ actor: this.name, error: errorText(errorOf(thrown)) }, 'the stop handler of an actor failed')
+    context.clear()
+    try {
+      const result = this.#behaviour.stop?.(state, reason, context)
+      if (isPromise(result)) return Promise.resolve(result).catch(failed)
+    } catch (thrown) {
+      failed(thrown)
+    }
+    return undefined
+  }
+
+  /**
+   * Ends an incarnation.
+   * @param reason passed to `stop`; undefined if `start` failed, or `stop` was already called
+   * @param item the message whose handling is cut short
+   */
+  #end(reason: EndReason | undefined, item = this.#awaitedItem): void {
     const context = this.#context
     if (context !== undefined) {
-      context.correlation = 0
-      context.deadlineMs = Number.POSITIVE_INFINITY
-      context.traceparent = undefined
-      if (reason !== undefined) {
-        try {
-          this.#behaviour.stop?.(this.#actorState, reason, context)
-        } catch (thrown) {
-          this.#host.log.error({ actor: this.name, error: errorText(errorOf(thrown)) }, 'the stop handler of an actor failed')
-        }
-      }
+      const hasState = this.#awaited === undefined || this.#awaited === 'receive'
+      if (reason !== undefined && hasState) void this.#callStop(this.#actorState, reason, context)
       context.alive = false
     }
+    const reply = reason instanceof Error ? crashReplyTo(item, reason) : undefined
+    // Sent together with a restart, and as data, so that it does not overtake a reply.
+    if (reply !== undefined) this.#host.soon(() => this.#host.tell(undefined, reply.to, reply.message, 'data', 0, undefined))
+    this.#awaited = undefined
+    this.#awaitedItem = undefined
     this.state = 'stopped'
     this.#context = undefined
     this.#actorState = undefined
@@ -384,11 +457,22 @@ export class ActorCell implements Child, ContextOwner {
   #summary(): Readonly<Record<string, unknown>> | null {
     if (this.#behaviour.summary === undefined || this.#actorState === undefined) return null
     try {
-      return this.#behaviour.summary(this.#actorState)
+      return notPromise('summary', this.#behaviour.summary(this.#actorState))
     } catch (thrown) {
       return { summary_failed: errorText(errorOf(thrown)) }
     }
   }
+}
+
+function isPromise(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then === 'function'
+}
+
+/** @throws {TypeError} if a handler that has to answer at once returned a promise */
+function notPromise<T>(handler: string, result: T): T {
+  if (!isPromise(result)) return result
+  result.then(undefined, () => {})
+  throw new TypeError(`${handler} returned a promise: make it synchronous`)
 }
 
 function kindOf(item: unknown): string | null {

@@ -1,6 +1,7 @@
 import type { Address, Lane, Message, Ref, ThreadAddress } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
 import type { ActorSpec, ChildSpec, Context, TimerId } from './actor.ts'
+import { type Asker, askTimeoutMsDefault } from './ask.ts'
 import type { Clock } from './clock.ts'
 import { type Log, withFields } from './log.ts'
 import type { Metrics } from './metrics.ts'
@@ -21,6 +22,7 @@ export interface ContextHost<O extends ContextOwner> {
   /** The time of the current turn. */
   recently(): number
   tell(from: O | undefined, to: Ref, message: Message, lane: Lane, budgetMs: number, traceparent: string | undefined): void
+  askFor(from: O, asker: Asker, to: Ref, question: Message, timeoutMs: number, traceparent: string | undefined): Promise<Message>
   startChild(supervisor: string, spec: ChildSpec): Ref | undefined
   stopChild(supervisor: string, name: string): void
 }
@@ -104,6 +106,19 @@ export class ActorContext<O extends ContextOwner> implements Context<Message, un
 
   signal<T extends Message>(to: Ref<T>, message: T): void {
     if (this.alive) this.#host.tell(this.#owner, to, message, 'control', 0, this.traceparent)
+  }
+
+  ask<R>(to: Ref, question: Message, timeoutMs = askTimeoutMsDefault): Promise<R> {
+    // A rejection would let a handler that retries loop for ever.
+    if (!this.alive) return new Promise(() => {})
+    return this.#host.askFor(this.#owner, this, to, question, timeoutMs, this.traceparent) as Promise<R>
+  }
+
+  /** The current message has been handled. */
+  clear(): void {
+    this.correlation = 0
+    this.deadlineMs = Number.POSITIVE_INFINITY
+    this.traceparent = undefined
   }
 
   replyRef<T extends Message>(correlation: number): Ref<T> {

@@ -1,19 +1,21 @@
 import type { Address, Bus, Envelope, Lane, Message, Receiver, Ref, ThreadAddress, UndeliveredReason } from '../bus/bus.ts'
-import { refTo, actorOf, addressOf, everyHost, hostOf, isToken, threadAddressOf } from '../bus/bus.ts'
+import { refTo, actorOf, addressOf, everyHost, hostOf, isToken, threadAddressOf, threadOf } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
-import type { ActorDescription, ChildSpec, SupervisorSpec } from './actor.ts'
+import type { ActorDescription, Behaviour, ChildSpec, SupervisorSpec } from './actor.ts'
 import type { ActorCell } from './actor-cell.ts'
+import { type Asker, Asks, askTimeoutMsDefault, type Question, type Reply } from './ask.ts'
 import type { EndReason, Parent } from './child.ts'
 import type { Clock } from './clock.ts'
 import { type CrashReport, errorOf, errorText } from './crash.ts'
 import { KindCounters, type KindFigures } from './kind-figures.ts'
-import type { Log } from './log.ts'
-import type { Counter, Metrics } from './metrics.ts'
-import type { Random } from './random.ts'
+import { consoleLog, type Log } from './log.ts'
+import { type Counter, type Metrics, silentMetrics } from './metrics.ts'
+import { type Random, systemRandom } from './random.ts'
 import { RunQueue } from './run-queue.ts'
 import { undeliveredMessage, undeliveredReasonOf, undeliveredSignal, Unreachable } from './signal.ts'
-import { checkSpecification } from './supervision.ts'
+import { actor, type ActorOptions, checkSpecification, supervisor } from './supervision.ts'
 import { emptyTree, Supervisor, type SupervisorHost } from './supervisor.ts'
+import { systemClock } from './system-clock.ts'
 import { type Arrived, type Tap, Taps } from './taps.ts'
 import { Timers } from './timers.ts'
 
@@ -39,7 +41,7 @@ export interface ActorSystemOptions<R> {
   readonly resources: R
   readonly log: Log
   readonly metrics: Metrics
-  /** First incarnation number. Two lives of a thread must not share numbers. Default 0. */
+  /** First incarnation number. Two lives of a thread must not share numbers. Default: 0 with a `clock`, else the time. */
   readonly incarnationBase?: number
   /** After a turn of at least this many messages, output waits until new arrivals are handled. Default: never. */
   readonly gatherFrom?: number
@@ -60,7 +62,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   readonly resources: R
   readonly log: Log
   readonly metrics: Metrics
-  readonly #options: ActorSystemOptions<R>
+  readonly #options: Partial<ActorSystemOptions<R>>
   readonly #bus: Bus | undefined
   readonly #gateways: ReadonlyMap<string, Gateway>
   readonly #ownPrefix: string
@@ -72,24 +74,28 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   readonly #crashes: CrashReport[] = []
   readonly #taps = new Taps()
   readonly #queue: RunQueue
+  readonly #asks: Asks
   #incarnation: number
   #isWaking = false
   #root: Supervisor | undefined = undefined
   #stopped: (() => void) | undefined = undefined
   #stopping: Promise<void> | undefined = undefined
 
-  constructor(options: ActorSystemOptions<R>) {
+  /** Defaults: the address of the bus or `local.main`, the machine's time and chance, a log on standard error, no metrics. */
+  constructor(options: Partial<ActorSystemOptions<R>> = {}) {
+    const [host = 'local', thread = 'main'] = options.bus?.thread.split('.') ?? []
     this.#options = options
-    this.host = options.host
-    this.thread = threadAddressOf(options.host, options.thread)
-    this.clock = options.clock
-    this.random = options.random
-    this.resources = options.resources
-    this.log = options.log
-    this.metrics = options.metrics
-    this.#kinds = new KindCounters(options.metrics)
+    this.host = options.host ?? host
+    this.thread = threadAddressOf(this.host, options.thread ?? thread)
+    this.clock = options.clock ?? systemClock
+    this.random = options.random ?? systemRandom()
+    this.resources = options.resources as R
+    this.log = options.log ?? consoleLog
+    this.metrics = options.metrics ?? silentMetrics
+    this.#kinds = new KindCounters(this.metrics)
+    this.#asks = new Asks(this)
     this.#ownPrefix = `${this.thread}.`
-    this.#incarnation = options.incarnationBase ?? 0
+    this.#incarnation = options.incarnationBase ?? (options.clock === undefined ? this.clock.wallMs() * 1_000 : 0)
     this.#gateways = options.gateways ?? new Map()
     this.#bus = options.bus
     this.#queue = new RunQueue(this.clock, () => this.#flush(), options.gatherFrom, options.hurryBelow)
@@ -121,6 +127,28 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     if (error !== undefined) throw error
   }
 
+  /**
+   * Starts an actor below the root supervisor. If there is no tree yet, the root gets the default rules.
+   * @throws {Error} if the name is invalid or taken, the root takes no children, or the actor failed to start
+   */
+  spawn<S, M extends Message, A = undefined>(
+    name: string,
+    behaviour: Behaviour<S, M, A, R>,
+    ...options: ActorOptions<NoInfer<A>>
+  ): Ref<M> {
+    const spec = actor<S, M, A, R>(name, behaviour, ...options)
+    checkSpecification(spec, each => this.#isTaken(each) || (each === 'root' && this.#root === undefined))
+    if (this.#root === undefined && this.#stopping === undefined) this.start(supervisor('root', []))
+    const root = this.#root
+    if (root?.state !== 'running') throw new Error(`${name} did not start: the root supervisor of ${this.thread} is not running`)
+    if (root.spec.strategy !== 'one-for-one')
+      throw new Error(`${name} did not start: the root supervisor is ${root.spec.strategy}; put the actor into its tree`)
+    if (this.startChild(root.name, spec) !== undefined) return this.ref(name)
+    const isFull = this.#cells.size >= limits.actorsPerThreadMax
+    const why = isFull ? 'actor limit reached on this thread' : this.#crashes.findLast(crash => crash.actor === name)?.error
+    throw new Error(`${name} did not start: ${why}`)
+  }
+
   /** Drains and stops all actors in reverse order of start, then releases the clock. The bus stays open. */
   stop(): Promise<void> {
     this.#stopping ??= new Promise(resolve => {
@@ -138,6 +166,30 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   lookup<T extends Message = Message>(name: string): Ref<T> | undefined {
     const cell = this.#cells.get(addressOf(this.thread, name))
     return cell === undefined ? undefined : refTo(cell.address)
+  }
+
+  /**
+   * A reference to an actor anywhere, whether it runs or not.
+   * @param path `actor` on this thread, `thread.actor` on this host, or `host.thread.actor`
+   */
+  ref<T extends Message = Message>(path: string): Ref<T> {
+    const parts = path.split('.')
+    if (parts.length > 3 || !parts.every(isToken))
+      throw new RangeError(`${JSON.stringify(path)} is not the path of an actor: use actor, thread.actor or host.thread.actor`)
+    return refTo([...this.thread.split('.').slice(0, 3 - parts.length), path].join('.') as Address)
+  }
+
+  /**
+   * Sends a data message with a `replyTo` from outside the actors, and waits for the reply.
+   * @param timeoutMs default 5,000
+   * @throws {AskError} if there is no reply
+   */
+  ask<T extends Message, K extends T['kind']>(
+    to: Ref<T>,
+    question: NoInfer<Question<T>> & { readonly kind: K },
+    timeoutMs = askTimeoutMsDefault
+  ): Promise<Reply<T, K>> {
+    return this.askFor(undefined, undefined, to, question, timeoutMs, undefined) as Promise<Reply<T, K>>
   }
 
   /** Sends a data message from outside the actors. */
@@ -201,6 +253,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     const { to, lane, message } = envelope
     const cell = this.#cells.get(to.address) ?? this.#broadcastReceiver(to.address)
     if (this.#taps.any) this.#taps.see(this.clock.now(), undefined, envelope)
+    if (cell === undefined && to.address === this.#asks.address) return this.#asks.receive(to, message)
     if (lane === 'control') {
       const reason = undeliveredReasonOf(message)
       if (reason !== undefined) {
@@ -229,6 +282,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   }
 
   unreachable(thread: ThreadAddress): void {
+    this.#asks.unreachable(thread)
     if (this.#listeners.size === 0) return
     const signal = new Unreachable(thread)
     for (const cell of this.#listeners) cell.accept(undefined, 0, signal, 'control', 0, Number.POSITIVE_INFINITY, undefined)
@@ -256,8 +310,26 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
       if (refused !== undefined) this.#refuse(message, refused)
       return
     }
-    if (to.address.startsWith(this.#ownPrefix)) this.#refuse(message, 'no-such-actor')
-    else if (!this.#sendOut({ to, lane, budgetMs, traceparent, message })) this.#refuse(message, 'overloaded')
+    if (!to.address.startsWith(this.#ownPrefix)) {
+      if (!this.#sendOut({ to, lane, budgetMs, traceparent, message })) this.#refuse(message, 'overloaded')
+    } else if (to.address === this.#asks.address) this.#asks.receive(to, message)
+    else this.#refuse(message, 'no-such-actor')
+  }
+
+  askFor(
+    from: ActorCell | undefined,
+    asker: Asker | undefined,
+    to: Ref,
+    question: Message,
+    timeoutMs: number,
+    traceparent: string | undefined
+  ): Promise<Message> {
+    return this.#asks.ask(asker, to.address, question, timeoutMs, message => {
+      const hasRoute =
+        to.address.startsWith(this.#ownPrefix) || this.#bus?.connected === true || this.#gateways.has(hostOf(to.address))
+      if (hasRoute) this.tell(from, to, message, 'data', timeoutMs, traceparent)
+      else this.#asks.unreachable(threadOf(to.address))
+    })
   }
 
   undelivered(to: Ref, reason: UndeliveredReason): void {
@@ -273,7 +345,8 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
         Number.POSITIVE_INFINITY,
         undefined
       )
-    } else if (!to.address.startsWith(this.#ownPrefix)) {
+    } else if (to.address === this.#asks.address) this.#asks.receive(to, undeliveredMessage(reason))
+    else if (!to.address.startsWith(this.#ownPrefix)) {
       this.#sendOut({ to, lane: 'control', budgetMs: 0, traceparent: undefined, message: undeliveredMessage(reason) })
     }
   }
@@ -355,6 +428,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
 
   #finishStop(): void {
     this.timers.close()
+    this.#asks.close()
     this.#flush()
     this.#stopped?.()
   }

@@ -1,4 +1,5 @@
 import type { Message, Ref, ThreadAddress, UndeliveredReason } from '../bus/bus.ts'
+import type { Question, Reply } from './ask.ts'
 import type { Log } from './log.ts'
 import type { Metrics } from './metrics.ts'
 
@@ -45,6 +46,16 @@ export interface Context<M extends Message = Message, R = unknown> {
   send<T extends Message>(to: Ref<T>, message: T, budgetMs?: number, traceparent?: string): void
   /** Sends a control message: membership, supervision, deadlines. */
   signal<T extends Message>(to: Ref<T>, message: T): void
+  /**
+   * Sends a data message with a `replyTo`, and waits for the reply. If this incarnation ends first, the promise never settles.
+   * @param timeoutMs default 5,000
+   * @throws {AskError} if there is no reply
+   */
+  ask<T extends Message, K extends T['kind']>(
+    to: Ref<T>,
+    question: NoInfer<Question<T>> & { readonly kind: K },
+    timeoutMs?: number
+  ): Promise<Reply<T, K>>
   /** A reference to this incarnation of the actor. Messages sent to it arrive with `context.correlation` = correlation. */
   replyRef<T extends Message>(correlation: number): Ref<T>
 
@@ -67,22 +78,24 @@ export interface Context<M extends Message = Message, R = unknown> {
 }
 
 /**
- * The code of an actor. `receive` is synchronous and makes decisions; it acts through the context. It may change the state in
- * place, since nothing else refers to it. An exception ends the incarnation, and the supervisor decides what happens next.
+ * The code of an actor. `receive` makes decisions, and acts through the context. It may change the state in place, since nothing
+ * else refers to it. An exception ends the incarnation, and the supervisor decides what happens next.
+ *
+ * Every handler that gets the context may return a promise. Messages wait until it settles, and a rejection counts as an exception.
  */
 export interface Behaviour<S, M extends Message, A = undefined, R = unknown> {
   /** Kind of actor, for metrics and the supervision tree: 'vnode', 'coordinator'. */
   readonly kind: string
-  start(args: A, context: Context<M, R>): S
-  receive(state: S, message: M, context: Context<M, R>): void
+  start(args: A, context: Context<M, R>): S | Promise<S>
+  receive(state: S, message: M, context: Context<M, R>): unknown
   /** A message with this actor as `replyTo` was not handled. `context.correlation` identifies it. */
-  undelivered?(state: S, reason: UndeliveredReason, context: Context<M, R>): void
+  undelivered?(state: S, reason: UndeliveredReason, context: Context<M, R>): unknown
   /** A hint from the bus: nothing listens at that thread. */
-  unreachable?(state: S, thread: ThreadAddress, context: Context<M, R>): void
+  unreachable?(state: S, thread: ThreadAddress, context: Context<M, R>): unknown
   /** While draining: whether the work in progress is completed. Default: always true. */
   idle?(state: S): boolean
-  /** Called when the incarnation ends, also after a crash. It can still send messages. */
-  stop?(state: S, reason: 'drained' | 'normal' | Error, context: Context<M, R>): void
+  /** Called when the incarnation ends, also after a crash. It can still send messages. Only a drain waits for its promise. */
+  stop?(state: S, reason: 'drained' | 'normal' | Error, context: Context<M, R>): unknown
   /** A few plain values about the state, shown in the tree and in crash reports. Never secrets or whole values. */
   summary?(state: S): Readonly<Record<string, unknown>>
 }

@@ -1,5 +1,26 @@
 /// <reference types="node" preserve="true" />
 /** The actor runtime as a library of its own: what `carillon/runtime` exports. */
+import { connectNats } from '../bus/actor-nats.ts'
+import type { ActorSystem } from './actor-system.ts'
+import { runWorkerThread, startMainThread, type SystemOptions, type WholeSystem } from './whole-system.ts'
+
+/**
+ * Starts a system on the main thread, and its worker threads.
+ * @throws {Error} if an option is invalid, NATS does not answer, or a thread fails to start; nothing is left running then
+ */
+export function startSystem(options: SystemOptions = {}): Promise<WholeSystem> {
+  return startMainThread(connectNats, options)
+}
+
+/**
+ * Runs a worker thread of `startSystem`. Call it once, at the end of the thread's module.
+ * @param begin starts the actors, in each life of the thread; may be asynchronous
+ */
+export function runSystem<A = undefined>(begin: (system: ActorSystem, args: A) => unknown): void {
+  runWorkerThread(connectNats, begin)
+}
+
+export { connectNats }
 export {
   type Address,
   actorOf,
@@ -12,8 +33,11 @@ export {
   isToken,
   type Lane,
   type Message,
+  type NatsOptions,
+  type ReadyBus,
   type Receiver,
   type Ref,
+  refTo,
   type ThreadAddress,
   threadAddressOf,
   threadOf,
@@ -30,6 +54,8 @@ export type {
   SupervisorSpec,
   TimerId
 } from './actor.ts'
+export { ActorControl } from './actor-control.ts'
+export { AskError, type AskFailure, type Question, type Reply } from './ask.ts'
 export type { LogLevel } from '../model/log/log-level.ts'
 export { SharedLogLevel } from './shared-log-level.ts'
 export { ActorSystem, type ActorSystemOptions, type Gateway } from './actor-system.ts'
@@ -37,7 +63,7 @@ export { Shutdown } from './child.ts'
 export type { Cancellable, Clock } from './clock.ts'
 export type { CrashReport } from './crash.ts'
 export { type JobOptions, JobPool, type JobPoolOptions, type JobResult } from './jobs.ts'
-export { type Log, type LogFields, silentLog } from './log.ts'
+export { consoleLog, type Log, type LogFields, silentLog } from './log.ts'
 export {
   type Counter,
   durationBounds,
@@ -55,12 +81,13 @@ export { PortBus, PortExchange } from './port-bus.ts'
 export { prometheusContentType, prometheusText } from './prometheus.ts'
 export { type Random, SeededRandom, systemRandom } from './random.ts'
 export { undeliveredKind, type UndeliveredMessage } from './signal.ts'
-export { checkSpecification } from './supervision.ts'
+export { actor, checkSpecification, supervisor } from './supervision.ts'
 export { systemClock } from './system-clock.ts'
 export type { Sighting, Tap } from './taps.ts'
 export { incarnationsFrom, ThreadGroup, type ThreadGroupOptions, type ThreadGroupSpec } from './thread-group.ts'
 export { startSpan } from './trace.ts'
 export { newSpanContext, parseTraceparent, traceparentOf } from './trace-context.ts'
 export { HostClock, VirtualClock } from './virtual-clock.ts'
+export type { SystemOptions, SystemThread, WholeSystem } from './whole-system.ts'
 export { type ThreadConfig, type ThreadEnd, type ThreadSpec, WorkerHost, type WorkerHostOptions } from './worker-host.ts'
 export { runThread, type Seat, type ThreadProgram } from './worker-thread.ts'

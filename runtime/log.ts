@@ -22,3 +22,17 @@ export function withFields(log: Log, more: LogFields): Log {
     error: (fields, text) => log.error({ ...more, ...fields }, text)
   }
 }
+
+const printed = (level: string) => (fields: LogFields, text: string) => {
+  const { stack, ...others } = fields
+  const rest = Object.keys(others).length === 0 ? [] : [others]
+  console.error('%s: %s', level, text, ...rest, ...(typeof stack === 'string' && stack !== '' ? [`\n${stack}`] : []))
+}
+
+/** Writes all but debug lines to standard error. */
+export const consoleLog: Log = Object.freeze({
+  debug() {},
+  info: printed('info'),
+  warn: printed('warn'),
+  error: printed('error')
+})

@@ -6,8 +6,8 @@ import type { Cancellable, Clock } from './clock.ts'
 import { undeliveredMessage } from './signal.ts'
 import type { Arrived } from './taps.ts'
 
-/** Wraps the handling of one message. It must call `handle` exactly once, and let any error propagate. */
-export type Around = (message: Message, handle: () => void) => void
+/** Wraps the handling of one message. It must call `handle` exactly once, return its result, and let any error propagate. */
+export type Around = (message: Message, handle: () => unknown) => unknown
 
 /** Wraps a behaviour so that every message, including an undelivered one, is handled inside `around`. */
 function wrappedBehaviour(inner: AnyBehaviour, around: Around): AnyBehaviour {
@@ -153,12 +153,13 @@ export class MessageWatch {
     else if (others.length < limits.watchedMessagesMax) others.push(arrival)
   }
 
-  #watch(message: Message, handle: () => void): void {
+  #watch(message: Message, handle: () => unknown): unknown {
     const startMs = this.#clock.now()
     let crashed = true
     try {
-      handle()
+      const result = handle()
       crashed = false
+      return result
     } finally {
       if (this.#endedMs === undefined) this.#record(message, startMs, this.#clock.now() - startMs, crashed)
     }

@@ -1,6 +1,7 @@
-import { isToken } from '../bus/bus.ts'
+import { isToken, type Message } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
-import type { ActorSpec, ChildSpec, RestartType, SupervisorSpec } from './actor.ts'
+import type { ActorSpec, Behaviour, ChildSpec, RestartType, SupervisorSpec } from './actor.ts'
+import { askerName } from './ask.ts'
 
 /** How long an actor may drain, unless its specification sets it. */
 export const shutdownMsDefault = 5_000
@@ -10,6 +11,34 @@ export const treeDepthMax = 32
 
 const strategies: readonly string[] = ['one-for-one', 'one-for-all', 'rest-for-one'] satisfies SupervisorSpec['strategy'][]
 const restartTypes: readonly string[] = ['permanent', 'transient', 'temporary'] satisfies RestartType[]
+
+/** The rules of a supervisor that sets no others. */
+export const supervisionDefault = { strategy: 'one-for-one', intensity: 3, periodMs: 5_000 } as const
+
+type ActorSettings = Omit<ActorSpec, 'type' | 'name' | 'behaviour' | 'args'>
+
+/** The last parameter of `actor` and `spawn`. It is required if the behaviour's `start` needs `args`. */
+export type ActorOptions<A> = undefined extends A
+  ? [options?: ActorSettings & { readonly args?: A }]
+  : [options: ActorSettings & { readonly args: A }]
+
+/** The specification of an actor. */
+export function actor<S, M extends Message, A = undefined, R = unknown>(
+  name: string,
+  behaviour: Behaviour<S, M, A, R>,
+  ...[options]: ActorOptions<NoInfer<A>>
+): ActorSpec {
+  return { ...options, type: 'actor', name, behaviour }
+}
+
+/** The specification of a supervisor. By default it restarts only the child that failed, at most 3 times in 5 s. */
+export function supervisor(
+  name: string,
+  children: readonly ChildSpec[],
+  options: Partial<Omit<SupervisorSpec, 'type' | 'name' | 'children'>> = {}
+): SupervisorSpec {
+  return { ...supervisionDefault, ...options, type: 'supervisor', name, children }
+}
 
 /**
  * Checks a specification before anything is started from it.
@@ -28,7 +57,8 @@ function check(spec: ChildSpec, path: string, names: Set<string>, taken: (name: 
   if (typeof spec.name !== 'string' || !isToken(spec.name)) {
     refuse(path, `the name ${JSON.stringify(spec.name)} is not valid: use 1 to 64 of A-Z a-z 0-9 _ -`)
   }
-  if (names.has(spec.name) || taken(spec.name)) refuse(path, `the name ${spec.name} is in use on this thread: choose another`)
+  if (names.has(spec.name) || taken(spec.name) || spec.name === askerName)
+    refuse(path, `the name ${spec.name} is in use on this thread: choose another`)
   names.add(spec.name)
   if (spec.restart !== undefined && !restartTypes.includes(spec.restart)) {
     refuse(path, `restart is ${JSON.stringify(spec.restart)}: use ${restartTypes.join(', ')}`)

@@ -1,4 +1,5 @@
-import type { Cancellable, Clock } from './clock.ts'
+import { type Cancellable, type Clock, pause } from './clock.ts'
+import { systemClock } from './system-clock.ts'
 
 /** A scheduled event. */
 class Event implements Cancellable {
@@ -188,6 +189,30 @@ export class VirtualClock implements Clock {
   /** Runs all events that are due within the next `ms`. */
   advance(ms: number): number {
     return this.run(this.#now + ms)
+  }
+
+  /**
+   * Runs events until `work` settles. Unlike `run`, it lets promises continue after each event, as actors that await need.
+   * @param eventsMax limit for programs that never become idle
+   * @throws {Error} if the events run out or reach the limit first
+   */
+  async until<T>(work: Promise<T>, eventsMax = 1_000_000): Promise<T> {
+    let isSettled = false
+    const settled = (): boolean => (isSettled = true)
+    work.then(settled, settled)
+    for (let events = 0; ; events++) {
+      await new Promise<void>(resolve => systemClock.defer(resolve))
+      if (isSettled) return work
+      if (events === eventsMax || !this.step())
+        throw new Error(
+          `the promise has not settled after ${events} events, at ${this.#now} ms: await only what this clock drives`
+        )
+    }
+  }
+
+  /** Like `advance`, for actors that await. */
+  advanceAsync(ms: number): Promise<void> {
+    return this.until(pause(this, ms).then(() => pause(this, 0)))
   }
 
   #shift(): Event {

@@ -29,6 +29,8 @@ export const layers = {
   model: [],
   bus: ['model/'],
   storage: ['model/'],
+  // The entry point gives the library its bus between hosts.
+  'runtime/index.ts': ['runtime/', 'model/', ...ports, 'bus/actor-nats.ts'],
   runtime: ['model/', ...ports],
   actors: ['runtime/', 'model/', ...ports, 'bus/codec.ts'],
   // Of the operations only the types, for `store.admin`.

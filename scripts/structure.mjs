@@ -124,12 +124,18 @@ function checkWords(nodes, report) {
 }
 
 function checkDirection(name, edge, errors) {
-  const layer = Object.keys(rules.layers).find(folder => name.startsWith(`${folder}/`))
+  const layer = Object.keys(rules.layers).find(place => name === place || name.startsWith(`${place}/`))
   if (layer === undefined || name === rules.program) return
   const allowed = [`${layer}/`, ...rules.layers[layer]]
   if (allowed.some(place => (place.endsWith('/') ? edge.target.startsWith(place) : edge.target === place))) return
   const may = rules.layers[layer].join(', ')
-  add(errors, 'direction', name, edge.line, `${layer}/ must not import ${edge.target}${may === '' ? '' : ` (it may: ${may})`}`)
+  add(
+    errors,
+    'direction',
+    name,
+    edge.line,
+    `${layer === name ? name : `${layer}/`} must not import ${edge.target}${may === '' ? '' : ` (it may: ${may})`}`
+  )
 }
 
 /** Checks imports between the folders of `actors/`. */

@@ -1,4 +1,4 @@
-import { type Behaviour, type Ref, addressOf, threadAddressOf } from '../../runtime/index.ts'
+import { actor, addressOf, type Behaviour, type Ref, refTo, supervisor, threadAddressOf } from '../../runtime/index.ts'
 import { Simulation } from '../../simulation/index.ts'
 
 type LibraryMessage = { kind: 'borrow'; book: string; replyTo: Ref<ReaderMessage> }
@@ -25,7 +25,7 @@ const reader: Behaviour<{ asked: number; read: string[] }, ReaderMessage, string
       if (state.read.length === 0) state.read.push(`${message.book}, asked for ${state.asked} times`)
     } else if (state.read.length === 0) {
       state.asked += 1
-      const to = { address: addressOf(threadAddressOf('town', 'main'), 'library'), correlation: 0, incarnation: 0 }
+      const to = refTo<LibraryMessage>(addressOf(threadAddressOf('town', 'main'), 'library'))
       context.send<LibraryMessage>(to, { kind: 'borrow', book: 'Momo', replyTo: context.replyRef(0) })
       context.after(1_000, { kind: 'ask again' })
     }
@@ -36,12 +36,9 @@ const reader: Behaviour<{ asked: number; read: string[] }, ReaderMessage, string
 export function simulate(seed: number): { read: string[]; atMs: number; traceHash: string } {
   const world = new Simulation({ seed, weather: { delayMinMs: 5, delayMaxMs: 50, loss: 0.5 } })
   const read: string[] = []
-  const root = { type: 'supervisor', name: 'root', strategy: 'one-for-one', intensity: 3, periodMs: 5_000 } as const
   const town = world.host('town')
-  town.thread('main', { tree: { ...root, children: [{ type: 'actor', name: 'library', behaviour: library }] } })
-  world
-    .host('village')
-    .thread('main', { tree: { ...root, children: [{ type: 'actor', name: 'reader', behaviour: reader, args: read }] } })
+  town.thread('main', { tree: supervisor('root', [actor('library', library)]) })
+  world.host('village').thread('main', { tree: supervisor('root', [actor('reader', reader, { args: read })]) })
   world.at(100, () => town.pause())
   world.at(2_500, () => town.resume())
   world.runUntil(() => read.length > 0, 3_600_000)

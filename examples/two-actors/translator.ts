@@ -1,26 +1,17 @@
-import type { Behaviour } from '../../runtime/index.ts'
-import type { TranslatorMessage } from './protocol.ts'
+import { type Behaviour, type Ref, runSystem } from '../../runtime/index.ts'
 
-const words: Readonly<Record<string, string>> = { bell: 'Glocke', tower: 'Turm', bridge: 'Brücke', river: 'Fluss' }
+export type Translate = { kind: 'translate'; word: string; replyTo: Ref<{ kind: 'translated'; translation: string }> }
 
-interface TranslatorState {
-  answered: number
-}
-
-/** Translates words. An unknown word makes it crash, and its supervisor restarts it with a new state. */
-export const translator: Behaviour<TranslatorState, TranslatorMessage> = {
+/** An unknown word makes it crash, and its supervisor restarts it with a new state. */
+const translator: Behaviour<Map<string, string>, Translate> = {
   kind: 'translator',
-
-  start() {
-    return { answered: 0 }
-  },
-
-  receive(state, message, context) {
-    const translation = words[message.word]
-    if (translation === undefined) throw new Error(`I never heard of '${message.word}'`)
-    state.answered += 1
-    context.send(message.replyTo, { kind: 'translated', word: message.word, translation })
-  },
-
-  summary: state => ({ answered: state.answered })
+  start: () => new Map(Object.entries({ bell: 'Glocke', tower: 'Turm', bridge: 'Brücke' })),
+  receive(dictionary, { word, replyTo }, context) {
+    const translation = dictionary.get(word)
+    if (translation === undefined) throw new Error(`I never heard of '${word}'`)
+    context.send(replyTo, { kind: 'translated', translation })
+  }
 }
+
+// This module is a thread. Other threads import only its types.
+runSystem(system => system.spawn('translator', translator))

@@ -30,21 +30,22 @@ export function recordedBehaviour(
         return inner.start(args, shown)
       })
     },
-    receive(state: unknown, message: Message, context: Context): void {
+    receive(state: unknown, message: Message, context: Context): unknown {
       const shown = recordedContextOf(context)
       if (shown === undefined) return inner.receive(state, message, context)
       const { name, correlation, deadlineMs, traceparent } = context
       const head = { what: 'receive', correlation, deadlineMs, traceparent } as const
-      recorder.step(name, head, message, () => inner.receive(state, message, shown))
+      return recorder.step(name, head, message, () => inner.receive(state, message, shown))
     },
-    stop(state: unknown, reason: 'drained' | 'normal' | Error, context: Context): void {
+    stop(state: unknown, reason: 'drained' | 'normal' | Error, context: Context): unknown {
       const shown = recordedContextOf(context)
       if (shown === undefined) return inner.stop?.(state, reason, context)
       const isError = reason instanceof Error
       const head = { what: 'stop', reason: isError ? reason.message : reason, isError } as const
-      recorder.step(context.name, head, undefined, () => inner.stop?.(state, reason, shown))
+      const result = recorder.step(context.name, head, undefined, () => inner.stop?.(state, reason, shown))
       current?.resources.end()
       current = undefined
+      return result
     }
   }
   return { ...outer, ...recordedSignals(inner, recorder, recordedContextOf) }
@@ -59,18 +60,18 @@ function recordedSignals(
   const { undelivered, unreachable } = inner
   return {
     ...(undelivered !== undefined && {
-      undelivered(state: unknown, reason: UndeliveredReason, context: Context): void {
+      undelivered(state: unknown, reason: UndeliveredReason, context: Context): unknown {
         const shown = recordedContextOf(context)
         if (shown === undefined) return undelivered.call(inner, state, reason, context)
         const head = { what: 'undelivered', reason, correlation: context.correlation } as const
-        recorder.step(context.name, head, undefined, () => undelivered.call(inner, state, reason, shown))
+        return recorder.step(context.name, head, undefined, () => undelivered.call(inner, state, reason, shown))
       }
     }),
     ...(unreachable !== undefined && {
-      unreachable(state: unknown, thread: ThreadAddress, context: Context): void {
+      unreachable(state: unknown, thread: ThreadAddress, context: Context): unknown {
         const shown = recordedContextOf(context)
         if (shown === undefined) return unreachable.call(inner, state, thread, context)
-        recorder.step(context.name, { what: 'unreachable', thread }, undefined, () =>
+        return recorder.step(context.name, { what: 'unreachable', thread }, undefined, () =>
           unreachable.call(inner, state, thread, shown)
         )
       }

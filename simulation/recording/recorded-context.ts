@@ -115,6 +115,9 @@ export class RecordedContext implements Context {
     this.#inner.signal(to, message)
   }
 
+  /** Not recorded: a replay is synchronous. */
+  readonly ask: Context['ask'] = (to, question, timeoutMs) => this.#inner.ask(to, question, timeoutMs)
+
   replyRef<T extends Message>(correlation: number): Ref<T> {
     return this.#inner.replyRef(correlation)
   }

@@ -139,13 +139,17 @@ export class Replay {
         return
       case 'receive':
         if (content === opaque) throw new Error('the recording does not have this message, because it is not a plain value')
-        return behaviour.receive(state, content, context)
+        return void behaviour.receive(state, content, context)
       case 'undelivered':
-        return behaviour.undelivered?.(state, head.reason, context)
+        return void behaviour.undelivered?.(state, head.reason, context)
       case 'unreachable':
-        return behaviour.unreachable?.(state, head.thread as ThreadAddress, context)
+        return void behaviour.unreachable?.(state, head.thread as ThreadAddress, context)
       case 'stop':
-        return behaviour.stop?.(state, head.isError ? new Error(head.reason) : (head.reason as 'drained' | 'normal'), context)
+        return void behaviour.stop?.(
+          state,
+          head.isError ? new Error(head.reason) : (head.reason as 'drained' | 'normal'),
+          context
+        )
       case 'call-back': {
         const object = resources.callBack(head.object)
         if (object === undefined) return

@@ -71,6 +71,10 @@ export class ReplayedContext implements Context {
     this.#sent({ to, message })
   }
 
+  ask(): never {
+    throw new Error(`${this.name} uses ask, which cannot be replayed`)
+  }
+
   replyRef<T extends Message>(correlation: number): Ref<T> {
     return { address: this.self.address, correlation, incarnation: this.incarnation }
   }

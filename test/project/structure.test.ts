@@ -37,6 +37,12 @@ const violations: readonly [setting: string, rule: string, where: string, files:
     { 'runtime/a.ts': "import { n } from '../bus/nats-bus.ts'\n" }
   ],
   [
+    'the entry point of runtime imports actors',
+    'direction',
+    'runtime/index.ts:2',
+    { 'runtime/index.ts': "import '../bus/actor-nats.ts'\nimport '../actors/vnode-protocol.ts'\n" }
+  ],
+  [
     'runtime imports actors',
     'direction',
     'runtime/a.ts:1',

@@ -1,0 +1,25 @@
+import { everyHost, hostOf, type NatsOptions, type ReadyBus, type ThreadAddress } from './bus.ts'
+
+/**
+ * Connects a thread of an application's own actors to NATS. The client library is loaded at the first call.
+ * @param warn called when the connection is lost or restored, or a message cannot be read
+ * @throws {Error} if no server answers, or it refuses the credentials
+ */
+export async function connectNats(thread: ThreadAddress, options: NatsOptions, warn?: (text: string) => void): Promise<ReadyBus> {
+  const [{ NatsBus }, { codecRegistry }, { clientHost, subjectScheme }] = await Promise.all([
+    import('./nats-bus.ts'),
+    import('./codec.ts'),
+    import('./subject.ts')
+  ])
+  const host = hostOf(thread)
+  if (host === everyHost || host === clientHost) throw new RangeError(`the host name ${host} is reserved: choose another`)
+  const { cluster = 'actors', ...connection } = options
+  return NatsBus.connect({
+    ...connection,
+    thread,
+    scheme: subjectScheme(cluster),
+    codec: codecRegistry(),
+    onStatus: ({ type, detail }) => warn?.(`${type}: ${detail}`),
+    onMalformed: error => warn?.(`a message was dropped: ${error.message}`)
+  })
+}

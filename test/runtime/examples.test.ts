@@ -1,0 +1,41 @@
+import { execFile } from 'node:child_process'
+import { mkdirSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import t from 'tap'
+import { folderFor, natsServerFor } from '../bus/nats-fixture.ts'
+import { read, root, writeTree } from '../project/checkout.ts'
+
+const run = promisify(execFile)
+
+t.test('examples/two-actors: run as a program → it answers, survives a crash of its translator, and exits', async t => {
+  const program = fileURLToPath(new URL('../../examples/two-actors/main.js', import.meta.url))
+  const { stdout, stderr } = await run(process.execPath, [program], { timeout: 60_000 })
+  t.equal(stdout, 'bell is Glocke\ntower is Turm\nno answer for schadenfreude: crashed\nbridge is Brücke\n')
+  t.match(stderr, /^error: an actor crashed .*I never heard of 'schadenfreude'/s)
+})
+
+t.test(
+  'docs/runtime.md: its examples in a project that has the package → they compile, print what it shows, and exit',
+  async t => {
+    const blocks = [...read('docs/runtime.md').matchAll(/^```ts\n(.*?)^```/gms)].map(([, code]) => code!)
+    const files = Object.fromEntries(blocks.map(code => [/^\/\/ (\w+\.ts)\n/.exec(code)![1]!, code]))
+    const cwd = await folderFor(t)
+    writeTree(cwd, { ...files, 'package.json': '{"type":"module"}' })
+    mkdirSync(join(cwd, 'node_modules'))
+    symlinkSync(root, join(cwd, 'node_modules/carillon'))
+    const compiler = [join(root, 'node_modules/typescript/bin/tsc'), '--strict', '--skipLibCheck', '--module', 'nodenext']
+    const compiled = await run(process.execPath, [...compiler, ...Object.keys(files)], { cwd }).catch((error: Error) => error)
+    t.match(compiled, { stdout: /^$/ })
+
+    const { url, internal } = await natsServerFor(t)
+    const env = { NATS_URL: url, NATS_USER: internal.user, NATS_PASSWORD: internal.password }
+    const programs = Object.entries(files).filter(([, code]) => code.includes('// → '))
+    t.ok(programs.length >= 7)
+    for (const [name, code] of programs) {
+      const { stdout } = await run(process.execPath, [name.replace(/ts$/, 'js')], { cwd, env, timeout: 60_000 })
+      t.equal(stdout, [...code.matchAll(/\/\/ → (.*\n)/g)].map(([, line]) => line).join(''), name)
+    }
+  }
+)

@@ -1,0 +1,57 @@
+import t from 'tap'
+import { silentLog as log, startSystem, type SystemOptions } from '../../runtime/index.ts'
+import { natsServerFor } from '../bus/nats-fixture.ts'
+import type { Order } from './fixtures/system-thread.ts'
+import { until } from './until.ts'
+
+const module = new URL('./fixtures/system-thread.js', import.meta.url)
+const timeoutMs = 60_000
+
+t.test('startSystem: a thread exits during an ask → unreachable, and its replacement answers', async t => {
+  let ends = 0
+  const system = await startSystem({ log: { ...log, error: () => ends++ }, threads: { other: { module, args: 'given' } } })
+  t.teardown(() => system.stop())
+  const worker = system.ref<Order>('other.worker')
+  await t.rejects(system.ask(worker, { kind: 'exit' }, timeoutMs), { name: 'AskError', reason: 'unreachable' })
+  const thread = system.threads.thread('other')!
+  await until('the replacement runs', () => ends > 0 && thread.state === 'running', timeoutMs)
+  t.match(await system.ask(worker, { kind: 'args' }, timeoutMs), { args: 'given' })
+})
+
+t.test('startSystem over NATS: a crash, no actor, no host, a value that cannot be sent → the ask is rejected', async t => {
+  const { url, internal } = await natsServerFor(t)
+  const nats = { servers: url, ...internal }
+  const crashes: string[] = []
+  const a = await startSystem({ host: 'a', nats, log, threads: { other: module }, onCrash: ({ actor }) => crashes.push(actor) })
+  const b = await startSystem({ host: 'b', nats, log })
+  const ask = (path: string, kind: Order['kind'], more = {}) => b.ask(b.ref<Order>(path), { kind, ...more }, timeoutMs)
+  await t.rejects(ask('a.other.worker', 'throw'), { reason: 'crashed', message: /broken/ })
+  await t.rejects(ask('a.main.worker', 'args'), { name: 'AskError', reason: 'no-such-actor' })
+  await t.rejects(ask('c.main.worker', 'args'), { name: 'AskError', reason: 'unreachable' })
+  await t.rejects(ask('a.other.worker', 'args', { value: Symbol('x') }), /symbol/i)
+  t.match(await ask('a.other.worker', 'args'), { kind: 'args' })
+  await Promise.all([a.stop(), b.stop()])
+  t.same(crashes, ['worker'])
+})
+
+t.test('startSystem: the root supervisor gives up → the threads stop, then onGiveUp is called', async t => {
+  const errors: Error[] = []
+  const system = await startSystem({ log, threads: { other: module }, onGiveUp: error => errors.push(error) })
+  system.spawn('broken', { kind: 'broken', start: () => Promise.reject(new Error('down')), receive() {} })
+  await until('it has given up', () => errors.length > 0, timeoutMs)
+  t.match(errors, [{ message: /supervisor root gave up/ }])
+  t.equal(system.threads.thread('other')?.state, 'stopped')
+})
+
+t.test('startSystem: bad options, or a thread that fails to begin → an error that says why', async t => {
+  const nats = { servers: [] }
+  const cases: [unknown, RegExp][] = [
+    [{ thread: {} }, /no option thread: use host, threads/],
+    [{ nats }, /host is not/],
+    [{ nats, host: 'client' }, /reserved/],
+    [{ threads: { main: module } }, /main is the name of this thread/],
+    [{ threads: { other: './other.js' } }, /is not a URL/],
+    [{ threads: { other: { module, args: 'fail' } } }, /the thread other did not start/]
+  ]
+  for (const [options, text] of cases) await t.rejects(startSystem({ log, ...(options as SystemOptions) }), text)
+})
