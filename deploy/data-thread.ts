@@ -1,6 +1,7 @@
 import type { NatsConnection } from 'nats'
 import { dataTree } from '../actors/tree.ts'
 import { type StoreResources, storeResources, type HostRoom } from '../actors/vnode/store-resources.ts'
+import { eventRelaySpec } from '../api/client/local-watches.ts'
 import { ClientLimits } from '../api/client-limits.ts'
 import type { DoorTraces } from '../api/door-traces.ts'
 import { ClientDoor } from '../api/nats/client-door.ts'
@@ -9,11 +10,10 @@ import { natsDoorSpec } from '../api/nats/nats-door.ts'
 import type { NatsDoorArguments } from '../api/nats/nats-door-state.ts'
 import type { Bus } from '../bus/bus.ts'
 import { Interest } from '../bus/interest.ts'
-import type { NatsBus } from '../bus/nats-bus.ts'
 import type { TlsMaterial } from '../bus/nats-tls.ts'
 import { clientHost } from '../bus/subject.ts'
 import type { User } from '../model/access/user-table.ts'
-import type { LoadCounts } from '../model/busiest/load-counts.ts'
+import { LoadCounts } from '../model/busiest/load-counts.ts'
 import type { RequestLoads } from '../model/busiest/request-loads.ts'
 import { auditOf } from '../ops/audit/thread-audit.ts'
 import { dataThreadLoad, withHttpLoad } from '../ops/busiest/thread-load.ts'
@@ -39,7 +39,7 @@ import { closeFlushed, doorConnection } from './threads/door-connection.ts'
 import { epochSource } from './threads/epoch-port.ts'
 import { type Fault, FaultyBus, FaultyStore } from './threads/fault-injection.ts'
 import type { KeyPort } from './threads/http-port.ts'
-import { threadBus } from './threads/thread-bus.ts'
+import { type ThreadBus, threadBus } from './threads/thread-bus.ts'
 import { ThreadEndpoint } from './threads/thread-endpoint.ts'
 import { type DataThreadSettings, renewTls } from './threads/thread-settings.ts'
 import { threadTraces } from './traces/thread-traces.ts'
@@ -48,8 +48,8 @@ import { threadTraces } from './traces/thread-traces.ts'
 interface ThreadParts {
   readonly store: Pick<LmdbStore, 'figures'>
   readonly opened: LmdbStore
-  readonly bus: NatsBus
-  readonly clients: NatsBus
+  readonly bus: ThreadBus
+  readonly clients: ThreadBus | undefined
   readonly endpoint: ThreadEndpoint | undefined
 }
 
@@ -71,10 +71,14 @@ function observeThread(metrics: Metrics, { store, opened, bus, clients, endpoint
   figure(
     'bus_held_bytes',
     'Bytes that wait because their receivers are behind',
-    () => bus.figures().heldBytes + clients.figures().heldBytes
+    () => bus.figures().heldBytes + (clients?.figures().heldBytes ?? 0)
   )
   figure('bus_refused_total', 'Messages that the bus refused', () => bus.figures().refused)
-  figure('bus_malformed_total', 'Messages that could not be decoded', () => bus.figures().malformed + clients.figures().malformed)
+  figure(
+    'bus_malformed_total',
+    'Messages that could not be decoded',
+    () => bus.figures().malformed + (clients?.figures().malformed ?? 0)
+  )
 }
 
 /** A key that is overwritten within this time is written to the table only once. After a crash, this much log has to be read. */
@@ -84,6 +88,7 @@ const quietTurnMessages = 12
 
 /**
  * Owns the partitions p for which p mod threads equals its index: their vnodes, a coordinator, and the doors for NATS clients.
+ * An embedded host has no doors: the program's store is on the bus between its threads.
  */
 runThread<DataThreadSettings>(async (settings, seat) => {
   spareAddressSpace()
@@ -92,14 +97,12 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const { encryption, opened, faulty, store, dots } = openStore(settings, logOf(seat.log, 'storage'), metrics)
   const traces = await threadTraces(settings, seat.log, metrics)
   const users = new ThreadUsers(settings, auditOf(seat))
-  const endpoint = await ThreadEndpoint.open(settings, seat.name, index, logOf(seat.log, 'bus'), users)
+  const isEmbedded = settings.busPort !== undefined
+  const endpoint = isEmbedded ? undefined : await ThreadEndpoint.open(settings, seat.name, index, logOf(seat.log, 'bus'), users)
   const bus = await threadBus(settings, seat.name, 'a', seat.log, endpoint)
   const faultyBus = settings.takesFaults ? new FaultyBus(bus) : undefined
-  const connection = await doorConnection(settings, `carillon door ${host.name} ${seat.name}`)
-  const requests = endpoint?.serve(connection) ?? connection
-  const interest = interestOf(settings, seat.name)
-  const clients = await threadBus(settings, seat.name, 'c', seat.log, endpoint)
-  const door = clientDoor(settings, clients, metrics, logOf(seat.log, 'nats'), users)
+  const doors = isEmbedded ? undefined : await openDoors(settings, seat, { endpoint, users, metrics, traces: traces.doors })
+  const { door, clients } = doors ?? {}
   const resources = storeResources(store, dots, settings.store, traces.spans)
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
   const system = new ActorSystem<StoreResources>({
@@ -108,7 +111,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     clock: systemClock,
     random: systemRandom(),
     bus: http?.bus ?? faultyBus ?? bus,
-    gateways: new Map([[clientHost, door]]),
+    gateways: new Map(door && [[clientHost, door]]),
     resources,
     log: logOfActors(seat.log),
     metrics,
@@ -118,9 +121,8 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const operations = new ThreadOperations(system)
   observeThread(metrics, { store, opened, bus, clients, endpoint })
   await bus.ready()
-  const shared = { clients: door.clients, traces: traces.doors, limits: door.limits }
-  system.start(treeOf(settings, requests, connection, interest, users, shared))
-  door.open(system)
+  system.start(doors?.tree ?? dataTree(undefined, eventRelaySpec))
+  door?.open(system)
   await http?.listen()
 
   let closing: Promise<void> | undefined
@@ -150,14 +152,38 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   async function closeInOrder(): Promise<void> {
     await drained()
     await store.close()
-    await interest?.close()
-    await clients.close()
-    await closeFlushed(connection)
+    await doors?.close()
     await bus.close()
     await Promise.all([endpoint?.close(), traces.close()])
     for (const each of [port, settings.epochs]) each.close()
   }
 })
+
+interface DoorParts {
+  readonly endpoint: ThreadEndpoint | undefined
+  readonly users: ThreadUsers
+  readonly metrics: Metrics
+  readonly traces: DoorTraces
+}
+
+/** The thread's connections for NATS clients, and the supervision tree that serves them. */
+async function openDoors(settings: DataThreadSettings, seat: Seat, { endpoint, users, metrics, traces }: DoorParts) {
+  const connection = await doorConnection(settings, `carillon door ${settings.host.name} ${seat.name}`)
+  const requests = endpoint?.serve(connection) ?? connection
+  const interest = interestOf(settings, seat.name)
+  const clients = await threadBus(settings, seat.name, 'c', seat.log, endpoint)
+  const door = clientDoor(settings, clients, metrics, logOf(seat.log, 'nats'), users)
+  return {
+    door,
+    clients,
+    tree: treeOf(settings, requests, connection, interest, users, { clients: door.clients, traces, limits: door.limits }),
+    async close(): Promise<void> {
+      await interest?.close()
+      await clients.close()
+      await closeFlushed(connection)
+    }
+  }
+}
 
 function supervisedBy(seat: Seat): Pick<ActorSystemOptions<StoreResources>, 'incarnationBase' | 'onGiveUp' | 'onCrash'> {
   return { incarnationBase: seat.incarnationBase, onGiveUp: error => seat.gaveUp(error), onCrash: report => seat.crashed(report) }
@@ -182,8 +208,8 @@ function applyHostChange(name: string, argument: unknown, { settings, users, htt
 }
 
 interface Answering {
-  readonly bus: NatsBus
-  readonly door: ClientDoor
+  readonly bus: ThreadBus
+  readonly door: ClientDoor | undefined
   readonly endpoint: ThreadEndpoint | undefined
   readonly http: KeyPort | undefined
   readonly loads: RequestLoads
@@ -196,7 +222,7 @@ function answerOf(name: string, { bus, door, endpoint, http, loads }: Answering)
       return bus.connections()
     case 'load':
       return withHttpLoad(
-        dataThreadLoad(door.clients, loads, inbox => endpoint?.clientAt(inbox)),
+        dataThreadLoad(door?.clients ?? new LoadCounts(1), loads, inbox => endpoint?.clientAt(inbox)),
         http?.clients
       )
     default:
@@ -251,7 +277,7 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
 
 function clientDoor(
   { host, threads }: DataThreadSettings,
-  bus: NatsBus,
+  bus: ThreadBus,
   metrics: Metrics,
   log: Log,
   users: ThreadUsers

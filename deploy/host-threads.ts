@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { MessageChannel } from 'node:worker_threads'
+import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import type { HostReadiness } from '../actors/membership/host-protocol.ts'
 import type { StoreSettings } from '../actors/vnode/store-resources.ts'
+import { threadAddressOf } from '../bus/bus.ts'
+import type { PortExchange } from '../runtime/port-bus.ts'
 import { type Fault, fault } from '../model/fault.ts'
 import type { AuditNote } from '../model/audit/audit-note.ts'
 import { limits } from '../model/limits.ts'
@@ -36,6 +37,7 @@ import {
   bucketDefaultsOf,
   type CommonSettings,
   type DataThreadSettings,
+  moduleOf,
   type SystemThreadSettings
 } from './threads/thread-settings.ts'
 
@@ -68,10 +70,11 @@ export interface HostThreadEvents {
   usersChanged(table: UserTable): void
 }
 
-/** The thread's bundle, if the build made one: see scripts/bundle.mjs. */
-function moduleOf(thread: string): URL {
-  const bundled = new URL(`./bundles/${thread}.js`, import.meta.url)
-  return existsSync(bundled) ? bundled : new URL(`./${thread}.js`, import.meta.url)
+function withBusPort({ config, transfer = [] }: ThreadConfig, busPort: MessagePort | undefined): ThreadConfig {
+  return {
+    config: { ...(config as CommonSettings), busPort },
+    transfer: busPort === undefined ? transfer : [...transfer, busPort]
+  }
 }
 
 /**
@@ -80,7 +83,7 @@ function moduleOf(thread: string): URL {
  *     threads (one-for-one)
  *     ├─ system               gossip, ring, repair
  *     ├─ data-0 … data-K      vnodes and coordinators
- *     └─ api                  HTTP
+ *     └─ api                  HTTP; not in an embedded host
  */
 export class HostThreads {
   readonly #host: HostSettings
@@ -90,6 +93,7 @@ export class HostThreads {
   readonly #group: ThreadGroup
   readonly #metrics = new MetricRegistry()
   readonly #log: Log
+  readonly #isEmbedded: boolean
   readonly #runId = randomBytes(8).toString('hex')
   /** The start of the threads, or their start under a new identity. A stop waits for it. */
   #starting: Promise<void> | undefined
@@ -107,8 +111,10 @@ export class HostThreads {
     identity: HostIdentity,
     log: HostLog,
     incarnationBase: () => number,
-    { fail, noted, usersChanged: takeUsers }: HostThreadEvents
+    { fail, noted, usersChanged: takeUsers }: HostThreadEvents,
+    exchange?: PortExchange
   ) {
+    this.#isEmbedded = exchange !== undefined
     this.#host = host
     this.#threads = threads
     this.#identity = identity
@@ -124,15 +130,10 @@ export class HostThreads {
       else if (name === runRefused) fail(new HostStartError('data_refused', argument as string))
     }
     const options: ThreadGroupOptions = { host: host.name, clock: systemClock, log, incarnationBase, onGiveUp: fail, onTold }
-    const thread = (
-      name: string,
-      module: string,
-      configure: ThreadSpec['configure'],
-      more: Partial<ThreadSpec> = {}
-    ): ThreadSpec => ({
+    const thread = (name: string, module: string, configure: () => ThreadConfig, more: Partial<ThreadSpec> = {}): ThreadSpec => ({
       name,
       module: moduleOf(module),
-      configure,
+      configure: () => withBusPort(configure(), exchange?.attach(threadAddressOf(host.name, name))),
       logLevel: log.threadLevel,
       ...more
     })
@@ -149,7 +150,7 @@ export class HostThreads {
           ...Array.from({ length: threads }, (_, index) =>
             thread(`data-${index}`, 'data-thread', () => this.#configureData(index), requestHeap)
           ),
-          thread('api', 'api-thread', () => this.#configureApi(), smallHeap)
+          ...(exchange === undefined ? [thread('api', 'api-thread', () => this.#configureApi(), smallHeap)] : [])
         ]
       },
       {
@@ -168,7 +169,7 @@ export class HostThreads {
 
   async start(place: HostPlace): Promise<void> {
     this.#place = place
-    this.#relays = new HostRelays(place.common, this.#log)
+    if (!this.#isEmbedded) this.#relays = new HostRelays(place.common, this.#log)
     this.#starting = this.#startGroup()
     await this.#starting
   }
@@ -229,8 +230,12 @@ export class HostThreads {
     }
   }
 
-  /** The host's readiness, as reported by the api thread, which probes the others. */
+  /** The host's readiness, as reported by the api thread, which probes the others. Without one, it only needs its threads. */
   async readiness(): Promise<HostReadiness> {
+    if (this.#isEmbedded) {
+      const missing = this.#group.threads().flatMap(({ name, state }) => (state === 'running' ? [] : [`${name} is ${state}`]))
+      return { ready: missing.length === 0, missing, serves: missing.length === 0 }
+    }
     try {
       return (await this.#group.thread('api')?.command('readiness', undefined, readinessMsMax)) as HostReadiness
     } catch {
@@ -359,7 +364,9 @@ export class HostThreads {
       uid: this.#identity.uid,
       runId: this.#runId,
       natsUrl: nats,
-      httpUrl: `${common.tls === undefined ? 'http' : 'https'}://${hostPort(addressOfHost(host), this.httpPort)}`,
+      httpUrl: this.#isEmbedded
+        ? ''
+        : `${common.tls === undefined ? 'http' : 'https'}://${hostPort(addressOfHost(host), this.httpPort)}`,
       route
     }
     return { config }

@@ -7,6 +7,7 @@ import { type LogPart, logPartOf } from '../model/log/log-part.ts'
 import { PartLevels } from '../model/log/part-levels.ts'
 import { HostLog } from '../ops/log/host-log.ts'
 import type { Log } from '../runtime/log.ts'
+import type { PortExchange } from '../runtime/port-bus.ts'
 import { systemClock } from '../runtime/system-clock.ts'
 import { DirectoryLock } from '../storage/directory-lock.ts'
 import { openIdentity } from '../storage/host-identity.ts'
@@ -14,7 +15,7 @@ import { tableDirectory } from '../storage/table.ts'
 import { readConfiguration } from './configuration/configuration.ts'
 import type { HostSettings, SettingName } from './configuration/configuration-schema.ts'
 import { type HostLogger, logInto, logToErrors } from './configuration/log-output.ts'
-import { departureOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
+import { claimForProgram, departureOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
 import { dataFailure } from './disk/data-room.ts'
 import { checkRoom, type Spelling } from './disk/host-room.ts'
 import { HostStartError, isPlain, startErrorOf, under } from './host-start-error.ts'
@@ -58,17 +59,19 @@ export async function startHost(options: HostOptions = {}): Promise<Host> {
  * Runs a host with settings that are already checked.
  * @param output receives the log lines
  * @param spelling how errors name settings
+ * @param exchange makes it an embedded host, whose threads use this bus. It has no NATS and opens no port
  * @throws {HostStartError} as `startHost`
  */
 export async function runHost(
   given: HostSettings,
   output: Log = logToErrors(given),
-  spelling: Spelling = 'flag'
+  spelling: Spelling = 'flag',
+  exchange?: PortExchange
 ): Promise<RunningHost> {
   const log = new HostLog(output, levelsOf(given), systemClock)
   try {
-    await checkRoom(given, log, spelling)
-    return await run(given, log)
+    await checkRoom(given, log, spelling, exchange === undefined)
+    return await run(given, log, exchange)
   } catch (error) {
     log.close()
     if (error instanceof HostStartError) throw error
@@ -79,7 +82,7 @@ export async function runHost(
   }
 }
 
-async function run(given: HostSettings, log: HostLog): Promise<RunningHost> {
+async function run(given: HostSettings, log: HostLog, exchange: PortExchange | undefined): Promise<RunningHost> {
   const settings = await under('credentials', () => withSecrets(given))
   log.conceal(secretsOf(settings))
   const tls = await under('credentials', () => hostTlsOf(settings, systemClock.wallMs()))
@@ -88,6 +91,7 @@ async function run(given: HostSettings, log: HostLog): Promise<RunningHost> {
   try {
     const namesake = settings.busServers.length > 0 ? undefined : await under('data_refused', () => namesakeOf(settings))
     if (namesake !== undefined) throw new HostStartError('data_refused', namesake)
+    if (exchange !== undefined) await under('data_refused', () => claimForProgram(settings))
     const table = join(tableDirectory(settings.data), 'data.mdb')
     const identity = await under('data_refused', () =>
       openIdentity(settings.data, {
@@ -104,7 +108,7 @@ async function run(given: HostSettings, log: HostLog): Promise<RunningHost> {
     if (departure !== undefined) throw new HostStartError('departed', departure)
     const refusal = relocationOf(settings.data, identity.uid, settings.dc) ?? unspokenOf(settings.data, identity.uid, version)
     if (refusal !== undefined) throw new HostStartError('data_refused', refusal)
-    const host = new RunningHost(settings, tls, log, lock, identity)
+    const host = new RunningHost(settings, tls, log, lock, identity, exchange)
     await host.start()
     return host
   } catch (error) {

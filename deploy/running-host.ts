@@ -1,7 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Store } from '../api/client/store.ts'
 import type { User } from '../model/access/user-table.ts'
-import type { NatsBus } from '../bus/nats-bus.ts'
+import type { AuditNote } from '../model/audit/audit-note.ts'
+import { type Bus, threadAddressOf } from '../bus/bus.ts'
+import type { PortExchange } from '../runtime/port-bus.ts'
 import type { NatsServer } from '../bus/nats-server.ts'
 import { hostPort } from '../bus/nats-tls.ts'
 import { ActorSystem } from '../runtime/actor-system.ts'
@@ -32,7 +34,7 @@ import { under } from './host-start-error.ts'
 import { withCertificates } from './security/host-secrets.ts'
 import { HostStore } from './host-store.ts'
 import { HostTable } from './disk/host-table.ts'
-import { HostThreads } from './host-threads.ts'
+import { type HostThreadEvents, HostThreads } from './host-threads.ts'
 import { HostUsers } from './security/host-users.ts'
 import type { HostLog } from '../ops/log/host-log.ts'
 import { logOf } from '../ops/log/log-parts.ts'
@@ -79,13 +81,15 @@ export interface Host {
  */
 const stopNoticeMs = 1_000
 
-/** One host of the ring: a process with its threads and its nats-server. */
+/** One host of the ring: a process with its threads and its nats-server. An embedded host has only threads. */
 export class RunningHost implements Host {
   readonly #settings: HostSettings
   readonly #certificate: HostCertificate | undefined
   readonly #log: HostLog
   readonly #lock: DirectoryLock
   readonly #identity: HostIdentity
+  /** The bus of an embedded host, instead of NATS. */
+  readonly #exchange: PortExchange | undefined
   readonly #incarnations = incarnationsFrom(systemClock)
   readonly #metrics = new MetricRegistry()
   readonly #store: HostStore
@@ -97,7 +101,7 @@ export class RunningHost implements Host {
   #table: HostTable | undefined
   #encryption: HostEncryption | undefined
   #threads: HostThreads | undefined
-  #bus: NatsBus | undefined
+  #bus: Bus | undefined
   #process: ProcessFigures | undefined
   #disk: DiskWatch | undefined
   #system: ActorSystem<HostInspection> | undefined
@@ -112,7 +116,15 @@ export class RunningHost implements Host {
   readonly #clientsAt: BusiestWatchOptions['clientsAt'] = async inboxes => (await this.#routes?.clientsAt(inboxes)) ?? new Map()
   readonly ended: Promise<Error | undefined>
 
-  constructor(settings: HostSettings, tls: HostTls | undefined, log: HostLog, lock: DirectoryLock, identity: HostIdentity) {
+  constructor(
+    settings: HostSettings,
+    tls: HostTls | undefined,
+    log: HostLog,
+    lock: DirectoryLock,
+    identity: HostIdentity,
+    exchange?: PortExchange
+  ) {
+    this.#exchange = exchange
     this.#settings = settings
     this.#certificate = tls === undefined ? undefined : new HostCertificate(settings, tls, log, this.#metrics)
     this.#log = log
@@ -139,6 +151,7 @@ export class RunningHost implements Host {
   }
 
   get http(): string {
+    if (this.#exchange !== undefined) return ''
     const port = this.#threads?.httpPort ?? this.#settings.httpPort
     return `${this.#certificate === undefined ? 'http' : 'https'}://${hostPort(addressOfHost(this.#settings), port)}`
   }
@@ -148,7 +161,7 @@ export class RunningHost implements Host {
   }
 
   get route(): string {
-    return hostPort(addressOfHost(this.#settings), this.#nats?.ports.route ?? 0)
+    return this.#exchange ? '' : hostPort(addressOfHost(this.#settings), this.#nats?.ports.route ?? 0)
   }
 
   async start(): Promise<void> {
@@ -161,21 +174,9 @@ export class RunningHost implements Host {
     try {
       this.#process = new ProcessFigures(this.#metrics)
       await under('data_refused', () => this.#users.load())
-      const threads = new HostThreads(
-        this.#settings,
-        dataThreadsOf(this.#settings),
-        this.#identity,
-        this.#log,
-        this.#incarnations,
-        {
-          fail: error => this.#fail(error),
-          noted: note => this.#audit.note(note),
-          usersChanged: table => this.#users.take(table)
-        }
-      )
-      this.#threads = threads
+      const threads = (this.#threads = this.#newThreads())
       threads.prepare()
-      if (this.#settings.busServers.length === 0)
+      if (this.#settings.busServers.length === 0 && this.#exchange === undefined)
         this.#nats = await under('nats_unusable', () =>
           startHostNats({
             settings: this.#settings,
@@ -201,19 +202,21 @@ export class RunningHost implements Host {
       this.#table = table
       const common = this.#common()
       await threads.start({ common, table, recordKeys: () => encryption?.keys ?? [], route: this.route, nats: this.nats })
-      this.#bus = await threadBus(common, 'main', 'a', this.#log)
+      const busPort = this.#exchange?.attach(threadAddressOf(this.name, 'main'))
+      const bus = await threadBus({ ...common, busPort }, 'main', 'a', this.#log)
+      this.#bus = bus
       this.#system = new ActorSystem<HostInspection>({
         host: this.name,
         thread: 'main',
         clock: systemClock,
         random: systemRandom(),
-        bus: this.#bus,
+        bus,
         resources: this.#openReports(threads),
         log: this.#log,
         metrics: this.#metrics,
         incarnationBase: this.#incarnations()
       })
-      await this.#bus.ready()
+      await bus.ready()
       this.#system.start(mainTree)
       this.#certificate?.follow(threads, this.#nats)
       this.#users.start()
@@ -226,6 +229,29 @@ export class RunningHost implements Host {
     this.#reserve = keepReserve(this.#settings.data).catch(() => {})
     const { generation, wasClean } = this.#identity
     this.#log.info({ http: this.http, nats: this.nats, generation, wasClean }, 'the host runs')
+  }
+
+  #newThreads(): HostThreads {
+    const events: HostThreadEvents = {
+      fail: error => this.#fail(error),
+      noted: note => this.note(note),
+      usersChanged: table => this.#users.take(table)
+    }
+    const settings = this.#settings
+    return new HostThreads(
+      settings,
+      dataThreadsOf(settings),
+      this.#identity,
+      this.#log,
+      this.#incarnations,
+      events,
+      this.#exchange
+    )
+  }
+
+  /** Adds an entry to the audit. */
+  note(note: AuditNote): void {
+    this.#audit.note(note)
   }
 
   stop(): Promise<void> {

@@ -8,19 +8,23 @@ import { fileURLToPath } from 'node:url'
 import { brotliCompressSync } from 'node:zlib'
 import { build, transform } from 'esbuild'
 
-const threads = ['data-thread', 'system-thread', 'api-thread']
+const threads = ['data-thread', 'system-thread', 'api-thread', 'embedded-thread']
 const mapComment = /^\/\/# sourceMappingURL=.*$/m
 
-/** Drops the compiler's source maps. So stack traces name the compiled modules, as they do without bundles. */
-const dropSourceMaps = {
-  name: 'drop-source-maps',
+/**
+ * Gives each module its own URL, so that it finds the files that it names from a bundle, too.
+ * @param keepsMaps false drops the compiler's source maps. Stack traces then name the compiled modules, as they do without bundles
+ */
+const ownModules = (outdir, keepsMaps) => ({
+  name: 'own-modules',
   setup(build) {
-    build.onLoad({ filter: /\.js$/, namespace: 'file' }, async ({ path }) => ({
-      contents: (await readFile(path, 'utf8')).replace(mapComment, ''),
-      loader: 'js'
-    }))
+    build.onLoad({ filter: /\.js$/, namespace: 'file' }, async ({ path }) => {
+      const url = `new URL(${JSON.stringify(relative(outdir, path))}, import.meta.url).href`
+      const contents = (await readFile(path, 'utf8')).replaceAll('import.meta.url', url)
+      return { contents: keepsMaps ? contents : contents.replace(mapComment, ''), loader: 'js' }
+    })
   }
-}
+})
 
 /**
  * Third-party packages stay separate files, with their licenses. Those in CommonJS are loaded by `require`: if they are imported,
@@ -89,7 +93,7 @@ export async function bundleThreads(out, { mapsToSources = false } = {}) {
     minifyWhitespace: true,
     banner: { js: banner },
     inject: ['imported-globals'],
-    plugins: [...(mapsToSources ? [] : [dropSourceMaps]), importedGlobals, thirdParty],
+    plugins: [ownModules(outdir, mapsToSources), importedGlobals, thirdParty],
     logLevel: 'error'
   })
   for (const name of programs)

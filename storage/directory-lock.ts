@@ -13,6 +13,7 @@ import {
   writeFileSync
 } from 'node:fs'
 import { join } from 'node:path'
+import { threadId } from 'node:worker_threads'
 
 interface Holder {
   readonly pid: number
@@ -49,7 +50,7 @@ export class DirectoryLock {
     mkdirSync(directory, { recursive: true })
     const path = join(directory, 'lock')
     const self = thisProcess()
-    const mine = `${path}.${self.pid}-${self.started}`
+    const mine = `${path}.${self.pid}-${self.started}-${threadId}`
     writeWhole(mine, JSON.stringify(self))
     try {
       for (let attempt = 0; attempt < 10; attempt++) {
@@ -102,7 +103,7 @@ function read(path: string): { readonly text: string; readonly ageMs: number } |
 
 /** Removes a dead holder's lock. If another process has replaced it with a live one in the meantime, puts that back. */
 function putAside(path: string, dead: string): void {
-  const aside = `${path}.dead-${process.pid}`
+  const aside = `${path}.dead-${process.pid}-${threadId}`
   try {
     renameSync(path, aside)
   } catch {

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { ConfigurationError, type ConfigurationProblem } from './configuration-error.ts'
@@ -122,6 +122,7 @@ export function readConfiguration(from: ConfigurationSources): Configuration {
   gatherGiven(gathered, from.given ?? {})
   expandAll(gathered, from)
   chooseTraceReceiver(gathered)
+  if (gathered.sources.name === 'default') takeStoredName(gathered, from.workingDirectory)
   const { name } = gathered.values
   // A name that is not a string is reported by `problemsOf`.
   gathered.values.data ??= `data/${typeof name === 'string' ? name : 'host'}`
@@ -149,6 +150,18 @@ function gatherDefaults(gathered: Gathered, hostname: string): void {
   }
   const name = hostname.replaceAll(/[^A-Za-z0-9_-]+/g, '-').slice(0, 64)
   gathered.values.name = ['', 'client', 'all'].includes(name) ? 'carillon' : name
+}
+
+/** File in which `openStore` leaves the name of its host, so that the directory works under any hostname. */
+export const nameFile = 'name'
+
+function takeStoredName({ values }: Gathered, workingDirectory: string): void {
+  if (typeof values.data !== 'string') return
+  try {
+    values.name = readFileSync(resolve(workingDirectory, values.data, nameFile), 'utf8').trim()
+  } catch {
+    // The directory is new, or not one of `openStore`. If it cannot be read, the start says so.
+  }
 }
 
 /** Reads the variables of other standards. They may be meant for other programs, so an invalid value is ignored. */

@@ -5,10 +5,10 @@ import type { ClusterFile, RunPort } from '../../actors/ring/system-resources.ts
 import { type RunHistory, withRun, withTick } from '../../model/host-run.ts'
 import { isGone } from '../../model/membership.ts'
 import { versionWithRange, wireRefusal } from '../../model/wire-version.ts'
-import { replaceFileLater } from '../../storage/durable-file.ts'
-import { identityIn } from '../../storage/host-identity.ts'
+import { replaceFile, replaceFileLater } from '../../storage/durable-file.ts'
+import { identityIn, otherHostOf } from '../../storage/host-identity.ts'
 import { versionedContent } from '../../storage/versioned-file.ts'
-import type { Configuration } from '../configuration/configuration.ts'
+import { type Configuration, nameFile } from '../configuration/configuration.ts'
 import { isLoopback } from '../configuration/configuration-security.ts'
 import { replaceWithReserve } from './disk-reserve.ts'
 
@@ -90,6 +90,22 @@ export function mayResumeEpochs({
   busServers
 }: Pick<Configuration['settings'], 'data' | 'bind' | 'busServers'>): boolean {
   return (isLoopback(bind) && busServers.length === 0) || !isAloneIn(data)
+}
+
+/**
+ * Prepares a directory for an embedded host, and leaves the host's name in it.
+ * @throws {Error} it belongs to another host, or to a cluster of several, whose other hosts an embedded one cannot reach
+ */
+export function claimForProgram({ data, name, cluster }: Configuration['settings']): void {
+  const members = (clusterFileIn(data).load()?.members ?? []).filter(member => !isGone(member.state))
+  if (members.length > 1)
+    throw new Error(
+      `${data} belongs to a cluster of ${members.length} hosts, so a program cannot open it alone: run it with carillon host --data, and use connect`
+    )
+  const found = identityIn(data)
+  const refusal = found && otherHostOf(data, found, { name, cluster })
+  if (refusal !== undefined) throw new Error(refusal)
+  if (!existsSync(join(data, nameFile))) replaceFile(join(data, nameFile), `${name}\n`)
 }
 
 /** Whether the directory holds a cluster of one host. Such a host cannot join another cluster. */

@@ -26,10 +26,10 @@ export function dataThreadsOf({ threads }: Pick<HostSettings, 'threads'>): numbe
  * data directory.
  * @throws {HostStartError}
  */
-export async function checkRoom(host: HostSettings, log: Log, spelling: Spelling): Promise<void> {
+export async function checkRoom(host: HostSettings, log: Log, spelling: Spelling, hasPorts = true): Promise<void> {
   const spelled = (name: SettingName): string =>
     spelling === 'name' ? name : settings.find(setting => setting.name === name)!.flag
-  const [taken] = await takenPorts(host, spelled)
+  const [taken] = hasPorts ? await takenPorts(host, spelled) : []
   if (taken !== undefined) throw new HostStartError('port_taken', taken)
   if (prepareData(host.data, spelled('data')))
     log.warn({ data: host.data }, 'the disk is full: free some space, or writes will be refused')

@@ -8,8 +8,11 @@ import { subjectScheme } from '../../bus/subject.ts'
 import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
+import { EmbeddedBus } from './embedded-bus.ts'
 import type { ThreadEndpoint } from './thread-endpoint.ts'
 import type { CommonSettings } from './thread-settings.ts'
+
+export type ThreadBus = NatsBus | EmbeddedBus
 
 /**
  * A thread's connection to the bus between hosts (`a`), or to the account of application clients (`c`).
@@ -21,7 +24,9 @@ export async function threadBus(
   door: 'a' | 'c',
   hostLog: Log,
   endpoint?: ThreadEndpoint
-): Promise<NatsBus> {
+): Promise<ThreadBus> {
+  const address = threadAddressOf(settings.host.name, thread)
+  if (settings.busPort !== undefined) return new EmbeddedBus(address, settings.busPort)
   const log = logOf(hostLog, 'bus')
   const credentials = door === 'a' ? settings.internal : settings.door
   // Only threads that send a lot are worth connections of their own.
@@ -31,7 +36,7 @@ export async function threadBus(
     ...credentials,
     tls: settings.tls,
     scheme: subjectScheme(settings.host.cluster, door),
-    thread: threadAddressOf(settings.host.name, thread),
+    thread: address,
     codec: door === 'a' ? codecRegistry(wireCodecs) : codecRegistry([...clientCodecs, ...feedCodecs], { plain: false }),
     waitForServer: true,
     ...(isDirect ? { direct: { linksMax: limits.directLinksMax, reach: address => address } } : {}),

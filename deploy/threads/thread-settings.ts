@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import type { MessagePort } from 'node:worker_threads'
 import type { StoreSettings } from '../../actors/vnode/store-resources.ts'
 import type { LeafPort } from '../../bus/interest.ts'
@@ -30,6 +31,8 @@ export interface CommonSettings {
   readonly takesFaults: boolean
   /** Number of data threads. */
   readonly threads: number
+  /** In an embedded host, which has no NATS: the thread's port to the bus. */
+  readonly busPort?: MessagePort | undefined
 }
 
 /** New connections use the renewed certificate and trust the new authorities. Existing ones continue. */
@@ -69,4 +72,10 @@ export interface ApiThreadSettings extends CommonSettings {
 export function bucketDefaultsOf(host: HostSettings) {
   const { replicas, readQuorum, writeQuorum, resolver, durability } = host
   return { ...bucketDefaults, n: replicas, r: readQuorum, w: writeQuorum, resolver, durability }
+}
+
+/** The thread's bundle, if the build made one: see scripts/bundle.mjs. */
+export function moduleOf(thread: string): URL {
+  const bundled = new URL(`../bundles/${thread}.js`, import.meta.url)
+  return existsSync(bundled) ? bundled : new URL(`../${thread}.js`, import.meta.url)
 }

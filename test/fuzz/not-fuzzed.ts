@@ -22,6 +22,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'api/http/noted-acts.ts': 'HTTP requests reach it',
   'api/nats/change-requests.ts': 'it reads one small JSON object, and test/cluster/door-changes.ts sends it others',
   'api/nats/event-publisher.ts': 'it reads one small JSON object, and refuses all others',
+  'bus/encoded-bus.ts': own,
   'bus/inbox.ts': 'the frames of hosts and clients go through it',
   'bus/nats-bus.ts': own,
   'bus/nats-server.ts': own,

@@ -1,0 +1,144 @@
+// test: seconds 240
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { connect, KeyExists, openStore, type Store, startHost } from '../../index.ts'
+import { CarillonProcess } from './carillon-process.ts'
+import { ask, freeBasePort, hostsUpIn, temporaryDirectory, until } from './cluster-rig.ts'
+import { openPortsOf } from './open-ports.ts'
+import { hasProc } from './processes.ts'
+import { incompleteKeys } from './replicas-of.ts'
+
+const index = new URL('../../index.js', import.meta.url).href
+
+/** Runs a program that has opened `store` in the directory. */
+function program(t: Test, data: string, code: string) {
+  const text = `import { openStore } from '${index}'\nconst store = await openStore({ data: ${JSON.stringify(data)} })\n${code}`
+  const child = spawn(process.execPath, ['--input-type=module', '-e', text], { stdio: ['ignore', 'pipe', 'pipe'] })
+  const running = { child, out: '', err: '', ended: once(child, 'close') }
+  child.stdout.setEncoding('utf8').on('data', (more: string) => void (running.out += more))
+  child.stderr.setEncoding('utf8').on('data', (more: string) => void (running.err += more))
+  t.teardown(() => child.kill('SIGKILL'))
+  return running
+}
+
+async function keysOf(store: Store, bucket: string): Promise<string[]> {
+  const keys: string[] = []
+  for await (const key of store.bucket(bucket).keys()) keys.push(String(key))
+  return keys
+}
+
+t.test(
+  'openStore: two directories in one process → each has its own data, buckets of every type, watches and an audit',
+  async t => {
+    const folder = temporaryDirectory(t)
+    const data = join(folder, 'one')
+    const [store, other] = await Promise.all([openStore({ data }), openStore({ data: join(folder, 'two'), name: 'second' })])
+    t.teardown(() => Promise.all([store.close(), other.close()]))
+    t.match([store.ring?.hosts, other.ring?.hosts], [[{ name: 'carillon' }], [{ name: 'second' }]])
+
+    const users = store.bucket('users')
+    const isReady = new Promise<AsyncIterator<unknown>>(resolve => {
+      const events = users.watch({ onReady: () => resolve(events) })[Symbol.asyncIterator]()
+    })
+    const events = await isReady
+    await users.put('ada', { born: 1815 })
+    await users.put('bytes', Buffer.from([0, 255]))
+    t.match((await events.next()).value, { bucket: 'users', key: 'ada', op: 'put' })
+    t.same((await users.get('ada'))?.value, { born: 1815 })
+    t.same([...((await users.get('bytes'))!.value as Uint8Array)], [0, 255])
+    t.same([await keysOf(store, 'users'), await keysOf(other, 'users')], [['ada', 'bytes'], []])
+
+    await store.admin('bucket-set', { bucket: 'seats', properties: { type: 'consistent' } })
+    await store.bucket('seats').create('1a', 'ada')
+    await t.rejects(store.bucket('seats').create('1a', 'bob'), KeyExists)
+    await store.admin('bucket-set', { bucket: 'visits', properties: { type: 'counter' } })
+    await Promise.all([2, 3].map(by => store.bucket('visits').apply('home', { increment: by })))
+    t.equal((await store.bucket('visits').get('home'))?.value, 5)
+    t.match(JSON.stringify(await store.admin('audit')), /"door":"program".*"act":"bucket-set"/)
+    t.match(await store.admin('metrics'), /carillon_store_writes_total/)
+
+    await t.rejects(openStore({ data }), { name: 'HostStartError', code: 'data_in_use', message: /in use by this very process/ })
+    await t.rejects(openStore({ data, name: 'a b' }), { name: 'ConfigurationError', message: /name is "a b"/ })
+    await t.rejects(openStore({ data, port: 1 } as never), { code: 'bad_request', message: /port/ })
+    await t.rejects(openStore({} as never), { code: 'bad_request', message: /data/ })
+    await store.close()
+    await t.rejects(users.get('ada'), { code: 'unavailable' })
+    await t.rejects(openStore({ data, name: 'b' }), { code: 'data_refused', message: /holds the data of host carillon/ })
+  }
+)
+
+t.test(
+  'openStore: kill -9 during writes → no acknowledged write is lost; exit with or without close → quiet and clean',
+  async t => {
+    const data = temporaryDirectory(t)
+    const writes = `const write = async n => { await store.bucket('b').put('k' + n, n); console.log(n); write(n + 16) }
+    for (let n = 0; n < 16; n++) write(n)`
+    const killed = program(t, data, writes)
+    await until('500 writes are acknowledged', () => killed.out.split('\n').length > 500 || killed.err !== '', 60_000)
+    if (hasProc) {
+      const { pid } = killed.child
+      t.same([openPortsOf(pid!), readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8')], [[], ''], 'no port, no process')
+    }
+    killed.child.kill('SIGKILL')
+    await killed.ended
+    const acknowledged = killed.out.split('\n').slice(0, -1)
+
+    const listeners = `['SIGINT', 'SIGTERM', 'unhandledRejection', 'uncaughtException', 'exit'].map(name => process.listenerCount(name))`
+    const reader = program(
+      t,
+      data,
+      `for await (const key of store.bucket('b').keys()) console.log(key)\nawait store.close()\nconsole.log(String(${listeners}))`
+    )
+    t.same([await reader.ended, killed.err, reader.err], [[0, null], '', ''])
+    const found = new Set(reader.out.split('\n'))
+    t.same(
+      acknowledged.filter(n => !found.has(`k${n}`)),
+      []
+    )
+    t.match(reader.out, /\n0,0,0,0,\d\n$/, 'signals and errors are left to the program')
+
+    const exiting = program(t, data, `await store.bucket('b').put('last', 1)\nprocess.exit(3)`)
+    t.same([await exiting.ended, exiting.err], [[3, null], ''])
+    t.match(JSON.parse(readFileSync(join(data, 'identity.json'), 'utf8')), { clean: true })
+  }
+)
+
+t.test(
+  'openStore: its directory under carillon host, and two more hosts → all keys are on three; openStore then refuses it',
+  async t => {
+    const folder = temporaryDirectory(t)
+    const data = join(folder, 'first')
+    const keys = Array.from({ length: 300 }, (_, n) => `k${n}`)
+    const embedded = await openStore({ data, name: 'shop' })
+    t.teardown(() => embedded.close())
+    await embedded.admin('bucket-set', { bucket: 'visits', properties: { type: 'counter' } })
+    await embedded.bucket('visits').apply('home', { increment: 7 })
+    await Promise.all(keys.map(key => embedded.bucket('b').put(key, key)))
+    await embedded.close()
+
+    const http = (await freeBasePort()) + 1
+    const route = `127.0.0.1:${http + 550}`
+    const ports = ['--http-port', http, '--route-port', http + 550, '--nats-port', 0, '--monitor-port', 0].map(String)
+    const first = new CarillonProcess(t, ['host', '--data', data, ...ports])
+    await first.says(/the host runs/)
+    const any = { httpPort: 0, natsPort: 0, routePort: 0, monitorPort: 0, threads: 1, logLevel: 'error' } as const
+    const hosts = await Promise.all(['b', 'c'].map(name => startHost({ ...any, name, data: join(folder, name), join: [route] })))
+    try {
+      await until('three hosts are up', async () => hostsUpIn(await ask(http, '/api/v1/cluster')) === 3, 120_000)
+      t.same(await incompleteKeys(http, 'b', keys), [])
+      t.same(await first.signal('SIGTERM'), { status: 0, signal: null })
+      const store = await connect({ servers: hosts[0]!.nats, timeoutMs: 20_000 })
+      t.teardown(() => store.close())
+      t.match(store.ring?.hosts.map(({ name }) => name).sort(), ['b', 'c', 'shop'])
+      t.same(await Promise.all(keys.map(async key => (await store.bucket('b').get(key))?.value)), keys)
+      t.equal((await store.bucket('visits').get('home'))?.value, 7)
+      await store.close()
+      await t.rejects(openStore({ data }), { code: 'data_refused', message: /belongs to a cluster of 3 hosts/ })
+    } finally {
+      await Promise.all(hosts.map(host => host.stop()))
+    }
+  }
+)
