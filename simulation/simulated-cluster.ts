@@ -2,7 +2,7 @@ import type { ClusterState } from '../actors/membership/gossip-protocol.ts'
 import { autoscaler } from '../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
 import type { WorkBehaviours } from '../actors/repair/work-keeper.ts'
-import { type FloorSettings, gossipDefaults, type RunPort, type SystemResources } from '../actors/ring/system-resources.ts'
+import type { FloorSettings, RunPort, SystemResources } from '../actors/ring/system-resources.ts'
 import { dataTree, systemTree, workBehaviours } from '../actors/tree.ts'
 import { type StoreResources, storeResources, type HostRoom } from '../actors/vnode/store-resources.ts'
 import { wireCodecs } from '../actors/wire.ts'
@@ -22,6 +22,7 @@ import { CountingDotClock, type Epoch } from '../storage/dot-clock.ts'
 import { HostIdentity, type IdentityFile } from '../storage/host-identity.ts'
 import { MemoryStore } from '../storage/memory-store.ts'
 import { type DiskSnapshot, VirtualDisk } from '../storage/virtual-disk.ts'
+import { memoryMembership, memorySettings } from './memory-host.ts'
 import type { SimulatedHost } from './simulated-host.ts'
 import { Simulation } from './simulation.ts'
 import { storedForm } from './stored-forms.ts'
@@ -354,28 +355,13 @@ export class SimulatedCluster {
   }
 
   #startSystem(machine: Machine): void {
+    const { name, dc } = machine
     const resources = (): SystemResources => ({
       clusterName: 'simulated',
-      self: {
-        name: machine.name,
-        uid: machine.uid,
-        incarnation: 1,
-        state: 'up',
-        standing: 'up',
-        dc: machine.dc,
-        zone: 'z1',
-        weight: 1,
-        heartbeat: 0,
-        threads: this.threads,
-        http: '',
-        nats: '',
-        route: '',
-        version: machine.version ?? versionWithRange('0'),
-        pid: 1,
-        seen: '',
-        arrived: ''
-      },
-      birthShape: { partitions: this.#options.partitions ?? 16, replicas: 3 },
+      ...memoryMembership(
+        { name, uid: machine.uid, dc, threads: this.threads, version: machine.version ?? versionWithRange('0') },
+        this.#options.partitions ?? 16
+      ),
       joins: machine.name !== 'h1' || machine.uid > uidAfterWipe,
       // Once the host is a member, it does not need a plan any more.
       ...(machine.asksFirst && machine.saved === undefined && machine.uid < uidAfterWipe ? { asksFirst: true } : {}),
@@ -398,8 +384,7 @@ export class SimulatedCluster {
         })
       },
       ...(this.#options.floors === undefined ? {} : { floors: this.#options.floors }),
-      ...(this.#options.autoscale === undefined ? {} : { autoscale: this.#options.autoscale }),
-      gossip: gossipDefaults
+      ...(this.#options.autoscale === undefined ? {} : { autoscale: this.#options.autoscale })
     })
     this.host(machine.name).thread('system', { resources, tree: systemTree(this.#behaviours()) })
   }
@@ -418,16 +403,7 @@ export class SimulatedCluster {
         return identity.takeEpoch(thread)
       }
       const dots = dotClockOf(take, store, clock)
-      const resources = storeResources(store, dots, {
-        defaults: this.#defaults(),
-        pairBytesMax: this.pairBytesMax,
-        requestTimeoutMs: 2_000,
-        hedgeMs: 50,
-        readRepairChance: 0.1,
-        slowRequestMs: 250,
-        traceShare: 0,
-        events: false
-      })
+      const resources = storeResources(store, dots, memorySettings(this.#defaults(), this.pairBytesMax, false))
       threads.set(thread, { resources, dots })
       return { ...resources, shared: { ...resources.shared, room: machine.room } }
     }

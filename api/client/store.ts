@@ -37,6 +37,8 @@ export interface StorePorts {
   /** The hosts' wall clock; default: that of `clock`. */
   wallMs?(): number
   random(): number
+  /** Waits before a retry; default: on `clock`. */
+  pause?(ms: number): Promise<void>
   /** Sends an admin request. @returns the JSON of its reply */
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
   watch(bucket: string, eventsMax: number, options: WatchOptions): AsyncIterable<StoreEvent>
@@ -97,7 +99,7 @@ export class Store implements Session {
       wallMs: () => this.wallMs(),
       nowMs: () => clock.now(),
       random: () => ports.random(),
-      pause: ms => pause(clock, ms),
+      pause: ms => ports.pause?.(ms) ?? pause(clock, ms),
       keys: (bucket, options) => listedKeys(ports.admin, bucket, options, settings.timeoutMs),
       watch: (bucket, options) => this.#watch(bucket, options),
       updates: new KeyQueue(),

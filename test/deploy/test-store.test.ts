@@ -1,0 +1,136 @@
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { promisify } from 'node:util'
+import t, { type Test } from 'tap'
+import { testStore, type TestStoreOptions } from '../../deploy/testing/test-store.ts'
+import { BadRequest, KeyExists, Store, TooLarge, Unavailable } from '../../index.ts'
+
+const dayMs = 86_400_000
+
+async function storeFor(t: Test, options?: TestStoreOptions) {
+  const store = await testStore(options)
+  t.teardown(() => store.close())
+  return store
+}
+
+async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const found: T[] = []
+  for await (const item of items) found.push(item)
+  return found
+}
+
+t.test('test store: two in one process → each is a Store with data and a clock of its own', async t => {
+  const [one, other] = await Promise.all([storeFor(t), storeFor(t)])
+  t.ok(one instanceof Store)
+  await one.bucket('b').create('k', 1)
+  await other.bucket('b').create('k', 2, { ttl: 3_600 })
+  await t.rejects(one.bucket('b').create('k', 3), KeyExists)
+  await one.advance(dayMs)
+  t.equal((await one.bucket('b').get('k'))?.value, 1)
+  t.equal((await other.bucket('b').get('k'))?.value, 2)
+})
+
+t.test('test store: buckets of other types, set by an admin request → behave as their types do', async t => {
+  const store = await storeFor(t)
+  for (const type of ['consistent', 'counter']) await store.admin('bucket-set', { bucket: type, properties: { type } })
+  const votes = store.bucket<number>('consistent')
+  await Promise.all([1, 2, 3].map(() => votes.update('k', value => (value ?? 0) + 1)))
+  t.equal((await votes.get('k'))?.value, 3)
+  await Promise.all([1, 2, 3].map(by => store.bucket('counter').apply('k', { increment: by })))
+  t.equal((await store.bucket('counter').get('k'))?.value, 6)
+  t.match(await store.admin('cluster'), { hosts: [{ name: 'test' }] })
+  t.match(await store.admin('metrics'), /carillon_actors /)
+  await t.rejects(store.admin('history'), { code: 'bad_request', message: /a test store has no process/ })
+  await t.rejects(store.admin('no-such-request'), { code: 'not_found' })
+})
+
+t.test('test store: a month passes, with requests in flight → values expire for reads, listings and feeds', async t => {
+  const store = await storeFor(t)
+  const bucket = store.bucket('b')
+  const gaps: unknown[] = []
+  const feed = bucket.changes({ onGap: gap => gaps.push(gap) })
+  await feed.ready()
+  await bucket.put('day', 1, { ttl: 86_400 })
+  await bucket.put('year', 1, { ttl: 365 * 86_400 })
+  t.match([await feed.next(), await feed.next()], [{ value: { key: 'day' } }, { value: { key: 'year' } }])
+  const expiry = feed.next()
+  await store.advance(dayMs - 3_600_000)
+  t.same(await all(bucket.keys()), ['day', 'year'])
+
+  const beforeMs = store.wallMs()
+  const other = store.bucket('other')
+  const inFlight = Promise.all([other.put('k', 1), store.admin('buckets'), all(other.keys())])
+  await store.advance(30 * dayMs)
+  await inFlight
+  t.ok(store.wallMs() >= beforeMs + 30 * dayMs)
+  t.equal(await bucket.get('day'), undefined)
+  t.same(await all(bucket.keys()), ['year'])
+  t.match(await store.admin('keys', { bucket: 'b', values: true }), { pairs: [{ key: 'year' }] })
+  t.match(await expiry, { value: { op: 'expire', key: 'day' } })
+  t.same(gaps, [])
+})
+
+t.test('test store: a watch → gets the writes of its bucket, and ends with the store', async t => {
+  const store = await testStore()
+  const gaps: unknown[] = []
+  let events!: Promise<unknown[]>
+  await new Promise<void>(onReady => {
+    events = all(store.bucket('b').watch({ onReady, onGap: gap => gaps.push(gap) }))
+  })
+  await store.bucket('other').put('k', 1)
+  await store.bucket('b').put(Uint8Array.of(255), 1)
+  await store.advance(dayMs)
+  await store.bucket('b').delete(Uint8Array.of(255))
+  await store.advance(5_000)
+  await store.close()
+  t.match(await events, [
+    { op: 'put', key: Uint8Array.of(255), contentType: 'application/json' },
+    { op: 'delete' }
+  ])
+  t.equal((await events).length, 2)
+  t.same(gaps, [])
+  await t.rejects(store.bucket('b').get('k'), Unavailable)
+  await t.rejects(store.advance(1), Unavailable)
+})
+
+t.test('test store: behind an HTTP server → answers without being driven', async t => {
+  const visits = (await storeFor(t)).bucket<number>('visits')
+  const server = createServer((_, response) => {
+    void visits
+      .update('n', n => (n ?? 0) + 1)
+      .then(updated => response.setHeader('connection', 'close').end(JSON.stringify(updated)))
+  }).listen(0, '127.0.0.1')
+  t.teardown(() => void server.close())
+  await once(server, 'listening')
+  const visit = async () => (await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)).text()
+  await Promise.all([visit(), visit()])
+  t.equal((await visits.get('n'))?.value, 2)
+})
+
+t.test('test store: bad input → refused, and the clock stays', async t => {
+  const store = await storeFor(t, { pairBytesMax: 20_000 })
+  await store.bucket('b').put('k', 'x'.repeat(15_000), { ttl: 3_600 })
+  await t.rejects(store.bucket('b').put('k', 'x'.repeat(20_000)), TooLarge)
+  for (const ms of [-1, Number.NaN, Number.POSITIVE_INFINITY, '1']) await t.rejects(store.advance(ms as number), BadRequest)
+  t.ok(await store.bucket('b').get('k'))
+  await t.rejects(testStore({ data: 'x' } as TestStoreOptions), BadRequest)
+})
+
+t.test('test store: never closed, with a feed and a watch open → the process runs to its last line, and exits', async t => {
+  const program = `
+    import { testStore } from '${new URL('../../deploy/testing/test-store.js', import.meta.url).href}'
+    const store = await testStore()
+    const bucket = store.bucket('b')
+    const feed = bucket.changes()
+    await feed.ready()
+    void bucket.watch()[Symbol.asyncIterator]().next()
+    await bucket.put('k', 1)
+    const { value } = await feed.next()
+    void feed.next()
+    await store.admin('buckets')
+    console.log(value.op)`
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { timeout: 60_000 })
+  t.equal(stdout, 'put\n')
+})
