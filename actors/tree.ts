@@ -1,6 +1,8 @@
 import { limits } from '../model/limits.ts'
 import type { ActorSpec, SupervisorSpec } from '../runtime/actor.ts'
 import { coordinator, type CoordinatorArguments } from './coordinator/coordinator.ts'
+import { clearer } from './repair/clearer.ts'
+import { clearerName } from './repair/clearer-protocol.ts'
 import { eraser } from './repair/eraser.ts'
 import { exchangeAgent } from './repair/exchange-agent.ts'
 import { exchangeResponderName } from './repair/exchange-protocol.ts'
@@ -38,7 +40,8 @@ import { type WorkBehaviours, workKeeper, type WorkKeeperArguments } from './rep
  *     ├─ record-repairer             ├─ work (one-for-one)
  *     ├─ change-lister               │  └─ handoff-HOST, exchange-HOST, scrub-THREAD, clear-HOST, replicate-DC, bridge-HOST …
  *     ├─ feed-server                 └─ user-keeper
- *     └─ eraser
+ *     ├─ eraser
+ *     └─ clearer
  *
  * A vnode that fails is restarted alone, up to ten times in ten seconds. After that, all vnodes restart together with the
  * coordinator, which starts them. Each actor may depend on those before it in the list.
@@ -85,7 +88,8 @@ export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): Su
       { type: 'actor', name: 'record-repairer', behaviour: recordRepairer },
       { type: 'actor', name: changeListerName, behaviour: changeLister, mailboxMax: 16_384 },
       { type: 'actor', name: feedServerName, behaviour: feedServer, mailboxMax: 32_768 },
-      { type: 'actor', name: 'eraser', behaviour: eraser }
+      { type: 'actor', name: 'eraser', behaviour: eraser },
+      { type: 'actor', name: clearerName, behaviour: clearer }
     ]
   }
 }

@@ -40,6 +40,7 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
     load: () => import('./commands/update.ts')
   },
   { name: 'delete', needs: 'keys', summary: 'delete a key', load: () => import('./commands/delete.ts') },
+  { name: 'clear', needs: 'admin.clear', summary: 'delete all keys with a prefix', load: () => import('./commands/clear.ts') },
   { name: 'keys', needs: 'admin.keys', summary: 'list the keys of a bucket', load: () => import('./commands/keys.ts') },
   {
     name: 'buckets',
@@ -197,8 +198,8 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
   },
   {
     name: 'bucket',
-    needs: { get: 'admin.bucket-get', set: 'admin.bucket-set', reset: 'admin.bucket-remove' },
-    summary: 'get or set the properties of a bucket',
+    needs: { get: 'admin.bucket-get', set: 'admin.bucket-set', reset: 'admin.bucket-remove', drop: 'admin.bucket-drop' },
+    summary: 'get or set the properties of a bucket, or drop it',
     load: () => import('./commands/bucket.ts')
   },
   {

@@ -16,10 +16,10 @@ curl http://HOST:PORT/api/v1/explain/users/alice
   are optional, and unknown ones are refused.
 - **HTTP**: paths without a leading slash are below \`/api/v1/\`. A host describes the parameters, limits and replies of each route
   at \`/docs\` and in \`/openapi.json\`.
-- **Right**: the lowest [role](security.md). \`bucket\` needs a grant for keys of the bucket, \`range\` one for all keys listed, and
-  \`data\` an operator with a grant for every bucket.
+- **Right**: the lowest [role](security.md). \`bucket\` needs a grant for keys of the bucket, \`range\` one for all keys listed,
+  \`clear\` one to write them, \`drop\` that and an operator, and \`data\` an operator with a grant for every bucket.
 - **!** marks a change. After a timeout, check whether it was carried out before you repeat it. **=** marks a change that may be
-  repeated. All changes are audited.
+  repeated. All changes but \`clear\` are audited.
 - \`host\` asks another host. A host with \`reached: false\`, or in \`silent\`, did not answer or runs an earlier release. A key that
   is not text is in \`key_base64\`.
 

@@ -41,8 +41,10 @@ export async function adminAnswer(
     const result = await handle(admin, valuesOf(parameters, body, call), call)
     return typeof result === 'string' ? result : JSON.stringify(result)
   }
-  if (audit !== 'always' && effectOf(operation, body) === 'reads') return answer()
-  const about = { act: name, arguments: body, isPart: audit === 'counted' }
+  if (audit === 'never' || (audit !== 'always' && effectOf(operation, body) === 'reads')) return answer()
+  // Steps that differ only in their cursor share an entry.
+  const { cursor: _, ...given } = body
+  const about = { act: name, arguments: given, isPart: audit === 'counted' }
   try {
     const reply = await answer()
     note({ ...about, outcome: 'done' })

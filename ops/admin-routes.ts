@@ -92,8 +92,12 @@ function generatedOf({ checksMembers }: Operation | HttpOperation, route: Route,
     return members
   }
   return {
-    async handler({ params, query, body, caller }, reply) {
-      const call: Call = { admin, door: 'http', sender: caller.access, body: membersOf(body) }
+    async handler({ params, query, body, caller, raw: { socket } }, reply) {
+      const isAwaited = (): boolean => {
+        if (socket.timeout !== undefined) socket.setTimeout(socket.timeout)
+        return !socket.destroyed
+      }
+      const call: Call = { admin, door: 'http', sender: caller.access, body: membersOf(body), isAwaited }
       const values = valuesOf(parameters, { ...call.body, ...(query as Query), ...(params as Query) }, call)
       const result = await handle(admin, values, call)
       reply.code(answer.status)

@@ -15,6 +15,7 @@ import { AuditAdmin } from './audit/audit.ts'
 import { BackupAdmin } from './backup/backup-requests.ts'
 import type { BucketSizes } from './buckets/bucket-sizes.ts'
 import { BucketAdmin } from './buckets/buckets.ts'
+import { ClearAdmin } from './buckets/clears.ts'
 import { type BusiestOfHosts, busiestOfHosts } from './busiest/busiest.ts'
 import { type CheckupShown, checkupOf } from './cluster/checkup.ts'
 import { clocksShown } from './cluster/clock-offsets.ts'
@@ -78,6 +79,7 @@ export class Admin {
   readonly recordings: RecordingAdmin
   readonly plans: PlanAdmin
   readonly buckets: BucketAdmin
+  readonly clears: ClearAdmin
   readonly backup: BackupAdmin
   readonly log: LogAdmin
   readonly audit: AuditAdmin
@@ -101,6 +103,11 @@ export class Admin {
     this.recordings = new RecordingAdmin(options.core, this.#timeoutMs)
     this.plans = new PlanAdmin(options.core, options.host, this.#timeoutMs, () => this.#describe())
     this.buckets = new BucketAdmin(options.core, options.host, this.#timeoutMs, timeoutMs => this.#describe(timeoutMs))
+    this.clears = new ClearAdmin(
+      options.core,
+      () => this.#describe(),
+      bucket => this.buckets.removeProperties(bucket)
+    )
     this.audit = new AuditAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     this.log = new LogAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     const { core, host, isOpen = false } = options

@@ -52,8 +52,11 @@ interface Terms {
 interface RequestTerms extends Terms {
   readonly right: Right
   readonly effect: Effect | ((request: Members) => Effect)
-  /** `always`: although it only reads. `counted`: it is one of many with the same purpose, which share an entry. */
-  readonly audit?: 'always' | 'counted'
+  /**
+   * `always`: although it only reads. `never`: it only changes keys. `counted`: it is one of many with the same purpose, which
+   * share an entry.
+   */
+  readonly audit?: 'always' | 'never' | 'counted'
 }
 
 /** An operation that is the request `<cluster>.admin.<name>`, and may have routes. */

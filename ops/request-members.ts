@@ -1,4 +1,5 @@
 import { type Fault, isFault } from '../model/fault.ts'
+import { limits } from '../model/limits.ts'
 import { badRequest, errorOf } from '../api/client/errors.ts'
 
 /** The JSON object of an admin request. */
@@ -56,5 +57,17 @@ export function flagOf(request: Members, name: string): boolean {
 export function base64BytesOf(encoded: string, name: string): Buffer {
   const bytes = Buffer.from(encoded, 'base64')
   if (bytes.toString('base64') !== encoded && bytes.toString('base64url') !== encoded) throw badRequest(`${name} is not base64`)
+  return bytes
+}
+
+/** A key or a prefix, as text or, under NAME_base64, as bytes. @throws {BadRequest} */
+export function keyPartOf(request: Members, name: 'prefix' | 'from' | 'to'): Buffer | undefined {
+  const [text, encoded] = [textOf(request, name), textOf(request, `${name}_base64`)]
+  if (text === undefined && encoded === undefined) return undefined
+  if (text !== undefined && encoded !== undefined)
+    throw badRequest(`the request has both "${name}" and "${name}_base64": send one of them`)
+  const bytes = encoded === undefined ? Buffer.from(text!, 'utf8') : base64BytesOf(encoded, `${name}_base64`)
+  if (bytes.length > limits.keyBytesMax)
+    throw badRequest(`${name} has ${bytes.length} bytes, over the limit of ${limits.keyBytesMax} for a key: shorten it`)
   return bytes
 }

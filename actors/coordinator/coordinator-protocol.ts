@@ -62,6 +62,8 @@ export interface DeleteRequest {
   /** What the writer had seen. If undefined, the delete covers every version that a quorum knows now. */
   readonly context: CausalContext | undefined
   readonly ifMatch: string
+  /** See `ClearRequest`. It is not sent to other threads. */
+  readonly stampMs?: number | undefined
   readonly options: QuorumOptions
   readonly hops: number
   readonly timeoutMs?: number | undefined
@@ -76,6 +78,19 @@ export interface EraseRequest {
   readonly kind: 'erase'
   readonly key: Key
   readonly byMs: number
+  readonly replyTo: Ref<PutReply>
+}
+
+/**
+ * Handled by the coordinator: deletes the versions of a key that `seen` covers, at all reachable owners. Comes from the clearer of
+ * the same thread only.
+ */
+export interface ClearRequest {
+  readonly kind: 'clear-key'
+  readonly key: Key
+  readonly seen: CausalContext
+  /** In a last-write-wins bucket: the tombstone's timestamp. It is not raised, or a late delete would win over later writes. */
+  readonly stampMs: number | undefined
   readonly replyTo: Ref<PutReply>
 }
 
@@ -220,6 +235,7 @@ export type CoordinatorMessage =
   | PeekListRequest
   | RecallRequest
   | EraseRequest
+  | ClearRequest
   | ListReply
   | VnodeReply
   | AdoptMessage

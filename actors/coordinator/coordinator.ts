@@ -24,7 +24,7 @@ import { DeadlineWheel } from './deadline-wheel.ts'
 import { servePeek, servePeekList } from './reads/peek-service.ts'
 import { slotsMax } from './replica-slots.ts'
 import { ReplyTimes } from './reply-times.ts'
-import { erase, serve } from './request-service.ts'
+import { clearKey, erase, serve } from './request-service.ts'
 import { SilentThreads } from './silent-threads.ts'
 import { BucketRequests } from './tracing/bucket-requests.ts'
 import { HotReads } from './tracing/hot-reads.ts'
@@ -131,6 +131,8 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         return serve(state, message, context)
       case 'erase':
         return erase(state, message, context)
+      case 'clear-key':
+        return clearKey(state, message, context)
       case 'peek':
         return servePeek(state, message, context)
       case 'peek-list':

@@ -4,8 +4,9 @@ import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
 import { ClientRead, startRead } from './reads/client-read.ts'
 import { changeValue, writeAfterRead } from './writes/conditional-write.ts'
-import type { DeleteRequest, EraseRequest, GetRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
+import type { ClearRequest, DeleteRequest, EraseRequest, GetRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState, refuse, type Route, type Taken } from './coordinator-state.ts'
+import { noOptions } from './option-table.ts'
 import { decide } from './votes/decision.ts'
 import { readEach } from './datacenters/each-read.ts'
 import { refuseRequest } from './tracing/ended-request.ts'
@@ -38,6 +39,37 @@ export function erase(state: CoordinatorState, { key, byMs, replyTo }: EraseRequ
   const taken = 'code' in route ? route : take(state, request, route, context)
   const why = 'code' in taken ? taken : decide(state, taken, context, byMs)
   if (why !== undefined) refuseRequest(request, why, state, context)
+}
+
+/**
+ * Deletes a key for the clearer. The limits of its bucket do not apply, and it is never forwarded. It waits for every reachable
+ * owner, so that none falls behind.
+ */
+export function clearKey(
+  state: CoordinatorState,
+  { key, seen, stampMs, replyTo }: ClearRequest,
+  context: CoordinatorContext
+): void {
+  const request: DeleteRequest = {
+    kind: 'delete',
+    key,
+    context: seen,
+    ifMatch: '',
+    stampMs,
+    options: noOptions,
+    hops: hopsMax,
+    replyTo
+  }
+  const route = state.admission.late(context) ?? routeOf(state, request, context)!
+  const taken = 'code' in route ? route : take(state, request, route, context)
+  if ('code' in taken) return refuse(replyTo, taken, state, context)
+  const { set, properties } = taken.route
+  let reachable = 0
+  for (const { isPresent, isReachable } of set.replicas) if (isPresent && isReachable) reachable++
+  const needs = { needed: Math.max(reachable, taken.needs.needed), primaries: 0, durable: 0 }
+  const ofAll = { ...taken, request, needs }
+  const why = properties.type === 'consistent' ? decide(state, ofAll, context) : write(state, ofAll, context)
+  if (why !== undefined) refuse(replyTo, why, state, context)
 }
 
 /** @returns why the request is refused; nothing has been done for it then */

@@ -51,6 +51,8 @@ export type VnodeMessage =
       /** Set if the write changes a mergeable value; `value` is then empty. */
       readonly update?: ValueUpdate | undefined
       readonly modifiedMs: number
+      /** Whether `modifiedMs` stays as it is, even if the key has a later one: see `stampOf`. */
+      readonly keepsStamp?: boolean | undefined
       readonly expiresMs: number
       /**
        * False if another host is the first reachable owner. The reply is then `crowded` if the key already has many versions and

@@ -1,3 +1,4 @@
+import type { Cleared, ClearOptions } from './clear.ts'
 import type { DoubtfulReads } from './doubtful-reads.ts'
 import type { FeedCore } from './feed-reader.ts'
 import type { KeyQueue } from './key-queue.ts'
@@ -31,6 +32,7 @@ export interface BucketPorts {
   random(): number
   pause(ms: number): Promise<void>
   keys(bucket: string, options: KeysOptions): AsyncIterable<StoreKey>
+  clear(bucket: string, options: ClearOptions): Promise<Cleared>
   watch(bucket: string, options: WatchOptions): AsyncIterable<StoreEvent>
   readonly updates: KeyQueue
   readonly doubtful: DoubtfulReads

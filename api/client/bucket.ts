@@ -9,6 +9,7 @@ import { applyOperation, type ApplyOptions, type ValueOperation } from './apply-
 import { type BatchOptions, carryOut, checkBatch, type KeyOutcome, type Operation, type Outcome, together } from './batch.ts'
 import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
 import { ChangeFeed, type ChangesOptions } from './change-feed.ts'
+import type { Cleared, ClearOptions } from './clear.ts'
 import { badRequest, errorOf, type StoreError } from './errors.ts'
 import { foundOf, readingOf, storedOf, valueOf, type Found, type Reading, type Stored } from './found.ts'
 import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
@@ -229,6 +230,14 @@ export class Bucket<T = unknown> {
     flag('strict', options.strict)
     if (options.pageSize !== undefined) wholeNumber('pageSize', options.pageSize, 1, limits.listPageMax)
     return this.#ports.keys(this.name, options)
+  }
+
+  /**
+   * Deletes all keys with a prefix, or all keys. The hosts do the work, and writes that begin after it has resolved stay.
+   * @throws {StoreError} some keys may be left: call it again
+   */
+  clear(options: ClearOptions = {}): Promise<Cleared> {
+    return this.#ports.clear(this.name, options)
   }
 
   /**

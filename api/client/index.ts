@@ -21,6 +21,7 @@ export {
 export { Bucket } from './bucket.ts'
 export type { BatchOptions, KeyOutcome, Operation, Outcome } from './batch.ts'
 export type { KeysOptions } from './bucket-ports.ts'
+export type { Cleared, ClearOptions, DropOptions } from './clear.ts'
 export { ChangeFeed, type ChangesGap, type ChangesOptions, type StoreChange } from './change-feed.ts'
 export type { ApplyOptions, ValueOperation } from './apply-operation.ts'
 export type { MergeFunction, MergeSource } from './merge-function.ts'

@@ -8,6 +8,7 @@ import { type Clock, pause } from '../../runtime/clock.ts'
 import { SessionStore } from '../session/session-store.ts'
 import { Bucket } from './bucket.ts'
 import type { BucketPorts } from './bucket-ports.ts'
+import { type Cleared, clearKeys, dropBucket, type DropOptions } from './clear.ts'
 import { DoubtfulReads } from './doubtful-reads.ts'
 import { badRequest, errorOf } from './errors.ts'
 import { KeyQueue } from './key-queue.ts'
@@ -101,6 +102,7 @@ export class Store implements Session {
       random: () => ports.random(),
       pause: ms => ports.pause?.(ms) ?? pause(clock, ms),
       keys: (bucket, options) => listedKeys(ports.admin, bucket, options, settings.timeoutMs),
+      clear: (bucket, options) => clearKeys(ports.admin, bucket, options),
       watch: (bucket, options) => this.#watch(bucket, options),
       updates: new KeyQueue(),
       doubtful: new DoubtfulReads(),
@@ -114,6 +116,14 @@ export class Store implements Session {
   /** @throws {BadRequest} the name of the bucket is not valid */
   bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): Bucket<T> {
     return this.#bucket(name, options, this.#forBuckets, undefined)
+  }
+
+  /**
+   * Deletes all keys of a bucket and its properties. The name can then be used again, with any type.
+   * @throws {StoreError} some keys may be left: call it again
+   */
+  dropBucket(name: string, options: DropOptions = {}): Promise<Cleared> {
+    return dropBucket(this.#ports.admin, name, options)
   }
 
   /**

@@ -6,12 +6,14 @@ import { isAtLeast, type Role } from './role.ts'
  * - a role: the caller must have this role or a higher one
  * - `keys`: the door checks each key in the request as it parses that key
  * - `range`: the caller must be allowed to read all keys with the prefix in the request
+ * - `clear`: the caller must be allowed to write all keys with the prefix in the request
+ * - `drop`: the caller must be an operator who may write all keys of the bucket in the request
  * - `bucket`: the caller must be allowed to read at least one key of the bucket in the request
  * - `data`: the request can return any stored data, so the caller must be an operator who may read all keys
  */
-export type Need = Role | 'keys' | 'range' | 'bucket' | 'data'
+export type Need = Role | 'keys' | 'range' | 'clear' | 'drop' | 'bucket' | 'data'
 
-/** Keys that a request names, for `range` and `bucket`. */
+/** Keys that a request names, for the needs that depend on them. */
 export interface Named {
   readonly bucket: string
   /** Prefix of the keys, one character per byte. */
@@ -23,10 +25,13 @@ export function needRefusal(access: Access, need: Need, { bucket, prefix }: Name
   switch (need) {
     case 'keys':
       return undefined
-    case 'range': {
-      const keys = `${bucket}\0${prefix}`
-      return mayUse(access, 'read', keys) ? undefined : refusalText(access, 'read', keys)
+    case 'range':
+    case 'clear': {
+      const [use, keys] = [need === 'clear' ? 'write' : 'read', `${bucket}\0${prefix}`] as const
+      return mayUse(access, use, keys) ? undefined : refusalText(access, use, keys)
     }
+    case 'drop':
+      return needRefusal(access, 'operator', { bucket, prefix }) ?? needRefusal(access, 'clear', { bucket, prefix: '' })
     case 'bucket':
       return knowsBucket(access, bucket) ? undefined : refusalText(access, 'read', `${bucket}\0`)
     case 'data': {

@@ -1,15 +1,18 @@
+import { needRefusal } from '../../model/access/need.ts'
 import { changeSchemas, propertySchemas } from '../../model/bucket-properties.ts'
+import { fault } from '../../model/fault.ts'
 import { isObject } from '../../model/value-checks.ts'
-import { badRequest } from '../../api/client/errors.ts'
+import { badRequest, errorOf } from '../../api/client/errors.ts'
 import { jsonTextOf } from '../../api/json-text.ts'
+import { keyEncodings } from '../../api/key-text.ts'
 import type { Admin } from '../admin.ts'
-import { operation, route } from '../operation.ts'
+import { type Effect, operation, route } from '../operation.ts'
 import { parameter } from '../parameter.ts'
-import { type Members, valid } from '../request-members.ts'
+import { keyPartOf, type Members, textOf, valid } from '../request-members.ts'
 import { json, schema } from '../schema.ts'
 import type { BucketSizes } from './bucket-sizes.ts'
 
-const { text, texts, whole, number, list, object, objects } = schema
+const { text, texts, whole, number, list, object, objects, orNull } = schema
 
 const resizing = object(
   {
@@ -41,6 +44,21 @@ function withoutName(input: unknown, bucket: string): unknown {
   if (!isObject(input) || input['bucket'] !== bucket) return input
   const { bucket: _, ...others } = input
   return others
+}
+
+const stepCursor = parameter.text('Makes one step only, for progress: empty for the first, then the cursor of the last reply')
+
+/** A step deletes only what the step before has found, so it does no harm if it is repeated or late. */
+function effectOfSteps({ cursor }: Members): Effect {
+  return typeof cursor === 'string' ? 'idempotent' : 'changes'
+}
+
+/** The prefix is required, so that a parameter that was lost on the way does not delete a whole bucket. */
+function prefixIn(request: Members): Buffer {
+  const prefix = keyPartOf(request, 'prefix')
+  if (prefix === undefined) throw badRequest('the request has no prefix: add one, or an empty one to delete all keys')
+  if (/\p{Surrogate}/u.test(textOf(request, 'prefix') ?? '')) throw badRequest('the prefix is not valid text: send it as bytes')
+  return prefix
 }
 
 export const bucketOperations = {
@@ -99,13 +117,63 @@ export const bucketOperations = {
   }),
   'bucket-remove': operation({
     summary: "Reset a bucket's properties to the cluster's defaults; the stored values stay",
-    route: 'DELETE /api/v1/buckets/:bucket',
     tag: 'buckets',
     right: 'operator',
     effect: 'changes',
     parameters: { bucket: bucketName },
-    reply: { status: 204, description: 'The bucket has no properties of its own any more' },
-    errors: [400, 503],
-    handle: async (admin, { bucket }) => ({ bucket, ...(await admin.buckets.reset(bucket)) })
+    handle: async (admin, { bucket }) => ({ bucket, ...(await admin.buckets.reset(bucket)) }),
+    routes: [
+      route({
+        route: 'DELETE /api/v1/buckets/:bucket',
+        summary: "Reset a bucket's properties to the cluster's defaults; the stored values stay unless drop is true",
+        parameters: { bucket: bucketName, drop: parameter.flag('Delete all keys too; needs the right to write them') },
+        reply: { status: 204, description: 'The bucket has no properties of its own any more' },
+        errors: [400, 503],
+        handle(admin, { bucket, drop }, { sender, isAwaited }) {
+          if (!drop) return admin.buckets.reset(bucket)
+          const why = needRefusal(sender, 'drop', { bucket, prefix: '' })
+          if (why !== undefined) throw errorOf(fault('forbidden', why))
+          return admin.clears.run({ bucket, prefix: 'drop', cursor: undefined, isAwaited })
+        }
+      })
+    ]
+  }),
+  'bucket-drop': operation({
+    summary: 'Delete all keys of a bucket, and its properties',
+    tag: 'buckets',
+    right: 'drop',
+    effect: effectOfSteps,
+    parameters: { bucket: bucketName, cursor: stepCursor },
+    handle: (admin, { bucket, cursor }) => admin.clears.run({ bucket, prefix: 'drop', cursor })
+  }),
+  clear: operation({
+    summary: 'Delete all keys with a prefix',
+    tag: 'buckets',
+    right: 'clear',
+    effect: effectOfSteps,
+    audit: 'never',
+    parameters: { bucket: bucketName, prefix: parameter.text(), prefix_base64: parameter.text(), cursor: stepCursor },
+    handle: (admin, { bucket, cursor }, { body }) => admin.clears.run({ bucket, prefix: prefixIn(body), cursor }),
+    routes: [
+      route({
+        route: 'DELETE /api/v1/buckets/:bucket/keys',
+        notes: 'Without `cursor`, the reply comes when all keys are deleted, however long that takes.',
+        parameters: {
+          bucket: bucketName,
+          prefix: { ...parameter.text('Empty for all keys'), isRequired: true },
+          encoding: parameter.choice(keyEncodings, 'utf8'),
+          cursor: stepCursor
+        },
+        reply: json('The number of keys deleted so far', { bucket: text(), deleted: whole(), cursor: orNull(text()) }),
+        errors: [400, 503],
+        handle: (admin, { bucket, prefix, encoding, cursor }, { isAwaited }) =>
+          admin.clears.run({
+            bucket,
+            prefix: prefixIn(encoding === 'utf8' ? { prefix } : { prefix_base64: prefix }),
+            cursor,
+            isAwaited
+          })
+      })
+    ]
   })
 }

@@ -194,8 +194,13 @@ export class BucketAdmin {
     if (misfit !== undefined) throw errorOf(misfit)
     if (isMergeable(before.type)) await this.#checkType(bucket, before, hostsOfAll(view))
     if (before.n !== defaults.n) await this.#checkResize(bucket, hostsOfAll(view))
-    await this.#change({ kind: 'set-bucket', bucket, properties: {}, cleared: 'all' })
+    await this.removeProperties(bucket)
     return this.#shownAfter(bucket, hostsOfAll(view))
+  }
+
+  /** As `reset`, without its checks: for a bucket whose keys were deleted. */
+  removeProperties(bucket: string): Promise<void> {
+    return this.#change({ kind: 'set-bucket', bucket, properties: {}, cleared: 'all' })
   }
 
   /** @throws {StoreError} the bucket cannot change its type */

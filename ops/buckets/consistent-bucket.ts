@@ -32,7 +32,7 @@ export function misfitOf(
   { replicas }: RingView
 ): Fault | undefined {
   if (before.type === 'consistent' && (cleared.includes('type') || (properties.type ?? 'consistent') !== 'consistent'))
-    return fault('bad_request', 'a consistent bucket stays consistent: use another bucket')
+    return fault('bad_request', 'a consistent bucket stays consistent: use another bucket, or drop this one')
   const { n = replicas, resolver = 'siblings', durability = 'flushed' } = properties
   const votes = quorumOf(replicas)
   if (n !== replicas) return misfit('n', n, `${replicas}, as for the whole cluster`)

@@ -3,7 +3,7 @@ import { limits } from '../../model/limits.ts'
 import { badRequest } from '../../api/client/errors.ts'
 import { listedMembers } from '../../api/reading.ts'
 import { wholeNumber } from '../../api/request-options.ts'
-import { base64BytesOf, type JsonText, type Members, numberTextOf, textOf, valid } from '../request-members.ts'
+import { type JsonText, keyPartOf, type Members, numberTextOf, valid } from '../request-members.ts'
 import { checkedLimit, type KeysPage } from './keys.ts'
 import type { OrderedQuery } from './ordered-keys.ts'
 
@@ -55,16 +55,4 @@ export function pageJson({ bucket, values }: KeysWanted, page: KeysPage, wallMs:
   }
   const list = values ? 'pairs' : 'keys'
   return `{"bucket":${JSON.stringify(bucket)},"${list}":[${shown.join(',')}],"cursor":${JSON.stringify(page.cursor ?? null)},"coverage":${page.coverage}}`
-}
-
-/** A key or a prefix, as text or, under NAME_base64, as bytes. */
-function keyPartOf(request: Members, name: 'prefix' | 'from' | 'to'): Buffer | undefined {
-  const [text, encoded] = [textOf(request, name), textOf(request, `${name}_base64`)]
-  if (text === undefined && encoded === undefined) return undefined
-  if (text !== undefined && encoded !== undefined)
-    throw badRequest(`the request has both "${name}" and "${name}_base64": send one of them`)
-  const bytes = encoded === undefined ? Buffer.from(text!, 'utf8') : base64BytesOf(encoded, `${name}_base64`)
-  if (bytes.length > limits.keyBytesMax)
-    throw badRequest(`${name} has ${bytes.length} bytes, over the limit of ${limits.keyBytesMax} for a key: shorten it`)
-  return bytes
 }

@@ -83,8 +83,10 @@ export class PartitionPages {
     }
   }
 
+  /** A host that was away may still have keys that were deleted meanwhile. */
   #inTurn(hosts: readonly HostView[]): readonly HostView[] {
-    return hosts.toSorted((a, b) => Number(this.#silent.has(a.name)) - Number(this.#silent.has(b.name)))
+    const rankOf = ({ name, isBack }: HostView): number => 2 * Number(this.#silent.has(name)) + Number(isBack)
+    return hosts.toSorted((a, b) => rankOf(a) - rankOf(b))
   }
 
   async #ask(host: HostView, partition: number, scan: Scan, timeoutMs: number): Promise<Page | undefined> {

@@ -13,6 +13,7 @@ const partOfActors: Readonly<Record<string, LogPart>> = Object.freeze({
   'feed-server': 'coordinator',
   'record-repairer': 'repair',
   eraser: 'repair',
+  clearer: 'repair',
   'work-keeper': 'repair',
   'handoff-agent': 'repair',
   'exchange-agent': 'repair',

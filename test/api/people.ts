@@ -45,6 +45,10 @@ export function isAllowed({ user, reads, writes }: Person, need: Need | 'open', 
       return (isWrite ? writes !== undefined && named.startsWith(writes) : true) && named.startsWith(reads)
     case 'range':
       return named.startsWith(reads)
+    case 'clear':
+      return writes !== undefined && named.startsWith(writes)
+    case 'drop':
+      return writes !== undefined && `${bucket}:`.startsWith(writes) && ['operator', 'admin'].includes(user.role)
     case 'bucket':
       return reads === '' || reads.startsWith(`${bucket}:`) || ['operator', 'admin'].includes(user.role)
     case 'data':

@@ -339,6 +339,12 @@ export class SmallStore {
       const buckets = own.map(([key, bytes]) => ({ bucket: bucketOf(key), keys: 1, bytes: bytes.length }))
       return { kind: 'counted', buckets, next: undefined } as Message
     }
+    if (message.kind === 'clear-step') {
+      const { keys, pass } = message as unknown as { keys: Key; pass: string }
+      const cleared = [...records.keys()].filter(key => pass === 'first' && key.startsWith(keys))
+      for (const each of this.records.values()) for (const key of cleared) each.delete(key)
+      return { kind: 'clear-stepped', deleted: cleared.length } as Message
+    }
     if (message.kind !== 'scan') return undefined
     const { after, pairsMax, keysOnly } = message as unknown as { after: Key | undefined; pairsMax: number; keysOnly: boolean }
     const all = [...records].filter(

@@ -2,8 +2,9 @@ import t from 'tap'
 import { needOf } from '../../cli/connection/command-needs.ts'
 import { wholeProgram } from '../../cli/command-line.ts'
 import { clusterCommands } from '../../cli/commands.ts'
-import { accessOf } from '../../model/access/access.ts'
+import { accessOf, fullAccess } from '../../model/access/access.ts'
 import type { Need } from '../../model/access/need.ts'
+import { keyOfText } from '../../model/key.ts'
 import { isAllowed, people, type Person } from '../api/people.ts'
 import { SmallStore } from '../api/small-store.ts'
 import { AskedCluster } from './asked-cluster.ts'
@@ -18,6 +19,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   update: ['eu-1', '{"increment":1}', ...inBucket],
   delete: ['eu-1', ...inBucket],
   keys: ['-p', 'eu-', ...inBucket],
+  clear: ['-p', 'eu-', ...inBucket],
   buckets: [],
   watch: inBucket,
   import: ['-', ...inBucket],
@@ -56,6 +58,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   'bucket get': ['mine'],
   'bucket set': ['mine', 'r=1'],
   'bucket reset': ['mine'],
+  'bucket drop': ['mine', '--yes'],
   'resolvers try': ['package.json', '-p', 'eu-', ...inBucket],
   'user add': ['zz', '--role', 'reader'],
   'user list': [],
@@ -96,6 +99,20 @@ t.test('I25: every command × role → it works only if the user has what its he
     })
   })
   await Promise.all(checks)
+})
+
+t.test('carillon bucket drop: it asks first → the keys go only after a yes; clear needs a prefix', async t => {
+  const store = new SmallStore()
+  t.teardown(() => store.close())
+  const outcomeOf = async (answer: string[], ...words: string[]) => {
+    const terminal = new TestTerminal(new AskedCluster(fullAccess, store.admin), chunksOf(...answer))
+    return [await run(terminal, ...words), terminal.out]
+  }
+  for (const key of ['a1', 'a2', 'b']) store.records.get('a')!.set(keyOfText('mine', key), new Uint8Array(0))
+  t.same(await outcomeOf([], 'clear', ...inBucket), [2, ''])
+  t.same(await outcomeOf([], 'clear', '-p', 'a', ...inBucket, '--json'), [0, '{"bucket":"mine","deleted":2}\n'])
+  for (const answer of [[], ['\n'], ['no\n']]) t.same(await outcomeOf(answer, 'bucket', 'drop', 'mine'), [1, ''])
+  t.same(await outcomeOf(['y\n'], 'bucket', 'drop', 'mine'), [0, '1 key deleted\n'])
 })
 
 t.test('carillon COMMAND --help → says which role or grant it needs', async t => {

@@ -5,6 +5,7 @@ import { RawNatsClient } from '../api/raw-nats-client.ts'
 import { badInput } from './door-bad-input.ts'
 import { bucketProperties } from './door-buckets.ts'
 import { changes } from './door-changes.ts'
+import { clearing } from './door-clear.ts'
 import { compressedBucket } from './door-compression.ts'
 import { conditions } from './door-conditions.ts'
 import { consistentBucket } from './door-consistent.ts'
@@ -45,6 +46,7 @@ t.test('three hosts → every door keeps its contract at every host', async t =>
   await mergeableTypes(t, rig)
   await manyKeys(t, rig)
   await consistentBucket(t, rig)
+  await clearing(t, rig)
   await conditions(t, rig)
   await badInput(t, rig)
   await traces(t, rig)

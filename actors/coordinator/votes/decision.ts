@@ -152,7 +152,12 @@ export class Decision {
     if (this.#sent.isAny || held.isOpen) return this.#announce(state, context)
     this.#effects = effectsOf(this.#requests, held.value, context.wallMs())
     if (!this.#effects.some(({ isChange }) => isChange)) this.#confirm(held, state, context)
-    else if (held.value !== undefined && state.decisions.settled.has(this.#key, held.value, this.#ring, dots))
+    // Round 0 had no vote: this host deleted the key while the bucket had another type.
+    else if (
+      held.value !== undefined &&
+      held.ballot.round > 0 &&
+      state.decisions.settled.has(this.#key, held.value, this.#ring, dots)
+    )
       this.#write(held.ballot.round, this.#effects.at(-1)!.value, state, context)
     else this.#announce(state, context)
   }

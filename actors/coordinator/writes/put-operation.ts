@@ -322,6 +322,7 @@ export class PutOperation implements RequestInFlight {
     const triesLeft = after?.triesLeft ?? stampTriesMax
     if (this.#taken.route.properties.resolver !== 'last-write-wins' || triesLeft === 0) return false
     if (this.#isAnswered || this.#minted === undefined) return false
+    if (this.#taken.request.kind === 'delete' && this.#taken.request.stampMs !== undefined) return false
     const taken = this.#handOver(state)
     const basis = { seen: join(seen, this.#minted.context), after: { newerMs, triesLeft: triesLeft - 1 } }
     // The earlier route stays if this host may no longer mint, since a version has been sent already.

@@ -61,6 +61,7 @@ export function writeOf(
   const { request, route } = taken
   const { compression, resolver } = route.properties
   const tombstone = request.kind === 'delete'
+  const stampMs = tombstone ? request.stampMs : undefined
   const stored = tombstone
     ? noValue
     : update === undefined
@@ -75,7 +76,8 @@ export function writeOf(
     context: update === undefined ? (seen ?? request.context) : undefined,
     condition,
     update,
-    modifiedMs: Math.max(context.wallMs(), (after?.newerMs ?? -1) + 1),
+    modifiedMs: stampMs ?? Math.max(context.wallMs(), (after?.newerMs ?? -1) + 1),
+    keepsStamp: stampMs !== undefined,
     isFirst: isLedHere(state, request, route, context),
     expiresMs: expiresMsOf(taken, context),
     owes: isProbeKey(request.key) ? undefined : state.shipments.tags,

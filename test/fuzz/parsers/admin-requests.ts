@@ -1,6 +1,8 @@
 import { adminAnswer } from '../../../ops/admin-requests.ts'
 import { StoreError } from '../../../api/client/errors.ts'
 import { fullAccess } from '../../../model/access/access.ts'
+import { noProgress } from '../../../actors/repair/clear-progress.ts'
+import { positionOf } from '../../../ops/buckets/clears.ts'
 import { SmallStore } from '../../api/small-store.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
 import { jsonLike } from '../hostile-json.ts'
@@ -30,6 +32,13 @@ const asked: readonly (readonly [name: string, members: object])[] = [
 
 /** Requests of operators over NATS: the name, a line feed, and the payload. */
 export const adminParsers: readonly FuzzedParser[] = [
+  fuzzed<string>({
+    name: 'cursor of a clear',
+    covers: ['ops/buckets/clears.ts'],
+    make: draw => jsonLike(draw, ['drop b', 1, { ...noProgress, away: [7], tickets: { 'a.data-0': 5 } }]),
+    call: text => positionOf(Buffer.from(text).toString('base64url'), 'drop b'),
+    refusals: [StoreError]
+  }),
   fuzzed<string>({
     name: 'admin request',
     share: 0.05,
