@@ -16,8 +16,17 @@ export const systemKeysEnd = '\0\xff' as Key
 
 const bucketPattern = /^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/
 
+/** The consistent bucket that holds the locks. Its name is not valid for any other bucket, so it never held a user's data. */
+export const lockBucket = '_locks'
+
+/** As `bucketFault`, for operations that would change the bucket of locks behind the holders' backs. */
+export function ordinaryBucketFault(bucket: string): Fault | undefined {
+  if (bucket !== lockBucket) return bucketFault(bucket)
+  return fault('bad_request', `the bucket ${lockBucket} is reserved for locks, which expire by themselves: name another bucket`)
+}
+
 export function bucketFault(bucket: string): Fault | undefined {
-  return bucketPattern.test(bucket)
+  return bucketPattern.test(bucket) || bucket === lockBucket
     ? undefined
     : fault(
         'bad_request',

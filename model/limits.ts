@@ -166,6 +166,10 @@ export const limits = Object.freeze({
   decidedTogetherMax: 256,
   /** Keys of consistent buckets whose last write one coordinator remembers as unsettled. */
   unsettledKeysMax: 65_536,
+  /** Range of a lock's time to live, and how many held locks one coordinator times. */
+  lockSecondsMin: 0.1,
+  lockSecondsMax: 86_400,
+  locksTimedMax: 65_536,
   /** Requests in one list of a coordinator, and other threads that it asks. Each is a bit of a small integer. */
   listRequestsMax: 30,
   /** Bytes of values after which a list takes no more writes. */

@@ -11,6 +11,7 @@ import { FaultInjector } from './fault-injector.ts'
 import { FeedCrew } from './feed-crew.ts'
 import { finalReader } from './final-reader.ts'
 import { checkHints, hintsOnDisk } from './hint-check.ts'
+import { LockCrew } from './lock-crew.ts'
 import { checkOwed, owedOnDisk } from './owed-check.ts'
 import { ReadCheck } from './read-check.ts'
 import { type Disagreement, disagreements, resizingBuckets, straysAt } from './replica-check.ts'
@@ -95,6 +96,7 @@ class Run {
   readonly #consistent: ConsistentCrew
   readonly #feeds = new FeedCrew()
   readonly #expiry: ExpiryCrew
+  readonly #locks: LockCrew
 
   constructor(scenario: Scenario, observer: RunObserver) {
     this.#scenario = scenario
@@ -120,6 +122,7 @@ class Run {
     if (scenario.hasBursts === true) this.#cluster.clock.turnMsOf = name => (/^h\d/.test(name) ? hostTurnMs : clientTurnMs)
     this.#consistent = new ConsistentCrew(this.#cluster)
     this.#expiry = new ExpiryCrew(this.#cluster, this.#check)
+    this.#locks = new LockCrew(this.#cluster)
     this.#injector = new FaultInjector(this.#cluster, text => observer.onFault?.(this.#cluster.clock.now(), text))
     this.#course = this.#courseOf(scenario)
     observer.onCluster?.(this.#cluster)
@@ -163,6 +166,7 @@ class Run {
     }
     this.#readAll()
     this.#checkWinners()
+    this.#checkLocks()
     for (const { actor, error } of cluster.crashes.slice(0, crashesShown)) {
       this.#check.report('no actor crashes', undefined, `${actor} crashed: ${error}`)
     }
@@ -257,6 +261,7 @@ class Run {
     if (this.#scenario.hasTallies === true)
       this.#tallies.start(this.#cluster.simulation, { ...common, areQuorumsSound }, this.#check)
     if (this.#scenario.isConsistent === true && datacenters === 1) this.#consistent.start(own, common)
+    if (this.#scenario.hasLocks === true) this.#locks.start(common)
     if (this.#scenario.hasFeeds === true)
       this.#feeds.start(this.#cluster.simulation, [...clients, 'decided'], common, this.#check)
     if (this.#scenario.hasExpiry === true) this.#expiry.start(common, this.#scenario.isConsistent === true && datacenters === 1)
@@ -318,6 +323,12 @@ class Run {
       check: this.#check
     })
     if (isPlayed) this.#awaitEquality()
+  }
+
+  #checkLocks(): void {
+    if (this.#cluster.hasServedOutdated) return
+    for (const { key, text } of this.#locks.violations) this.#check.report('I33', key, text)
+    for (const key of this.#locks.unfreed) this.#check.report('I33', key, 'the lock cannot be taken after healing')
   }
 
   #checkWinners(): void {

@@ -38,6 +38,8 @@ export interface Scenario {
   readonly hasFeeds?: boolean
   /** Whether a further client writes values with a time to live; omitted: no. */
   readonly hasExpiry?: boolean
+  /** Whether further clients compete for locks; omitted: no. */
+  readonly hasLocks?: boolean
   /** Whether hosts store the same versions in different forms; omitted: no. */
   readonly mixesForms?: boolean
   /** Whether requests arrive in bursts at busy hosts, and so travel in longer lists; omitted: no. */
@@ -62,6 +64,8 @@ export interface ScenarioOptions {
   readonly course?: CourseName
   /** Whether there are clients of a consistent bucket; default: in some runs. */
   readonly isConsistent?: boolean
+  /** Whether there are clients that compete for locks; default: in some runs. */
+  readonly hasLocks?: boolean
   /** Default: all. */
   readonly workloads?: readonly WorkloadName[]
   /** Default 6. */
@@ -91,6 +95,8 @@ const tallyingShare = 5
 const consistentShare = 4
 /** One run in this many has consumers of changes. */
 const feedingShare = 10
+/** One run in this many has locks, if it has all workloads. */
+const lockingShare = 4
 /** One run in this many has values that expire. */
 const expiringShare = 3
 /**
@@ -138,6 +144,7 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     ...((options.isConsistent ?? seed % consistentShare === 1) ? { isConsistent: true } : {}),
     ...(seed % feedingShare === 0 ? { hasFeeds: true } : {}),
     ...(seed % expiringShare === 2 ? { hasExpiry: true } : {}),
+    ...((options.hasLocks ?? (seed % lockingShare === 3 && workloads.length === workloadNames.length)) ? { hasLocks: true } : {}),
     ...(drawnClients.includes('large') ? drawSizes(dice.fork('large')) : {}),
     faults:
       drawnCourse?.faults ??

@@ -131,8 +131,11 @@ export const workloadNames = Object.keys(workloads) as readonly WorkloadName[]
 /** Clients of a consistent bucket, which have their own kind of history: see `ConsistentCrew`. */
 export const consistentWorkload = 'consistent'
 
+/** Clients that compete for locks: see `LockCrew`. */
+export const lockWorkload = 'locks'
+
 /** Everything that clients can be told to do. */
-export const workloadChoices = Object.freeze([...workloadNames, consistentWorkload] as const)
+export const workloadChoices = Object.freeze([...workloadNames, consistentWorkload, lockWorkload] as const)
 export type WorkloadChoice = (typeof workloadChoices)[number]
 
 /** @param chance 0 ≤ chance < 1 */

@@ -1,4 +1,5 @@
 import { type Fault, fault } from '../../model/fault.ts'
+import { lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isDoubted, isGone, type Member } from '../../model/membership.ts'
 import { wireOfResizes } from '../../model/wire-version.ts'
@@ -33,6 +34,8 @@ const removalKnownMs = 600_000
 export function setBucket(state: GossipState, message: SetBucket, context: GossipContext): void {
   const { bucket, replyTo } = message
   const known = entryOf(state.table, bucket)
+  // Coordinators repeat this until the table reaches them.
+  if (bucket === lockBucket && known?.properties.home === message.properties.home) return
   // A consistent bucket has the n of the cluster, whatever it had before.
   const cleared =
     message.properties.type === 'consistent' && message.cleared !== 'all'

@@ -1,6 +1,7 @@
 import { bucketDefaults, type BucketProperties } from '../../model/bucket-properties.ts'
 import { hash32 } from '../../model/hash.ts'
 import { hexWord } from '../../model/hex-word.ts'
+import { lockBucket } from '../../model/key.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { classesFrom, type KeyClasses } from './key-classes.ts'
 import { joinResizes, type Replication, type Resize, united } from './resize.ts'
@@ -69,8 +70,11 @@ export function filledOwnersOf({ n, smaller }: ServedProperties): number {
   return smaller?.at(-1)?.n ?? n
 }
 
+/** The bucket of locks is consistent even before its first request adds it to the table. */
+const unusedLocks: BucketEntry = Object.freeze({ version: 0, writer: '', properties: { type: 'consistent' as const } })
+
 export function entryOf(table: BucketTable, bucket: string): BucketEntry | undefined {
-  return Object.hasOwn(table, bucket) ? table[bucket] : undefined
+  return Object.hasOwn(table, bucket) ? table[bucket] : bucket === lockBucket ? unusedLocks : undefined
 }
 
 /** A bucket's properties as its users have chosen them, whether or not a change of n is complete. */
@@ -150,9 +154,9 @@ export function keptProperties(
   return Object.fromEntries(Object.entries(properties).filter(([name]) => !cleared.some(each => each === name)))
 }
 
-/** Buckets that have properties of their own. */
+/** Buckets that users have given properties of their own. */
 export function bucketsWithProperties(table: BucketTable): string[] {
-  return Object.keys(table).filter(bucket => table[bucket]?.removal === undefined)
+  return Object.keys(table).filter(bucket => table[bucket]?.removal === undefined && bucket !== lockBucket)
 }
 
 /** Number of the latest removal; 0 if there was none. */

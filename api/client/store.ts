@@ -13,6 +13,7 @@ import { DoubtfulReads } from './doubtful-reads.ts'
 import { badRequest, errorOf } from './errors.ts'
 import { KeyQueue } from './key-queue.ts'
 import { listedKeys } from './listed-keys.ts'
+import { type Lock, type LockOptions, Locks } from './lock.ts'
 import type { MergeSource } from './merge-function.ts'
 import { bad, checkNames, flag, timeoutOf, wholeNumber } from './operation-options.ts'
 import { type ResolverOptions, Resolvers } from './resolvers.ts'
@@ -85,11 +86,13 @@ export class Store implements Session {
   readonly #settings: StoreSettings
   readonly #forBuckets: BucketPorts
   readonly #resolvers: Resolvers
+  readonly #locks: Locks
 
   constructor(ports: StorePorts, settings: StoreSettings) {
     const { core, clock } = ports
     this.#ports = ports
     this.#settings = settings
+    this.#locks = new Locks(ports, settings.timeoutMs)
     this.#resolvers = new Resolvers(
       bucket => this.#mergeOf(bucket),
       () => clock.now()
@@ -159,6 +162,15 @@ export class Store implements Session {
     this.#resolvers.add(name, merge as MergeSource<never>, options)
   }
 
+  /**
+   * Waits until this caller alone holds the lock of that name. The lock renews itself until it is released.
+   * @throws {Timeout} another caller still holds it after `waitMs`
+   * @throws {StoreError} the cluster refuses the lock, or cannot decide it within `waitMs`
+   */
+  lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    return this.#locks.take(name, options)
+  }
+
   /** The ring as the client currently knows it. */
   get ring(): RingView | undefined {
     return this.#ports.core.view
@@ -185,8 +197,9 @@ export class Store implements Session {
     return await this.#ports.admin(name, request, timeoutOf(timeoutMs, this.#settings.timeoutMs))
   }
 
-  /** Ends requests in flight with `Unavailable`, ends watches, and closes the connections. */
+  /** Releases locks, ends requests in flight with `Unavailable`, ends watches, and closes the connections. */
   async close(): Promise<void> {
+    for (const released of this.#locks.close()) await released
     await Promise.all([this.#ports.close(), this.#resolvers.calls.close()])
   }
 

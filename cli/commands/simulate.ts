@@ -12,7 +12,13 @@ import { type Outcome, runScenario } from '../../simulation/run.ts'
 import { courseNames, type CourseName, drawScenario, type Scenario, type ScenarioOptions } from '../../simulation/scenario.ts'
 import { runSeeds } from '../../simulation/seed-pool.ts'
 import { TraceLog } from '../../simulation/trace-log.ts'
-import { consistentWorkload, type WorkloadChoice, workloadChoices, type WorkloadName } from '../../simulation/workload.ts'
+import {
+  consistentWorkload,
+  lockWorkload,
+  type WorkloadChoice,
+  workloadChoices,
+  type WorkloadName
+} from '../../simulation/workload.ts'
 import { describe, printShrunk, reportOf, undecidedText } from '../text/simulation-report.ts'
 
 interface Flags {
@@ -213,8 +219,10 @@ function optionsOf(flags: Flags, seed: number): ScenarioOptions {
   const { minutes, clients, operations, pause, faults, workload } = flags
   return {
     ...{ seed, hosts: hostsBy(seed, flags), datacenters: flags.datacenters, minutes, clients, faults },
-    workloads: workload.filter((name): name is WorkloadName => name !== consistentWorkload),
-    ...(workload === workloadChoices ? {} : { isConsistent: workload.includes(consistentWorkload) }),
+    workloads: workload.filter((name): name is WorkloadName => name !== consistentWorkload && name !== lockWorkload),
+    ...(workload === workloadChoices
+      ? {}
+      : { isConsistent: workload.includes(consistentWorkload), hasLocks: workload.includes(lockWorkload) }),
     ...(flags.course === undefined ? {} : { course: flags.course }),
     ...(operations === undefined ? {} : { operationsMax: operations }),
     ...(pause === undefined ? {} : { pauseMs: pause })

@@ -1,7 +1,7 @@
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { isUserTable } from '../../model/access/user-backup.ts'
 import { isFault } from '../../model/fault.ts'
-import { bucketFault, bucketOf, type Key, keyBase64Of, keyFault, keyLengthOf, systemKeysEnd } from '../../model/key.ts'
+import { ordinaryBucketFault, bucketOf, type Key, keyBase64Of, keyFault, keyLengthOf, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { MalformedBytes } from '../../model/dot-codec.ts'
@@ -182,7 +182,7 @@ function recordsOf(request: Members): readonly RestoreRecord[] {
 
 function recordOf(keyText: string, recordText: string): RestoreRecord {
   const key = keyOfText(keyText)
-  const wrong = bucketFault(bucketOf(key)) ?? keyFault(keyLengthOf(key))
+  const wrong = ordinaryBucketFault(bucketOf(key)) ?? keyFault(keyLengthOf(key))
   if (isFault(wrong)) throw badRequest(wrong.detail)
   const bytes = Buffer.from(recordText, 'base64')
   try {

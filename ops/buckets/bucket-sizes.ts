@@ -3,7 +3,7 @@ import { filledOwnersOf, propertiesOf, replicaCountsIn } from '../../actors/ring
 import { isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo } from '../../bus/bus.ts'
-import type { Key } from '../../model/key.ts'
+import { type Key, lockBucket } from '../../model/key.ts'
 import { wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
@@ -50,7 +50,7 @@ export async function sizesOfBuckets(
       if (sizes === undefined || place === undefined) continue
       if (place < lowestN) counted++
       for (const { bucket, keys, bytes } of sizes) {
-        if (place >= filledOwnersOf(propertiesOf(table, bucket, defaults))) continue
+        if (bucket === lockBucket || place >= filledOwnersOf(propertiesOf(table, bucket, defaults))) continue
         const sum = sums.get(bucket)
         sums.set(bucket, { bucket, keys: keys + (sum?.keys ?? 0), bytes: bytes + (sum?.bytes ?? 0) })
       }

@@ -14,7 +14,7 @@ import { type HostView, hostsOfAll, isReachable } from '../../actors/ring/ring-v
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { bucketChangeOf, type BucketProperties } from '../../model/bucket-properties.ts'
 import { fault, isFault } from '../../model/fault.ts'
-import { bucketFault } from '../../model/key.ts'
+import { bucketFault, ordinaryBucketFault } from '../../model/key.ts'
 import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { isObject } from '../../model/value-checks.ts'
 import { wireOfResizes, wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
@@ -103,7 +103,7 @@ export class BucketAdmin {
    * @returns all properties after the change
    */
   async set(bucket: string, input: unknown): Promise<BucketShown> {
-    checkBucket(bucket)
+    checkBucket(bucket, ordinaryBucketFault)
     const { table, defaults, view } = await this.#describe()
     const before = chosenProperties(entryOf(table, bucket), defaults)
     const change = bucketChangeOf(withoutProgress(input), before, defaults)
@@ -187,7 +187,7 @@ export class BucketAdmin {
    * Idempotent.
    */
   async reset(bucket: string): Promise<BucketShown> {
-    checkBucket(bucket)
+    checkBucket(bucket, ordinaryBucketFault)
     const { table, defaults, view } = await this.#describe()
     const before = chosenProperties(entryOf(table, bucket), defaults)
     const misfit = misfitOf({ properties: {}, cleared: ['type'] }, before, view)
@@ -226,7 +226,7 @@ function withoutProgress(input: unknown): unknown {
   return properties
 }
 
-function checkBucket(bucket: string): void {
-  const invalid = bucketFault(bucket)
+function checkBucket(bucket: string, faultOf = bucketFault): void {
+  const invalid = faultOf(bucket)
   if (invalid !== undefined) throw errorOf(invalid)
 }

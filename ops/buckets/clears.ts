@@ -6,7 +6,7 @@ import { entryOf, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import { awayOf } from '../../actors/ring/floor-owners.ts'
 import type { Ref } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { bucketFault, bucketOf, type Key, keyBase64Of, keyOf } from '../../model/key.ts'
+import { ordinaryBucketFault, bucketOf, type Key, keyBase64Of, keyOf } from '../../model/key.ts'
 import { isObject, isWhole } from '../../model/value-checks.ts'
 import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
@@ -52,7 +52,7 @@ export class ClearAdmin {
   }
 
   async run({ bucket, prefix, cursor, isAwaited }: ClearQuery): Promise<ClearShown> {
-    valid(bucketFault(bucket))
+    valid(ordinaryBucketFault(bucket))
     const isDrop = prefix === 'drop'
     const keys = keyOf(bucket, isDrop ? new Uint8Array(0) : prefix)
     const about = `${isDrop ? 'drop' : 'clear'} ${keyBase64Of(keys)}`

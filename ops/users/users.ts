@@ -15,7 +15,8 @@ import type { UserChange } from '../../model/access/user-change.ts'
 import { mergeUsers, type UserRow, type UserTable, type UserSecret } from '../../model/access/user-table.ts'
 import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { wireOfUsers, wireSpoken } from '../../model/wire-version.ts'
+import { lockBucket } from '../../model/key.ts'
+import { wireOfAll, wireOfEveryday, wireOfUsers, wireSpoken } from '../../model/wire-version.ts'
 import { type Members, textOf } from '../request-members.ts'
 
 /** 192 bits cannot be guessed, however many attempts are made. */
@@ -197,6 +198,9 @@ export class UserAdmin {
     if (this.#isOpen) throw badRequest('this cluster requires no credentials, so users would have no effect: set a token first')
     const { view } = await this.#describe()
     checkWire(view)
+    const namesLocks = 'grants' in change && change.grants.some(({ bucket }) => bucket === lockBucket)
+    if (namesLocks && wireOfAll(hostsOfAll(view)) < wireOfEveryday)
+      throw badRequest('some hosts run a release without locks: upgrade all hosts first')
     const row = (await this.#ask(this.#host, { kind: 'change-user', name, change }))[name]!
     return [row, await this.#unconfirmed(view, { [name]: row }, time)]
   }

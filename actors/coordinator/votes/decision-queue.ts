@@ -3,6 +3,7 @@ import { limits } from '../../../model/limits.ts'
 import type { Sibling } from '../../../model/siblings.ts'
 import type { DotClock } from '../../../storage/record-store.ts'
 import type { DecidedRequest } from './decided-request.ts'
+import { LockLeases } from './lock-leases.ts'
 
 /**
  * Tracks which values of consistent buckets this host has written with the votes of a majority. Until the host sees a higher
@@ -61,6 +62,7 @@ const none: DecidedRequest[] = []
  */
 export class DecisionQueue {
   readonly settled = new SettledKeys()
+  readonly leases = new LockLeases()
   /** Waiting requests, by key. A key that maps to `none` is being decided, but has no waiting requests. */
   readonly #waiting = new Map<Key, DecidedRequest[]>()
 

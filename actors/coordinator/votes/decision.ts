@@ -2,7 +2,7 @@ import type { Ref } from '../../../bus/bus.ts'
 import { type Held, heldIn, mergeHeld, withIntent, withValue } from '../../../model/consistent/held.ts'
 import { neverWritten } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
-import type { Key } from '../../../model/key.ts'
+import { type Key, lockBucket } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { mutationType } from '../../../model/mergeable/mutation.ts'
 import { quorumOf } from '../../../model/quorum.ts'
@@ -27,6 +27,7 @@ import type { RequestPart } from '../tracing/request-spans.ts'
 import { expiresMsOf, noValue } from '../writes/put-terms.ts'
 import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
 import { answerEffect, refuseDecided, release } from './decision-reply.ts'
+import { lockHomeOf, lockMisuseOf } from './lock-leases.ts'
 import { SentValues } from './sent-values.ts'
 import { VoteRound } from './vote-round.ts'
 
@@ -150,16 +151,27 @@ export class Decision {
     const held = heldIn(own)
     this.#round = Math.max(this.#round, held.ballot.round)
     if (this.#sent.isAny || held.isOpen) return this.#announce(state, context)
-    this.#effects = effectsOf(this.#requests, held.value, context.wallMs())
+    this.#effects = this.#effectsOn(held.value, this.#round, state, context)
     if (!this.#effects.some(({ isChange }) => isChange)) this.#confirm(held, state, context)
     // Round 0 had no vote: this host deleted the key while the bucket had another type.
     else if (
       held.value !== undefined &&
       held.ballot.round > 0 &&
+      !this.#isLock &&
       state.decisions.settled.has(this.#key, held.value, this.#ring, dots)
     )
       this.#write(held.ballot.round, this.#effects.at(-1)!.value, state, context)
     else this.#announce(state, context)
+  }
+
+  /** Each change of a lock takes a new round, which gives it its stamp. */
+  get #isLock(): boolean {
+    return this.#route.bucket === lockBucket
+  }
+
+  #effectsOn(value: Sibling | undefined, round: number, state: CoordinatorState, context: CoordinatorContext): readonly Effect[] {
+    if (this.#isLock) return state.decisions.leases.effectsOf(this.#requests, value, round, context.now())
+    return effectsOf(this.#requests, value, context.wallMs())
   }
 
   /** @returns undefined if this host cannot decide the key; all requests were refused or forwarded */
@@ -221,7 +233,8 @@ export class Decision {
   /** Asks a majority of the owners to promise to ignore lower rounds, and to report what they hold. */
   #announce(state: CoordinatorState, context: CoordinatorContext): void {
     const { dots } = context.resources
-    const round = ++this.#round
+    // The rounds of locks follow the clock, so that fences also rise in a cluster that replaces this one.
+    const round = (this.#round = Math.max(this.#round + 1, this.#isLock ? Math.floor(context.wallMs()) : 0))
     // Once a value has been sent, the intent is sent alone, so that the replies show whether the owners had seen that value.
     const intent = withIntent(this.#sent.isAny ? emptySiblings : this.#known, round, {
       vnode: dots.vnode,
@@ -246,7 +259,7 @@ export class Decision {
     }
     if (this.#requests.length === 0) return this.#decideNext(state, context)
     this.#effects =
-      effects?.filter(({ decided }) => this.#requests.includes(decided)) ?? effectsOf(this.#requests, present, context.wallMs())
+      effects?.filter(({ decided }) => this.#requests.includes(decided)) ?? this.#effectsOn(present, round, state, context)
     if (effects !== undefined) return this.#write(round, present, state, context)
     this.#write(round, this.#effects.at(-1)!.value, state, context)
   }
@@ -257,7 +270,8 @@ export class Decision {
     state.decisions.settled.begin(this.#ring, dots)
     const { vnode } = dots
     const counter = dots.next()
-    const { value, contentType, modifiedMs, expiresMs, tombstone } = after ?? neverWritten(context.wallMs())
+    const { value, contentType, modifiedMs, expiresMs, tombstone } =
+      after ?? neverWritten(this.#isLock ? round : context.wallMs())
     const version = { vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
     const record = withValue(this.#known, round, version, dots.hasNoGaps)
     this.#ask(this.#voteOn(record), 'write', state, context, (votes, state, context) => {
@@ -303,7 +317,10 @@ export class Decision {
   }
 
   #answer({ slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
-    for (const effect of this.#effects) answerEffect(effect, slots, this.#parts, state, context)
+    for (const effect of this.#effects) {
+      const shown = this.#isLock ? state.decisions.leases.confirmed(effect, context.now(), context.wallMs()) : effect
+      answerEffect(shown, slots, this.#parts, state, context)
+    }
     this.#decideNext(state, context)
   }
 
@@ -350,7 +367,7 @@ export function decide(
 ): Fault | undefined {
   const { request, route, startedMs, deadlineMs } = taken
   if (route.properties.type !== 'consistent') return fault('unavailable', 'the type of the bucket has changed')
-  const misuse = misuseOf(taken, state)
+  const misuse = misuseOf(taken, state, context, erasesByMs !== undefined)
   if (misuse !== undefined) return fault('bad_request', `the bucket ${route.bucket} ${misuse}`, { outcome: 'refused' })
   const decided: DecidedRequest = {
     request,
@@ -368,8 +385,18 @@ export function decide(
   return undefined
 }
 
-function misuseOf({ request, route }: Taken, state: CoordinatorState): string | undefined {
-  const { home } = route.properties
+function misuseOf(
+  { request, route }: Taken,
+  state: CoordinatorState,
+  context: CoordinatorContext,
+  isErasure: boolean
+): string | undefined {
+  let { home } = route.properties
+  if (route.bucket === lockBucket && !isErasure) {
+    const misuse = lockMisuseOf(request, state.ring!)
+    if (misuse !== undefined) return misuse
+    home = lockHomeOf(home, state.ring!, context)
+  }
   if (request.kind === 'put' && request.contentType === mutationType)
     return 'holds consistent values, which have no operations: put the whole value, with If-Match to be sure that it has not changed'
   if (home !== undefined && home !== state.ring?.self?.dc)

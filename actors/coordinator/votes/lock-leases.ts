@@ -1,0 +1,106 @@
+import { addressOf, refTo } from '../../../bus/bus.ts'
+import { stampOf } from '../../../model/consistent/shown-value.ts'
+import { type Key, lockBucket } from '../../../model/key.ts'
+import { limits } from '../../../model/limits.ts'
+import type { Sibling } from '../../../model/siblings.ts'
+import { wireOfAll, wireOfEveryday } from '../../../model/wire-version.ts'
+import { type BucketReply, gossipAgentOf } from '../../membership/gossip-protocol.ts'
+import type { Context } from '../../../runtime/actor.ts'
+import type { RingIndex } from '../../ring/ring-index.ts'
+import { hostsOfAll } from '../../ring/ring-view.ts'
+import type { StoreRequest } from '../coordinator-protocol.ts'
+import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
+
+/** An expiry that has passed on every host's clock. */
+const longAgoMs = 1
+
+/**
+ * Applies requests to the keys of the bucket of locks. A lock expires once this coordinator has known the same version for its
+ * whole time to live, on the monotonic clock. The holder sent that version earlier, so its own count ends first.
+ * @see docs/decisions/0039-locks.md
+ */
+export class LockLeases {
+  /** For each held lock, the stamp of the latest version that a majority has confirmed, and since when it is known here. */
+  readonly #known = new Map<Key, { readonly stamp: number; readonly sinceMs: number }>()
+
+  /**
+   * As `effectsOf`, but the round serves as the time of new versions. Rounds also rise across a purge, so stamps do.
+   * @param nowMs the monotonic time
+   */
+  effectsOf(requests: readonly DecidedRequest[], before: Sibling | undefined, round: number, nowMs: number): readonly Effect[] {
+    let value = before
+    return requests.map(decided => {
+      const { request } = decided
+      const judged = value && { ...value, expiresMs: this.#leftMs(request.key, value, nowMs) > 0 ? 0 : longAgoMs }
+      const effect = effectsOf([decided], judged, round)[0]!
+      if (effect.isChange) {
+        const after = effect.value!
+        const expiresMs =
+          request.kind === 'put' ? Math.floor(after.modifiedMs) + Math.ceil(request.ttlSeconds * 1000) : after.expiresMs
+        value = { ...after, expiresMs }
+      }
+      return { ...effect, value }
+    })
+  }
+
+  /** Call once a majority has confirmed an effect. @returns the effect as its client sees it, with the time that is left */
+  confirmed(effect: Effect, nowMs: number, wallMs: number): Effect {
+    const { value, refusal } = effect
+    const { key } = effect.decided.request
+    if (value === undefined || value.tombstone) {
+      this.#known.delete(key)
+      return effect
+    }
+    if (this.#known.get(key)?.stamp !== stampOf(value)) {
+      this.#known.delete(key)
+      // Forgetting a lock only makes it expire later.
+      if (this.#known.size >= limits.locksTimedMax) this.#known.delete(this.#known.keys().next().value!)
+      this.#known.set(key, { stamp: stampOf(value), sinceMs: nowMs })
+    }
+    const leftMs = Math.ceil(this.#leftMs(key, value, nowMs))
+    const shown = { ...value, expiresMs: leftMs > 0 ? Math.floor(wallMs) + leftMs : longAgoMs }
+    return { ...effect, value: shown, refusal: refusal && { ...refusal, retryAfterMs: leftMs } }
+  }
+
+  #leftMs(key: Key, value: Sibling, nowMs: number): number {
+    const known = this.#known.get(key)
+    const ageMs = known?.stamp === stampOf(value) ? nowMs - known.sinceMs : 0
+    return Math.max(0, value.expiresMs - Math.floor(value.modifiedMs) - ageMs)
+  }
+}
+
+/** Why the bucket of locks refuses a request. Completes "the bucket NAME …". */
+export function lockMisuseOf(request: StoreRequest, { view }: RingIndex): string | undefined {
+  if (wireOfAll(hostsOfAll(view)) < wireOfEveryday)
+    return 'holds locks, and some hosts run a release without them: upgrade all hosts first'
+  if (request.kind === 'get') return undefined
+  const isTake = request.kind === 'put' && request.mode === 'create'
+  if (!isTake && (request.ifMatch === '' || request.ifMatch === '*'))
+    return 'holds locks: take one with a create, and renew or release it with the ETag of your last write'
+  const { lockSecondsMin: min, lockSecondsMax: max } = limits
+  if (request.kind === 'delete' || (request.ttlSeconds >= min && request.ttlSeconds <= max)) return undefined
+  return `holds locks, which have to expire: give a ttl from ${min} to ${max} seconds`
+}
+
+/**
+ * The datacenter that decides locks. The first request chooses the first one by name, and has it saved with the bucket, so that a
+ * datacenter that is added later changes nothing. From then on, joins follow the rules for clusters with a consistent bucket.
+ * @param saved the home in the bucket's properties
+ */
+export function lockHomeOf(
+  saved: string | undefined,
+  { view, self }: RingIndex,
+  context: Pick<Context<never, unknown>, 'signal' | 'host' | 'thread'>
+): string {
+  if (saved !== undefined && view.gone?.includes(saved) !== true) return saved
+  const founded = (view.others ?? []).filter(({ owners }) => owners.some(hosts => hosts.length > 0))
+  const home = [self!.dc, ...founded.map(({ dc }) => dc)].sort()[0]!
+  const replyTo = refTo<BucketReply>(addressOf(context.thread, 'nobody'))
+  context.signal(gossipAgentOf(context.host), {
+    kind: 'set-bucket',
+    bucket: lockBucket,
+    properties: { type: 'consistent', home },
+    replyTo
+  })
+  return home
+}

@@ -1,0 +1,184 @@
+import { randomUUID } from 'node:crypto'
+import { type ClaimReply, type ClaimRequest, LockClaim } from '../../actors/coordinator/lock-claim.ts'
+import { noOptions } from '../../actors/coordinator/option-table.ts'
+import { hostsOfAll } from '../../actors/ring/ring-view.ts'
+import { type Fault, fault } from '../../model/fault.ts'
+import { type Key, lockBucket } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { wireOfAll, wireOfEveryday } from '../../model/wire-version.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { errorOf, StoreError } from './errors.ts'
+import { bad, checkNames } from './operation-options.ts'
+import type { KeyStore } from './store-core.ts'
+import { keyIn } from './store-key.ts'
+import { type StoreEvent, watchEventsDefault, type WatchOptions } from './watch.ts'
+
+export interface LockOptions {
+  /** Seconds for which the lock outlasts a holder that has died or is cut off: 0.1 to 86,400; default 10. */
+  readonly ttl?: number | undefined
+  /** How long to wait for the lock; default 30,000. With 0 there is one attempt, and `Infinity` sets no limit. */
+  readonly waitMs?: number | undefined
+  /** Ends the wait, with the signal's reason. It has no effect on a lock that is held. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** A lock that renews itself until it is released. Created by `Store.lock`. */
+export interface Lock extends AsyncDisposable {
+  /** Higher than that of every earlier holder. Send it with each write that the lock guards. */
+  readonly fence: number
+  /** Aborts when the lock is released or lost, before another client can hold it. */
+  readonly signal: AbortSignal
+  /** Idempotent, and never rejects: if the cluster cannot be reached, the lock expires. */
+  readonly release: () => Promise<void>
+}
+
+interface LockPorts {
+  readonly core: KeyStore
+  readonly clock: Clock
+  random(): number
+  watch(bucket: string, eventsMax: number, options: WatchOptions): AsyncIterable<StoreEvent>
+}
+
+const ttlDefault = 10
+const waitMsDefault = 30_000
+/** Longest pause of a waiting claim, since an event can be lost. It is shorter if the client gets no events. */
+const watchedPauseMsMax = 10_000
+const unwatchedPauseMsMax = 1_000
+
+const closed = fault('unavailable', 'the client is closed', { outcome: 'refused' })
+const tooOld = fault('bad_request', 'some hosts run a release without locks: upgrade all hosts first', { outcome: 'refused' })
+
+/** The locks of one store. While any of them waits, one watch reports releases. */
+export class Locks {
+  readonly #ports: LockPorts
+  readonly #timeoutMs: number
+  /** Claims that are not over, each with the function that releases it. */
+  readonly #claims = new Map<LockClaim, () => Promise<void>>()
+  /** Claims that wait for each lock, oldest first. */
+  readonly #waiting = new Map<Key, Set<LockClaim>>()
+  #watch: { readonly events: AsyncIterator<StoreEvent>; isWorking: boolean } | undefined
+  #isClosed = false
+
+  constructor(ports: LockPorts, timeoutMs: number) {
+    this.#ports = ports
+    this.#timeoutMs = timeoutMs
+  }
+
+  async take(name: string, options: LockOptions): Promise<Lock> {
+    const { ttl, waitMs, signal } = checked(name, options)
+    const key = keyIn(lockBucket, name)
+    signal?.throwIfAborted()
+    if (this.#isClosed) throw errorOf(closed)
+    const held = new AbortController()
+    const terms = { key, holder: Buffer.from(`"${randomUUID()}"`), ttlSeconds: ttl, waitMs, timeoutMs: this.#timeoutMs }
+    return await new Promise((resolve, reject) => {
+      let wasHeld = false
+      let onOver: () => void
+      const over = new Promise<void>(resolve => (onOver = resolve))
+      const release = (): Promise<void> => (claim.end(), over)
+      const onAbort = (): void => (reject(signal!.reason), claim.end())
+      const stopWaiting = (): void => {
+        signal?.removeEventListener('abort', onAbort)
+        this.#stopWaiting(key, claim)
+      }
+      const claim: LockClaim = new LockClaim(terms, {
+        clock: this.#ports.clock,
+        random: () => this.#ports.random(),
+        ask: (request, timeoutMs, onReply) => void this.#ask(request, timeoutMs).then(onReply),
+        onTaken: () => this.#wait(key, claim),
+        onHeld: fence => {
+          wasHeld = true
+          stopWaiting()
+          resolve({
+            fence,
+            get signal() {
+              claim.check()
+              return held.signal
+            },
+            release,
+            [Symbol.asyncDispose]: release
+          })
+        },
+        onEnded: why => {
+          stopWaiting()
+          reject(errorOf(why))
+          held.abort(errorOf(why))
+        },
+        onOver: () => {
+          this.#claims.delete(claim)
+          // After a release, all clients start on the same event. A claim that gave up may have used up an event.
+          if (!wasHeld || this.#watch?.isWorking !== true) this.#wakeFirst(key)
+          onOver()
+        }
+      })
+      this.#claims.set(claim, release)
+      signal?.addEventListener('abort', onAbort)
+    })
+  }
+
+  /** Ends all waits, and releases all locks. @returns what to wait for */
+  close(): Promise<void>[] {
+    this.#isClosed = true
+    return [...this.#claims].map(([claim, release]) => (claim.end(closed), release()))
+  }
+
+  async #ask(request: ClaimRequest, timeoutMs: number): Promise<ClaimReply> {
+    const { core } = this.#ports
+    try {
+      if (request.kind === 'get') return await core.get(request.key, noOptions, timeoutMs)
+      return await (request.kind === 'put' ? core.put(request, noOptions, timeoutMs) : core.delete(request, noOptions, timeoutMs))
+    } catch (error) {
+      const why: Fault = error instanceof StoreError ? error.fault : fault('internal', String(error))
+      // Hosts of earlier releases only say that the bucket's name is not valid.
+      return why.code === 'bad_request' && wireOfAll(hostsOfAll(core.view!)) < wireOfEveryday ? tooOld : why
+    }
+  }
+
+  #wait(key: Key, claim: LockClaim): number {
+    this.#waiting.set(key, (this.#waiting.get(key) ?? new Set()).add(claim))
+    if (this.#watch === undefined) void this.#follow()
+    return this.#watch?.isWorking === true ? watchedPauseMsMax : unwatchedPauseMsMax
+  }
+
+  #stopWaiting(key: Key, claim: LockClaim): void {
+    const claims = this.#waiting.get(key)
+    if (claims?.delete(claim) === true && claims.size === 0) this.#waiting.delete(key)
+    if (this.#waiting.size > 0) return
+    void this.#watch?.events.return?.()
+    this.#watch = undefined
+  }
+
+  /** Only one claim can get the lock, so the others of this store keep waiting. */
+  #wakeFirst(key: Key): void {
+    const [first] = this.#waiting.get(key) ?? []
+    first?.wake()
+  }
+
+  async #follow(): Promise<void> {
+    const wakeAll = (): void => [...this.#waiting.keys()].forEach(key => this.#wakeFirst(key))
+    // A release before the watch began has no event.
+    const onReady = (): void => queueMicrotask(() => ((watch.isWorking = true), wakeAll()))
+    const events = this.#ports.watch(lockBucket, watchEventsDefault, { onReady })[Symbol.asyncIterator]()
+    const watch = (this.#watch = { events, isWorking: false as boolean })
+    try {
+      for (let next = await events.next(); next.done !== true; next = await events.next())
+        if (next.value.op === 'delete') this.#wakeFirst(keyIn(lockBucket, next.value.key))
+    } catch {
+      // A user whose grant has a prefix may not watch the bucket.
+      wakeAll()
+    }
+    watch.isWorking = false
+  }
+}
+
+/** @throws {BadRequest} */
+function checked(name: unknown, options: LockOptions) {
+  if (typeof name !== 'string') throw bad('the name of a lock', name, 'a string')
+  checkNames(options, ['ttl', 'waitMs', 'signal'])
+  const { ttl = ttlDefault, waitMs = waitMsDefault, signal } = options
+  const { lockSecondsMin: min, lockSecondsMax: max } = limits
+  if (typeof ttl !== 'number' || !(ttl >= min && ttl <= max)) throw bad('ttl', ttl, `seconds from ${min} to ${max}`)
+  if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw bad('waitMs', waitMs, 'milliseconds from 0, or Infinity')
+  if (signal !== undefined && !(signal instanceof AbortSignal)) throw bad('signal', signal, 'an AbortSignal')
+  return { ttl, waitMs, signal }
+}
