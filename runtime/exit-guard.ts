@@ -1,5 +1,5 @@
 import { setFlagsFromString } from 'node:v8'
-import { isMainThread, type Worker } from 'node:worker_threads'
+import { getEnvironmentData, isMainThread, setEnvironmentData, type Worker } from 'node:worker_threads'
 
 /**
  * Keeps Node 20 from aborting the whole process when a thread ends.
@@ -14,14 +14,19 @@ const isNeeded = Number.parseInt(process.versions.v8, 10) < 12
 const ending = new Set<object>()
 let guardsProcessExit = false
 
+/** The same threads as a number, shared with the workers: they may end threads of their own. */
+const countKey = 'carillon.ending-threads'
+const count = (getEnvironmentData(countKey) as Int32Array | undefined) ?? new Int32Array(new SharedArrayBuffer(4))
+setEnvironmentData(countKey, count)
+
 function begin(thread: object): void {
-  if (isNeeded && ending.size === 0) setFlagsFromString('--no-incremental-marking-task')
+  if (ending.has(thread)) return
   ending.add(thread)
+  if (Atomics.add(count, 0, 1) === 0 && isNeeded) setFlagsFromString('--no-incremental-marking-task')
 }
 
 function finish(thread: object): void {
-  ending.delete(thread)
-  if (isNeeded && ending.size === 0) setFlagsFromString('--incremental-marking-task')
+  if (ending.delete(thread) && Atomics.sub(count, 0, 1) === 1 && isNeeded) setFlagsFromString('--incremental-marking-task')
 }
 
 /** Guards the process until this thread has exited. Call it before the thread begins to end. Idempotent. */
