@@ -96,6 +96,7 @@ class Peer {
 export class PortBus implements Bus {
   readonly thread: ThreadAddress
   readonly #exchange: MessagePort
+  readonly #onUncopied: ((kind: string) => void) | undefined
   readonly #peers = new Map<ThreadAddress, Peer>()
   readonly #introductions = new Map<ThreadAddress, number>()
   /** Peers with queued messages. */
@@ -113,8 +114,12 @@ export class PortBus implements Bus {
     malformed: 0
   }
 
-  /** @param exchange the result of `PortExchange.attach` for this thread */
-  constructor(thread: ThreadAddress, exchange: MessagePort) {
+  /**
+   * @param exchange the result of `PortExchange.attach` for this thread
+   * @param onUncopied called for each message that is dropped because it is not a plain value
+   */
+  constructor(thread: ThreadAddress, exchange: MessagePort, onUncopied?: (kind: string) => void) {
+    this.#onUncopied = onUncopied
     this.thread = thread
     this.#exchange = exchange
   }
@@ -237,6 +242,7 @@ export class PortBus implements Bus {
         } catch {
           peer.unconfirmed -= 1
           this.#figures.malformed += 1
+          this.#onUncopied?.((batch[i + fieldsPerMessage - 1] as Message).kind)
         }
       }
     }

@@ -1,4 +1,4 @@
-import { type Cancellable, type Clock, pause } from './clock.ts'
+import type { Cancellable, Clock } from './clock.ts'
 import { systemClock } from './system-clock.ts'
 
 /** A scheduled event. */
@@ -201,7 +201,7 @@ export class VirtualClock implements Clock {
     const settled = (): boolean => (isSettled = true)
     work.then(settled, settled)
     for (let events = 0; ; events++) {
-      await new Promise<void>(resolve => systemClock.defer(resolve))
+      await promisesContinued()
       if (isSettled) return work
       if (events === eventsMax || !this.step())
         throw new Error(
@@ -211,8 +211,11 @@ export class VirtualClock implements Clock {
   }
 
   /** Like `advance`, for actors that await. */
-  advanceAsync(ms: number): Promise<void> {
-    return this.until(pause(this, ms).then(() => pause(this, 0)))
+  async advanceAsync(ms: number): Promise<void> {
+    const untilMs = this.#now + ms
+    do await promisesContinued()
+    while (this.step(untilMs))
+    this.#now = Math.max(this.#now, untilMs)
   }
 
   #shift(): Event {
@@ -266,4 +269,9 @@ export class VirtualClock implements Clock {
     }
     return top
   }
+}
+
+/** Resolves once every chain of promises that can continue has done so, which takes a pass of the real event loop. */
+function promisesContinued(): Promise<void> {
+  return new Promise(resolve => systemClock.defer(resolve))
 }

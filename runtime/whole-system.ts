@@ -123,7 +123,8 @@ async function busOf(
   log: Log
 ): Promise<(Bus & Partial<ReadyBus>) | undefined> {
   const thread = threadAddressOf(host, name)
-  if (nats === undefined) return port && new PortBus(thread, port)
+  const uncopied = (kind: string): void => log.error({ kind }, 'a message to another thread was dropped: send only plain values')
+  if (nats === undefined) return port && new PortBus(thread, port, uncopied)
   return connect(thread, nats, detail => log.warn({ detail }, 'the bus reported a change or a fault'))
 }
 

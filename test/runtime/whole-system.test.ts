@@ -7,16 +7,24 @@ import { until } from './until.ts'
 const module = new URL('./fixtures/system-thread.js', import.meta.url)
 const timeoutMs = 60_000
 
-t.test('startSystem: a thread exits during an ask → unreachable, and its replacement answers', async t => {
-  let ends = 0
-  const system = await startSystem({ log: { ...log, error: () => ends++ }, threads: { other: { module, args: 'given' } } })
-  t.teardown(() => system.stop())
-  const worker = system.ref<Order>('other.worker')
-  await t.rejects(system.ask(worker, { kind: 'exit' }, timeoutMs), { name: 'AskError', reason: 'unreachable' })
-  const thread = system.threads.thread('other')!
-  await until('the replacement runs', () => ends > 0 && thread.state === 'running', timeoutMs)
-  t.match(await system.ask(worker, { kind: 'args' }, timeoutMs), { args: 'given' })
-})
+t.test(
+  'startSystem: a thread exits during an ask → unreachable, and its replacement answers; a function in a message → logged',
+  async t => {
+    const errors: string[] = []
+    const system = await startSystem({
+      log: { ...log, error: (_, text) => errors.push(text) },
+      threads: { other: { module, args: 'given' } }
+    })
+    t.teardown(() => system.stop())
+    const worker = system.ref<Order>('other.worker')
+    await t.rejects(system.ask(worker, { kind: 'exit' }, timeoutMs), { name: 'AskError', reason: 'unreachable' })
+    const thread = system.threads.thread('other')!
+    await until('the replacement runs', () => errors.length > 0 && thread.state === 'running', timeoutMs)
+    t.match(await system.ask(worker, { kind: 'args' }, timeoutMs), { args: 'given' })
+    system.send(system.ref('other.worker'), { kind: 'args', callback() {} })
+    await until('the message is logged', () => errors.some(text => text.endsWith('send only plain values')), timeoutMs)
+  }
+)
 
 t.test('startSystem over NATS: a crash, no actor, no host, a value that cannot be sent → the ask is rejected', async t => {
   const { url, internal } = await natsServerFor(t)
