@@ -86,3 +86,6 @@ export function etagOf(siblings: Uint8Array): string {
 export function writtenEtag({ digest }: Written): string | undefined {
   return digest === undefined ? undefined : `"${hexOf(digest)}"`
 }
+
+/** What the doors answer to a touch whose reply has no ETag. */
+export const nothingTouched = Object.freeze(fault('not_found', 'there is no value under this key'))

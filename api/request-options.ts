@@ -8,21 +8,22 @@ import {
   type OptionType,
   type OptionValue,
   timeoutOption,
-  ttlOption
+  ttlFromText,
+  ttlOption,
+  ttlSecondsFrom
 } from '../actors/coordinator/option-table.ts'
 import { fault, isFault, type Fault } from '../model/fault.ts'
-import { limits } from '../model/limits.ts'
 
 export type StoreOperation = 'get' | 'put' | 'delete'
 
 const shownCharactersMax = 64
 
 const typesByName: ReadonlyMap<string, OptionType> = new Map(
-  [...optionsBySide.read, ...optionsBySide.write, timeoutOption, ttlOption].map(({ name, type }) => [name, type])
+  [...optionsBySide.read, ...optionsBySide.write, timeoutOption].map(({ name, type }) => [name, type])
 )
 
 /** The names that `OptionsReader` takes. */
-export const textOptionNames: readonly string[] = [...typesByName.keys()]
+export const textOptionNames: readonly string[] = [...typesByName.keys(), ttlOption.name]
 
 /**
  * Reads the options of a request, one text at a time. All doors use the same names: as query parameters over HTTP, and as
@@ -32,7 +33,7 @@ export class OptionsReader {
   #given: Map<string, OptionValue> | undefined = undefined
   /** Milliseconds; 0 if the request sets none. */
   timeoutMs = 0
-  /** Seconds; `limits.ttlSecondsMax` if the value never expires; 0 if the request sets none and the bucket decides. */
+  /** As in `PutRequest`; 0 if the request sets none and the bucket decides. */
   ttlSeconds = 0
 
   /**
@@ -41,12 +42,15 @@ export class OptionsReader {
    * @returns whether the name is a known option; a fault if its value is invalid
    */
   take(name: string, value: string, shownAs: string): boolean | Fault {
+    if (name === ttlOption.name) {
+      this.ttlSeconds = ttlSecondsFrom(ttlFromText(value)) ?? 0
+      return this.ttlSeconds !== 0 || badParameter(shownAs, value, ttlOption.expected)
+    }
     const type = typesByName.get(name)
     if (type === undefined) return false
     const parsed = parse(type, value, shownAs)
     if (isFault(parsed)) return parsed
     if (name === timeoutOption.name) this.timeoutMs = parsed as number
-    else if (name === ttlOption.name) this.ttlSeconds = (parsed as number) || limits.ttlSecondsMax
     else (this.#given ??= new Map()).set(name, parsed)
     return true
   }

@@ -152,7 +152,7 @@ export function clientThread(token: string): ThreadAddress {
 }
 
 /** Operations of the key-value door, which any NATS client can use. */
-export type KvOperation = 'get' | 'put' | 'create' | 'delete' | 'update' | 'batch'
+export type KvOperation = 'get' | 'put' | 'create' | 'delete' | 'update' | 'batch' | 'set' | 'touch'
 
 /**
  * What each operation does with its key. A subject does not tell what is in a batch, so it needs the right to write. A user who
@@ -164,7 +164,9 @@ export const kvUses: Readonly<Record<KvOperation, KeyUse>> = Object.freeze({
   create: 'write',
   delete: 'write',
   update: 'write',
-  batch: 'write'
+  batch: 'write',
+  set: 'write',
+  touch: 'write'
 })
 
 export const kvOperations: readonly KvOperation[] = Object.freeze(Object.keys(kvUses) as KvOperation[])

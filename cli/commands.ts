@@ -32,7 +32,9 @@ const hostCommands: readonly CommandEntry[] = Object.freeze([
  */
 export const clusterCommands: readonly (CommandEntry & { readonly needs: CommandNeeds })[] = Object.freeze([
   { name: 'get', needs: 'keys', summary: 'print the value of a key', load: () => import('./commands/get.ts') },
-  { name: 'put', needs: 'keys', summary: 'store a value under a key', load: () => import('./commands/put.ts') },
+  { name: 'set', needs: 'keys', summary: 'replace the value of a key', load: () => import('./commands/set.ts') },
+  { name: 'put', needs: 'keys', summary: 'store a value, keeping concurrent ones', load: () => import('./commands/put.ts') },
+  { name: 'touch', needs: 'keys', summary: 'give a value a new time to live', load: () => import('./commands/touch.ts') },
   {
     name: 'update',
     needs: 'keys',

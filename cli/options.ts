@@ -5,7 +5,7 @@ import {
   optionsBySide,
   type Side,
   type SpeltOption,
-  timeoutOption as timeout,
+  timeoutOption as timeout, ttlFromText, ttlOption as timeToLive, ttlSecondsFrom,
   usualOf
 } from '../actors/coordinator/option-table.ts'
 import { serversIn, shownServer } from '../api/server-list.ts'
@@ -130,6 +130,15 @@ function quorumOption({ name, flags = `--${name}`, about, type }: SpeltOption): 
 /** For commands that handle a single key. */
 export function ifMatchOption(): Option {
   return new Option('--if-match <ETAG>', 'only if the value has this ETag, from the --json of a read or write; * for any value')
+}
+
+/** `--ttl`, for commands that write a single key. */
+export function ttlOption(): Option {
+  return new Option('--ttl <SECONDS>', `${timeToLive.about} (default: the bucket’s)`).argParser(text => {
+    const ttl = ttlFromText(text)
+    if (ttlSecondsFrom(ttl) === undefined) throw new InvalidArgumentError(`Expected ${timeToLive.expected}.`)
+    return ttl
+  })
 }
 
 export function timeoutOption(): Option {

@@ -68,6 +68,12 @@ export const bucketSchema = {
     setting: 'resolver',
     about: 'Whether concurrent values are all kept, or only the newest'
   },
+  writes: {
+    type: oneOf('add', 'replace'),
+    default: 'add',
+    isOptional: true,
+    about: 'Whether a put without a context adds a concurrent value, or replaces all values like a set'
+  },
   ttl: {
     type: { kind: 'whole', max: 2 ** 31, unit: 'seconds', zero: 'none', expected: 'a whole number of seconds, or 0 for none' },
     default: 0,

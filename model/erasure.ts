@@ -1,14 +1,11 @@
 import { isIntent } from './consistent/ballot.ts'
 import { expiredVersions, expiryTimes } from './mergeable/folded.ts'
-import { hasVersion, type Sibling, type Siblings } from './siblings.ts'
+import { hasVersion, type Sibling, type Siblings, stampStepMs } from './siblings.ts'
 
 /*
  * What becomes of values that have expired.
  * @see docs/decisions/0035-erasing-expired-values.md
  */
-
-/** The smallest step between two stamps that a double holds exactly. */
-const stampStepMs = 1 / 1024
 
 /** How the expired versions of a record are erased. */
 export interface Erasure {

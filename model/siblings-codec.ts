@@ -148,7 +148,8 @@ function dotsOfBytes(bytes: Uint8Array): readonly number[] {
 }
 
 /**
- * Digest of the context and the dots, by which replicas are compared. It needs no values, since a dot names one value for ever.
+ * Digest of the context and the dots, by which replicas are compared. It needs no values, since a dot names one value for ever,
+ * and a touch changes the context.
  * @param bytes as written by `encodeSiblings`
  * @returns 0 ≤ digest < 2^53
  * @throws {MalformedBytes} if the bytes end within the header

@@ -97,7 +97,7 @@ export function merge(a: Siblings, b: Siblings): Siblings {
     const right = b.versions[j]
     const step = left === undefined ? 1 : right === undefined ? -1 : order(left, right)
     if (step === 0) {
-      versions.push(left!)
+      versions.push(laterRenewed(left!, right!))
       i++
       j++
     } else if (step < 0) {
@@ -109,6 +109,42 @@ export function merge(a: Siblings, b: Siblings): Siblings {
     }
   }
   return { context: contexts.join(a.context, b.context), versions }
+}
+
+/** Two copies of one version differ only if a touch has renewed it: see `renewed`. Of concurrent touches, the longer one wins. */
+function laterRenewed(a: Sibling, b: Sibling): Sibling {
+  if (a.modifiedMs !== b.modifiedMs) return a.modifiedMs > b.modifiedMs ? a : b
+  return a.expiresMs === 0 || (b.expiresMs !== 0 && a.expiresMs >= b.expiresMs) ? a : b
+}
+
+/** The smallest step between two stamps that a double holds exactly. */
+export const stampStepMs = 1 / 1024
+
+/**
+ * `local` after a touch, which gives its live values another expiry. They keep their dots, so any write or delete that has seen
+ * them still replaces them. The dot of the touch joins only the context, by which replicas notice that they differ.
+ *
+ * If the last write wins, a version must keep its rank for ever. So a copy replaces it, stamped before any later write.
+ * @param hasNoGaps see `write`
+ * @returns undefined if there is no live value
+ * @see docs/decisions/0039-set-and-touch.md
+ */
+export function renewed(
+  local: Siblings,
+  { vnode, counter, expiresMs }: Dot & Pick<Sibling, 'expiresMs'>,
+  resolver: BucketProperties['resolver'],
+  nowMs: number,
+  hasNoGaps = true
+): Siblings | undefined {
+  const { versions } = keptBy(resolver, local)
+  if (!versions.some(version => isLive(version, nowMs))) return undefined
+  const copy = resolver === 'last-write-wins' ? { vnode, counter } : {}
+  return {
+    context: (hasNoGaps ? contexts.withCounter : contexts.withDot)(local.context, vnode, counter),
+    versions: versions.map(version =>
+      isLive(version, nowMs) ? { ...version, expiresMs, modifiedMs: version.modifiedMs + stampStepMs, ...copy } : version
+    )
+  }
 }
 
 /** Compares `a` with `b` by their merge: `before` if the merge equals `b`. */

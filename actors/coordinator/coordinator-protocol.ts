@@ -41,13 +41,16 @@ export interface PutRequest {
    * bucket, it is a condition.
    */
   readonly context: CausalContext | undefined
-  /** The context may come from a session of an earlier client, not from its caller. It is then no condition. */
+  /** The context may come from a session of the client, not from its caller. It is then no condition. */
   readonly isContextImplied?: boolean | undefined
-  /** `create` succeeds only if the key has no live value. */
-  readonly mode: 'put' | 'create'
+  /**
+   * `create` succeeds only if the key has no live value. `set` replaces what a quorum knows. `touch` has no value, and changes only
+   * the expiry; its reply has no digest if the key has no value.
+   */
+  readonly mode: 'put' | 'create' | 'set' | 'touch'
   /** ETag that the current value must have (`If-Match`); '' if there is no condition. */
   readonly ifMatch: string
-  /** Time to live, in seconds. 0: the bucket's setting; `limits.ttlSecondsMax`: never expires. */
+  /** Time to live, in seconds. 0: the bucket's setting; `limits.ttlSecondsMax`: never expires; or `keepTtl`. */
   readonly ttlSeconds: number
   readonly options: QuorumOptions
   readonly hops: number

@@ -95,6 +95,7 @@ export interface CoordinatorFigures {
   readonly get: Histogram
   readonly put: Histogram
   readonly deleted: Counter
+  readonly setsRepeated: Counter
   readonly buckets: BucketRequests
   readonly peeked: Counter
   readonly directGets: Counter

@@ -93,6 +93,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         get: metrics.histogram('request_seconds', seconds, durationBounds, { operation: 'get' }),
         put: metrics.histogram('request_seconds', seconds, durationBounds, { operation: 'put' }),
         deleted: metrics.counter('deletes_total', 'Deletes, which request_seconds counts as puts'),
+        setsRepeated: metrics.counter('sets_repeated_total', 'Sets that read a quorum and were written again'),
         buckets: new BucketRequests(metrics),
         peeked: metrics.counter('peeks_total', 'Replicas that clients read directly'),
         directGets: metrics.counter('gets_direct_total', 'Gets that clients made without a coordinator, by asking the owners'),

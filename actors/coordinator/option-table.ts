@@ -100,9 +100,28 @@ export const timeoutOption = {
 } as const
 export const ttlOption = {
   name: 'ttl',
-  about: 'seconds to live; 0: the value never expires',
-  type: { kind: 'whole', min: 0, max: limits.ttlSecondsMax, unit: 'seconds' }
+  about: 'seconds to live, such as 60 or 0.25; 0: the value never expires; keep: it expires when the present value would',
+  expected: `a number of seconds from 0 to ${limits.ttlSecondsMax}, or keep`
 } as const
+
+/** As `ttlSeconds` of a request: the new value expires when the present one would. If there is none, the bucket decides. */
+export const keepTtl = -1
+
+/** The `ttlSeconds` of a request for a user's `ttl`; undefined if that is not valid. */
+export function ttlSecondsFrom(ttl: unknown): number | undefined {
+  if (ttl === 'keep') return keepTtl
+  return typeof ttl === 'number' && ttl >= 0 && ttl <= limits.ttlSecondsMax ? ttl || limits.ttlSecondsMax : undefined
+}
+
+/** A user's `ttl` from its text. @returns the text itself if it is not a number */
+export function ttlFromText(text: string): number | string {
+  return /^\d{1,10}(?:\.\d{1,20})?$/.test(text) ? Number(text) : text
+}
+
+/** Whether hosts before wire version 10 can read a request's `ttlSeconds`. */
+export function isWholeTtl(ttlSeconds: number): boolean {
+  return ttlSeconds >= 0 && Number.isInteger(ttlSeconds)
+}
 
 type Table = typeof table
 type ValueOf<T> = T extends { readonly values: readonly (infer V)[] } ? V : T extends { readonly kind: 'flag' } ? boolean : number

@@ -6,7 +6,7 @@ import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
 import { isDeflated } from '../../model/value-coding.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'
-import type { PeekRequest, StoreRequest } from './coordinator-protocol.ts'
+import type { PeekRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
 import type { CoordinatorContext, CoordinatorState, KeysBucket, Route, Taken } from './coordinator-state.ts'
 import { refuseRequest } from './tracing/ended-request.ts'
 import { needsOf } from './request-needs.ts'
@@ -104,11 +104,22 @@ export function requestFault(
     const detail = `the content type is ${request.contentType.length} characters, over the limit of ${limits.contentTypeCharactersMax}: shorten it`
     return fault('bad_request', detail, { limit: limits.contentTypeCharactersMax, size: request.contentType.length })
   }
+  const misuse = request.mode === 'put' ? undefined : misuseOf(request)
+  if (misuse !== undefined) return fault('bad_request', misuse, { outcome: 'refused' })
   // The doors refuse such types. If one were stored, it would be mistaken for the compression mark, and the value could not be
   // read.
   return isDeflated(request.contentType) && request.contentType !== mutationType
     ? fault('bad_request', 'the content type starts with a control character: remove it')
     : undefined
+}
+
+/** What a set or touch would have to ignore. */
+function misuseOf({ mode, context, isContextImplied, ttlSeconds, value }: PutRequest): string | undefined {
+  const hasContext = context !== undefined && isContextImplied !== true
+  if (mode === 'set' && hasContext) return 'a set replaces all values, so it takes no context: remove the context, or use a put'
+  if (mode !== 'touch') return undefined
+  if (ttlSeconds <= 0) return 'a touch needs a ttl: give the seconds to live from now, or 0 if the value should never expire'
+  return hasContext || value.length > 0 ? 'a touch changes only the expiry: send neither a value nor a context' : undefined
 }
 
 /** Whether the write has a condition on the current value. */

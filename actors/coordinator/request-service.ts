@@ -2,11 +2,12 @@ import type { Fault } from '../../model/fault.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
+import { wireOfEveryday } from '../../model/wire-version.ts'
 import { ClientRead, startRead } from './reads/client-read.ts'
-import { changeValue, writeAfterRead } from './writes/conditional-write.ts'
+import { changeValue, setBasis, writeAfterRead } from './writes/conditional-write.ts'
 import type { ClearRequest, DeleteRequest, EraseRequest, GetRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState, refuse, type Route, type Taken } from './coordinator-state.ts'
-import { noOptions } from './option-table.ts'
+import { keepTtl, noOptions } from './option-table.ts'
 import { decide } from './votes/decision.ts'
 import { readEach } from './datacenters/each-read.ts'
 import { refuseRequest } from './tracing/ended-request.ts'
@@ -14,7 +15,7 @@ import { listGet } from './reads/get-list.ts'
 import { listPut } from './writes/put-list.ts'
 import { put } from './writes/put-operation.ts'
 import { plainBasis, type TakenWrite } from './writes/put-terms.ts'
-import { deadlineOf, needsOf } from './request-needs.ts'
+import { askedOf, deadlineOf, needsOf } from './request-needs.ts'
 import { hopsMax, isConditional, routeOf } from './request-route.ts'
 import { traceOf } from './tracing/request-trace.ts'
 import { roomFault } from './admission/room-check.ts'
@@ -116,13 +117,31 @@ function get(state: CoordinatorState, taken: Taken<GetRequest>, context: Coordin
   return undefined
 }
 
-function write(state: CoordinatorState, taken: TakenWrite, context: CoordinatorContext): Fault | undefined {
-  const { request } = taken
-  const merges = isMergeable(taken.route.properties.type)
-  if (request.kind === 'put' && (merges || request.contentType === mutationType))
-    return changeValue(state, taken as Taken<PutRequest>, context)
-  if (isConditional(request) || (request.kind === 'delete' && (merges || request.context === undefined)))
-    writeAfterRead(state, taken, context)
-  else if (!listPut(taken, state, context)) put(state, taken, plainBasis, context)
+function write(state: CoordinatorState, given: TakenWrite, context: CoordinatorContext): Fault | undefined {
+  const { type, writes } = given.route.properties
+  const merges = isMergeable(type)
+  if (given.request.kind === 'put' && (merges || given.request.contentType === mutationType))
+    return changeValue(state, given as Taken<PutRequest>, context)
+  const taken = writes === 'replace' ? asSet(given) : given
+  const basis = taken.request.kind === 'put' && taken.request.mode === 'set' ? setBasis : plainBasis
+  if (needsRead(taken, merges, state)) writeAfterRead(state, taken, context)
+  else if (!listPut(taken, basis, state, context)) put(state, taken, basis, context)
   return undefined
+}
+
+/** For a bucket whose puts without a context replace. */
+function asSet(taken: TakenWrite): TakenWrite {
+  const { request } = taken
+  const isBlind = request.kind === 'put' && request.mode === 'put' && (request.context === undefined || request.isContextImplied)
+  return isBlind === true ? { ...taken, request: { ...request, mode: 'set' } } : taken
+}
+
+function needsRead({ request, route, needs }: TakenWrite, merges: boolean, state: CoordinatorState): boolean {
+  if (isConditional(request)) return true
+  if (request.kind === 'delete') return merges || request.context === undefined
+  if (request.mode === 'touch' || request.ttlSeconds === keepTtl) return true
+  if (request.mode !== 'set') return false
+  // The acknowledgements of a set take the place of a read, if there are as many, and replicas report what the set has not seen.
+  const read = needsOf(askedOf(request, 'read'), route, 'read')
+  return 'code' in read || needs.needed < read.needed || state.ring!.wire < wireOfEveryday
 }

@@ -4,7 +4,6 @@ import { agreedTimeOf } from '../../model/clock-offset.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { erasureOf, nextExpiryOf } from '../../model/erasure.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
-import { isEntry } from '../../model/mergeable/entry.ts'
 import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import { wireOfAll, wireOfErasure } from '../../model/wire-version.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
@@ -249,8 +248,8 @@ class Eraser {
         reply => (reply.kind === 'minted' ? spread(reply.siblings, others) : undefined)
       )
     }
-    if (!erasure.expired.some(isEntry)) return write()
-    // An operation that this replica has missed may have renewed the value. It would be in a hint, or at another owner.
+    if (isVoted) return write()
+    // A touch or an operation that this replica has missed may have renewed the value. It would be in a hint, or at another owner.
     if (hasHints) return
     let left = others.length
     if (left === 0) return write()

@@ -1,10 +1,10 @@
-import { counterSeen, emptyContext } from '../../model/causal-context.ts'
+import { type CausalContext, counterSeen, covers, emptyContext, join } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { writeStandIn } from '../../model/hint.ts'
 import { limits } from '../../model/limits.ts'
-import { applied } from '../../model/mergeable/apply.ts'
-import { keptBy, newest, type Sibling, type Siblings, write } from '../../model/siblings.ts'
-import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { applied, nothingToRenew } from '../../model/mergeable/apply.ts'
+import { contextAfterWrite, keptBy, merge, newest, renewed, type Sibling, type Siblings, write } from '../../model/siblings.ts'
+import { contextOfBytes, decodeSiblings } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
 import type { VnodeContext } from './store-resources.ts'
 import type { Resolver, Write } from './vnode-protocol.ts'
@@ -64,11 +64,17 @@ export function stampOf(modifiedMs: number, known: Siblings, resolver: Resolver)
 }
 
 /**
- * For a last-write-wins bucket, after a merge.
- * @returns timestamp of the version that won over the one in `incoming`; undefined if the incoming version won
+ * After a merge, finds a version that the sender has not seen. If the last write wins, it has won over the incoming one.
+ * Otherwise it stays as a sibling.
+ * @returns its timestamp; undefined if there is none
  */
-export function newerStampOf(merged: Uint8Array, incoming: Uint8Array, resolver: Resolver): number | undefined {
-  if (resolver !== 'last-write-wins' || merged === incoming) return undefined
+export function rivalStampOf(merged: Uint8Array, incoming: Uint8Array, resolver: Resolver): number | undefined {
+  if (merged === incoming) return undefined
+  if (resolver !== 'last-write-wins') {
+    const { versions } = decodeSiblings(merged)
+    const seen = contextOfBytes(incoming)
+    return versions.length < 2 ? undefined : versions.find(({ vnode, counter }) => !covers(seen, vnode, counter))?.modifiedMs
+  }
   const won = newest(decodeSiblings(merged))
   const received = newest(decodeSiblings(incoming))
   if (won === undefined || received === undefined || (won.vnode === received.vnode && won.counter === received.counter))
@@ -96,9 +102,17 @@ export function withVersion(
   const { vnode, counter } = sibling
   const seen = message.context ?? emptyContext
   if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) return unknownDots
+  if (message.renews !== undefined)
+    return renewed(merge(local, message.renews), sibling, message.resolver, context.wallMs(), hasNoGaps) ?? nothingToRenew
+  const replaced = message.replacesAll === true ? join(local.context, seen) : seen
   const add = message.standIn === undefined ? write : writeStandIn
-  if (message.update === undefined) return keptBy(message.resolver, add(local, seen, sibling, hasNoGaps))
+  if (message.update === undefined) return keptBy(message.resolver, add(local, replaced, sibling, hasNoGaps))
   const { dots } = context.resources
   const written = applied(local, message.update, { hasNoGaps, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })
   return 'code' in written ? written : keptBy(message.resolver, written)
+}
+
+/** The context for the reply to a write. One that covers a touch must also cover the values that it renewed. */
+export function writtenContext({ update, renews, context }: Write, written: Siblings, dot: Sibling): CausalContext {
+  return (update ?? renews) === undefined ? contextAfterWrite(written, context ?? emptyContext, dot) : written.context
 }

@@ -1,10 +1,10 @@
 import type { Ref } from '../../bus/bus.ts'
-import { counterSeen, emptyContext, entriesOf } from '../../model/causal-context.ts'
+import { counterSeen, entriesOf } from '../../model/causal-context.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { hintKeyOf, hintsEnd, hintsStart, hintsStartOf, keyOfHint, standInIdOf, targetOfHint } from '../../model/hint.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { contextAfterWrite, emptySiblings, merge, newest, type Siblings } from '../../model/siblings.ts'
+import { emptySiblings, merge, newest, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import { CorruptRecord, type Durability } from '../../storage/record-store.ts'
 import { refuse, stored } from './acknowledgement.ts'
@@ -15,7 +15,7 @@ import { updateFault } from './value-update.ts'
 import type { VnodeOwed } from './vnode-owed.ts'
 import type { HintInspected, HintMessage, VnodeReply, Write } from './vnode-protocol.ts'
 import { conditionFault } from './write-condition.ts'
-import { stampOf, withVersion, noSize, roomFault, sizeOf } from './minting.ts'
+import { stampOf, withVersion, writtenContext, noSize, roomFault, sizeOf } from './minting.ts'
 
 const scanPairs = 1_000
 const pageBytesMax = 256 * 1024
@@ -65,7 +65,6 @@ export class VnodeHints {
   mint(message: Write, target: number, own: Uint8Array | undefined, context: VnodeContext): void {
     const { dots } = context.resources
     const local = this.#mergedHintsOf(message.key, context)
-    const seen = message.context ?? emptyContext
     const known = own === undefined ? local : merge(decodeSiblings(own), local)
     const unmet = conditionFault(message.condition, known, context.wallMs())
     if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
@@ -87,7 +86,7 @@ export class VnodeHints {
     context.send<VnodeReply>(message.replyTo, {
       kind: 'minted',
       siblings,
-      context: message.update === undefined ? contextAfterWrite(resolved, seen, { vnode, counter }) : resolved.context
+      context: writtenContext(message, resolved, sibling)
     })
   }
 

@@ -4,6 +4,7 @@ import type { CausalContext } from '../../model/causal-context.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import type { ValueUpdate } from '../../model/mergeable/apply.ts'
+import type { Siblings } from '../../model/siblings.ts'
 import type { VersionVector } from '../../model/version-vector.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { KeptFloor } from '../ring/floor-codec.ts'
@@ -50,6 +51,10 @@ export type VnodeMessage =
       readonly condition?: WriteCondition | undefined
       /** Set if the write changes a mergeable value; `value` is then empty. */
       readonly update?: ValueUpdate | undefined
+      /** Set by a set: the write also replaces all that this replica holds. */
+      readonly replacesAll?: boolean | undefined
+      /** Set by a touch: what a quorum holds. Its values get the new expiry; `value` is empty. */
+      readonly renews?: Siblings | undefined
       readonly modifiedMs: number
       /** Whether `modifiedMs` stays as it is, even if the key has a later one: see `stampOf`. */
       readonly keepsStamp?: boolean | undefined
@@ -130,7 +135,7 @@ export type VnodeReply =
       readonly durability: Durability
       /** Set if a part of the record was purged here and therefore not stored: the floor that covers it. */
       readonly purged?: VersionVector | undefined
-      /** Set in a last-write-wins bucket if the version here is newer and was kept: its timestamp. */
+      /** Set if a version here was kept against the incoming one, or beside it: its timestamp. See `rivalStampOf`. */
       readonly newerMs?: number | undefined
     }
   | Failed

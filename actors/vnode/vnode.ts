@@ -1,11 +1,18 @@
-import { emptyContext } from '../../model/causal-context.ts'
+import { covers } from '../../model/causal-context.ts'
 import { isErased, nextExpiryOf } from '../../model/erasure.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
-import { contextAfterWrite, emptySiblings } from '../../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings, haveEqualHeaders, outlineOf } from '../../model/siblings-codec.ts'
+import { emptySiblings } from '../../model/siblings.ts'
+import {
+  contextOfBytes,
+  decodeSiblings,
+  digestOf,
+  encodeSiblings,
+  haveEqualHeaders,
+  outlineOf
+} from '../../model/siblings-codec.ts'
 import { epochOf, uidOf, type VersionVector } from '../../model/version-vector.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
@@ -40,7 +47,7 @@ import { VnodeStrays } from './vnode-strays.ts'
 import { VnodeTree } from './vnode-tree.ts'
 import { VnodeVoter } from './vnode-voter.ts'
 import { conditionFault } from './write-condition.ts'
-import { newerStampOf, stampOf, withVersion, isCrowded, roomFault, sizeOf } from './minting.ts'
+import { rivalStampOf, stampOf, withVersion, writtenContext, isCrowded, roomFault, sizeOf } from './minting.ts'
 
 type Background = TreeMessage | RepairMessage | FloorMessage | IntakeMessage | StrayMessage | RestoreMessage | OwedMessage
 
@@ -240,7 +247,6 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   const before = read(state, message.key, context, true)
   if (message.standIn !== undefined) return state.hints.mint(message, message.standIn, before, context)
   const local = before === undefined ? emptySiblings : decodeSiblings(before)
-  const seen = message.context ?? emptyContext
   const unmet = conditionFault(message.condition, local, context.wallMs())
   if (unmet !== undefined) return refuse(message.replyTo, unmet, context)
   if (!dots.hasNoGaps && local.context.cloud.length / 2 > limits.brokenEpochDotsMax)
@@ -265,19 +271,20 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   // If the store refuses at once, no other host knows the dot, so the write has no effect.
   if (!store.write(state.partition, message.key, siblings, message.durability, done)) return
   state.tree.changed(message.key, before, siblings)
+  const keepsExpiry = message.update?.keepsExpiry === true
   noteExpiry(
     shared,
     state.partition,
     message.key,
-    resolved.versions.length > 1 ? nextExpiryOf(resolved) : tombstone ? 0 : expiresMs
+    resolved.versions.length > 1 || keepsExpiry ? nextExpiryOf(resolved) : tombstone ? 0 : expiresMs
   )
   if (!isErased(message)) done.listed = shared.changes.minted(message.key, siblings, context)
-  if (done.listed !== undefined) done.listed.expires = expiresMs !== 0
+  if (done.listed !== undefined) done.listed.expires = expiresMs !== 0 || keepsExpiry
   if (tombstone || resolved.versions[0]?.tombstone === true) state.floors.tombstoneCame(message.key)
   context.send(message.replyTo, {
     kind: 'minted',
     siblings,
-    context: message.update === undefined ? contextAfterWrite(resolved, seen, { vnode: dots.vnode, counter }) : resolved.context
+    context: writtenContext(message, resolved, sibling)
   })
 }
 
@@ -304,7 +311,7 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   const merged = mergedBytes(before, incoming, message.resolver, outline)
   state.writes++
   // Write even if nothing is new: the acknowledgement promises durability, and the current record may not be flushed yet.
-  const newerMs = newerStampOf(merged, incoming, message.resolver)
+  const newerMs = rivalStampOf(merged, incoming, message.resolver)
   const { durability } = message
   const isPlain = purged === undefined && newerMs === undefined
   const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }
@@ -314,8 +321,13 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   if (outline.expiresMs !== 0 && (before === undefined || !haveEqualHeaders(before, merged)))
     noteExpiry(shared, state.partition, message.key, outline.expiresMs)
   if (shared.changes.isNews(before, merged, context))
-    done.listed = shared.changes.merged(message.key, merged === incoming ? outline.dots : [], context)
+    done.listed = shared.changes.merged(message.key, merged === incoming ? newDots(outline.dots, before) : [], context)
   if (done.listed !== undefined) done.listed.expires = outline.expiresMs !== 0
+}
+
+/** A touch leaves the dot as it is, so a feed that knows the dot may still lack the change. */
+function newDots(dots: readonly number[], before: Uint8Array | undefined): readonly number[] {
+  return before !== undefined && dots.length > 0 && covers(contextOfBytes(before), dots[0]!, dots[1]!) ? [] : dots
 }
 
 function answer(state: VnodeState, message: Extract<VnodeMessage, { kind: 'read' }>, context: VnodeContext): void {

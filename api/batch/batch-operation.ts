@@ -3,13 +3,14 @@ import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { type Key, keyOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
+import { touchOf } from '../client/store-core.ts'
 import { pairFault, valueOf } from '../given-value.ts'
 import { elementsOf, type JsonMembers, membersOf, requiredText, textMember, unknownMember } from '../json-text.ts'
 import { type KeyEncoding, keyBytesOf } from '../key-text.ts'
 import type { KvAction } from '../nats/kv-request.ts'
 import { OptionsReader } from '../request-options.ts'
 
-export const batchOps = ['get', 'put', 'create', 'delete', 'update'] as const
+export const batchOps = ['get', 'put', 'create', 'delete', 'update', 'set', 'touch'] as const
 export type BatchOp = (typeof batchOps)[number]
 
 /** One operation of a batch, checked and ready to be sent. */
@@ -41,7 +42,9 @@ const knownMembers: Readonly<Record<BatchOp, readonly string[]>> = Object.freeze
   put: [...valueMembers, 'if_match'],
   create: valueMembers,
   delete: ['op', 'key', 'context', 'if_match'],
-  update: ['op', 'key', ...changeMembers, 'ttl']
+  update: ['op', 'key', ...changeMembers, 'ttl'],
+  set: [...valueMembers.filter(name => name !== 'context'), 'if_match'],
+  touch: ['op', 'key', 'ttl', 'if_match']
 })
 const etagPattern = /^(?:\*|"?[0-9a-f]{1,14}"?)$/
 
@@ -67,7 +70,7 @@ export function batchOperationOf(text: string, settings: BatchTerms): BatchOpera
   if (isFault(op)) return op
   if (!isOp(op)) return fault('bad_request', `"op" is ${JSON.stringify(op.slice(0, 64))}: expected ${batchOps.join(', ')}`)
   // Clients that have one record type for all operations send null for the members that an operation lacks.
-  const given = op === 'get' || op === 'delete' ? new Map([...members].filter(([, value]) => value !== 'null')) : members
+  const given = new Map([...members].filter(([name, value]) => value !== 'null' || isNullMeant(op, name)))
   const unknown = unknownMember(given, knownMembers[op], op === 'update' ? 'an update' : `a ${op}`)
   if (unknown !== undefined) return unknown
   const shownKey = requiredText(members, 'key', 'an operation')
@@ -82,12 +85,16 @@ export function batchOperationOf(text: string, settings: BatchTerms): BatchOpera
   const seen = seenIn(members)
   if (isFault(seen)) return seen
   if (op === 'delete') return { op, shownKey, action: { kind: 'delete', key, ...seen }, shownValue: '' }
+  if (op === 'touch') return { op, shownKey, action: { kind: 'put', ...touchOf(key, ttlSeconds, seen.ifMatch) }, shownValue: '' }
   const value = valueOf(members)
   if (isFault(value)) return value
-  const mode = op === 'create' ? 'create' : 'put'
   const { bytes: stored, contentType, shown } = value
-  const action = { kind: 'put', key, value: stored, contentType, mode, ttlSeconds, ...seen } as const
+  const action = { kind: 'put', key, value: stored, contentType, mode: op, ttlSeconds, ...seen } as const
   return pairFault(key, stored.length, settings.pairBytesMax) ?? { op, shownKey, action, shownValue: shown }
+}
+
+function isNullMeant(op: BatchOp, name: string): boolean {
+  return op === 'set' ? name === 'value' : op !== 'get' && op !== 'delete' && op !== 'touch'
 }
 
 function isOp(text: string): text is BatchOp {
@@ -99,7 +106,7 @@ function ttlIn(members: JsonMembers, { ttlSeconds }: BatchTerms): number | Fault
   const text = members.get('ttl')
   if (text === undefined) return ttlSeconds
   const reader = new OptionsReader()
-  const taken = reader.take('ttl', text, '"ttl"')
+  const taken = reader.take('ttl', text === '"keep"' ? 'keep' : text, '"ttl"')
   return isFault(taken) ? taken : reader.ttlSeconds
 }
 

@@ -3,7 +3,7 @@ import { type Fault, fault, statusOf } from '../../model/fault.ts'
 import { problemOf } from '../http/problem.ts'
 import { readBody, storedBody, writtenMembers } from '../http/store-replies.ts'
 import { etagMember } from '../json-value.ts'
-import { readingOf } from '../reading.ts'
+import { nothingTouched, readingOf, writtenEtag } from '../reading.ts'
 import type { BatchOp, BatchOperation } from './batch-operation.ts'
 
 /** Space reserved for each pending result, in bytes. It is enough for a result without its data. */
@@ -62,7 +62,8 @@ export function addReply(
         : withStatus(200, op, `${body.slice(0, -1)}${etagMember(reading.etag)}}`)
     return results.add(index, result, faultText(noRoom))
   }
-  const status = op === 'delete' ? 204 : op === 'update' ? 200 : 201
+  if (op === 'touch' && reply.digest === undefined) return addFault(results, index, nothingTouched)
+  const status = op === 'delete' || op === 'touch' ? 204 : op === 'update' ? 200 : 201
   results.add(index, withStatus(status, op, writtenBody(op, shownKey, shownValue, reply)), `{"status":${status},"op":"${op}"}`)
 }
 
@@ -75,6 +76,7 @@ const noRoom = fault('too_large', 'the reply has no room for this value: read it
 
 function writtenBody(op: BatchOp, shownKey: string, shownValue: string, written: Written): string {
   if (op === 'delete') return `{"message":"deleted","key":${JSON.stringify(shownKey)},${writtenMembers(written)}}`
+  if (op === 'touch') return `{"message":"touched","key":${JSON.stringify(shownKey)}${etagMember(writtenEtag(written))}}`
   if (op !== 'update') return storedBody(shownKey, shownValue, written)
   const changed = Buffer.from(written.value ?? []).toString('utf8') || 'null'
   return `{"message":"updated","key":${JSON.stringify(shownKey)},"value":${changed},${writtenMembers(written)}}`

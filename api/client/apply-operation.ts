@@ -4,7 +4,7 @@ import { stringifyWithBigints } from '../json-numbers.ts'
 import type { BucketPorts } from './bucket-ports.ts'
 import { badRequest, StoreError } from './errors.ts'
 import { type Stored, storedOf } from './found.ts'
-import { optionNames, timeoutOf, traceparentOf, ttlOf, type WriteOptions, writeQuorum } from './operation-options.ts'
+import { optionNames, timeoutOf, traceparentOf, type Ttl, ttlOf, type WriteOptions, writeQuorum } from './operation-options.ts'
 
 /** A change to a counter, set, map, register or flag. In a map, each argument names the fields. */
 export interface ValueOperation {
@@ -21,8 +21,8 @@ export interface ValueOperation {
 }
 
 export interface ApplyOptions extends Omit<WriteOptions, 'context' | 'ifMatch'> {
-  /** Time to live from now, in seconds. Default: the bucket's setting. */
-  readonly ttl?: number | undefined
+  /** Time to live from now. Default: the bucket's setting. */
+  readonly ttl?: Ttl | undefined
 }
 
 /** Maximum number of attempts for an operation with an id whose outcome is indeterminate. */

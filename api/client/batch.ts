@@ -1,7 +1,15 @@
 import type { AppliedValue, ApplyOptions, ValueOperation } from './apply-operation.ts'
 import { badRequest, type StoreError } from './errors.ts'
 import type { Found, Stored } from './found.ts'
-import { checkNames, optionNames, type PutOptions, type ReadOptions, type WriteOptions } from './operation-options.ts'
+import {
+  checkNames,
+  optionNames,
+  type PutOptions,
+  type ReadOptions,
+  type SetOptions,
+  type TouchOptions,
+  type WriteOptions
+} from './operation-options.ts'
 import type { StoreKey } from './store-key.ts'
 
 /** A key with the options of its operation, which stand beside it or under `options`. */
@@ -10,6 +18,8 @@ type KeyWith<O> = O & { readonly key: StoreKey; readonly options?: O }
 export type Operation<T> =
   | ({ readonly op: 'get' } & KeyWith<ReadOptions>)
   | ({ readonly op: 'put' | 'create'; readonly value: T } & KeyWith<PutOptions>)
+  | ({ readonly op: 'set'; readonly value: T } & KeyWith<SetOptions>)
+  | ({ readonly op: 'touch'; readonly ttl: number } & KeyWith<TouchOptions>)
   | ({ readonly op: 'delete' } & KeyWith<WriteOptions>)
   | ({ readonly op: 'apply'; readonly operation: ValueOperation } & KeyWith<ApplyOptions>)
 
@@ -21,6 +31,8 @@ const membersByOp: ReadonlyMap<string, { readonly argument?: string; readonly na
   ['get', { names: optionNames.get }],
   ['put', { argument: 'value', names: optionNames.put }],
   ['create', { argument: 'value', names: optionNames.put }],
+  ['set', { argument: 'value', names: optionNames.set }],
+  ['touch', { argument: 'ttl', names: optionNames.touch }],
   ['delete', { names: optionNames.delete }],
   ['apply', { argument: 'operation', names: optionNames.apply }]
 ])
@@ -28,7 +40,8 @@ const membersByOp: ReadonlyMap<string, { readonly argument?: string; readonly na
 /** Outcome of one operation of a batch. */
 export type Outcome<T> =
   | { readonly op: 'get'; readonly ok: true; readonly found: Found<T> | undefined }
-  | { readonly op: 'put' | 'create' | 'delete'; readonly ok: true; readonly stored: Stored }
+  | { readonly op: 'put' | 'create' | 'set' | 'delete'; readonly ok: true; readonly stored: Stored }
+  | { readonly op: 'touch'; readonly ok: true; readonly existed: boolean }
   | { readonly op: 'apply'; readonly ok: true; readonly stored: Stored; readonly value: T }
   | { readonly op: Operation<T>['op']; readonly ok: false; readonly error: StoreError }
 
@@ -42,6 +55,8 @@ interface SingleOperations<T> {
   get(key: StoreKey, options?: ReadOptions): Promise<Found<T> | undefined>
   put(key: StoreKey, value: T, options?: PutOptions): Promise<Stored>
   create(key: StoreKey, value: T, options?: PutOptions): Promise<Stored>
+  set(key: StoreKey, value: T, options?: SetOptions): Promise<Stored>
+  touch(key: StoreKey, seconds: number, options?: TouchOptions): Promise<boolean>
   delete(key: StoreKey, options?: WriteOptions): Promise<Stored>
 }
 
@@ -64,6 +79,10 @@ export async function carryOut<T>(
         return { op, ok: true, stored: await bucket.put(operation.key, operation.value, options) }
       case 'create':
         return { op, ok: true, stored: await bucket.create(operation.key, operation.value, options) }
+      case 'set':
+        return { op, ok: true, stored: await bucket.set(operation.key, operation.value, options) }
+      case 'touch':
+        return { op, ok: true, existed: await bucket.touch(operation.key, operation.ttl, options) }
       case 'delete':
         return { op, ok: true, stored: await bucket.delete(operation.key, options) }
       default: {

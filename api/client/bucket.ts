@@ -28,9 +28,13 @@ import {
   type PutBytesOptions,
   type PutOptions,
   type ReadOptions,
+  type SetBytesOptions,
+  type SetOptions,
+  type TouchOptions,
   type WriteOptions
 } from './operation-options.ts'
 import type { SessionMemory } from './session-memory.ts'
+import { touchOf } from './store-core.ts'
 import { keyIn, type StoreKey } from './store-key.ts'
 import {
   update,
@@ -79,35 +83,58 @@ export class Bucket<T = unknown> {
   }
 
   /**
+   * Stores the value in place of all that the key holds. Only writes at the same time can leave siblings.
    * @param value any value that has a JSON form, or `Uint8Array`, unless the bucket has its own codec
+   * @throws {StoreError} its `outcome` is `indeterminate` if the value may have been stored despite the error
+   */
+  async set(key: StoreKey, value: T, options?: SetOptions): Promise<Stored> {
+    const name = keyIn(this.name, key)
+    return storedOf(await this.#write(name, this.#encoded(name, value, options), options, optionNames.set, 'set'))
+  }
+
+  /** As `set`, for bytes that are stored unchanged, with a content type. @throws {StoreError} */
+  async setBytes(key: StoreKey, bytes: Uint8Array, options?: SetBytesOptions): Promise<Stored> {
+    return storedOf(await this.#write(keyIn(this.name, key), typed(bytes, options), options, optionNames.setBytes, 'set'))
+  }
+
+  /**
+   * Gives the key's value a new time to live, from now. It never undoes a write or a delete, even one at the same time.
+   * @param seconds 0: the value never expires
+   * @returns false if the key has no value
+   * @throws {StoreError}
+   */
+  async touch(key: StoreKey, seconds: number, options?: TouchOptions): Promise<boolean> {
+    const name = keyIn(this.name, key)
+    const quorum = writeQuorum(options, optionNames.touch)
+    const timeoutMs = timeoutOf(options?.timeoutMs, this.#ports.timeoutMs)
+    const touch = touchOf(name, ttlOf(seconds), ifMatchOf(options?.ifMatch))
+    const send = () => this.#ports.core.put(touch, quorum, timeoutMs, traceparentOf(options))
+    // A session does not remember the context of the reply, which covers values that it has not seen.
+    return (await (this.#session?.queue.run(name, send) ?? send())).digest !== undefined
+  }
+
+  /**
+   * Stores the value in place of those that `context` has seen. All others stay beside it, as siblings.
+   * @param value as for `set`
    * @throws {StoreError} its `outcome` is `indeterminate` if the value may have been stored despite the error
    */
   async put(key: StoreKey, value: T, options?: PutOptions): Promise<Stored> {
     const name = keyIn(this.name, key)
     const encoded = this.#encoded(name, value, options)
-    return storedOf(await this.#write(name, encoded, options, optionNames.put, options?.create === true))
+    return storedOf(await this.#write(name, encoded, options, optionNames.put, modeOf(options)))
   }
 
   /** Stores the value only if the key has none. @throws {KeyExists} */
   async create(key: StoreKey, value: T, options?: PutOptions): Promise<Stored> {
     if (options?.create === false) throw badRequest('create is false in a create: leave it out, or use put')
-    const written = await this.#write(keyIn(this.name, key), this.#codec.encode(value), options, optionNames.put, true)
+    const written = await this.#write(keyIn(this.name, key), this.#codec.encode(value), options, optionNames.put, 'create')
     return storedOf(written)
   }
 
   /** Stores bytes unchanged, with a content type. @throws {StoreError} */
   async putBytes(key: StoreKey, bytes: Uint8Array, options?: PutBytesOptions): Promise<Stored> {
-    if (!(bytes instanceof Uint8Array)) throw badRequest('the value is not a Uint8Array: use put for other values')
-    const contentType = options?.contentType ?? bytesType
-    if (
-      typeof contentType !== 'string' ||
-      contentType.length > limits.contentTypeCharactersMax ||
-      !/^[\x20-\x7e]*$/.test(contentType)
-    ) {
-      throw badRequest(`contentType has to be printable ASCII of at most ${limits.contentTypeCharactersMax} characters`)
-    }
-    const name = keyIn(this.name, key)
-    return storedOf(await this.#write(name, { bytes, contentType }, options, optionNames.putBytes, options?.create === true))
+    const encoded = typed(bytes, options)
+    return storedOf(await this.#write(keyIn(this.name, key), encoded, options, optionNames.putBytes, modeOf(options)))
   }
 
   /**
@@ -304,7 +331,7 @@ export class Bucket<T = unknown> {
     { bytes, contentType }: EncodedValue,
     options: PutOptions | undefined,
     names: readonly string[],
-    create: boolean
+    mode: 'put' | 'create' | 'set'
   ): Promise<Written> {
     const quorum = writeQuorum(options, names)
     this.#checkSize(key, bytes)
@@ -314,15 +341,15 @@ export class Bucket<T = unknown> {
     const ifMatch = ifMatchOf(options?.ifMatch)
     const given = contextOf(options?.context)
     const traceparent = traceparentOf(options)
-    if (create && ifMatch !== '') throw badRequest('create and ifMatch exclude each other: give only one')
+    if (mode === 'create' && ifMatch !== '') throw badRequest('create and ifMatch exclude each other: give only one')
     const session = this.#session
     const { core } = this.#ports
-    const put = { key, value: bytes, contentType, context: given, mode: create ? 'create' : 'put', ifMatch, ttlSeconds } as const
+    const put = { key, value: bytes, contentType, context: given, mode, ifMatch, ttlSeconds } as const
     if (session === undefined) return core.put(put, quorum, timeoutMs, traceparent)
     return session.queue.run(key, async () => {
       const own = session.recall(key)
       const context = own === undefined ? given : given === undefined ? own : join(given, own)
-      const written = await core.put({ ...put, context }, quorum, timeoutMs, traceparent)
+      const written = await core.put({ isContextImplied: given === undefined, ...put, context }, quorum, timeoutMs, traceparent)
       session.remember(key, written.context)
       return written
     })
@@ -378,6 +405,19 @@ export const rawBytes: ValueCodec<Uint8Array> = Object.freeze({
   encode: (bytes: Uint8Array) => ({ bytes, contentType: bytesType }),
   decode: (bytes: Uint8Array) => new Uint8Array(bytes)
 })
+
+function modeOf(options: PutOptions | undefined): 'put' | 'create' {
+  return options?.create === true ? 'create' : 'put'
+}
+
+function typed(bytes: Uint8Array, options: SetBytesOptions | undefined): EncodedValue {
+  if (!(bytes instanceof Uint8Array)) throw badRequest('the value is not a Uint8Array: use set or put for other values')
+  const contentType = options?.contentType ?? bytesType
+  const max = limits.contentTypeCharactersMax
+  if (typeof contentType !== 'string' || contentType.length > max || !/^[\x20-\x7e]*$/.test(contentType))
+    throw badRequest(`contentType has to be printable ASCII of at most ${max} characters`)
+  return { bytes, contentType }
+}
 
 function contextOf(token: string | undefined): CausalContext | undefined {
   if (token === undefined) return undefined

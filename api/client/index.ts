@@ -29,7 +29,16 @@ export type { MergeFunction, MergeSource } from './merge-function.ts'
 export type { MergeTrial, TrialOptions } from './merge-trial.ts'
 export type { MergeFailure, ResolverOptions } from './resolvers.ts'
 export type { Found, Stored, Version } from './found.ts'
-export type { PutBytesOptions, PutOptions, ReadOptions, WriteOptions } from './operation-options.ts'
+export type {
+  PutBytesOptions,
+  PutOptions,
+  ReadOptions,
+  SetBytesOptions,
+  SetOptions,
+  TouchOptions,
+  Ttl,
+  WriteOptions
+} from './operation-options.ts'
 export type { StoreKey } from './store-key.ts'
 export type { Updated, UpdateOptions } from './update.ts'
 export type { EncodedValue, ValueCodec } from './value-codec.ts'

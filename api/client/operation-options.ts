@@ -9,9 +9,9 @@ import {
   type OptionType,
   type Side,
   timeoutOption,
-  ttlOption
+  ttlOption,
+  ttlSecondsFrom
 } from '../../actors/coordinator/option-table.ts'
-import { limits } from '../../model/limits.ts'
 import { parseTraceparent } from '../../runtime/trace-context.ts'
 import { badRequest } from './errors.ts'
 
@@ -39,9 +39,16 @@ export interface WriteOptions extends CommonOptions, NamedOptions<'write'> {
 export interface PutOptions extends WriteOptions {
   /** Write only if the key has no value, otherwise fail with `KeyExists`. */
   readonly create?: boolean | undefined
-  /** Seconds to live; default: the bucket's own. */
-  readonly ttl?: number | undefined
+  /** Default: the bucket's own. */
+  readonly ttl?: Ttl | undefined
 }
+
+/** Seconds to live, such as 60 or 0.25. With 0 the value never expires, and with `keep` it expires when the present one would. */
+export type Ttl = number | 'keep'
+
+export type SetOptions = Omit<PutOptions, 'context' | 'create'>
+export type SetBytesOptions = Omit<PutBytesOptions, 'context' | 'create'>
+export type TouchOptions = Omit<WriteOptions, 'context'>
 
 export interface PutBytesOptions extends PutOptions {
   /** Default: `application/octet-stream`. */
@@ -58,6 +65,9 @@ export const optionNames = Object.freeze({
   get: namesOn('read'),
   put: putting,
   putBytes: [...putting, 'contentType'],
+  set: [...writing, 'ifMatch', 'ttl'],
+  setBytes: [...writing, 'ifMatch', 'ttl', 'contentType'],
+  touch: [...writing, 'ifMatch'],
   apply: [...writing, 'ttl'],
   delete: replacing
 } as const)
@@ -105,9 +115,10 @@ export function traceparentOf(options: CommonOptions | undefined): string | unde
 }
 
 /** @returns seconds; 0 if the bucket decides. @throws {BadRequest} */
-export function ttlOf(ttl: number | undefined): number {
-  if (ttl === undefined) return 0
-  return checked('ttl', ttl, ttlOption.type) || limits.ttlSecondsMax
+export function ttlOf(ttl: Ttl | undefined): number {
+  const seconds = ttl === undefined ? 0 : ttlSecondsFrom(ttl)
+  if (seconds === undefined) throw bad('ttl', ttl, ttlOption.expected)
+  return seconds
 }
 
 /** @returns the digest, or '' if there is none. @throws {BadRequest} */

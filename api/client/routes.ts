@@ -1,8 +1,18 @@
+import { isWholeTtl } from '../../actors/coordinator/option-table.ts'
 import type { DeleteRequest, GetRequest, PutRequest } from '../../actors/coordinator/coordinator-protocol.ts'
-import { coordinatorAddressOf, dataThreadOf, isReachable, type HostView, type RingView } from '../../actors/ring/ring-view.ts'
+import {
+  hostsOfAll,
+  coordinatorAddressOf,
+  dataThreadOf,
+  isReachable,
+  type HostView,
+  type RingView
+} from '../../actors/ring/ring-view.ts'
 import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../bus/bus.ts'
 import { partitionOf } from '../../model/key.ts'
 import { isLost } from './retry-policy.ts'
+import { type Fault, fault } from '../../model/fault.ts'
+import { wireOfAll, wireOfEveryday } from '../../model/wire-version.ts'
 
 /** How long to avoid a coordinator that did not answer: at first, and at most. Doubled with each further failure. */
 const penaltyMsMin = 1_000
@@ -127,6 +137,8 @@ export function isConditional(
 /** Chooses the coordinator for a key, according to one view of the ring. Every door routes with it. */
 export class Routes {
   readonly view: RingView
+  /** The wire version of all hosts, in all datacenters. */
+  readonly #wire: number
   readonly #coordinators: Map<ThreadAddress, Coordinator>
   readonly #byPartition: (readonly Coordinator[] | undefined)[]
   readonly #preferredHost: string | undefined
@@ -138,6 +150,7 @@ export class Routes {
    */
   constructor(view: RingView, before: Routes | undefined, preferredHost: string | undefined) {
     this.view = view
+    this.#wire = wireOfAll(hostsOfAll(view))
     this.#preferredHost = preferredHost
     this.#byPartition = new Array<readonly Coordinator[] | undefined>(view.partitions).fill(undefined)
     this.#coordinators = new Map()
@@ -155,6 +168,14 @@ export class Routes {
     }
     if (before === undefined) return
     for (const [thread, known] of before.#coordinators) if (!this.#coordinators.has(thread)) known.isDown = true
+  }
+
+  /** @returns a fault if some host would take the write for a plain put, or misread its time to live */
+  tooNewFault({ mode, ttlSeconds }: Pick<PutRequest, 'mode' | 'ttlSeconds'>): Fault | undefined {
+    if (this.#wire >= wireOfEveryday) return undefined
+    const what = mode === 'set' || mode === 'touch' ? mode : isWholeTtl(ttlSeconds) ? undefined : 'ttl of keep or with a fraction'
+    if (what === undefined) return undefined
+    return fault('bad_request', `some hosts run a release that has no ${what}: upgrade all hosts first`, { outcome: 'refused' })
   }
 
   coordinator(thread: ThreadAddress): Coordinator | undefined {

@@ -22,6 +22,7 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { positionOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import { bytesType } from '../json-value.ts'
 import { type AttemptFigures, Attempts, type AttemptsOptions } from './attempts.ts'
 import type { ClientSpan } from './client-spans.ts'
 import { errorOf, type StoreError } from './errors.ts'
@@ -41,6 +42,14 @@ export interface StoreCoreOptions extends AttemptsOptions {
 
 export type PutOf = Omit<PutRequest, 'kind' | 'options' | 'hops' | 'replyTo'>
 export type DeleteOf = Omit<DeleteRequest, 'kind' | 'options' | 'hops' | 'replyTo'>
+
+/** The request that gives a key another expiry. */
+export function touchOf(key: Key, ttlSeconds: number, ifMatch: string): PutOf {
+  return { key, value: noBytes, contentType: bytesType, context: undefined, mode: 'touch', ifMatch, ttlSeconds }
+}
+
+const noBytes = new Uint8Array(0)
+
 /** Operations on keys, sent by the core directly or through a session. */
 export type KeyStore = Pick<StoreCore, 'get' | 'put' | 'delete' | 'view'>
 /** Each member of a union without its `replyTo`. */
@@ -132,6 +141,8 @@ export class StoreCore implements Receiver {
    * @throws {StoreError} its `outcome` says whether the write may have been stored
    */
   put(put: PutOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
+    const tooNew = this.#attempts.routes?.tooNewFault(put)
+    if (tooNew !== undefined) return Promise.reject(errorOf(tooNew))
     const correlation = this.#attempts.nextCorrelation()
     const message: PutRequest = {
       kind: 'put',
@@ -139,6 +150,7 @@ export class StoreCore implements Receiver {
       value: put.value,
       contentType: put.contentType,
       context: put.context,
+      isContextImplied: put.isContextImplied,
       mode: put.mode,
       ifMatch: put.ifMatch,
       ttlSeconds: put.ttlSeconds,

@@ -3,6 +3,7 @@ import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { fault } from '../../model/fault.ts'
 import { errorOf, KeyExists, PreconditionFailed, type StoreError } from './errors.ts'
 import { etagOf } from '../reading.ts'
+import type { Ttl } from './operation-options.ts'
 import { storedOf, type Reading, type Stored } from './found.ts'
 
 export interface UpdateOptions<T> {
@@ -15,7 +16,8 @@ export interface UpdateOptions<T> {
   readonly attempts?: number | undefined
   /** Timeout of each read and each write; default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined
-  readonly ttl?: number | undefined
+  /** Default: the bucket's own, as for a put. `keep` leaves the expiry as it is. */
+  readonly ttl?: Ttl | undefined
 }
 
 /** What `update` wrote. */

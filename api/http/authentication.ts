@@ -33,6 +33,7 @@ export const routeNeeds: Readonly<Record<string, RouteNeed>> = Object.freeze({
   'GET /api/v1/buckets/:bucket/keys/:key': 'keys',
   'PUT /api/v1/buckets/:bucket/keys/:key': 'keys',
   'POST /api/v1/buckets/:bucket/keys/:key': 'keys',
+  'PATCH /api/v1/buckets/:bucket/keys/:key': 'keys',
   'DELETE /api/v1/buckets/:bucket/keys/:key': 'keys',
   'POST /api/v1/buckets/:bucket/batch': 'keys',
   'GET /api/v1/buckets/:bucket/changes': 'range'

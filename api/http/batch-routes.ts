@@ -20,6 +20,7 @@ import {
   jsonReply,
   problem,
   sessionHeader,
+  ttlSchema,
   valueEncoding,
   valueType,
   writeQuery
@@ -44,8 +45,11 @@ const describeBatch = {
             key: { type: 'string' },
             value: anyJson,
             context: contextToken,
-            if_match: { type: 'string', description: 'Of a put or delete: the ETag that the value must have, or * for any' },
-            ttl: { type: 'integer', minimum: 0, description: 'Seconds to live, instead of the parameter ttl' },
+            if_match: {
+              type: 'string',
+              description: 'Of a set, put, touch or delete: the ETag that the value must have, or * for any'
+            },
+            ttl: { ...ttlSchema, description: 'Seconds to live, or keep, instead of the parameter ttl' },
             encoding: valueEncoding,
             content_type: valueType,
             increment: anyJson,

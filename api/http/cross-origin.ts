@@ -31,7 +31,7 @@ export async function permitOrigins(app: FastifyInstance, origins: readonly stri
       if (any) return '*'
       return origins.includes(origin) ? origin : false
     },
-    methods: ['GET', 'HEAD', 'POST', 'PUT', 'DELETE'],
+    methods: ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE'],
     exposedHeaders,
     maxAge: preflightSeconds,
     // Answer a plain OPTIONS request like a preflight. The error of the plugin would not be a problem document.

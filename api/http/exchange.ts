@@ -39,7 +39,7 @@ export type Step<Result = void> = (request: HttpRequest, reply: HttpReply) => Re
 
 /** A route that reads or writes one key. */
 export interface KeyRoute {
-  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
+  readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE'
   readonly url: string
   readonly schema: FastifySchema
   /** Default: `bodyBytesMaxOf` the settings. */

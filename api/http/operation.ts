@@ -20,7 +20,7 @@ import { type Query, repeatedParameter, unknownParameter } from './unused-input.
 
 const sessionHeader = 'carillon-session'
 const headerPrefix = 'carillon-'
-const parameterNames = [...textOptionNames, 'bucket', 'encoding', 'context']
+const parameterNames = [...textOptionNames, 'bucket', 'encoding', 'context', 'replace']
 const nonOptionHeaders: readonly string[] = ['context', 'session', 'client', 'if-match']
 /** What to send instead of a `Carillon-` header that only NATS has, or that a client may guess. */
 const spellings: ReadonlyMap<string, string> = new Map([
@@ -28,6 +28,7 @@ const spellings: ReadonlyMap<string, string> = new Map([
   ['encoding', 'use the parameter encoding'],
   ['bucket', 'use the parameter bucket'],
   ['accept', 'replies have all concurrent values, so remove it'],
+  ['replace', 'use the parameter replace'],
   ['etag', 'use If-Match'],
   ['if-none-match', 'use If-None-Match']
 ])
@@ -44,6 +45,8 @@ export interface OperationTerms {
   readonly options: QuorumOptions
   readonly timeoutMs: number
   readonly ttlSeconds: number
+  /** Whether a put is a set. */
+  readonly replaces: boolean
   /** Context from the header or the query; undefined if there is none. */
   readonly context: string | undefined
   /** The first digest in `If-Match`, or `*` for any value; '' if there is no condition. */
@@ -87,13 +90,13 @@ export function operationOf(
       encoding = given
     } else if (name === 'context') {
       context = value
-    } else {
+    } else if (name !== 'replace') {
       const taken = reader.take(name, value, shownAs)
       if (taken === false) return unknownParameter(name, parameterNames)
       if (taken !== true) return taken
     }
   }
-  const unused = takeHeaders(request, reader) ?? (isInBatch ? undefined : reader.ttlFault(kind))
+  const unused = takeHeaders(request, reader) ?? replaceFault(request) ?? (isInBatch ? undefined : reader.ttlFault(kind))
   if (unused !== undefined) return unused
   const bucketName = named ?? 'default'
   const wrongBucket = bucketFault(bucketName)
@@ -111,6 +114,7 @@ export function operationOf(
     options: reader.optionsOf(kind),
     timeoutMs: reader.timeoutMs === 0 ? timeoutMsDefault : reader.timeoutMs,
     ttlSeconds: reader.ttlSeconds,
+    replaces: query['replace'] === 'true',
     context,
     ifMatch: conditions.ifMatch,
     digests: conditions.digests,
@@ -119,6 +123,14 @@ export function operationOf(
     traceparent: request.trace?.traceparent,
     session
   }
+}
+
+function replaceFault({ query, method }: HttpRequest): Fault | undefined {
+  const { replace } = query as Query
+  if (replace === undefined) return undefined
+  if (method !== 'PUT')
+    return fault('bad_request', `the parameter replace has no effect on a ${method}: use PUT, or in a batch the op "set"`)
+  return replace === 'true' || replace === 'false' ? undefined : badParameter('the parameter replace', replace, 'true, false')
 }
 
 const timing = {
@@ -222,10 +234,10 @@ export function tellReceipt(reply: HttpReply, receipt: Receipt | undefined): voi
 }
 
 /** Sets the headers that describe a write. */
-export function tellWritten(reply: HttpReply, written: Written): void {
+export function tellWritten(reply: HttpReply, written: Written, hasContext = true): void {
   reply.header('carillon-consistency', written.strength)
   reply.header('carillon-answered', String(written.answered))
-  reply.header('carillon-context', encodeContext(written.context))
+  if (hasContext) reply.header('carillon-context', encodeContext(written.context))
   const etag = writtenEtag(written)
   if (etag !== undefined) reply.header('etag', etag)
 }

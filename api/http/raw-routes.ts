@@ -25,7 +25,7 @@ import { sendFault } from './problem.ts'
 import { describeRaw } from './raw-schemas.ts'
 import { siblingsArray } from './store-replies.ts'
 import { bodyOf } from './store-routes.ts'
-import { deleteKey, givenContext, putValue } from './writing.ts'
+import { deleteKey, givenContext, putValue, touchKey } from './writing.ts'
 
 /**
  * Siblings as one `multipart/mixed` body, newest first, each with its `Content-Type`, and `Carillon-TTL` if it expires.
@@ -78,6 +78,7 @@ export function rawRoutes(door: KeyDoor): readonly KeyRoute[] {
     { method: 'GET', url, schema: describeRaw.get, handler: (request, reply) => get(door, request, reply) },
     { method: 'PUT', url, schema: describeRaw.put, bodyLimit, handler: (request, reply) => put(door, request, reply) },
     { method: 'POST', url, schema: describeRaw.post, bodyLimit, handler: (request, reply) => mutate(door, request, reply) },
+    { method: 'PATCH', url, schema: describeRaw.patch, handler: (request, reply) => touch(door, request, reply) },
     { method: 'DELETE', url, schema: describeRaw.delete, handler: (request, reply) => del(door, request, reply) }
   ]
 }
@@ -143,6 +144,21 @@ async function mutate(door: KeyDoor, request: HttpRequest, reply: HttpReply): Pr
   if (isFault(written)) return sendFault(reply, written)
   setWriteHeaders(reply, written, operation, door)
   return reply.header('content-type', jsonType).send(bufferOf(written.value ?? Buffer.from('null')))
+}
+
+async function touch(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {
+  const { core } = door
+  const target = targetOf(door, request, 'put')
+  if (isFault(target)) return sendFault(reply, target)
+  const { operation, key } = target
+  const hasBody = Buffer.isBuffer(request.body) && !isEmptyPayload(request.body)
+  const written = await touchKey(storeFor(operation, core), operation, key, hasBody)
+  if (isFault(written)) return sendFault(reply, written)
+  // The caller has seen no value, so it gets no context.
+  tellWritten(reply, written, false)
+  tellSession(reply, operation, core)
+  tellReceipt(reply, written.receipt)
+  return reply.code(204).send()
 }
 
 async function del(door: KeyDoor, request: HttpRequest, reply: HttpReply): Promise<HttpReply> {

@@ -1,4 +1,13 @@
-import { bucketAndKeyInPath, problem, rawDeleteQuery, rawReadQuery, rawWriteQuery, sessionHeader } from './schema-parts.ts'
+import {
+  bucketAndKeyInPath,
+  problem,
+  rawDeleteQuery,
+  rawPutQuery,
+  rawReadQuery,
+  rawTouchQuery,
+  rawWriteQuery,
+  sessionHeader
+} from './schema-parts.ts'
 
 const tags = ['raw']
 const bytes = { schema: { type: 'string', format: 'binary' } }
@@ -27,7 +36,7 @@ export const describeRaw = {
     summary: 'Store bytes with their Content-Type',
     params: bucketAndKeyInPath,
     headers: sessionHeader,
-    querystring: rawWriteQuery,
+    querystring: rawPutQuery,
     body: { description: 'The value; its Content-Type is stored with it', content: { '*/*': bytes } },
     response: { 201: { description: 'Stored; Carillon-Context holds the new context, and ETag the new ETag' }, ...failures }
   },
@@ -46,6 +55,14 @@ export const describeRaw = {
       200: { description: 'The new value', content: { 'application/json': { schema: {} } } },
       ...failures
     }
+  },
+  patch: {
+    tags,
+    summary: 'Give a value a new time to live',
+    params: bucketAndKeyInPath,
+    headers: sessionHeader,
+    querystring: rawTouchQuery,
+    response: { 204: { description: 'Renewed; ETag holds the new ETag' }, 404: problem, ...failures }
   },
   delete: {
     tags,

@@ -1,4 +1,5 @@
 import { optionsBySide, type OptionType, timeoutOption, ttlOption } from '../../actors/coordinator/option-table.ts'
+import { limits } from '../../model/limits.ts'
 
 /*
  * Pieces of the OpenAPI document. They only describe the API and never validate or serialise anything: a stored value is any
@@ -52,13 +53,33 @@ const writes = {
   ...parameters(...optionsBySide.write),
   context: text('Context from the last read of this key; the header Carillon-Context is equivalent')
 }
-const ttl = parameters(ttlOption)
+export const ttlSchema: Schema = {
+  anyOf: [
+    { type: 'number', minimum: 0, maximum: limits.ttlSecondsMax },
+    { type: 'string', enum: ['keep'] }
+  ],
+  description: `The ${ttlOption.about}`
+}
+const ttl = { ttl: ttlSchema }
+const replace = parameters({
+  name: 'replace',
+  about: 'replace all values of the key, without a context',
+  type: { kind: 'flag', usual: false }
+})
+const touches = {
+  ...parameters(...optionsBySide.write),
+  ttl: { type: 'number', minimum: 0, description: 'Seconds to live from now; 0: the value never expires' },
+  ...common
+}
 
 export const readQuery: Schema = { type: 'object', properties: { ...bucket, ...reads, ...common } }
 export const writeQuery: Schema = { type: 'object', properties: { ...bucket, ...writes, ...ttl, ...common } }
+export const putQuery: Schema = { type: 'object', properties: { ...bucket, ...replace, ...writes, ...ttl, ...common } }
 export const deleteQuery: Schema = { type: 'object', properties: { ...bucket, ...writes, ...common } }
 export const rawReadQuery: Schema = { type: 'object', properties: { ...reads, ...common } }
 export const rawWriteQuery: Schema = { type: 'object', properties: { ...writes, ...ttl, ...common } }
+export const rawPutQuery: Schema = { type: 'object', properties: { ...replace, ...writes, ...ttl, ...common } }
+export const rawTouchQuery: Schema = { type: 'object', properties: touches, required: ['ttl'] }
 export const rawDeleteQuery: Schema = { type: 'object', properties: { ...writes, ...common } }
 
 export const sessionHeader: Schema = {

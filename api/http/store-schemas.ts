@@ -5,6 +5,7 @@ import {
   jsonReply,
   keyInPath,
   problem,
+  putQuery,
   readQuery,
   sessionHeader,
   valueEncoding,
@@ -54,7 +55,7 @@ export const describeStore = {
     tags,
     summary: 'Store a key',
     headers: sessionHeader,
-    querystring: writeQuery,
+    querystring: putQuery,
     body: { type: 'object', properties: pair, required: ['key', 'value'] },
     response: { 201: stored, ...failures }
   },
@@ -63,7 +64,7 @@ export const describeStore = {
     summary: 'Store a key',
     params: keyInPath,
     headers: sessionHeader,
-    querystring: writeQuery,
+    querystring: putQuery,
     body: { type: 'object', properties: pair, required: ['value'] },
     response: { 201: stored, ...failures }
   },

@@ -2,8 +2,9 @@ import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { StoreError } from '../client/errors.ts'
-import type { KeyStore, PutOf } from '../client/store-core.ts'
+import { type KeyStore, type PutOf, touchOf } from '../client/store-core.ts'
 import { type JsonMembers, textMember } from '../json-text.ts'
+import { nothingTouched } from '../reading.ts'
 import { writeOnCondition } from './matched-write.ts'
 import { contextOf, type OperationTerms } from './operation.ts'
 
@@ -39,7 +40,7 @@ export async function putValue(
         contentType,
         context,
         ttlSeconds,
-        mode: create || isAbsent ? 'create' : 'put',
+        mode: create || isAbsent ? 'create' : operation.replaces ? 'set' : 'put',
         ifMatch
       }
       return core.put(put, options, timeoutMs, traceparent)
@@ -55,6 +56,17 @@ export async function putValue(
     }
     throw error
   }
+}
+
+/** @throws {StoreError} */
+export async function touchKey(core: KeyStore, operation: OperationTerms, key: Key, hasBody: boolean): Promise<Written | Fault> {
+  if (hasBody || operation.create || operation.unlessDigests !== undefined || operation.context !== undefined)
+    return fault('bad_request', 'a PATCH changes only the expiry: send the parameter ttl, and no body, context or If-None-Match')
+  const { ttlSeconds, options, traceparent } = operation
+  const written = await writeOnCondition(operation, ({ ifMatch, timeoutMs }) =>
+    core.put(touchOf(key, ttlSeconds, ifMatch), options, timeoutMs, traceparent)
+  )
+  return written.digest === undefined ? nothingTouched : written
 }
 
 /** @throws {StoreError} */

@@ -5,6 +5,7 @@ import type {
   RecallRequest,
   StoreRequest
 } from '../../actors/coordinator/coordinator-protocol.ts'
+import { keepTtl, ttlSecondsFrom } from '../../actors/coordinator/option-table.ts'
 import { areOptions } from '../../actors/coordinator/wire/options-wire.ts'
 import type { Message } from '../../bus/bus.ts'
 import { type CausalContext, entriesOf } from '../../model/causal-context.ts'
@@ -67,9 +68,10 @@ export function clientRequestOf(
   }
   if (typeof contentType !== 'string' || !isContentType(contentType))
     return fault('bad_request', 'the content type is not 1 to 128 printable ASCII characters')
-  if (mode !== 'put' && mode !== 'create') return fault('bad_request', '"mode" is not valid: expected put or create')
-  if (!isWhole(ttlSeconds, 0, limits.ttlSecondsMax))
-    return fault('bad_request', '"ttlSeconds" is not valid: expected a whole number of seconds')
+  if (mode !== 'put' && mode !== 'create' && mode !== 'set' && mode !== 'touch')
+    return fault('bad_request', '"mode" is not valid: expected put, create, set or touch')
+  if (typeof ttlSeconds !== 'number' || (ttlSeconds !== keepTtl && ttlSecondsFrom(ttlSeconds) === undefined))
+    return fault('bad_request', '"ttlSeconds" is not valid: expected a number of seconds')
   if (!isFlag(countsAcks)) return fault('bad_request', '"countsAcks" is not valid: expected true or false')
   const isCounted = countsAcks === true
   const terms = { contentType, context, ifMatch, ttlSeconds, options, countsAcks: isCounted }

@@ -13,7 +13,7 @@ import { type Coordinator, isConditional } from '../client/routes.ts'
 import type { DoorOutcome } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { Incoming } from './connection.ts'
-import { faultReply, gotReply, header, type KvReply, requestIdHeader, sendReply, writtenReply } from './kv-reply.ts'
+import { faultReply, gotReply, header, type KvReply, requestIdHeader, sendReply, touchedReply, writtenReply } from './kv-reply.ts'
 import { type KvRequest, kvRequestOf } from './kv-request.ts'
 import type { DoorContext, Pending, State } from './nats-door-state.ts'
 import { refusalOf } from './request-keys.ts'
@@ -54,6 +54,8 @@ export function begin(
   const { reply, startedMs } = incoming
   const forbidden = request.user === undefined ? undefined : refusalOfUser(state, request.user, request, reply)
   if (forbidden !== undefined) return forbidden
+  const tooNew = request.action.kind === 'put' ? state.routes?.tooNewFault(request.action) : undefined
+  if (tooNew !== undefined) return tooNew
   const coordinator = pick(state, request, context.recently(), undefined)
   if (coordinator === undefined) return noRoute(state)
   const deadlineMs = startedMs + (request.timeoutMs === 0 ? state.args.requestTimeoutMs : request.timeoutMs)
@@ -174,7 +176,12 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
     pending.trace?.end(outcomeOf(pending, undefined))
     return pending.take(noted, context)
   }
-  const reply = noted.kind === 'got' ? gotReply(noted, pending.request.shows, context.wallMs()) : writtenReply(noted)
+  const reply =
+    noted.kind === 'got'
+      ? gotReply(noted, pending.request.shows, context.wallMs())
+      : pending.incoming.about?.operation === 'touch'
+        ? touchedReply(noted)
+        : writtenReply(noted)
   if (isFault(reply)) {
     if (reply.code === 'corrupt_record')
       context.log.error(

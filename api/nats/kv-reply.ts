@@ -88,6 +88,13 @@ export function writtenReply(written: Written): KvReply {
     : { payload: value, headers: headers + header('Content-Type', jsonType) }
 }
 
+/** It has no context, since the client has seen no value. */
+export function touchedReply(written: Written): KvReply {
+  if (written.digest === undefined) return { payload: notFoundBytes, headers: notFoundHeaders }
+  const headers = header('Carillon-Consistency', written.strength) + header('Carillon-ETag', writtenEtag(written))
+  return { payload: nothing, headers: headers + receiptHeader(written) }
+}
+
 function receiptHeader({ receipt }: Got | Written): string {
   return receipt === undefined ? '' : header('Carillon-Receipt', JSON.stringify(receipt))
 }

@@ -1,4 +1,4 @@
-import type { DeleteOf, PutOf } from '../client/store-core.ts'
+import { type DeleteOf, type PutOf, touchOf } from '../client/store-core.ts'
 import type { QuorumOptions } from '../../actors/coordinator/coordinator-protocol.ts'
 import { keyHeader, type KvOperation, type KvRequestSubject } from '../../bus/subject.ts'
 import { type CausalContext, decodeContext } from '../../model/causal-context.ts'
@@ -47,6 +47,7 @@ const spellings: ReadonlyMap<string, string> = new Map([
   ['carillon-etag', 'use Carillon-If-Match'],
   ['if-unmodified-since', 'use Carillon-If-Match'],
   ['carillon-if-none-match', 'use the subject kv.create'],
+  ['carillon-replace', 'use the subject kv.set'],
   ['context', 'use Carillon-Context'],
   ['ttl', 'use Carillon-TTL'],
   ['content-encoding', 'send the value as it is to be stored'],
@@ -71,7 +72,7 @@ export function kvRequestOf(
   if (asked === undefined || asked.operation === 'batch') {
     return fault(
       'bad_request',
-      `the subject is not valid: expected ${cluster}.kv.get|put|create|delete|update.BUCKET.KEY, or ${cluster}.kv.changes.BUCKET`
+      `the subject is not valid: expected ${cluster}.kv.get|set|put|create|touch|delete|update.BUCKET.KEY, or ${cluster}.kv.changes.BUCKET`
     )
   }
   const wrongBucket = bucketFault(asked.bucket)
@@ -81,7 +82,7 @@ export function kvRequestOf(
   const key = keyGiven(asked.bucket, asked.key, given.key)
   if (isFault(key)) return key
   const kind = asked.operation === 'get' || asked.operation === 'delete' ? asked.operation : 'put'
-  const unused = given.options.ttlFault(kind) ?? unusedFault(kind, given, payload)
+  const unused = given.options.ttlFault(kind) ?? unusedFault(asked.operation === 'touch' ? 'touch' : kind, given, payload)
   if (unused !== undefined) return unused
   const action = actionOf(asked.operation, key, given, payload, pairBytesMax)
   if (isFault(action)) return action
@@ -209,14 +210,17 @@ export function unusedHeaderFault(headers: HeaderEntries | undefined): Fault | u
   return undefined
 }
 
-/** @returns a fault if a get or delete has a condition or payload that it would ignore */
-function unusedFault(kind: KvAction['kind'], { ifMatch, isCreate }: Given, payload: Uint8Array): Fault | undefined {
+/** @returns a fault if a get, touch or delete has a condition or payload that it would ignore */
+function unusedFault(kind: KvAction['kind'] | 'touch', { ifMatch, isCreate }: Given, payload: Uint8Array): Fault | undefined {
   if (kind === 'put') return undefined
   if (isCreate) return fault('bad_request', `If-None-Match has no effect on a ${kind}: remove it`)
   if (kind === 'get' && ifMatch !== '')
     return fault('bad_request', 'Carillon-If-Match has no effect on a get: remove it, and compare the Carillon-ETag of the reply')
   if (isEmptyPayload(payload)) return undefined
-  return fault('bad_request', `a ${kind} takes no payload: send options as headers, such as Carillon-Context`)
+  return fault(
+    'bad_request',
+    `a ${kind} takes no payload: send options as headers, such as Carillon-${kind === 'touch' ? 'TTL' : 'Context'}`
+  )
 }
 
 function keyGiven(bucket: string, inSubject: string | undefined, inHeader: string | undefined): Key | Fault {
@@ -241,6 +245,7 @@ function actionOf(operation: KvOperation, key: Key, given: Given, payload: Uint8
   const { context, ifMatch } = given
   if (operation === 'get') return { kind: 'get', key }
   if (operation === 'delete') return { kind: 'delete', key, context, ifMatch }
+  if (operation === 'touch') return { kind: 'put', ...touchOf(key, given.options.ttlSeconds, ifMatch), context }
   const size = keyLengthOf(key) + payload.length
   if (size > pairBytesMax) {
     const detail = `key and value are ${size} bytes, over the limit of ${pairBytesMax}: split the value`
@@ -252,7 +257,7 @@ function actionOf(operation: KvOperation, key: Key, given: Given, payload: Uint8
     value: payload,
     contentType: operation === 'update' ? mutationType : given.contentType,
     context,
-    mode: operation === 'create' || given.isCreate ? 'create' : 'put',
+    mode: operation === 'create' || given.isCreate ? 'create' : operation === 'set' ? 'set' : 'put',
     ifMatch,
     ttlSeconds: given.options.ttlSeconds
   }

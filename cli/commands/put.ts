@@ -1,11 +1,12 @@
 import { open } from 'node:fs/promises'
 import { Option, type Command } from 'commander'
+import type { Ttl } from '../../api/client/operation-options.ts'
 import { limits } from '../../model/limits.ts'
 import {
   ifMatchOption,
   keyOfArgument,
   requestOptionsOf,
-  wholeOption,
+  ttlOption,
   withCluster,
   type KeyFlags,
   addKeyOptions,
@@ -22,20 +23,26 @@ interface Flags extends DataFlags, KeyFlags {
   readonly ifMatch?: string
   readonly contentType?: string
   readonly create?: boolean
-  readonly ttl?: number
+  readonly ttl?: Ttl
 }
 
 const chunkBytes = 64 * 1024
 
 export function define(command: Command, terminal: Terminal): void {
-  addKeyOptions(command)
-    .argument('KEY', 'the key')
-    .argument('[VALUE]', 'the value; - reads it from standard input')
-    .option('-f, --file <FILE>', 'read the value from this file')
+  defineWrite(command, terminal, false)
     .option(
       '--context <TOKEN>',
       'context of the read that this write is based on. The write replaces the versions which that read returned; without a context it is concurrent with them'
     )
+    .option('--create', 'write only if the key has no value')
+}
+
+/** What `put` and `set` share. */
+export function defineWrite(command: Command, terminal: Terminal, replaces: boolean): Command {
+  addKeyOptions(command)
+    .argument('KEY', 'the key')
+    .argument('[VALUE]', 'the value; - reads it from standard input')
+    .option('-f, --file <FILE>', 'read the value from this file')
     .addOption(
       new Option(
         '--content-type <TYPE>',
@@ -43,11 +50,8 @@ export function define(command: Command, terminal: Terminal): void {
       )
     )
     .addOption(ifMatchOption())
-    .option('--create', 'write only if the key has no value')
-    .addOption(
-      wholeOption('--ttl <SECONDS>', 'seconds to live; 0: the value never expires (default: the bucket’s)', 0, 2 ** 31 - 1)
-    )
-  addDataOptions(command, 'write', true).action(async (text: string, argument: string | undefined, flags: Flags) => {
+    .addOption(ttlOption())
+  return addDataOptions(command, 'write', true).action(async (text: string, argument: string | undefined, flags: Flags) => {
     const key = keyOfArgument(text, flags.keyBase64 === true)
     if (flags.create === true && flags.context !== undefined)
       throw new UsageError('--create and --context exclude each other: give only one')
@@ -56,7 +60,7 @@ export function define(command: Command, terminal: Terminal): void {
     const value = await valueOf(terminal, argument, flags.file)
     const contentType = flags.contentType ?? guessedType(value)
     await withCluster(terminal, flags, async cluster => {
-      const pair = { value, contentType, context: flags.context, create: flags.create === true, ttl: flags.ttl }
+      const pair = { value, contentType, context: flags.context, create: flags.create === true, ttl: flags.ttl, ...(replaces && { replaces }) }
       const written = await cluster.put(flags.bucket, key, pair, { ...requestOptionsOf(flags), ifMatch: flags.ifMatch })
       await printWritten(terminal, cluster, flags, { message: 'key stored', ...shownKey(key) }, written)
     })

@@ -1,10 +1,11 @@
 import { Option, type Command } from 'commander'
 import type { ValueOperation } from '../../api/client/apply-operation.ts'
+import type { Ttl } from '../../api/client/operation-options.ts'
 import { parseWithBigints } from '../../api/json-numbers.ts'
 import {
   keyOfArgument,
   requestOptionsOf,
-  wholeOption,
+  ttlOption,
   withCluster,
   type KeyFlags,
   addKeyOptions,
@@ -16,7 +17,7 @@ import { jsonLine } from '../text/silent-host.ts'
 
 interface Flags extends DataFlags, KeyFlags {
   readonly id?: string
-  readonly ttl?: number
+  readonly ttl?: Ttl
 }
 
 export function define(command: Command, terminal: Terminal): void {
@@ -27,14 +28,7 @@ export function define(command: Command, terminal: Terminal): void {
       'as JSON: {"increment": 1}, {"add": ["a"]}, {"remove": ["a"]} or {"set": "x"}; in a map with fields, such as {"increment": {"visits": 1}}'
     )
     .addOption(new Option('--id <ID>', 'the operation counts once, even if it is sent again with this id'))
-    .addOption(
-      wholeOption(
-        '--ttl <SECONDS>',
-        'seconds to live from now on; 0: the value never expires (default: the bucket’s)',
-        0,
-        2 ** 31 - 1
-      )
-    )
+    .addOption(ttlOption())
   addDataOptions(command, 'write').action(async (text: string, argument: string, flags: Flags) => {
     const key = keyOfArgument(text, flags.keyBase64 === true)
     const given = operationOf(argument)

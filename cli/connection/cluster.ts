@@ -2,6 +2,7 @@ import type { QuorumOptions, Receipt, Strength } from '../../actors/coordinator/
 import type { ValueOperation } from '../../api/client/apply-operation.ts'
 import type { TlsOptions } from '../../api/client/client-options.ts'
 import type { MergeTrial } from '../../api/client/merge-trial.ts'
+import type { Ttl } from '../../api/client/operation-options.ts'
 import type { ChangesOptions, StoreChange } from '../../api/client/change-feed.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
 import type { SilentHost } from '../text/silent-host.ts'
@@ -29,12 +30,14 @@ export interface Cluster {
   readonly silent: readonly SilentHost[]
   get(bucket: string, key: Uint8Array, options: RequestOptions): Promise<Found | undefined>
   put(bucket: string, key: Uint8Array, pair: NewPair, options: RequestOptions): Promise<Stored>
+  /** @returns false if the key has no value */
+  touch(bucket: string, key: Uint8Array, seconds: number, options: RequestOptions): Promise<boolean>
   /** Changes a counter, set, map, register or flag. @returns the new value, and its ETag */
   apply(
     bucket: string,
     key: Uint8Array,
     operation: ValueOperation,
-    ttl: number | undefined,
+    ttl: Ttl | undefined,
     options: RequestOptions
   ): Promise<{ readonly value: unknown; readonly etag?: string | undefined }>
   delete(bucket: string, key: Uint8Array, context: string | undefined, options: RequestOptions): Promise<Stored>
@@ -87,8 +90,10 @@ export interface NewPair {
   readonly context: string | undefined
   /** Write only if the key has no value. */
   readonly create: boolean
+  /** Whether the write is a set, which has no context. */
+  readonly replaces?: boolean
   /** Seconds to live, 0 for ever; undefined: the bucket's. */
-  readonly ttl: number | undefined
+  readonly ttl: Ttl | undefined
 }
 
 export interface Stored {

@@ -8,7 +8,7 @@ import { connectWith, loggedIn } from '../../api/client/client.ts'
 import { clientSettings } from '../../api/client/client-options.ts'
 import type { Stored as ClientStored } from '../../api/client/found.ts'
 import type { MergeTrial } from '../../api/client/merge-trial.ts'
-import type { ReadOptions, WriteOptions } from '../../api/client/operation-options.ts'
+import type { ReadOptions, Ttl, WriteOptions } from '../../api/client/operation-options.ts'
 import type { Store } from '../../api/client/store.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
 import { limits } from '../../model/limits.ts'
@@ -109,21 +109,23 @@ class NatsCluster implements Cluster {
   async put(
     bucket: string,
     key: Uint8Array,
-    { value, contentType, context, create, ttl }: NewPair,
+    { value, contentType, context, create, replaces, ttl }: NewPair,
     options: RequestOptions
   ): Promise<Stored> {
-    const store = await this.#store
-    const stored = await store
-      .bucket(bucket)
-      .putBytes(key, value, { ...this.#writing.clientOptions(options), contentType, context, create, ttl })
-    return storedOf(stored)
+    const pairs = (await this.#store).bucket(bucket)
+    const terms = { contentType, ttl, ...this.#writing.clientOptions(options) }
+    return storedOf(await (replaces === true ? pairs.setBytes(key, value, terms) : pairs.putBytes(key, value, { context, create, ...terms })))
+  }
+
+  async touch(bucket: string, key: Uint8Array, seconds: number, options: RequestOptions): Promise<boolean> {
+    return (await this.#store).bucket(bucket).touch(key, seconds, this.#writing.clientOptions(options))
   }
 
   async apply(
     bucket: string,
     key: Uint8Array,
     operation: ValueOperation,
-    ttl: number | undefined,
+    ttl: Ttl | undefined,
     options: RequestOptions
   ): ReturnType<Cluster['apply']> {
     // Only the outcome of a batch has both the value and its ETag.

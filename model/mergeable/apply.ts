@@ -27,7 +27,7 @@ import {
   totalEntry,
   totalOf
 } from './entry.ts'
-import { contentOf, expiryOf, hasValue } from './folded.ts'
+import { contentOf, expiryOf, hasValue, shownVersions } from './folded.ts'
 import { isRemoval, misuseOf, type Mutation, type Step } from './mutation.ts'
 import { encodeLog, fieldHashOf, fingerprintOf, type MutationLog, trimmedLog } from './mutation-log.ts'
 import { type RepeatedShare, repeatsIn, withoutShare } from './repeats.ts'
@@ -38,6 +38,8 @@ export interface ValueUpdate {
   readonly known: Siblings
   /** Whether some hosts take `a:7` and `a:007` for the same id. */
   readonly hasEarlierHosts?: boolean
+  /** Whether the value keeps its expiry, if there is a value. */
+  readonly keepsExpiry?: boolean
 }
 
 /** The vnode that applies a mutation. */
@@ -59,6 +61,8 @@ const idIsTaken = fault(
     outcome: 'refused'
   }
 )
+/** The value of a touch was deleted or has expired since a quorum was read. */
+export const nothingToRenew = fault('precondition_failed', 'the key does not exist', { outcome: 'refused' })
 const outOfRange = fault(
   'bad_request',
   `the counter would exceed its limit of ${Number.MAX_SAFE_INTEGER}: use several counters`,
@@ -104,11 +108,12 @@ class Change {
   /** Counter of the first dot. */
   readonly #first: number
 
-  constructor(before: Siblings, { mutation, hasEarlierHosts = false }: ValueUpdate, minter: Minter) {
+  constructor(before: Siblings, { mutation, hasEarlierHosts = false, keepsExpiry = false }: ValueUpdate, minter: Minter) {
     this.#before = before
     this.#mutation = mutation
+    const { expiresMs } = (keepsExpiry ? shownVersions(before, minter.nowMs)[0] : undefined) ?? minter
     // The mutation is later than all that it knows, even if the hosts' clocks differ.
-    this.#minter = { ...minter, modifiedMs: nextModifiedMs(newest(before), minter.modifiedMs) }
+    this.#minter = { ...minter, expiresMs, modifiedMs: nextModifiedMs(newest(before), minter.modifiedMs) }
     const needsIds = mutation.id !== undefined || before.versions.some(({ tombstone }) => tombstone)
     this.#log = (needsIds || isRemoval(mutation) ? logOf : logIfRepeated)(before.versions)
     this.#id = mutation.id === undefined ? undefined : mutationIdOf(mutation.id)
@@ -126,12 +131,14 @@ class Change {
     this.#shares = shares
     this.#replace(part => outdated.has(part) || (hasExpired && part.entry.kind !== 'log'))
     for (const version of this.#before.versions) if (version.tombstone) this.#replaced.add(version)
-    if (isRemoval(this.#mutation) && !hasValue(this.#before, nowMs)) return this.#stillDeleted()
+    const isTouch = this.#mutation.steps.length === 0
+    if (isRemoval(this.#mutation) && !hasValue(this.#before, nowMs)) return isTouch ? nothingToRenew : this.#stillDeleted()
     for (const step of this.#mutation.steps) {
       const refusal = this.#misuse(step) ?? this.#applyStep(step)
       if (refusal !== undefined) return refusal
     }
-    this.#markEmpty()
+    // A touch adds nothing that would outlive a concurrent delete.
+    if (!isTouch) this.#markEmpty()
     this.#keepId()
     this.#setExpiry()
     return this.#written()

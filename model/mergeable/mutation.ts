@@ -8,6 +8,7 @@ export interface Mutation {
   readonly type: MergeableType
   /** Identifies the mutation, so that it counts once if it is sent again; undefined if it has no id. */
   readonly id: string | undefined
+  /** Empty in a touch, which changes only the expiry. */
   readonly steps: readonly Step[]
 }
 

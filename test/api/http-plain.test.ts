@@ -132,7 +132,7 @@ t.test('unusual requests for a key → left to Fastify', async t => {
   await unusual(200, 'HEAD', `${raw}/a`)
   await unusual(400, 'GET', `${raw}/%ff`)
   await unusual(400, 'GET', `${raw}/a/b`)
-  await unusual(405, 'PATCH', `${raw}/a`)
+  await unusual(405, 'OPTIONS', `${raw}/a`)
   sameEffects()
 })
 

@@ -104,7 +104,7 @@ t.test('raw door: body or type too large → 413; wrong context → 400; wrong E
   t.equal((await ask('PUT', path, 'x', { 'content-type': `text/${'x'.repeat(200)}` })).statusCode, 413)
   t.equal((await ask('PUT', path, 'x', { 'content-type': 'text/plain', 'carillon-context': 'AAAA' })).statusCode, 400)
   t.equal((await ask('PUT', path, 'x', { 'content-type': 'text/plain', 'if-match': '"1"' })).statusCode, 412)
-  t.equal((await ask('PATCH', path, 'x', { 'content-type': 'text/plain' })).statusCode, 405)
+  t.equal((await ask('OPTIONS', path)).statusCode, 405)
 })
 
 t.test('raw door: a value with a time to live → reads say how long it lasts; one without → they do not', async t => {

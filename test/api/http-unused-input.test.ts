@@ -79,7 +79,7 @@ t.test('batch: members of each operation → a ttl takes effect, and those of an
   ]
   const { results } = (await ask('POST', '/api/v1/buckets/b/batch?ttl=600', { operations })).json()
   const refused = (detail: RegExp) => ({ status: 400, detail })
-  const expected = [refused(/"value"/), refused(/if_match/), refused(/"ttl"/), refused(/whole number/)]
+  const expected = [refused(/"value"/), refused(/if_match/), refused(/"ttl"/), refused(/number of seconds/)]
   t.match(results, [{ status: 201 }, { status: 201 }, { status: 404 }, ...expected])
   const ttls = store.requests.flatMap(request => (request.kind === 'put' ? [[request.key.slice(2), request.ttlSeconds]] : []))
   t.same(Object.fromEntries(ttls), { own: 30, shared: 600 })

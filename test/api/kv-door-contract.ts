@@ -168,7 +168,7 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
       [`get.${bucket}.k`, { 'Carillon-R': '16' }, /16|r/],
       [`get.${bucket}.k`, { 'Carillon-Consistency': 'most' }, /one, quorum, all/],
       [`get.${bucket}.k`, { 'Carillon-Timeout': '-1' }, /Carillon-Timeout/],
-      [`put.${bucket}.k`, { 'Carillon-TTL': '1.5' }, /Carillon-TTL/],
+      [`put.${bucket}.k`, { 'Carillon-TTL': '1,5' }, /Carillon-TTL/],
       [`get.${bucket}.k`, { 'Carillon-Misspelt': '1' }, /Carillon-Misspelt/],
       [`get.${bucket}.k`, { 'Carillon-TTL': '60' }, /ttl has no effect on a get/],
       [`delete.${bucket}.k`, { 'Carillon-TTL': '60' }, /ttl has no effect on a delete/],
@@ -216,7 +216,7 @@ export async function kvDoorContract(t: Test, client: RawNatsClient, bucket: str
     t.match(info, { type: 'io.nats.micro.v1.info_response', id: ping.id, description: String })
     t.same(
       info.endpoints.map((endpoint: { name: string }) => endpoint.name),
-      ['get', 'put', 'create', 'delete', 'update', 'batch']
+      ['get', 'put', 'create', 'delete', 'update', 'batch', 'set', 'touch']
     )
     const stats = JSON.parse((await client.request(`$SRV.STATS.carillon.${ping.id}`)).payload.toString())
     t.match(stats, { type: 'io.nats.micro.v1.stats_response', started: /^\d{4}-/, endpoints: Array })

@@ -246,7 +246,7 @@ t.test('I28: a message with any fields → a request with only valid fields, or 
     { key: 'b\0\u0100' },
     { value: 'text' },
     { mode: 'force' },
-    { ttlSeconds: -1 },
+    { ttlSeconds: -2 },
     { ttlSeconds: Number.NaN },
     { ifMatch: 1 },
     { hops: '0' },

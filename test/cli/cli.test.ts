@@ -103,7 +103,7 @@ t.test('carillon: an invalid command line → the reason with a suggestion or th
     [['put', 'a'], /the value is missing/],
     [['put', 'a', 'b', '--file', 'c'], /give only one/],
     [['put', 'a', 'b', '--create', '--context', 'c'], /give only one/],
-    [['put', 'a', 'b', '--ttl', '1.5'], /whole number/],
+    [['put', 'a', 'b', '--ttl', '1,5'], /number of seconds/],
     [['import'], /missing required argument 'FILE'/],
     [['import', '-', '--blind', '--create'], /give only one/],
     [['bucket', 'set', 'b'], /missing required argument/],

@@ -3,6 +3,7 @@ import { type Fault, fault } from '../../../model/fault.ts'
 import type { Sibling } from '../../../model/siblings.ts'
 import type { TypedValue } from '../../../model/value-coding.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
+import { keepTtl } from '../option-table.ts'
 import type { RequestProgress } from '../tracing/kept-request.ts'
 
 type Write = Exclude<StoreRequest, { kind: 'get' }>
@@ -42,15 +43,17 @@ export function effectsOf(requests: readonly DecidedRequest[], before: Sibling |
 }
 
 function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: number): Effect {
-  const { request, stored, expiresMs } = decided
+  const { request } = decided
   if (request.kind === 'get') return unchanged(decided, before, undefined)
   if (decided.erasesByMs !== undefined) return erased(decided, before, decided.erasesByMs, wallMs)
   const isLive = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
   const refusal = refusalOf(request, before, isLive)
   if (refusal !== undefined) return unchanged(decided, before, refusal)
   const isDelete = request.kind === 'delete'
-  if (isDelete && !isLive) return unchanged(decided, before, undefined)
-  const { value, contentType } = stored
+  const isTouch = !isDelete && request.mode === 'touch'
+  if ((isDelete || isTouch) && !isLive) return unchanged(decided, before, undefined)
+  const { value, contentType } = isTouch ? before! : decided.stored
+  const { expiresMs } = !isDelete && isLive && request.ttlSeconds === keepTtl ? before : decided
   const modifiedMs = nextModifiedMs(before, wallMs)
   const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone: isDelete }
   return { decided, value: after, isChange: true, refusal: undefined }

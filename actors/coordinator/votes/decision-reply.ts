@@ -1,4 +1,5 @@
 import type { CausalContext } from '../../../model/causal-context.ts'
+import { withoutBallot } from '../../../model/consistent/ballot.ts'
 import { shownContext, shownDigest, shownRecord } from '../../../model/consistent/shown-value.ts'
 import type { Fault } from '../../../model/fault.ts'
 import type { Sibling } from '../../../model/siblings.ts'
@@ -34,7 +35,7 @@ export function answerEffect(
   const acks = request.options.receipt === true ? slots.counted() : undefined
   const receipt = acks && receiptOf('strong', slots.present.needed, acks, 'flushed', epoch, context)
   const seen = shownContext(value)
-  const hasEtag = request.kind === 'put' && state.ring!.wire >= wireOfWrittenEtags
+  const hasEtag = request.kind === 'put' && isChange && state.ring!.wire >= wireOfWrittenEtags
   const digest = hasEtag ? shownDigest(value!) : undefined
   const reply: Got | Written =
     request.kind === 'get'
@@ -48,7 +49,7 @@ export function answerEffect(
   if (ms >= state.slow.fromMs || progress.trace !== undefined)
     noteEnded(endedRequest(request, { ...progress, parts: [...parts] }), ms, state, context)
   if (request.kind === 'delete') state.figures.deleted.add()
-  if (isChange) publish(decided, seen, state, context)
+  if (isChange) publish(decided, value!, seen, state, context)
 }
 
 function encodedValue(value: Sibling | undefined): Uint8Array {
@@ -76,14 +77,15 @@ export function release({ stored }: DecidedRequest, state: CoordinatorState): vo
 }
 
 function publish(
-  { request, stored }: DecidedRequest,
+  { request }: DecidedRequest,
+  value: Sibling,
   written: CausalContext,
   state: CoordinatorState,
   context: CoordinatorContext
 ): void {
   if (state.door === undefined) return
   const operation = request.kind === 'delete' ? 'delete' : 'put'
-  const contentType = plainType(stored.contentType)
+  const contentType = plainType(withoutBallot(value.contentType))
   const accepted: Accepted = { kind: 'accepted', key: request.key, operation, contentType, context: written }
   context.send(state.door, accepted)
 }

@@ -17,6 +17,7 @@ import type {
   Strength,
   Written
 } from '../coordinator-protocol.ts'
+import { isWholeTtl } from '../option-table.ts'
 import { at, noReplyTo, readOptions, strengths, writeOptions } from './options-wire.ts'
 import { peek, peeked, peekedList, peekList } from './peek-wire.ts'
 
@@ -31,7 +32,16 @@ const flagConditions = 4
 // Earlier clients may set the flag 8, which has no effect.
 /** Earlier releases do not set it. Their sessions add contexts by themselves, and always ask for a receipt. */
 const flagGivenContext = 16
+/** These three wait for wire version 10. With the last, the time to live is a double. */
+const flagSet = 32
+const flagTouch = 64
+const flagFineTtl = 128
+const modeFlags = Object.freeze({ put: 0, create: flagCreate, set: flagSet, touch: flagTouch })
 const noValue = new Uint8Array(0)
+
+function modeOf(flags: number): PutRequest['mode'] {
+  return (flags & flagCreate) !== 0 ? 'create' : (flags & flagSet) !== 0 ? 'set' : (flags & flagTouch) !== 0 ? 'touch' : 'put'
+}
 
 function writeContext(context: CausalContext, writer: Writer): void {
   const bytes = dotsLength(context.vector) + dotsLength(context.cloud)
@@ -96,18 +106,21 @@ const put: MessageCodec<PutRequest> = {
   kind: 'put',
   write(message, writer) {
     const hasConditions = message.ifMatch !== '' || message.ttlSeconds !== 0
+    const isWhole = isWholeTtl(message.ttlSeconds)
     writer.latin1(message.key)
     writeOptions(message.options, writer)
     writer.u8(message.hops)
     writer.u8(
       (message.context === undefined ? 0 : message.isContextImplied === true ? flagContext : flagContext | flagGivenContext) |
-        (message.mode === 'create' ? flagCreate : 0) |
+        modeFlags[message.mode] |
+        (isWhole ? 0 : flagFineTtl) |
         (hasConditions ? flagConditions : 0)
     )
     if (message.context !== undefined) writeContext(message.context, writer)
     if (hasConditions) {
       writer.latin1(message.ifMatch)
-      writer.varint(message.ttlSeconds)
+      if (isWhole) writer.varint(message.ttlSeconds)
+      else writer.f64(message.ttlSeconds)
     }
     writer.utf8(message.contentType)
     writer.bytes(message.value)
@@ -127,9 +140,9 @@ const put: MessageCodec<PutRequest> = {
       hops,
       context,
       isContextImplied: context !== undefined && (flags & flagGivenContext) === 0 && options.receipt === true,
-      mode: (flags & flagCreate) === 0 ? 'put' : 'create',
+      mode: modeOf(flags),
       ifMatch: hasConditions ? reader.latin1() : '',
-      ttlSeconds: hasConditions ? reader.varint() : 0,
+      ttlSeconds: hasConditions ? ((flags & flagFineTtl) === 0 ? reader.varint() : reader.f64()) : 0,
       contentType: reader.utf8(),
       value: reader.bytes(),
       timeoutMs: readLastNumber(reader),

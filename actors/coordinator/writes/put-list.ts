@@ -11,7 +11,15 @@ import {
   type RequestInFlight
 } from '../coordinator-state.ts'
 import { PutOperation } from './put-operation.ts'
-import { acceptWrite, durabilityOf, type Minted, plainBasis, type TakenWrite, writeOf, type WriteRequest } from './put-terms.ts'
+import {
+  acceptWrite,
+  durabilityOf,
+  type Minted,
+  type TakenWrite,
+  type WriteBasis,
+  writeOf,
+  type WriteRequest
+} from './put-terms.ts'
 import {
   countOf,
   depart,
@@ -26,6 +34,7 @@ import {
 import { fallbackAtOf } from '../request-needs.ts'
 
 interface ListedPut extends Listed<WriteRequest> {
+  readonly basis: WriteBasis
   minted: Minted | undefined
   /** When this host's replica had stored it. */
   storedMs: number
@@ -34,7 +43,7 @@ interface ListedPut extends Listed<WriteRequest> {
 }
 
 /** @returns false if the write needs an operation of its own */
-export function listPut(taken: TakenWrite, state: CoordinatorState, context: CoordinatorContext): boolean {
+export function listPut(taken: TakenWrite, basis: WriteBasis, state: CoordinatorState, context: CoordinatorContext): boolean {
   const { set, properties } = taken.route
   if (!mayBeListed(taken, state) || state.shipments.tags !== undefined) return false
   if (countOf(reachableOf(set)) < (set.mayFallBack ? set.present : taken.needs.needed)) return false
@@ -43,7 +52,7 @@ export function listPut(taken: TakenWrite, state: CoordinatorState, context: Coo
   const open = state.lists[kind]
   const list = open instanceof PutList && open.takes(taken) ? open : new PutList(properties.resolver, durability, state)
   state.lists[kind] = list
-  list.add(taken, state, context)
+  list.add(taken, basis, state, context)
   return true
 }
 
@@ -69,10 +78,10 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     return !this.hasDeparted && !this.isFull && this.#mints === 0 && this.#bytes < limits.listBytesMax && this.mayAsk(route.set)
   }
 
-  add(taken: TakenWrite, state: CoordinatorState, context: CoordinatorContext): void {
+  add(taken: TakenWrite, basis: WriteBasis, state: CoordinatorState, context: CoordinatorContext): void {
     const { request, route, startedMs, deadlineMs } = taken
     const { replicas, selfSlot } = route.set
-    const entry = { taken, asked: 1 << selfSlot, answered: 0, minted: undefined, storedMs: 0, operation: undefined }
+    const entry = { taken, basis, asked: 1 << selfSlot, answered: 0, minted: undefined, storedMs: 0, operation: undefined }
     const place = this.enter(entry, fallbackAtOf(startedMs, deadlineMs), state, context)
     for (const { lists, isSelf, isReachable } of replicas) if (isReachable && !isSelf) this.peerFor(lists)
     const bytes = request.kind === 'put' ? request.value.length : 0
@@ -80,11 +89,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     state.bytes += bytes
     this.#ownOwed |= 1 << place
     const replyTo = context.replyRef<VnodeReply>(correlationOf(this.id, place))
-    context.send(
-      replicas[selfSlot]!.vnode,
-      writeOf(taken, plainBasis, undefined, replyTo, state, context),
-      budgetOf(taken, context)
-    )
+    context.send(replicas[selfSlot]!.vnode, writeOf(taken, basis, undefined, replyTo, state, context), budgetOf(taken, context))
   }
 
   /** A write that is minted later gets an operation of its own. */
@@ -139,8 +144,10 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     peer.repliedMs = context.recently()
     for (let rest = places; rest !== 0; rest &= rest - 1) {
       const place = firstOf(rest)
-      const itsSlot = this.slotOf(this.entries[place]!, peer)
-      if (reply.kind === 'list-done') this.#stored(place, itsSlot, peer.repliedMs, state, context)
+      const entry = this.entries[place]!
+      const itsSlot = this.slotOf(entry, peer)
+      if (reply.kind === 'list-done' || this.#isMereSibling(entry, reply.outcome))
+        this.#stored(place, itsSlot, peer.repliedMs, state, context)
       else this.#passOn(place, itsSlot, reply.outcome, state, context)
     }
     this.#endIfDone(state)
@@ -186,6 +193,13 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     this.#end(state)
   }
 
+  /** Whether a replica has stored the write beside another version, which matters only to a set. */
+  #isMereSibling({ basis }: ListedPut, outcome: VnodeReply | UndeliveredReason): boolean {
+    return (
+      typeof outcome === 'object' && outcome.kind === 'stored' && this.#resolver === 'siblings' && basis.contested === undefined
+    )
+  }
+
   #stored(place: number, slot: number, nowMs: number, state: CoordinatorState, context: CoordinatorContext): void {
     const entry = this.entries[place]!
     const { taken, minted } = entry
@@ -197,7 +211,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     if (!isAnswer) return
     this.release(place, state)
     const acks = taken.request.options.receipt === true ? replicasIn(entry.answered, taken.route.set) : undefined
-    acceptWrite(taken, plainBasis, minted!, { answered: taken.needs.needed, acks, isStrict: true }, nowMs, state, context)
+    acceptWrite(taken, entry.basis, minted!, { answered: taken.needs.needed, acks, isStrict: true }, nowMs, state, context)
   }
 
   #passOn(
@@ -217,7 +231,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
   #leave(place: number, state: CoordinatorState, context: CoordinatorContext): PutOperation {
     const entry = this.entries[place]!
     const { taken, minted } = entry
-    const operation = (entry.operation = new PutOperation(state, taken, plainBasis, taken.startedMs, this.id))
+    const operation = (entry.operation = new PutOperation(state, taken, entry.basis, taken.startedMs, this.id))
     const { slots } = operation
     const isDurable = this.#durability === 'flushed'
     slots.asked(slots.ownSlot)

@@ -36,7 +36,20 @@ const none: readonly number[] = Object.freeze([])
 export function put(state: CoordinatorState, taken: TakenWrite, basis: WriteBasis, context: CoordinatorContext): void {
   const missing = missingDatacenter(state, taken.request.options)
   if (missing === undefined) new PutOperation(state, taken, basis, context.now()).start(state, context)
-  else refuseRequest(taken.request, { ...missing, outcome: 'refused' }, state, context, taken)
+  else
+    refuseRequest(taken.request, { ...missing, outcome: basis.hasWritten ? 'indeterminate' : 'refused' }, state, context, taken)
+}
+
+/** Starts another write for a request that has sent a version already. It is not forwarded, since that would hide the first. */
+export function putAgain(state: CoordinatorState, taken: TakenWrite, given: WriteBasis, context: CoordinatorContext): void {
+  const basis = { hasWritten: true, ...given } as const
+  // The earlier route stays if this host may no longer mint.
+  const route = routeBy(state.ring!, state, taken.request.key)
+  const needs =
+    route.set.replicas[route.set.selfSlot]?.isPresent === true ? needsOf(taken.request.options, route, 'write') : undefined
+  if (needs === undefined) put(state, taken, basis, context)
+  else if ('code' in needs) refuseRequest(taken.request, { ...needs, outcome: 'indeterminate' }, state, context, taken)
+  else put(state, { ...taken, route, needs }, basis, context)
 }
 
 /**
@@ -123,7 +136,11 @@ export class PutOperation implements RequestInFlight {
         // The key has many versions, and only the first owner may add more.
         return passToFirst(this.#handOver(state), state, context)
       case 'stored':
-        if (reply.newerMs !== undefined && this.#isOutstamped(reply.newerMs, state, context)) return
+        if (
+          reply.newerMs !== undefined &&
+          (this.#isOutstamped(reply.newerMs, state, context) || this.#isContested(state, context))
+        )
+          return
         this.slots.answered(slot, reply.durability === 'flushed', context.recently())
         break
       case 'failed':
@@ -277,6 +294,8 @@ export class PutOperation implements RequestInFlight {
 
   #conclude(state: CoordinatorState, context: CoordinatorContext): void {
     if (this.#verdict() === 'unmet') return this.#refuse(this.#unmet(), state, context)
+    // A stand-in knows nothing of what the owners hold.
+    if (!this.slots.isStrict && this.#isContested(state, context)) return
     const taken = this.#taken
     this.#isAnswered = true
     noteAnswer(state)
@@ -318,20 +337,22 @@ export class PutOperation implements RequestInFlight {
 
   /** In a last-write-wins bucket, one of the first W owners has a version with a later stamp. The write is made again after it. */
   #isOutstamped(newerMs: number, state: CoordinatorState, context: CoordinatorContext): boolean {
-    const { seen = this.#taken.request.context ?? emptyContext, after } = this.#basis
+    const { seen = this.#taken.request.context ?? emptyContext, after, renews, expiresMs } = this.#basis
     const triesLeft = after?.triesLeft ?? stampTriesMax
-    if (this.#taken.route.properties.resolver !== 'last-write-wins' || triesLeft === 0) return false
+    // A touch has to lose against any later write.
+    if (this.#taken.route.properties.resolver !== 'last-write-wins' || triesLeft === 0 || renews !== undefined) return false
     if (this.#isAnswered || this.#minted === undefined) return false
     if (this.#taken.request.kind === 'delete' && this.#taken.request.stampMs !== undefined) return false
-    const taken = this.#handOver(state)
-    const basis = { seen: join(seen, this.#minted.context), after: { newerMs, triesLeft: triesLeft - 1 } }
-    // The earlier route stays if this host may no longer mint, since a version has been sent already.
-    const route = routeBy(state.ring!, state, taken.request.key)
-    const needs =
-      route.set.replicas[route.set.selfSlot]?.isPresent === true ? needsOf(taken.request.options, route, 'write') : undefined
-    if (needs === undefined) put(state, taken, basis, context)
-    else if ('code' in needs) refuseRequest(taken.request, { ...needs, outcome: 'indeterminate' }, state, context, taken)
-    else put(state, { ...taken, route, needs }, basis, context)
+    const basis = { seen: join(seen, this.#minted.context), expiresMs, after: { newerMs, triesLeft: triesLeft - 1 } }
+    putAgain(state, this.#handOver(state), basis, context)
+    return true
+  }
+
+  /** The replicas may hold a version that the write has not seen. If it is a set, it starts over with a read. */
+  #isContested(state: CoordinatorState, context: CoordinatorContext): boolean {
+    const { contested } = this.#basis
+    if (contested === undefined || this.#isAnswered || this.#minted === undefined) return false
+    contested(state, this.#handOver(state), this.#minted.context, context)
     return true
   }
 
@@ -343,7 +364,8 @@ export class PutOperation implements RequestInFlight {
     return withPart(this.#taken, 'write', this.slots)
   }
 
-  #refuse(why: Fault, state: CoordinatorState, context: CoordinatorContext): void {
+  #refuse(given: Fault, state: CoordinatorState, context: CoordinatorContext): void {
+    const why: Fault = this.#basis.hasWritten ? { ...given, outcome: 'indeterminate' } : given
     this.#isAnswered = true
     noteAnswer(state)
     noteRefused({ ...this.#ended(), fault: why }, state, context)

@@ -5,8 +5,9 @@ import type { ValueUpdate } from '../../../model/mergeable/apply.ts'
 import { hasValue } from '../../../model/mergeable/folded.ts'
 import { isProbeKey } from '../../../model/probe-key.ts'
 import { quorumOf, strength } from '../../../model/quorum.ts'
+import type { Siblings } from '../../../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../../../model/siblings-codec.ts'
-import type { TypedValue } from '../../../model/value-coding.ts'
+import { plainType, type TypedValue } from '../../../model/value-coding.ts'
 import { wireOfWrittenEtags } from '../../../model/wire-version.ts'
 import type { Durability } from '../../../storage/record-store.ts'
 import type { Replica } from '../../ring/ring-index.ts'
@@ -37,6 +38,14 @@ export interface WriteBasis {
   readonly log?: Uint8Array | undefined
   /** Continues the request if the key has changed since the condition was checked. Nothing was written. */
   readonly changed?: ((taken: TakenWrite) => void) | undefined
+  /** For a touch of plain values: what a quorum holds. */
+  readonly renews?: Siblings | undefined
+  /** The expiry that the write keeps; default: see `expiresMsOf`. */
+  readonly expiresMs?: number | undefined
+  /** Continues a set that may have missed a version. @param written the context of what it has written so far */
+  readonly contested?: (state: CoordinatorState, taken: TakenWrite, written: CausalContext, context: CoordinatorContext) => void
+  /** Set if the request has sent a version already, so that no failure is certain to have had no effect. */
+  readonly hasWritten?: true
   /** Set if the write was stamped before, and lost to a version with this stamp. */
   readonly after?: { readonly newerMs: number; readonly triesLeft: number }
 }
@@ -52,7 +61,7 @@ export function durabilityOf({ request, route, needs }: TakenWrite): Durability 
 /** The message for the vnode that mints. @param standIn uid of the owner for which this host stands in */
 export function writeOf(
   taken: TakenWrite,
-  { seen, condition, update, log, after }: WriteBasis,
+  { seen, condition, update, log, after, renews, expiresMs }: WriteBasis,
   standIn: number | undefined,
   replyTo: Ref<VnodeReply>,
   state: CoordinatorState,
@@ -62,11 +71,12 @@ export function writeOf(
   const { compression, resolver } = route.properties
   const tombstone = request.kind === 'delete'
   const stampMs = tombstone ? request.stampMs : undefined
-  const stored = tombstone
-    ? noValue
-    : update === undefined
-      ? state.compression.toStore(request, compression, context)
-      : updatedValue
+  const stored =
+    tombstone || renews !== undefined
+      ? noValue
+      : update === undefined
+        ? state.compression.toStore(request, compression, context)
+        : updatedValue
   return {
     kind: 'write',
     key: request.key,
@@ -76,10 +86,12 @@ export function writeOf(
     context: update === undefined ? (seen ?? request.context) : undefined,
     condition,
     update,
+    replacesAll: !tombstone && request.mode === 'set',
+    renews,
     modifiedMs: stampMs ?? Math.max(context.wallMs(), (after?.newerMs ?? -1) + 1),
     keepsStamp: stampMs !== undefined,
     isFirst: isLedHere(state, request, route, context),
-    expiresMs: expiresMsOf(taken, context),
+    expiresMs: expiresMs ?? expiresMsOf(taken, context),
     owes: isProbeKey(request.key) ? undefined : state.shipments.tags,
     resolver,
     durability: durabilityOf(taken),
@@ -90,8 +102,11 @@ export function writeOf(
 
 /** A time to live of `limits.ttlSecondsMax` means that the value never expires, even if the bucket has a time to live. */
 export function expiresMsOf({ request, route }: Taken, context: CoordinatorContext): number {
-  const ttlSeconds = request.kind === 'put' ? request.ttlSeconds || route.properties.ttl : 0
-  return ttlSeconds === 0 || ttlSeconds >= limits.ttlSecondsMax ? 0 : context.wallMs() + ttlSeconds * 1000
+  if (request.kind !== 'put') return 0
+  const ttlSeconds = request.ttlSeconds > 0 ? request.ttlSeconds : route.properties.ttl
+  return ttlSeconds === 0 || ttlSeconds >= limits.ttlSecondsMax
+    ? 0
+    : context.wallMs() + Math.max(1, Math.round(ttlSeconds * 1000))
 }
 
 /** The quorum of a write. */
@@ -106,7 +121,7 @@ interface WriteQuorum {
 /** Answers a write that has its quorum, counts it, and tells the event publisher. */
 export function acceptWrite(
   taken: TakenWrite,
-  { update }: WriteBasis,
+  { update, renews }: WriteBasis,
   { siblings, context: written }: Minted,
   { answered, acks, isStrict, others }: WriteQuorum,
   nowMs: number,
@@ -117,7 +132,9 @@ export function acceptWrite(
   const { view, wire } = state.ring!
   const { present } = route.set
   const grade = strength(route.properties.r || quorumOf(present), needs.needed, present, !isStrict)
-  const isGone = (request.kind === 'delete' || update !== undefined) && !hasValue(decodeSiblings(siblings), context.wallMs())
+  const isTouch = request.kind === 'put' && request.mode === 'touch'
+  const isMutation = update !== undefined && !isTouch
+  const isGone = (request.kind === 'delete' || isMutation) && !hasValue(decodeSiblings(siblings), context.wallMs())
   const receipt = acks && receiptOf(grade, needs.needed, acks, durabilityOf(taken), view.epoch, context)
   const reply: Written = {
     kind: 'written',
@@ -126,7 +143,7 @@ export function acceptWrite(
     answered,
     epoch: view.epoch,
     receipt: receipt && withOtherDatacenters(receipt, others),
-    value: update === undefined ? undefined : valueAfter(update, siblings, context.wallMs()),
+    value: isMutation ? valueAfter(update, siblings, context.wallMs()) : undefined,
     // A read finds the same digest, unless another replica has a version that this host lacks.
     digest: isGone || wire < wireOfWrittenEtags ? undefined : digestOf(siblings)
   }
@@ -136,11 +153,12 @@ export function acceptWrite(
   if (request.kind === 'delete') state.figures.deleted.add()
   if (state.door === undefined) return
   const { contentType } = request.kind === 'delete' ? noValue : update === undefined ? request : updatedValue
+  const renewedType = renews?.versions.findLast(({ tombstone }) => !tombstone)?.contentType
   context.send<Accepted>(state.door, {
     kind: 'accepted',
     key: request.key,
     operation: request.kind,
-    contentType,
+    contentType: renewedType === undefined ? contentType : plainType(renewedType),
     context: written
   })
 }

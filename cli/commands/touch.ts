@@ -1,0 +1,44 @@
+import type { Command } from 'commander'
+import { ttlFromText } from '../../actors/coordinator/option-table.ts'
+import {
+  addDataOptions,
+  addKeyOptions,
+  type DataFlags,
+  ifMatchOption,
+  type KeyFlags,
+  keyOfArgument,
+  requestOptionsOf,
+  ttlOption,
+  withCluster
+} from '../options.ts'
+import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
+import { shownKey } from '../text/pair-text.ts'
+import { jsonLine } from '../text/silent-host.ts'
+
+interface Flags extends DataFlags, KeyFlags {
+  readonly ifMatch?: string
+  readonly ttl?: number | string
+}
+
+export const notes = 'The exit status is 1 if the key has no value.'
+
+export function define(command: Command, terminal: Terminal): void {
+  const ttl = ttlOption()
+  ttl.description = 'instead of SECONDS'
+  addKeyOptions(command)
+    .argument('KEY', 'the key')
+    .argument('[SECONDS]', 'seconds to live from now, such as 60 or 0.25; 0: the value never expires', ttlFromText)
+    .addOption(ttl)
+    .addOption(ifMatchOption())
+  addDataOptions(command, 'write').action(async (text: string, given: number | string | undefined, flags: Flags) => {
+    const key = keyOfArgument(text, flags.keyBase64 === true)
+    const seconds = given ?? flags.ttl
+    if (typeof seconds !== 'number' || seconds !== (flags.ttl ?? seconds))
+      throw new UsageError('give the seconds to live once, as a number such as 60 or 0.25')
+    await withCluster(terminal, flags, async cluster => {
+      if (!(await cluster.touch(flags.bucket, key, seconds, { ...requestOptionsOf(flags), ifMatch: flags.ifMatch })))
+        throw new CommandFailure(`the key ${JSON.stringify(text)} has no value`)
+      if (flags.json === true) await terminal.output.write(jsonLine(cluster, { message: 'key touched', ...shownKey(key) }))
+    })
+  })
+}

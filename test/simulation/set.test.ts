@@ -1,0 +1,160 @@
+import t from 'tap'
+import type { PutRequest, QuorumOptions, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
+import { keepTtl } from '../../actors/coordinator/option-table.ts'
+import { emptyContext } from '../../model/causal-context.ts'
+import { type Key, keyOfText } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { shownVersions } from '../../model/mergeable/folded.ts'
+import { mutationType } from '../../model/mergeable/mutation.ts'
+import { contextOfBytes, decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
+import { sumOf } from './exchange-cluster.ts'
+import { servingCluster } from './serving-cluster.ts'
+
+const all = { level: 'all' } as const
+const buckets = {
+  plain: [{}, '1', '2'],
+  latest: [{ resolver: 'last-write-wins' }, '1', '2'],
+  locks: [{ type: 'consistent' }, '1', '2'],
+  counts: [{ type: 'counter' }, '1', '2'],
+  sets: [{ type: 'set' }, '[1]', '[2]'],
+  maps: [{ type: 'map' }, '{"a":1}', '{"b":2}']
+} as const
+
+function rig(options: Omit<Parameters<typeof servingCluster>[0], 'partitions'>) {
+  const { cluster, client } = servingCluster({ partitions: 8, ...options })
+  const shown = (key: Key, asked: QuorumOptions) => {
+    const reply = client.get('h1', key, asked)
+    if (reply?.kind !== 'got') throw new Error(`the read failed: ${JSON.stringify(reply)}`)
+    return shownVersions(decodeSiblingsOrEmpty(reply.siblings), cluster.clock.wallMs())
+  }
+  const write = (host: string, key: Key, value: string, terms: Partial<PutRequest>) =>
+    client.put(host, key, value, terms.context, terms.options, terms)
+  return {
+    cluster,
+    client,
+    write,
+    wait: (ms: number) => cluster.clock.run(cluster.clock.now() + ms),
+    set: (host: string, key: Key, value: string, ttlSeconds = 0) => write(host, key, value, { mode: 'set', ttlSeconds }),
+    touch: (host: string, key: Key, ttlSeconds: number, options: QuorumOptions = {}) =>
+      existed(write(host, key, '', { mode: 'touch', ttlSeconds, options })),
+    values: (key: Key, asked: QuorumOptions = all) => shown(key, asked).map(({ value }) => Buffer.from(value).toString()),
+    expiries: (key: Key) => shown(key, all).map(({ expiresMs }) => expiresMs),
+    /** Runs requests that reach only the replica of `host`. */
+    alone(host: string, requests: () => void): void {
+      const others = cluster.machines.map(({ name }) => name).filter(name => name !== host)
+      cluster.network.partition([[host], others])
+      requests()
+      cluster.network.heal()
+      cluster.clock.run(cluster.clock.now() + 20_000)
+    }
+  }
+}
+
+function existed(reply: StoreReply | undefined): boolean {
+  if (reply?.kind !== 'written') throw new Error(`the touch failed: ${JSON.stringify(reply)}`)
+  return reply.digest !== undefined
+}
+
+t.test('set: in turn at each host → one value, without a read; also with a host down, or back with old data', async t => {
+  for (const hosts of [3, 5]) {
+    const { cluster, set, values, wait } = rig({ seed: hosts, hosts })
+    const names = cluster.machines.map(({ name }) => name)
+    const keys = Array.from({ length: 6 }, (_, index) => keyOfText('b', `k${index}`))
+    const round = (at: readonly string[], label: string): void => {
+      const seen = keys.flatMap(key => at.map(host => [set(host, key, label + host)?.kind, ...values(key, {})]))
+      t.same(seen, keys.flatMap(() => at.map(host => ['written', label + host])), `${hosts} hosts, ${label}`)
+    }
+    round(names, 'all up')
+    t.equal(sumOf(cluster, 'sets_repeated_total'), 0)
+    cluster.kill("h3", false)
+    wait(15_000)
+    round(names.filter(name => name !== 'h3'), 'one down')
+    cluster.start('h3')
+    wait(15_000)
+    round(['h3', 'h2'], 'one back')
+    t.ok(sumOf(cluster, 'sets_repeated_total') > 0)
+    t.same(cluster.crashes, [])
+  }
+})
+
+t.test('set: a key with 64 siblings, w=1, or a bucket with writes=replace → one value', async t => {
+  const { client, write, set, values } = rig({ seed: 1, hosts: 3 })
+  const key = keyOfText('b', 'full')
+  for (let count = 0; count < limits.siblingsMax; count++) client.put(`h${1 + (count % 3)}`, key, `v${count}`, undefined, all)
+  t.match(client.put('h1', key, 'more'), { fault: { code: 'too_many_siblings' } })
+  set('h2', key, 'healed')
+  t.same(values(key), ['healed'])
+  write('h3', key, 'fast', { mode: 'set', options: { replicas: 1 } })
+  t.same(values(key), ['fast'])
+  t.match(write('h1', key, 'x', { mode: 'set', context: emptyContext }), { fault: { code: 'bad_request' } })
+
+  client.setBucket('r', { writes: 'replace' })
+  const replaced = keyOfText('r', 'k')
+  for (const host of ['h1', 'h2', 'h3']) client.put(host, replaced, host)
+  t.same(values(replaced), ['h3'])
+  client.put('h1', replaced, 'unaware', emptyContext)
+  t.same(values(replaced).sort(), ['h3', 'unaware'], 'a put with a context replaces only what that has seen')
+})
+
+t.test('expiry: every kind of bucket → fractions, keep and touch; a key without a value stays so', async t => {
+  const { cluster, client, write, set, touch, values, expiries, wait } = rig({ seed: 2, hosts: 3 })
+  for (const [bucket, [properties, first, second]] of Object.entries(buckets)) {
+    client.setBucket(bucket, { ...properties, ttl: 1_000 })
+    const key = keyOfText(bucket, 'k')
+    t.equal(touch('h1', key, 60), false, bucket)
+    set('h1', key, first, 0.25)
+    const before = expiries(key)
+    set('h2', key, second, keepTtl)
+    t.same([values(key), expiries(key)], [[second], before])
+    t.equal(touch('h3', key, 60), true)
+    wait(1_000)
+    t.same(values(key), [second])
+    t.equal(touch('h1', key, limits.ttlSecondsMax), true)
+    set('h3', key, first, keepTtl)
+    t.same(expiries(key), [0])
+    t.equal(touch('h2', key, 0.25), true)
+    wait(300)
+    t.same([touch('h1', key, 60), values(key)], [false, []], 'expired')
+    set('h1', key, second, keepTtl)
+    t.equal(Math.round((expiries(key)[0]! - cluster.clock.wallMs()) / 1_000), 1_000, 'with nothing to keep, the bucket decides')
+    client.delete('h2', key)
+    t.same([touch('h3', key, 60), values(key)], [false, []], 'deleted')
+  }
+  const counter = keyOfText('counts', 'window')
+  const increment = (host: string, ttlSeconds: number) => write(host, counter, '{"increment":1}', { contentType: mutationType, ttlSeconds })
+  increment('h1', 5)
+  const window = expiries(counter)
+  for (const host of ['h2', 'h3', 'h1']) increment(host, keepTtl)
+  t.same([values(counter), expiries(counter)], [['4'], window])
+  t.same(cluster.crashes, [])
+})
+
+t.test('touch: concurrent with a set or a delete that it cannot see → the write stands alone', async t => {
+  const { client, set, touch, values, alone } = rig({ seed: 3, hosts: 3 })
+  const kinds = Object.entries(buckets).filter(([bucket]) => bucket !== 'locks')
+  for (const [bucket, [properties, first]] of kinds) {
+    client.setBucket(bucket, properties)
+    for (const name of ['saved', 'deleted']) client.put('h1', keyOfText(bucket, name), first, undefined, all)
+  }
+  alone('h3', () => {
+    for (const [bucket, [, , second]] of kinds) {
+      set('h1', keyOfText(bucket, 'saved'), second)
+      client.delete('h2', keyOfText(bucket, 'deleted'))
+      for (const name of ['saved', 'deleted']) t.equal(touch('h3', keyOfText(bucket, name), 600, { level: 'one' }), true)
+    }
+  })
+  for (const [bucket, [, , second]] of kinds)
+    t.same([values(keyOfText(bucket, 'saved')), values(keyOfText(bucket, 'deleted'))], [[second], []], bucket)
+})
+
+t.test('touch: siblings → all are renewed, and a context from before still replaces them', async t => {
+  const { client, touch, values, expiries, wait } = rig({ seed: 4, hosts: 3 })
+  const key = keyOfText('b', 'k')
+  for (const host of ['h1', 'h2']) client.put(host, key, host, undefined, all, { ttlSeconds: 1 })
+  const read = client.get('h1', key)
+  touch('h3', key, 60)
+  wait(2_000)
+  t.same([values(key).sort(), new Set(expiries(key)).size], [['h1', 'h2'], 1])
+  client.put('h2', key, 'merged', read?.kind === 'got' ? contextOfBytes(read.siblings) : undefined)
+  t.same(values(key), ['merged'])
+})
