@@ -5,7 +5,10 @@ import {
   optionsBySide,
   type Side,
   type SpeltOption,
-  timeoutOption as timeout, ttlFromText, ttlOption as timeToLive, ttlSecondsFrom,
+  timeoutOption as timeout,
+  ttlFromText,
+  ttlOption as timeToLive,
+  ttlSecondsFrom,
   usualOf
 } from '../actors/coordinator/option-table.ts'
 import { serversIn, shownServer } from '../api/server-list.ts'

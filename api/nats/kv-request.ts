@@ -72,7 +72,7 @@ export function kvRequestOf(
   if (asked === undefined || asked.operation === 'batch') {
     return fault(
       'bad_request',
-      `the subject is not valid: expected ${cluster}.kv.get|set|put|create|touch|delete|update.BUCKET.KEY, or ${cluster}.kv.changes.BUCKET`
+      `the subject is not valid: expected ${cluster}.kv.get|put|create|delete|update|set|touch.BUCKET.KEY, or ${cluster}.kv.changes.BUCKET`
     )
   }
   const wrongBucket = bucketFault(asked.bucket)

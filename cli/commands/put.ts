@@ -60,7 +60,14 @@ export function defineWrite(command: Command, terminal: Terminal, replaces: bool
     const value = await valueOf(terminal, argument, flags.file)
     const contentType = flags.contentType ?? guessedType(value)
     await withCluster(terminal, flags, async cluster => {
-      const pair = { value, contentType, context: flags.context, create: flags.create === true, ttl: flags.ttl, ...(replaces && { replaces }) }
+      const pair = {
+        value,
+        contentType,
+        context: flags.context,
+        create: flags.create === true,
+        ttl: flags.ttl,
+        ...(replaces && { replaces })
+      }
       const written = await cluster.put(flags.bucket, key, pair, { ...requestOptionsOf(flags), ifMatch: flags.ifMatch })
       await printWritten(terminal, cluster, flags, { message: 'key stored', ...shownKey(key) }, written)
     })

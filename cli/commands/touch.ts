@@ -12,7 +12,7 @@ import {
   withCluster
 } from '../options.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
-import { shownKey } from '../text/pair-text.ts'
+import { keyLine, shownKey } from '../text/pair-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 
 interface Flags extends DataFlags, KeyFlags {
@@ -37,7 +37,7 @@ export function define(command: Command, terminal: Terminal): void {
       throw new UsageError('give the seconds to live once, as a number such as 60 or 0.25')
     await withCluster(terminal, flags, async cluster => {
       if (!(await cluster.touch(flags.bucket, key, seconds, { ...requestOptionsOf(flags), ifMatch: flags.ifMatch })))
-        throw new CommandFailure(`the key ${JSON.stringify(text)} has no value`)
+        throw new CommandFailure(`key ${keyLine(key)} is not found in bucket ${flags.bucket}`)
       if (flags.json === true) await terminal.output.write(jsonLine(cluster, { message: 'key touched', ...shownKey(key) }))
     })
   })

@@ -114,7 +114,9 @@ class NatsCluster implements Cluster {
   ): Promise<Stored> {
     const pairs = (await this.#store).bucket(bucket)
     const terms = { contentType, ttl, ...this.#writing.clientOptions(options) }
-    return storedOf(await (replaces === true ? pairs.setBytes(key, value, terms) : pairs.putBytes(key, value, { context, create, ...terms })))
+    return storedOf(
+      await (replaces === true ? pairs.setBytes(key, value, terms) : pairs.putBytes(key, value, { context, create, ...terms }))
+    )
   }
 
   async touch(bucket: string, key: Uint8Array, seconds: number, options: RequestOptions): Promise<boolean> {

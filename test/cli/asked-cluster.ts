@@ -31,6 +31,11 @@ export class AskedCluster extends MemoryCluster {
     return super.put(bucket, key, pair, options)
   }
 
+  override async touch(bucket: string, key: Uint8Array, seconds: number) {
+    this.#check('write', keyOf(bucket, key))
+    return super.touch(bucket, key, seconds)
+  }
+
   override async apply(bucket: string, key: Uint8Array, operation: ValueOperation) {
     this.#check('write', keyOf(bucket, key))
     return super.apply(bucket, key, operation)

@@ -145,6 +145,18 @@ t.test('put, get, delete, get → the first get prints the same bytes, the secon
   t.equal(await run(new TestTerminal(cluster), 'delete', 'never'), 0, 'deleting an absent key succeeds')
 })
 
+t.test(
+  'set twice, then touch → one value with the new expiry; touch of a missing key → exit 1; without seconds → exit 2',
+  async t => {
+    const cluster = new MemoryCluster()
+    const status = (...words: string[]) => run(new TestTerminal(cluster), ...words)
+    t.same([await status('set', 'a', '1'), await status('set', 'a', '2', '--ttl', '600.5')], [0, 0])
+    t.strictSame(valuesOf(cluster, 'a'), ['2'])
+    t.same([await status('touch', 'a', '0'), await status('touch', 'b', '--ttl', '5'), await status('touch', 'a')], [0, 1, 2])
+    t.equal([...cluster.pairs.values()][0]!.versions[0]!.expiresMs, 0)
+  }
+)
+
 t.test('put: JSON, other text and bytes → the content type fits the value, unless --content-type sets it', async t => {
   const cluster = new MemoryCluster()
   await run(new TestTerminal(cluster), 'put', 'a', '17')

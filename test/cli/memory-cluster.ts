@@ -7,7 +7,7 @@ import type { WatchGap } from '../../api/client/watch.ts'
 import type { Cluster, Found, NewPair, RequestOptions, Stored, WatchEvent } from '../../cli/connection/cluster.ts'
 import type { SilentHost } from '../../cli/text/silent-host.ts'
 import { type Key, keyBytesOf } from '../../model/key.ts'
-import { contextAfterWrite, live, write, emptySiblings, type Siblings } from '../../model/siblings.ts'
+import { contextAfterWrite, live, renewed, write, emptySiblings, type Siblings } from '../../model/siblings.ts'
 import { decodeContext, emptyContext, encodeContext } from '../../model/causal-context.ts'
 import { fault, isFault, type Fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
@@ -60,7 +60,7 @@ export class MemoryCluster implements Cluster {
   async put(
     bucket: string,
     key: Uint8Array,
-    { value, contentType, context, create, ttl = 0 }: NewPair,
+    { value, contentType, context, create, replaces, ttl = 0 }: NewPair,
     _options: RequestOptions
   ): Promise<Stored> {
     return this.#during(async () => {
@@ -81,10 +81,19 @@ export class MemoryCluster implements Cluster {
       if (refusal !== undefined && refusal.outcome !== 'indeterminate') throw errorOf(refusal)
       if (create && live(this.pairs.get(name) ?? emptySiblings).length > 0)
         throw errorOf(fault('key_exists', 'the key exists', { outcome: 'refused' }))
-      const stored = this.#write(name, context, value, contentType, false, ttl)
+      const seen = replaces === true ? encodeContext((this.pairs.get(name) ?? emptySiblings).context) : context
+      const stored = this.#write(name, seen, value, contentType, false, ttl === 'keep' ? 0 : ttl)
       if (refusal !== undefined) throw errorOf(refusal)
       return stored
     })
+  }
+
+  async touch(bucket: string, key: Uint8Array, seconds: number): Promise<boolean> {
+    const nowMs = systemClock.wallMs()
+    const touch = { vnode, counter: ++this.#counter, expiresMs: seconds && nowMs + seconds * 1_000 }
+    const after = renewed(this.pairs.get(nameOf(bucket, key)) ?? emptySiblings, touch, 'siblings', nowMs)
+    if (after !== undefined) this.pairs.set(nameOf(bucket, key), after)
+    return after !== undefined
   }
 
   async apply(bucket: string, key: Uint8Array, operation: ValueOperation): Promise<{ value: unknown }> {

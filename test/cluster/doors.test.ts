@@ -15,6 +15,7 @@ import { httpContract } from './door-http-contract.ts'
 import { doorRig } from './door-rig.ts'
 import { manyKeys } from './door-many-keys.ts'
 import { mergeableTypes } from './door-types.ts'
+import { setAndTouch } from './door-set.ts'
 import { shapes } from './door-shapes.ts'
 import { traces } from './door-traces.ts'
 import { valueKinds } from './door-value-kinds.ts'
@@ -48,6 +49,7 @@ t.test('three hosts → every door keeps its contract at every host', async t =>
   await consistentBucket(t, rig)
   await clearing(t, rig)
   await conditions(t, rig)
+  await setAndTouch(t, rig)
   await badInput(t, rig)
   await traces(t, rig)
   await packages(t, rig.cluster)

@@ -62,13 +62,20 @@ t.test('set: in turn at each host → one value, without a read; also with a hos
     const keys = Array.from({ length: 6 }, (_, index) => keyOfText('b', `k${index}`))
     const round = (at: readonly string[], label: string): void => {
       const seen = keys.flatMap(key => at.map(host => [set(host, key, label + host)?.kind, ...values(key, {})]))
-      t.same(seen, keys.flatMap(() => at.map(host => ['written', label + host])), `${hosts} hosts, ${label}`)
+      t.same(
+        seen,
+        keys.flatMap(() => at.map(host => ['written', label + host])),
+        `${hosts} hosts, ${label}`
+      )
     }
     round(names, 'all up')
     t.equal(sumOf(cluster, 'sets_repeated_total'), 0)
-    cluster.kill("h3", false)
+    cluster.kill('h3', false)
     wait(15_000)
-    round(names.filter(name => name !== 'h3'), 'one down')
+    round(
+      names.filter(name => name !== 'h3'),
+      'one down'
+    )
     cluster.start('h3')
     wait(15_000)
     round(['h3', 'h2'], 'one back')
@@ -121,7 +128,8 @@ t.test('expiry: every kind of bucket → fractions, keep and touch; a key withou
     t.same([touch('h3', key, 60), values(key)], [false, []], 'deleted')
   }
   const counter = keyOfText('counts', 'window')
-  const increment = (host: string, ttlSeconds: number) => write(host, counter, '{"increment":1}', { contentType: mutationType, ttlSeconds })
+  const increment = (host: string, ttlSeconds: number) =>
+    write(host, counter, '{"increment":1}', { contentType: mutationType, ttlSeconds })
   increment('h1', 5)
   const window = expiries(counter)
   for (const host of ['h2', 'h3', 'h1']) increment(host, keepTtl)
