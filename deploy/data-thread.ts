@@ -31,6 +31,7 @@ import { diskOperations } from '../storage/file-operations.ts'
 import { LmdbStore } from '../storage/lmdb-store.ts'
 import { connectTableWriter } from '../storage/table-writer-protocol.ts'
 import { timedFlushes } from '../storage/timed-flushes.ts'
+import { restoreChanges, saveChanges } from './disk/changes-file.ts'
 import { ThreadEncryption } from './disk/thread-encryption.ts'
 import { ThreadOperations } from './inspection/thread-operations.ts'
 import { requestPrefixOf } from './nats/host-gateway.ts'
@@ -104,6 +105,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const doors = isEmbedded ? undefined : await openDoors(settings, seat, { endpoint, users, metrics, traces: traces.doors })
   const { door, clients } = doors ?? {}
   const resources = storeResources(store, dots, settings.store, traces.spans)
+  restoreChanges(settings, resources.shared.changes, seat.log)
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
   const system = new ActorSystem<StoreResources>({
     host: host.name,
@@ -152,6 +154,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   async function closeInOrder(): Promise<void> {
     await drained()
     await store.close()
+    saveChanges(settings, resources.shared.changes, seat.log)
     await doors?.close()
     await bus.close()
     await Promise.all([endpoint?.close(), traces.close()])

@@ -395,6 +395,7 @@ export class HostThreads {
       users: this.#users ?? common.users,
       index,
       generation: this.#identity.generation,
+      isContinued: this.#identity.isContinued,
       epoch: this.#identity.takeEpoch(index),
       storage: channel.port1,
       epochs: epochs.port1,

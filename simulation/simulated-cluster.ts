@@ -4,6 +4,7 @@ import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
 import type { WorkBehaviours } from '../actors/repair/work-keeper.ts'
 import type { FloorSettings, RunPort, SystemResources } from '../actors/ring/system-resources.ts'
 import { dataTree, systemTree, workBehaviours } from '../actors/tree.ts'
+import type { SavedChanges } from '../actors/vnode/change-list.ts'
 import { type StoreResources, storeResources, type HostRoom } from '../actors/vnode/store-resources.ts'
 import { wireCodecs } from '../actors/wire.ts'
 import { codecRegistry } from '../bus/codec.ts'
@@ -82,6 +83,8 @@ export interface Machine {
   saved: ClusterState | undefined
   identity: IdentityFile | undefined
   runs: RunHistory
+  /** The lists of changes that its last run saved, by thread. */
+  changes: Map<number, SavedChanges>
   /** Number of epochs that its threads have taken. */
   epochs: number
   isRunning: boolean
@@ -108,6 +111,7 @@ export interface MachineSnapshot {
   readonly uid: number
   readonly identity: IdentityFile | undefined
   readonly runs: RunHistory
+  readonly changes: ReadonlyMap<number, SavedChanges>
 }
 
 /** The process of a running host. */
@@ -183,6 +187,7 @@ export class SimulatedCluster {
       saved: undefined,
       identity: undefined,
       runs: [],
+      changes: new Map(),
       epochs: 0,
       isRunning: false,
       hasLeft: false,
@@ -233,8 +238,12 @@ export class SimulatedCluster {
     const process = this.#processes.get(machine)
     if (process === undefined) return
     const lasts = new Map<number, Epoch>()
-    for (const [thread, { resources, dots }] of process.threads)
-      if (dots.last !== undefined && resources.store.figures().memoryTablePairs === 0) lasts.set(thread, dots.last)
+    for (const [thread, { resources, dots }] of process.threads) {
+      if (dots.last === undefined || resources.store.figures().memoryTablePairs > 0) continue
+      lasts.set(thread, dots.last)
+      const saved = resources.shared.changes.save(this.clock.now(), this.host(name).wallMs)
+      if (saved !== undefined) machine.changes.set(thread, saved)
+    }
     machine.disk.flush()
     this.kill(name, false)
     process.identity.close(lasts)
@@ -281,8 +290,8 @@ export class SimulatedCluster {
   }
 
   backUp(name: string): MachineSnapshot {
-    const { disk, saved, uid, identity, runs } = this.machine(name)
-    return { disk: disk.snapshot(), saved, uid, identity, runs }
+    const { disk, saved, uid, identity, runs, changes } = this.machine(name)
+    return { disk: disk.snapshot(), saved, uid, identity, runs, changes: new Map(changes) }
   }
 
   /** Puts the whole disk back, with the host's identity. The host must not be running, and is not told. */
@@ -291,7 +300,7 @@ export class SimulatedCluster {
     if (machine.isRunning) throw new Error(`${name} runs: kill it before its disk is restored`)
     machine.disk.restore(snapshot.disk)
     const { saved, uid, identity, runs } = snapshot
-    Object.assign(machine, { saved, uid, identity, runs })
+    Object.assign(machine, { saved, uid, identity, runs, changes: new Map(snapshot.changes) })
     this.#outdated.add(machine)
   }
 
@@ -309,6 +318,7 @@ export class SimulatedCluster {
     machine.saved = undefined
     machine.identity = undefined
     machine.runs = []
+    machine.changes.clear()
     this.#takeUid(machine)
   }
 
@@ -404,6 +414,9 @@ export class SimulatedCluster {
       }
       const dots = dotClockOf(take, store, clock)
       const resources = storeResources(store, dots, memorySettings(this.#defaults(), this.pairBytesMax, false))
+      const saved = machine.changes.get(thread)
+      machine.changes.delete(thread)
+      if (saved !== undefined) resources.shared.changes.restore(saved, clock.now())
       threads.set(thread, { resources, dots })
       return { ...resources, shared: { ...resources.shared, room: machine.room } }
     }

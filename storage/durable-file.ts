@@ -7,7 +7,7 @@ import { dirname } from 'node:path'
  * return.
  * @param mode permissions of the new file
  */
-export function replaceFile(path: string, content: string, mode = 0o666): void {
+export function replaceFile(path: string, content: string | Uint8Array, mode = 0o666): void {
   const temporary = `${path}.new`
   const fd = openSync(temporary, 'w', mode)
   try {

@@ -78,6 +78,8 @@ export class HostIdentity {
   readonly #resumable = new Map<number, Epoch>()
   /** Whether the previous run ended cleanly; true for a new host. */
   readonly wasClean: boolean
+  /** Whether the store is the one that the previous run closed cleanly, and not a copy. */
+  readonly isContinued: boolean
   readonly isNew: boolean
 
   /**
@@ -97,7 +99,8 @@ export class HostIdentity {
     const generation = (before?.generation ?? 0) + 1
     this.#file = { version: 1, uid, cluster, name, generation, clean: false, nextEpoch, drawn, epochs: {} }
     save(this.#file)
-    if (kept?.clean !== true || (kept.origin !== undefined && kept.origin !== terms.origin?.())) return
+    this.isContinued = kept?.clean === true && (kept.origin === undefined || kept.origin === terms.origin?.())
+    if (kept === undefined || !this.isContinued) return
     const stoppedForMs = Math.max(0, Math.floor(terms.wallMs() - (kept.stoppedMs ?? terms.wallMs())))
     for (const [thread, last] of Object.entries(kept.epochs)) {
       const counter = last.counter + stoppedForMs * countersPerMs + (terms.randomUint32() % skippedCounters)

@@ -261,7 +261,7 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   served.epoch = view.epoch
   served.voting = `${view.epoch}/${view.moving}`
   served.hasAllData = self !== undefined && self.state !== 'joining' && self.standing !== 'drained'
-  if (view.isUnconfirmed !== true) context.resources.dots.resume()
+  if (view.isUnconfirmed !== true) context.resources.shared.changes.confirm(context.now())
   if (before?.partitions !== view.partitions) startVnodes(state, view, context)
   const resizes = resizesOf(state.buckets)
   if (before?.epoch !== view.epoch || served.resizes !== resizes) state.settling = state.nextOperation

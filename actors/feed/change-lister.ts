@@ -34,6 +34,8 @@ const gatherMs = 5
 /** Maximum number of waiting requests. Further requests are answered at once. */
 const waitingMax = 4_096
 const waitMsMax = 30_000
+/** How long a restarted thread waits for the other hosts to confirm its directory, before it reports its list as broken. */
+const confirmMsMax = 2_000
 /** How often to look for values that have expired, and the pause between two steps of the scan for them. */
 const expiriesMs = 500
 const scanPauseMs = 20
@@ -45,7 +47,9 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, Stor
   start(_, context) {
     const { changes } = context.resources.shared
     context.metrics.observe('changes_listed', 'Recent changes that are kept for change feeds', () => changes.length)
-    return { waiting: new IdTable(), requests: 0, isListening: false, expiries: new ExpiryWatch(), isWatching: false }
+    const isWatching = changes.isOpen
+    if (isWatching) context.after(0, { kind: 'expiries' })
+    return { waiting: new IdTable(), requests: 0, isListening: false, expiries: new ExpiryWatch(), isWatching }
   },
 
   receive(state, message, context) {
@@ -75,10 +79,13 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, Stor
 }
 
 function handleRequest(state: State, request: ListChanges, context: ListerContext): void {
-  const { changes } = context.resources.shared
+  const { changes, ring } = context.resources.shared
   const atMs = context.now()
   changes.ask(atMs)
   watchExpiries(state, context)
+  // The feed asks again. An answer now would report a break that the confirmation will soon rule out.
+  const isEarly = ring.epoch === '' || atMs - changes.carriedMs < confirmMsMax
+  if (request.vnode !== 0 && changes.carriedTo > 0 && !changes.isConfirmed && isEarly) return
   const waitMs = Math.min(request.waitMs, waitMsMax)
   const listed = listedFor({ request, atMs }, changes, atMs, waitMs === 0 || state.waiting.size >= waitingMax)
   if (listed !== undefined) return context.send(request.replyTo, { ...listed, wallMs: context.wallMs() })

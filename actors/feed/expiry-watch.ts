@@ -33,21 +33,27 @@ export class ExpiryWatch {
     const { changes } = context.resources.shared
     if (!changes.isOpen) return false
     const nowMs = context.wallMs()
+    const heldToMs = (): number => Math.min(wholeSecond(nowMs), changes.expiries.horizonMs - 1_000)
     for (const [key, partition, dueMs] of changes.expiries.take(nowMs)) {
       if (this.#partitions.length > 0 && this.#due.size < limits.expiriesHeld) this.#due.add(key)
       this.#checkKey(key, partition, dueMs, context)
     }
+    // The vnodes have not started yet.
+    if (changes.partitions.size === 0) return false
     if (this.#scans !== changes.scansWanted || (this.#partitions.length === 0 && changes.expiries.horizonMs < nowMs + aheadMs)) {
       this.#scans = changes.scansWanted
-      this.#sinceMs = Math.min(wholeSecond(nowMs), changes.expiries.horizonMs - 1_000)
+      this.#sinceMs = Math.min(heldToMs(), changes.owesExpiries ? changes.expiredToMs : nowMs)
       changes.expiries.clear()
       this.#partitions = [...changes.partitions]
       this.#after = undefined
       this.#due.clear()
     }
     const hasMore = this.#scan(nowMs, context)
-    if (!hasMore) this.#due.clear()
-    return hasMore
+    changes.expiredToMs = hasMore ? this.#sinceMs : heldToMs()
+    if (hasMore) return true
+    changes.owesExpiries = false
+    this.#due.clear()
+    return false
   }
 
   /** @param dueMs end of the second in which a value was to expire. A later write may have replaced that value */
@@ -65,11 +71,13 @@ export class ExpiryWatch {
     const [partition] = this.#partitions
     if (partition === undefined) return false
     const { pairs, next } = resources.store.scan(partition, this.#after ?? systemKeysEnd, scannedMax)
+    // A consumer may have read a value as expired before the restart, so these changes count as old.
+    const atMs = context.now() - (resources.shared.changes.owesExpiries ? limits.changesKeptMs : 0)
     for (const { key, record } of pairs) {
       const siblings = decodeSiblings(record)
       if (siblings.versions.every(({ expiresMs }) => expiresMs === 0)) continue
       if (lastExpiryOf(siblings, nowMs) > this.#sinceMs && !this.#due.has(key))
-        resources.shared.changes.expired(key, context.now())
+        resources.shared.changes.expired(key, atMs)
       resources.shared.changes.expiries.add(partition, key, nextExpiryOf(siblings, nowMs))
     }
     this.#after = next

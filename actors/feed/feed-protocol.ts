@@ -27,6 +27,8 @@ export interface ListChanges {
   readonly begunMs: number
   readonly rememberedMs: number
   readonly waitMs: number
+  /** Whether the feed understands `movedFrom` and `carriedTo`. For earlier releases, a restart breaks the list. */
+  readonly followsMoves?: boolean | undefined
   readonly replyTo: Ref<ChangesListed>
 }
 
@@ -39,6 +41,10 @@ export interface ChangesListed {
   readonly from: number
   /** How long ago the list began or was interrupted, if that was after the last reply. Undefined if nothing is missing. */
   readonly brokenMs: number | undefined
+  /** Set if the feed's place under this vnode id has new numbers since an orderly restart. The reply gives them, and no changes. */
+  readonly movedFrom?: number | undefined
+  /** Numbers up to this one are changes from before a restart. They say nothing about versions with these counters. */
+  readonly carriedTo?: number | undefined
   /** Whether more changes can be listed right away. */
   readonly isMore: boolean
   /** Records that were minted within the time that the feed remembers, and their keys. */

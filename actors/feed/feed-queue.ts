@@ -70,6 +70,12 @@ export class FeedQueue {
     this.#push({ changes: from === 0 ? changes : changes.slice(from), gap, isCurrent, marks, snapshot })
   }
 
+  /** Gives the consumer's own place new numbers. Nothing of that thread may be waiting. */
+  move(vnode: number, mark: Mark): void {
+    this.#marks.delete(vnode)
+    this.#marks.set(mark[0], mark)
+  }
+
   /** Forgets the marks of vnode ids that the host with this uid no longer uses. */
   retain(uid: number, vnodes: ReadonlySet<number>): void {
     for (const vnode of this.#marks.keys()) if (uidOf(vnode) === uid && !vnodes.has(vnode)) this.#marks.delete(vnode)

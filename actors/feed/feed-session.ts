@@ -5,7 +5,14 @@ import { bucketOf, type Key } from '../../model/key.ts'
 import { uidOf } from '../../model/version-vector.ts'
 import { dataThreadOf, isReachable, ownersOf, type RingView } from '../ring/ring-view.ts'
 import { DeliveredChanges } from './delivered-changes.ts'
-import { changeListerOf, type Change, type ChangesListed, type ChangesPulled, type ListChanges } from './feed-protocol.ts'
+import {
+  changeListerOf,
+  type Change,
+  type ChangesListed,
+  type ChangesPulled,
+  type ListChanges,
+  resumed
+} from './feed-protocol.ts'
 import type { FeedPorts } from './feed-ports.ts'
 import { FeedQueue, type Mark } from './feed-queue.ts'
 import { FeedReads } from './feed-reads.ts'
@@ -28,6 +35,8 @@ const listMsPerThread = 10
 const graceMs = 1_000
 /** Pause before a thread that did not answer is asked again. */
 const retryMs = 500
+/** How long a resumed feed waits for a thread that could spare it a gap. The threads of a host start and stop at different times. */
+const patienceMs = 3_000
 
 const gapText = 'the changes since that position are not known any more'
 
@@ -156,7 +165,8 @@ export class FeedSession {
       known: source.isKnown ? this.#known() : (this.#start.from?.marks ?? []),
       begunMs: askedMs - this.#startedMs,
       rememberedMs: askedMs - this.#delivered.sinceMs,
-      waitMs
+      waitMs,
+      followsMoves: true
     }
     this.#ports.ask<ChangesListed>(changeListerOf(source.thread), request, waitMs + graceMs, listed => {
       source.isBusy = false
@@ -215,6 +225,7 @@ export class FeedSession {
     source.isTried = true
     source.isBusy = false
     this.#delivered.listed(listed.vnode, listed.minted)
+    if (vnode === resumed && listed.movedFrom !== undefined) this.#queue.move(listed.movedFrom, source.mark(true))
     if (vnode !== listed.vnode) this.#dropMarks(source.uid)
     if (isBroken || isLate) this.#checkGaps()
     this.#add(changes, false, [source.mark(this.#isFilled(source))])
@@ -260,6 +271,8 @@ export class FeedSession {
     if (this.#isReady) return
     for (const { isTried } of this.#sources.values()) if (!isTried) return
     if (this.#sources.size === 0) return
+    const mayAnswer = this.#ports.now() - this.#startedMs < patienceMs && [...this.#sources.values()].some(each => !each.answers)
+    if (this.#start.from !== undefined && mayAnswer && this.#hasGap()) return
     this.#isReady = true
     if (this.#start.from !== undefined) this.#checkGaps()
     if (this.#hasNews) this.#wake()
@@ -268,14 +281,17 @@ export class FeedSession {
 
   /** Starts over with a snapshot if changes of a partition may have been missed at all of its owners. */
   #checkGaps(): void {
-    if (!this.#isReady) return
-    if (!this.#ownersByPartition().some(sources => sources.length > 0 && areAllBroken(sources))) return
+    if (!this.#isReady || !this.#hasGap()) return
     this.#ports.figures.gaps.add()
     this.#gap = gapText
     for (const source of this.#sources.values()) source.healed(this.#ports.now())
     this.#snapshot = { partition: 0, after: undefined }
     this.#add([], false)
     this.#continueScan()
+  }
+
+  #hasGap(): boolean {
+    return this.#ownersByPartition().some(sources => sources.length > 0 && areAllBroken(sources))
   }
 
   /** The threads that get every write of the bucket, by partition. */

@@ -84,10 +84,12 @@ export class FeedSource {
   }
 
   /** @param askedMs when the request was sent @returns whether changes may be missing */
-  listed({ vnode, minted, merged, from, brokenMs, isMore }: ChangesListed, askedMs: number, nowMs: number): boolean {
-    if (this.vnode !== vnode) this.#halves = [minted, minted]
+  listed(reply: ChangesListed, askedMs: number, nowMs: number): boolean {
+    const { vnode, minted, merged, from, brokenMs, isMore, movedFrom, carriedTo = 0 } = reply
+    if (this.vnode !== vnode || movedFrom !== undefined) this.#halves = [minted, minted]
     if (this.vnode === 0) this.coveredMs = nowMs
-    if (this.vnode === 0 || brokenMs !== undefined) this.#from = from
+    if (this.vnode === 0 || brokenMs !== undefined || movedFrom !== undefined) this.#from = from
+    this.#from = Math.max(this.#from, carriedTo)
     this.vnode = vnode
     this.minted = minted
     this.merged = merged

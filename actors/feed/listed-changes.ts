@@ -28,13 +28,21 @@ export function listedFor(
   nowMs: number,
   isDue: boolean
 ): Listed | undefined {
-  const { vnode, from } = changes
-  const request = given.vnode === resumed ? resumedRequest(given, vnode) : given
-  if (request.vnode !== vnode) return firstReply(changes, request.vnode, nowMs)
-  const isBroken = Math.min(request.minted, request.merged) < from
+  const listed = listedFrom(given, atMs, changes, nowMs, isDue)
+  return listed === undefined || changes.carriedTo === 0 ? listed : { ...listed, carriedTo: changes.carriedTo }
+}
+
+function listedFrom(given: ListChanges, atMs: number, changes: ChangeList, nowMs: number, isDue: boolean): Listed | undefined {
+  const { vnode, from, carriedTo } = changes
+  const request = given.vnode === resumed ? resumedRequest(given, changes) : given
+  const place = Math.min(request.minted, request.merged)
+  if (request.vnode !== vnode) return movedReply(request, place, changes) ?? firstReply(changes, request.vnode, nowMs)
+  if (carriedTo > 0 && (changes.isEarlier(vnode, place) || (place < carriedTo && request.followsMoves !== true)))
+    return movedReply(request, place, changes) ?? firstReply(changes, request.vnode, nowMs)
+  const isBroken = place < from
   const page = new Page(request, nowMs)
   const minted = page.minted(changes)
-  const merged = request.isMerging ? page.merged(changes, atMs - mergedHoldMs) : request.merged
+  const merged = page.merged(changes, request.isMerging ? atMs - mergedHoldMs : Number.NEGATIVE_INFINITY)
   if (!isDue && page.isEmpty && !isBroken && !page.isMore) return undefined
   return {
     kind: 'changes-listed',
@@ -53,23 +61,42 @@ export function listedFor(
   }
 }
 
-/** Rewrites the request of a resuming feed to start at this thread's mark, if its position has one. */
-function resumedRequest(request: ListChanges, vnode: number): ListChanges {
+/** Rewrites the request of a resuming feed to start at its latest mark that this thread knows, if its position has one. */
+function resumedRequest(request: ListChanges, changes: ChangeList): ListChanges {
   const { known } = request
-  for (let at = 0; at < known.length; at += 3)
-    if (known[at] === vnode) return { ...request, vnode, minted: known[at + 1]!, merged: known[at + 1]!, known: none }
-  return request
+  let found = request
+  let latest = Number.NEGATIVE_INFINITY
+  for (let at = 0; at < known.length; at += 3) {
+    const [vnode, from, to] = [known[at]!, known[at + 1]!, known[at + 2]!]
+    const number = changes.numberOf(vnode, from, to)
+    // A mark of the present id is never passed over for an earlier one, even if it is of no use.
+    if (vnode === changes.vnode && number === undefined) return { ...request, vnode, minted: 0, merged: 0, known: none }
+    if (number === undefined || number <= latest) continue
+    latest = number
+    found = { ...request, vnode, minted: from, merged: from, known: none }
+  }
+  return found
+}
+
+/** Tells a feed the present number of its place in an earlier span. @returns undefined if changes since then may be missing */
+function movedReply({ vnode, minted, followsMoves }: ListChanges, place: number, changes: ChangeList): Listed | undefined {
+  const at = followsMoves === true && changes.isConfirmed ? changes.numberOf(vnode, place, minted) : undefined
+  if (at === undefined || at < changes.from) return undefined
+  return { ...emptyReply(changes, at, true), movedFrom: vnode }
 }
 
 /** The reply to a feed's first request, or after the thread has lost its list. The feed continues with what is listed next. */
 function firstReply(changes: ChangeList, previousVnode: number, nowMs: number): Listed {
-  let end = changes.from
-  for (const { number } of changes.after(end)) end = number
-  const brokenMs = previousVnode === 0 ? undefined : nowMs - changes.fromMs
+  let at = Math.max(changes.from, changes.carriedTo)
   // Changes since the start of the list are replayed only if the feed was already following this thread.
-  const at = previousVnode === 0 ? end : changes.from
-  const empty = { isMore: previousVnode !== 0, keys: none, records: none, oldestMs: 0, others: none, agesMs: none }
-  return { kind: 'changes-listed', vnode: changes.vnode, minted: at, merged: at, from: at, brokenMs, ...empty }
+  if (previousVnode !== 0) return { ...emptyReply(changes, at, true), brokenMs: nowMs - changes.fromMs }
+  for (const { number } of changes.after(at)) at = number
+  return emptyReply(changes, at, false)
+}
+
+function emptyReply({ vnode }: ChangeList, at: number, isMore: boolean): Listed {
+  const empty = { keys: none, records: none, oldestMs: 0, others: none, agesMs: none }
+  return { kind: 'changes-listed', vnode, minted: at, merged: at, from: at, brokenMs: undefined, isMore, ...empty }
 }
 
 class Page {
@@ -121,10 +148,11 @@ class Page {
     let to = merged
     let examined = 0
     for (const change of changes.after(merged)) {
-      if (change.atMs > untilMs || this.#isFull(++examined)) return to
+      // Other changes are passed at once, so that the position does not lag behind what the consumer has.
+      const isWanted = change.how !== 'minted' && change.state === 'stored' && change.key.startsWith(prefix)
+      if ((isWanted && change.atMs > untilMs) || this.#isFull(++examined)) return to
       to = change.number
-      if (change.how === 'minted' || change.state !== 'stored' || !change.key.startsWith(prefix)) continue
-      if (!this.#isKnown(change)) this.#addKeyToRead(change, this.#nowMs - change.atMs)
+      if (isWanted && !this.#isKnown(change)) this.#addKeyToRead(change, this.#nowMs - change.atMs)
     }
     return to
   }

@@ -109,7 +109,7 @@ class Eraser {
     context.after(lookMs, { kind: 'look' })
     shared.clock.read(context.wallMs(), context.now())
     const ring = usableRing(context)
-    if (ring === undefined || this.#pass !== undefined) return
+    if (ring === undefined || this.#pass !== undefined || shared.changes.owesExpiries) return
     const { hosts, owners } = ring.view
     const partitions = [...shared.changes.partitions].filter(
       partition => hosts[owners[partition]?.[0] ?? -1]?.name === context.host

@@ -2,21 +2,22 @@ import { isOnlyErasure } from '../../model/erasure.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
+import { uidOf } from '../../model/version-vector.ts'
 import type { DotClock } from '../../storage/record-store.ts'
 import { Expiries } from './expiries.ts'
 
 /** One change of a record of this thread. */
 export class ListedChange {
   /** Increases with each change in the list. For a minted version, it is the counter of its dot. */
-  readonly number: number
+  number: number
   readonly key: Key
-  /** How the record changed: `minted` here, `merged` with what another replica sent, or a value `expired`. */
-  readonly how: 'minted' | 'merged' | 'expired'
+  /** How the record changed: `minted` here, `merged` with what another replica sent, or a value `expired`. A change from an earlier span counts as merged. */
+  how: 'minted' | 'merged' | 'expired'
   /**
    * Dot of the version that was merged. `vnode` is 0 if there were several, or if the local record held something that the
    * incoming one lacked.
    */
-  readonly vnode: number
+  vnode: number
   readonly counter: number
   /** When the record changed, on the thread's monotonic clock. */
   readonly atMs: number
@@ -44,6 +45,31 @@ export class ListedChange {
   }
 }
 
+/** The numbers that a list had under an earlier vnode id, or in an earlier life of its thread. */
+export interface Span {
+  readonly vnode: number
+  readonly from: number
+  readonly to: number
+  /** What to add to one of these numbers to get the present one. */
+  readonly shift: number
+}
+
+/** What a list passes to the next life of its thread. Plain data. */
+export interface SavedChanges {
+  /** Oldest first. The last one is the span of the saved numbers. */
+  readonly spans: readonly Span[]
+  readonly from: number
+  readonly changes: readonly (readonly [number: number, key: Key, expires: boolean])[]
+  /** How long ago a feed last asked. */
+  readonly idleMs: number
+  readonly expiredToMs: number
+}
+
+/** A restart adds up to two spans. Older positions get a gap. */
+const spansMax = 64
+/** Most counters that moving a list may use up. Beyond it, the list starts over. */
+const movedCountersMax = 2 ** 26
+
 type Clocked = Pick<{ recently(): number }, 'recently'>
 
 const none: readonly number[] = Object.freeze([])
@@ -66,6 +92,19 @@ export class ChangeList {
   #from = 0
   #fromMs = 0
   #askedMs = 0
+  #spans: readonly Span[] = []
+  /** The first number of the present span. */
+  #spanFrom = 0
+  /** The changes of earlier spans have numbers up to this one; 0 if there are none. */
+  carriedTo = 0
+  /** When the present span began. */
+  carriedMs = 0
+  /** Whether the host's directory is known not to be an old copy. Until then, earlier spans may lack changes. */
+  isConfirmed = false
+  /** All values that expired up to this time are listed, in milliseconds since 1970. */
+  expiredToMs = Number.POSITIVE_INFINITY
+  /** Whether values that expired while the host was stopped are still to be listed. None may be erased meanwhile. */
+  owesExpiries = false
   /** Keys whose values expire next; only kept while the list is open. */
   readonly expiries = new Expiries()
   /** Partitions of this thread. */
@@ -109,6 +148,62 @@ export class ChangeList {
     if (this.#vnode !== this.#dots.vnode) this.#begin(nowMs)
   }
 
+  /** Call after the last write of a thread that stops in order. @returns undefined if the list is closed or has broken off */
+  save(nowMs: number, wallMs: number): SavedChanges | undefined {
+    if (this.#vnode !== this.#dots.vnode || !this.#dots.hasNoGaps) return undefined
+    return {
+      spans: this.#spansUpTo(this.#dots.counter),
+      from: this.#from,
+      changes: this.#kept().map(({ number, key, expires }) => [number, key, expires]),
+      idleMs: nowMs - this.#askedMs,
+      expiredToMs: Math.min(this.expiredToMs, wallMs)
+    }
+  }
+
+  /** Continues the list of the thread's last life. Call it before the first write, and only if nothing was written in between. */
+  restore({ spans, from, changes, idleMs, expiredToMs }: SavedChanges, nowMs: number): void {
+    if (uidOf(spans.at(-1)!.vnode) !== uidOf(this.#dots.vnode)) return
+    // Their age is unknown, so they count as older than anything that a feed remembers.
+    const atMs = nowMs - limits.changesKeptMs
+    this.#changes = changes.map(([number, key, expires]) => {
+      const change = new ListedChange(this, number, key, 'merged', none, atMs)
+      change.expires = expires
+      change.state = 'stored'
+      return change
+    })
+    this.#from = from
+    this.#askedMs = nowMs - idleMs
+    this.expiredToMs = expiredToMs
+    this.owesExpiries = true
+    this.#move(spans, nowMs)
+  }
+
+  /** Calls `DotClock.resume`, and takes the list along to the resumed id. */
+  confirm(nowMs: number): void {
+    const { vnode, counter } = this.#dots
+    this.isConfirmed = true
+    this.#dots.resume()
+    if (this.#vnode === vnode && this.#dots.vnode !== vnode) this.#move(this.#spansUpTo(counter), nowMs)
+  }
+
+  /**
+   * Finds a consumer's place. Numbers that this list never gave out are from a life that crashed, or that the directory has lost
+   * because it was put back from a copy.
+   * @param to the highest counter of this vnode id that the consumer has seen
+   * @returns the present number for `number`; undefined if it is unknown
+   */
+  numberOf(vnode: number, number: number, to: number): number | undefined {
+    const spans = this.#spansUpTo(this.#dots.counter).filter(span => span.vnode === vnode)
+    const spanOf = (each: number) => spans.find(span => span.from <= each && each <= span.to)
+    const span = spanOf(number)
+    return span === undefined || spanOf(to) === undefined ? undefined : number + span.shift
+  }
+
+  /** Whether a number of this vnode id belongs to the time before the present span. */
+  isEarlier(vnode: number, number: number): boolean {
+    return vnode !== this.#vnode || number < this.#spanFrom
+  }
+
   /**
    * Lists a version that was just minted with the latest dot of the thread's clock.
    * @returns undefined if the list is closed
@@ -135,7 +230,7 @@ export class ChangeList {
   /** Whether a changed record has to be listed. An erasure does not, because the expiry was listed before. */
   isNews(before: Uint8Array | undefined, after: Uint8Array, clock: { wallMs(): number }): boolean {
     if (this.#vnode === 0 || before === after) return false
-    if (before === undefined || outlineOf(before).expiresMs === 0) return true
+    if (before === undefined || this.owesExpiries || outlineOf(before).expiresMs === 0) return true
     return !isOnlyErasure(decodeSiblings(before), decodeSiblings(after), clock.wallMs())
   }
 
@@ -199,9 +294,39 @@ export class ChangeList {
   #begin(nowMs: number): void {
     this.#close()
     this.#vnode = this.#dots.vnode
-    this.#from = this.#dots.next()
+    this.#from = this.#spanFrom = this.#dots.next()
     this.#fromMs = nowMs
     this.scansWanted++
+  }
+
+  #spansUpTo(counter: number): readonly Span[] {
+    return [...this.#spans, { vnode: this.#vnode, from: this.#spanFrom, to: counter, shift: 0 }]
+  }
+
+  #kept(): ListedChange[] {
+    return this.#changes.slice(this.#first).filter(({ number, state }) => number > this.#from && state !== 'refused')
+  }
+
+  /** Gives the changes numbers of the thread's present id, at the same distances. Their dots no longer match, so feeds read them. */
+  #move(spans: readonly Span[], nowMs: number): void {
+    const { to } = spans.at(-1)!
+    if (to - this.#from > movedCountersMax) return this.#close()
+    const changes = this.#kept()
+    const shift = this.#dots.next() - this.#from
+    while (this.#dots.counter < to + shift) this.#dots.next()
+    for (const change of changes) {
+      change.number += shift
+      change.how = 'merged'
+      change.vnode = 0
+      change.siblings = undefined
+    }
+    this.#changes = changes
+    this.#first = this.#firstRecord = this.#recordBytes = 0
+    this.#spans = spans.slice(-spansMax).map(span => ({ ...span, shift: span.shift + shift }))
+    this.#vnode = this.#dots.vnode
+    this.#from = this.#spanFrom = this.#from + shift
+    this.carriedTo = to + shift
+    this.carriedMs = this.#fromMs = nowMs
   }
 
   #close(): undefined {
@@ -210,6 +335,10 @@ export class ChangeList {
     this.#firstRecord = 0
     this.#recordBytes = 0
     this.#vnode = 0
+    this.#spans = []
+    this.carriedTo = 0
+    this.expiredToMs = Number.POSITIVE_INFINITY
+    this.owesExpiries = false
     this.expiries.clear()
     return undefined
   }
@@ -219,7 +348,7 @@ export class ChangeList {
     const { number, atMs } = this.#changes[this.#first++]!
     if (number > this.#from) {
       this.#from = number
-      this.#fromMs = atMs
+      this.#fromMs = Math.max(this.#fromMs, atMs)
     }
     if (this.#first * 4 <= this.#changes.length) return
     this.#changes = this.#changes.slice(this.#first)

@@ -44,6 +44,8 @@ export interface DataThreadSettings extends CommonSettings {
   readonly index: number
   /** Number of times that the host was started. It orders its log segments. */
   readonly generation: number
+  /** See `HostIdentity.isContinued`. */
+  readonly isContinued: boolean
   readonly epoch: Epoch
   /** Port to the table writer. */
   readonly storage: MessagePort

@@ -4,8 +4,11 @@ import { type ChangesPulled, feedServerOf, type PullChanges } from '../../actors
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { live } from '../../model/siblings.ts'
+import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
+import { FeedLedger } from '../../simulation/feed-ledger.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { valuesOf } from '../../simulation/final-reader.ts'
 import { servingCluster } from './serving-cluster.ts'
@@ -147,6 +150,144 @@ t.test('feeds: the only member of a group is busy for a minute → it goes on, u
   t.match(pull(cluster, 'h1', '', 100), { kind: 'changes-pulled' }, 'a group that waits for its members is no watcher')
 })
 
+/** A cluster with a consumer that keeps its position while it is away. */
+function followedCluster(seed: number, hosts: number) {
+  const { cluster, client } = servingCluster({ seed, hosts, partitions: 8, isRepairing: true })
+  const faults: string[] = []
+  const ledger = new FeedLedger((_, text) => faults.push(text))
+  const key = (name: string) => keyOfText('b', name)
+  let { position } = pull(cluster, 'h1', '')
+  const serve = (): void => {
+    const isBack = () => cluster.machines.every(({ name }) => client.get(name, key('probe'), { level: 'all' })?.kind === 'got')
+    if (!cluster.simulation.runUntil(isBack, 60_000, 200)) throw new Error('the cluster does not serve')
+  }
+  return {
+    cluster,
+    client,
+    ledger,
+    key,
+    serve,
+    put: (name: string, value: string, ttlSeconds = 0, host = 'h1') =>
+      client.put(host, key(name), value, undefined, {}, { ttlSeconds }),
+    restart(host: string, meanwhile: () => void = () => {}): void {
+      cluster.stop(host)
+      meanwhile()
+      cluster.start(host)
+      serve()
+    },
+    /** Pulls until the feed has been silent for a while. @param pullsMax fewer leave the consumer behind */
+    follow(pullsMax = 100): string[] {
+      const found: string[] = []
+      for (let count = 0; count < pullsMax; count++) {
+        const pulled = pull(cluster, 'h1', position, 1_500)
+        ledger.take(pulled, pulled.changes.length)
+        found.push(...shown(pulled.changes))
+        ;({ position } = pulled)
+        if (pulled.changes.length === 0 && pulled.gap === undefined && !pulled.isCurrent) break
+      }
+      return found.sort()
+    },
+    /** How the consumer's view differs from the store. */
+    faultsOf(names: readonly string[]): string[] {
+      const valuesNow = (name: string): readonly string[] => {
+        const got = client.get('h1', key(name), { level: 'all' })
+        if (got?.kind !== 'got' || got.siblings.length === 0) return []
+        return live(decodeSiblings(got.siblings), cluster.clock.wallMs()).map(({ value }) => Buffer.from(value).toString())
+      }
+      return [...faults, ...names.flatMap(name => ledger.faultOf(key(name), valuesNow(name)) ?? [])]
+    }
+  }
+}
+
+for (let seed = 1; seed <= 2 * seeds; seed++) {
+  const hosts = seed % 2 === 1 ? 1 : 3
+  t.test(
+    `feeds, seed ${seed}: orderly restarts of ${hosts} among writes and expiries → no gap, and nothing is missed`,
+    async t => {
+      const { cluster, client, ledger, key, put, restart, follow, faultsOf } = followedCluster(seed, hosts)
+      const dice = cluster.random.fork('steps')
+      const names = Array.from({ length: 12 }, (_, index) => `k${index}`)
+      let writes = 0
+      const write = (): void => {
+        const running = cluster.machines.filter(({ isRunning }) => isRunning)
+        if (running.length === 0) return
+        const [host, name] = [running[dice.below(running.length)]!.name, names[dice.below(names.length)]!]
+        if (dice.below(3) === 0) client.delete(host, key(name))
+        else put(name, `v${++writes}`, dice.below(2) * (1 + dice.below(3)), host)
+      }
+      for (let round = 0; round < 6; round++) {
+        for (let count = dice.below(8); count > 0; count--) write()
+        if (dice.below(2) === 0) follow(1 + dice.below(2))
+        cluster.clock.advance(50)
+        restart(`h${1 + (round % hosts)}`, () => {
+          cluster.clock.advance(dice.below(3_000))
+          write()
+        })
+      }
+      cluster.clock.advance(5_000)
+      follow()
+      t.equal(ledger.gaps, 0)
+      t.same(faultsOf(names), [])
+    }
+  )
+}
+
+t.test('feeds: one host restarts in order → a consumer gets only what it lacked, with expiries meanwhile', async t => {
+  const { cluster, ledger, put, restart, follow } = followedCluster(8, 1)
+  put('old', '1')
+  put('short', '1', 60)
+  t.same(follow(), ['put old 1', 'put short 1'])
+  put('last', '1')
+  t.same(follow(1), ['put last 1'])
+  restart('h1')
+  t.same(follow(), [], 'it had everything')
+  put('behind', '1')
+  cluster.clock.advance(50)
+  restart('h1', () => cluster.clock.advance(120_000))
+  cluster.clock.advance(60_000)
+  // The id of a lone host that other machines can reach is not continued.
+  restart('h1', () => Object.assign(cluster.machine('h1').identity!, { epochs: {} }))
+  put('new', '1')
+  t.same(follow(), ['expire short', 'put behind 1', 'put new 1'])
+  t.equal(ledger.gaps, 0)
+})
+
+t.test('feeds: an orderly restart, a write, then a crash → a gap', async t => {
+  const { cluster, ledger, put, restart, serve, follow, faultsOf } = followedCluster(9, 1)
+  restart('h1')
+  put('k', '1')
+  cluster.kill('h1', false)
+  cluster.start('h1')
+  serve()
+  follow()
+  t.equal(ledger.gaps, 1)
+  t.same(faultsOf(['k']), [])
+})
+
+for (const hosts of [1, 3]) {
+  t.test(`feeds: ${hosts} stop in order, and a directory is put back later → a gap, since its list lacks changes`, async t => {
+    const { cluster, ledger, put, restart, serve, follow, faultsOf } = followedCluster(10, hosts)
+    let copy!: ReturnType<SimulatedCluster['backUp']>
+    restart('h1', () => (copy = cluster.backUp('h1')))
+    put('k', '1')
+    // A lone host loses the write that the consumer has. Three keep the write that it lacks.
+    if (hosts === 1) t.same(follow(1), ['put k 1'])
+    for (const { name } of cluster.machines) cluster.kill(name, false)
+    cluster.restore('h1', copy)
+    cluster.start('h1')
+    cluster.clock.advance(hosts === 1 ? 0 : 4_000)
+    if (hosts > 1) follow(1)
+    t.equal(ledger.gaps, hosts === 1 ? 0 : 1, 'the other hosts are away, so none confirms the directory')
+    for (const { name } of cluster.machines) cluster.start(name)
+    // A host that learns of its old directory starts its threads again.
+    cluster.clock.advance(5_000)
+    serve()
+    follow()
+    t.ok(ledger.gaps > 0)
+    t.same(faultsOf(['k']), [])
+  })
+}
+
 /** Sends one request for changes. @returns the list to which its reply will be added */
 function startPull(
   cluster: SimulatedCluster,
@@ -170,7 +311,6 @@ function startPull(
   return replies
 }
 
-/** One request for changes, and its reply. */
 t.test('feeds: values expire and are erased → each expiry is reported once, also that of a sibling, and no erasure', async t => {
   const { cluster, client } = servingCluster({ seed: 7, hosts: 3, partitions: 8 })
   client.setBucket('locks', { type: 'consistent' })
@@ -206,6 +346,7 @@ t.test('feeds: values expire and are erased → each expiry is reported once, al
   }
 })
 
+/** One request for changes, and its reply. */
 function pull(cluster: SimulatedCluster, host: string, since: string, waitMs = 5_000, bucket = 'b'): ChangesPulled {
   const replies = startPull(cluster, host, { since, waitMs, bucket })
   if (!cluster.simulation.runUntil(() => replies.length > 0, 20_000, 10))

@@ -81,3 +81,23 @@ t.test(
     t.equal(ask({ minted: broken.minted, merged: broken.merged }), undefined)
   }
 )
+
+t.test('listed changes: after an orderly restart → a feed gets its place; one of an earlier release gets a break', async t => {
+  const { list, mint, request } = rig()
+  mint('had')
+  mint('lacked')
+  const had = list.from + 1
+  const next = new ChangeList(new CountingDotClock({ vnode: vnode + 1, counter: 500 }))
+  next.restore(list.save(1_000, 0)!, 10)
+  const ask = (more: Partial<ListChanges>) => listedFor({ request: { ...request, ...more }, atMs: 20 }, next, 20, true)!
+  const resuming = { vnode: resumed, known: [vnode, had, had], followsMoves: true }
+  t.match(ask(resuming), { brokenMs: 10 }, 'the directory may be an old copy')
+  next.confirm(15)
+  const moved = ask(resuming)
+  t.has(moved, { vnode: vnode + 1, movedFrom: vnode, brokenMs: undefined })
+  const place = { vnode: moved.vnode, minted: moved.minted, merged: moved.merged }
+  t.same(ask({ ...place, followsMoves: true }).others, [key('lacked')])
+  t.match(ask(place), { brokenMs: 10 })
+  t.match(ask({ ...resuming, followsMoves: undefined }), { brokenMs: 10 })
+  t.match(ask({ ...resuming, known: [vnode, had, had + 100] }), { brokenMs: 10 }, 'it has seen a life that the list lacks')
+})
