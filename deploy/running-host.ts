@@ -47,7 +47,7 @@ import { mayResumeEpochs } from './disk/cluster-file.ts'
 import type { CommonSettings } from './threads/thread-settings.ts'
 import { version } from './version.ts'
 
-export interface Host {
+export interface Host extends AsyncDisposable {
   readonly name: string
   /** URL of the HTTP door: `http://HOST:PORT`, or `https:` with TLS. */
   readonly http: string
@@ -257,6 +257,10 @@ export class RunningHost implements Host {
   stop(): Promise<void> {
     this.#stopping ??= this.#stop().finally(() => this.#end(undefined))
     return this.#stopping
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
   }
 
   store(): Promise<Store> {

@@ -134,6 +134,9 @@ export interface BucketProperties extends Omit<Values, OptionalName>, Partial<Pi
   readonly home?: string
 }
 
+/** Properties to change; null resets one to the cluster's default. */
+export type PropertyChanges = { readonly [P in keyof Schema]?: ValueOf<Schema[P]['type']> | null | undefined }
+
 /** All that a user can set, in the order in which it is shown. */
 export const propertyRows = Object.entries<PropertyRow>(bucketSchema).map(([name, row]) => ({ name, ...row }))
 export const propertyNames = propertyRows.map(({ name }) => name)

@@ -55,7 +55,9 @@ export const faultStatus = Object.freeze({
   timeout: 504,
   storage_full: 507,
   storage_failed: 500,
-  corrupt_record: 500
+  corrupt_record: 500,
+  /** Only the TypeScript client gives it. */
+  aborted: 499
 } as const)
 
 export function fault(code: FaultCode, detail: string, figures?: FaultFigures): Fault {

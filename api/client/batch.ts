@@ -46,9 +46,9 @@ export type Outcome<T> =
   | { readonly op: Operation<T>['op']; readonly ok: false; readonly error: StoreError }
 
 /** What `getMany` found under one of its keys. */
-export type KeyOutcome<T> =
-  | { readonly key: StoreKey; readonly ok: true; readonly found: Found<T> | undefined }
-  | { readonly key: StoreKey; readonly ok: false; readonly error: StoreError }
+export type KeyOutcome<T, K extends StoreKey = StoreKey> =
+  | { readonly key: K; readonly ok: true; readonly found: Found<T> | undefined }
+  | { readonly key: K; readonly ok: false; readonly error: StoreError }
 
 /** The operations of a bucket on single keys. */
 interface SingleOperations<T> {

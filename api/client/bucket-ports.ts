@@ -1,3 +1,4 @@
+import type { AbortOptions } from './abort.ts'
 import type { Cleared, ClearOptions } from './clear.ts'
 import type { DoubtfulReads } from './doubtful-reads.ts'
 import type { FeedCore } from './feed-reader.ts'
@@ -5,15 +6,22 @@ import type { KeyQueue } from './key-queue.ts'
 import type { Resolvers } from './resolvers.ts'
 import type { KeyStore } from './store-core.ts'
 import type { StoreKey } from './store-key.ts'
-import type { StoreEvent, WatchOptions } from './watch.ts'
+import type { StoreWatch, WatchOptions } from './watch.ts'
 
-export interface KeysOptions {
+export interface KeysOptions extends AbortOptions {
   /** Only keys with this prefix, as text. */
   readonly prefix?: string | undefined
   /** The first key; by default the listing begins with the lowest one. */
   readonly from?: StoreKey | undefined
   /** The listing ends before this key. */
   readonly to?: StoreKey | undefined
+  /** The listing ends after this many keys. */
+  readonly limit?: number | undefined
+  /**
+   * `bytes`: every key is a `Uint8Array`. `text`: every key is a string, and one that is not UTF-8 fails the listing. The default of
+   * `entries` is `text`; `keys` by default gives bytes only for a key that is not UTF-8.
+   */
+  readonly keysAs?: 'text' | 'bytes' | undefined
   /** Fail instead of omitting the keys of a partition that does not answer; default true. */
   readonly strict?: boolean | undefined
   /** Keys per request, at most `limits.listPageMax`. */
@@ -33,7 +41,8 @@ export interface BucketPorts {
   pause(ms: number): Promise<void>
   keys(bucket: string, options: KeysOptions): AsyncIterable<StoreKey>
   clear(bucket: string, options: ClearOptions): Promise<Cleared>
-  watch(bucket: string, options: WatchOptions): AsyncIterable<StoreEvent>
+  watch(bucket: string, options: WatchOptions): StoreWatch
+  admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
   readonly updates: KeyQueue
   readonly doubtful: DoubtfulReads
   readonly resolvers: Resolvers

@@ -1,17 +1,21 @@
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
+import type { BucketProperties, PropertyChanges } from '../../model/bucket-properties.ts'
 import { decodeContext, join, type CausalContext } from '../../model/causal-context.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import type { AdminReply } from '../../ops/operations.ts'
 import { bytesType } from '../json-value.ts'
-import { applyOperation, type ApplyOptions, type ValueOperation } from './apply-operation.ts'
+import { abortable, type AbortOptions, abortableWrite, type CallOptions, checkAbort, signalOf } from './abort.ts'
+import { type AppliedValue, applyOperation, type ApplyOptions, type ValueOperation } from './apply-operation.ts'
 import { type BatchOptions, carryOut, checkBatch, type KeyOutcome, type Operation, type Outcome, together } from './batch.ts'
 import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
 import { ChangeFeed, type ChangesOptions } from './change-feed.ts'
 import type { Cleared, ClearOptions } from './clear.ts'
 import { badRequest, errorOf, type StoreError } from './errors.ts'
 import { foundOf, readingOf, storedOf, valueOf, type Found, type Reading, type Stored } from './found.ts'
+import { checkListing, type Entry, listedEntries } from './listed-keys.ts'
 import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
 import { type MergeTrial, pagesOf, type TrialOptions, trialOf, trialPageKeys } from './merge-trial.ts'
 import {
@@ -46,10 +50,23 @@ import {
   type UpdateOptions
 } from './update.ts'
 import { JsonCodec, type EncodedValue, type ValueCodec } from './value-codec.ts'
-import type { StoreEvent, WatchOptions } from './watch.ts'
+import type { StoreWatch, WatchOptions } from './watch.ts'
 
-/** The keys and values of one bucket. @typeParam T type of its values; default `unknown` */
-export class Bucket<T = unknown> {
+/** A host waits up to this long for the others to learn of a new type or n, before it answers. */
+const spreadMs = 4_000
+
+/** The properties of a bucket: its own, and otherwise the cluster's defaults. docs/configuration.md explains them. */
+export interface Properties extends Omit<BucketProperties, 'home'> {
+  /** Only while `n` changes. */
+  readonly resizing?: AdminReply<'bucket-get'>['resizing']
+}
+
+/**
+ * The keys and values of one bucket.
+ * @typeParam T type of its values; default `unknown`
+ * @typeParam K type of the keys in results: `string` if all its keys are text
+ */
+export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   readonly name: string
   readonly #ports: BucketPorts
   readonly #codec: ValueCodec<T>
@@ -74,6 +91,11 @@ export class Bucket<T = unknown> {
     const found = this.#found(name, got, readingOf(got, this.#ports.wallMs()))
     const isMergeable = found !== undefined && found.siblings.length > 1 && this.#ports.resolvers.isAny
     return isMergeable ? this.#merged(key, found, options) : found
+  }
+
+  /** Whether the key has a value. It costs as much as `get`, but decodes nothing. @throws {StoreError} */
+  async has(key: StoreKey, options?: ReadOptions): Promise<boolean> {
+    return readingOf(await this.#ask(keyIn(this.name, key), options), this.#ports.wallMs()).versions.length > 0
   }
 
   /** The value's bytes as stored, regardless of the bucket's codec. @throws {StoreError} */
@@ -104,6 +126,7 @@ export class Bucket<T = unknown> {
    * @throws {StoreError}
    */
   async touch(key: StoreKey, seconds: number, options?: TouchOptions): Promise<boolean> {
+    if (options?.signal !== undefined) return this.#abortably(options, (bucket, rest) => bucket.touch(key, seconds, rest))
     const name = keyIn(this.name, key)
     const quorum = writeQuorum(options, optionNames.touch)
     const timeoutMs = timeoutOf(options?.timeoutMs, this.#ports.timeoutMs)
@@ -142,6 +165,7 @@ export class Bucket<T = unknown> {
    * @throws {StoreError}
    */
   async delete(key: StoreKey, options?: WriteOptions): Promise<Stored> {
+    if (options?.signal !== undefined) return this.#abortably(options, (bucket, rest) => bucket.delete(key, rest))
     const name = keyIn(this.name, key)
     const quorum = writeQuorum(options, optionNames.delete)
     const timeoutMs = timeoutOf(options?.timeoutMs, this.#ports.timeoutMs)
@@ -169,7 +193,8 @@ export class Bucket<T = unknown> {
    */
   update(key: StoreKey, change: Change<T>, options: UpdateOptions<T> = {}): Promise<Updated<T> | undefined> {
     try {
-      checkNames(options, ['merge', 'attempts', 'timeoutMs', 'ttl'])
+      checkNames(options, ['merge', 'attempts', 'timeoutMs', 'ttl', 'signal'])
+      if (options.signal !== undefined) return this.#abortably(options, (bucket, rest) => bucket.update(key, change, rest))
       if (options.merge !== undefined && typeof options.merge !== 'function')
         throw badRequest('merge is not a function: pass one, or leave it out to use the one that the bucket names')
       const attemptsMax =
@@ -197,26 +222,28 @@ export class Bucket<T = unknown> {
    * @returns one outcome for each key, in the order of `keys`
    * @throws {BadRequest} an option is not valid
    */
-  async getMany(keys: readonly StoreKey[], options?: ReadOptions): Promise<KeyOutcome<T>[]> {
+  async getMany(keys: readonly K[], options?: ReadOptions): Promise<KeyOutcome<T, K>[]> {
     if (!Array.isArray(keys)) throw badRequest('keys is not an array: use get for a single key')
     readQuorum(options)
-    return together(keys as readonly StoreKey[], this.#ports.inFlightMax, async key => {
+    const outcomeOf = async (key: K): Promise<KeyOutcome<T, K>> => {
       try {
-        return { key, ok: true, found: await this.get(key, options) } as const
+        return { key, ok: true, found: await this.get(key, options) }
       } catch (error) {
-        return { key, ok: false, error: error as StoreError } as const
+        return { key, ok: false, error: error as StoreError }
       }
-    })
+    }
+    return abortable(options ?? {}, () => together(keys as readonly K[], this.#ports.inFlightMax, outcomeOf))
   }
 
   /**
    * Runs many operations at once, in no particular order. It is not a transaction: a failure is reported in the operation's outcome
-   * and does not stop the others.
+   * and does not stop the others. So is an abort after the batch has begun.
    * @returns one outcome for each operation, in the order of `operations`
    * @throws {BadRequest} `operations` is not an array of objects, or one of `options` is unknown
    */
   async batch(operations: readonly Operation<T>[], options?: BatchOptions): Promise<Outcome<T>[]> {
     checkBatch(operations, options)
+    checkAbort(signalOf(options ?? {}), 'refused')
     return together(operations, this.#ports.inFlightMax, operation => carryOut(this, this.#apply, operation, options))
   }
 
@@ -229,8 +256,8 @@ export class Bucket<T = unknown> {
    */
   async *tryMerge(merge: MergeSource<T>, options: TrialOptions = {}): AsyncGenerator<MergeTrial<T>> {
     checkSource(merge)
-    checkNames(options, ['prefix', 'timeoutMs'])
-    const { prefix = '', timeoutMs = mergeTimeoutMsDefault } = options
+    checkNames(options, ['prefix', 'timeoutMs', 'signal'])
+    const { prefix = '', timeoutMs = mergeTimeoutMsDefault, signal } = options
     wholeNumber('timeoutMs', timeoutMs, 1, mergeTimeoutMsMax)
     const { resolvers, inFlightMax } = this.#ports
     const bytesOf = (key: StoreKey) => (value: T) => {
@@ -238,10 +265,11 @@ export class Bucket<T = unknown> {
       this.#checkSize(keyIn(this.name, key), bytes)
       return bytes
     }
-    for await (const keys of pagesOf(this.keys({ prefix }), trialPageKeys)) {
-      const all = await together(keys, inFlightMax, async key => ({ key, found: await this.#siblings(key) }))
+    for await (const keys of pagesOf(this.keys({ prefix, signal }), trialPageKeys)) {
+      const all = await together(keys, inFlightMax, async key => ({ key, found: await this.#siblings(key, { signal }) }))
       for (const { key, found } of all) {
         if (found === undefined || found.siblings.length < 2) continue
+        checkAbort(signal)
         const values = found.siblings.map(({ value }) => value)
         yield await trialOf(resolvers.calls, merge as MergeSource<never>, key, values, timeoutMs, bytesOf(key))
       }
@@ -252,11 +280,45 @@ export class Bucket<T = unknown> {
    * The keys of the bucket, in the order of their bytes. Keys that are not UTF-8 are returned as bytes.
    * @throws {StoreError}
    */
+  keys(options: KeysOptions & { readonly keysAs: 'bytes' }): AsyncIterable<Uint8Array>
+  keys(options: KeysOptions & { readonly keysAs: 'text' }): AsyncIterable<string>
+  keys(options?: KeysOptions & { readonly keysAs?: undefined }): AsyncIterable<K>
+  keys(options?: KeysOptions): AsyncIterable<StoreKey>
   keys(options: KeysOptions = {}): AsyncIterable<StoreKey> {
-    checkNames(options, ['prefix', 'from', 'to', 'strict', 'pageSize', 'timeoutMs'])
-    flag('strict', options.strict)
-    if (options.pageSize !== undefined) wholeNumber('pageSize', options.pageSize, 1, limits.listPageMax)
+    checkListing(options)
     return this.#ports.keys(this.name, options)
+  }
+
+  /**
+   * The keys of the bucket in the order of their bytes, each with what `get` returns for it.
+   * @throws {StoreError}
+   */
+  entries(options: KeysOptions & { readonly keysAs: 'bytes' }): AsyncIterable<Entry<T, Uint8Array>>
+  entries(options?: KeysOptions & { readonly keysAs?: 'text' | undefined }): AsyncIterable<Entry<T>>
+  entries(options?: KeysOptions): AsyncIterable<Entry<T, StoreKey>>
+  entries(options: KeysOptions = {}): AsyncIterable<Entry<T, StoreKey>> {
+    checkListing(options)
+    const { timeoutMs, signal } = options
+    const get = (key: StoreKey) => this.get(key, { timeoutMs, signal })
+    return listedEntries(each => this.keys(each), get, options, this.#ports.inFlightMax)
+  }
+
+  /** @throws {StoreError} */
+  properties(options: CallOptions = {}): Promise<Properties> {
+    return this.#properties('bucket-get', {}, options)
+  }
+
+  /**
+   * Changes the given properties, and keeps the others. Needs the rights of an operator.
+   * @returns all properties after the change
+   * @throws {StoreError}
+   */
+  async configure(properties: PropertyChanges, options: CallOptions = {}): Promise<Properties> {
+    // As JSON it would be null, which resets the property.
+    for (const [name, value] of Object.entries(properties ?? {}))
+      if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value)))
+        throw badRequest(`bucket property ${name} is ${value}: expected a finite number`)
+    return this.#properties('bucket-set', { properties }, options)
   }
 
   /**
@@ -272,20 +334,37 @@ export class Bucket<T = unknown> {
    * some may have been missed.
    * @throws {Overloaded} from the loop, if the reader falls too far behind
    */
-  watch(options: WatchOptions = {}): AsyncIterable<StoreEvent> {
-    return this.#ports.watch(this.name, options)
+  watch(options: WatchOptions = {}): StoreWatch<K> {
+    return this.#ports.watch(this.name, options) as StoreWatch<K>
   }
 
   /**
    * Changes with their values, from now or from a position, until the loop is left. Whichever host fails, no acknowledged write
    * is missed; see docs/changes.md.
    */
-  changes(options: ChangesOptions = {}): ChangeFeed<T> {
+  changes(options: ChangesOptions = {}): ChangeFeed<T, K> {
     return new ChangeFeed(this.#ports.feeds, this.name, options, this.#codec)
   }
 
-  readonly #apply = (key: StoreKey, operation: ValueOperation, options: ApplyOptions | undefined) =>
-    applyOperation(this.#ports, keyIn(this.name, key), operation, options)
+  readonly #apply = (key: StoreKey, operation: ValueOperation, options: ApplyOptions | undefined): Promise<AppliedValue> =>
+    options?.signal === undefined
+      ? applyOperation(this.#ports, keyIn(this.name, key), operation, options)
+      : this.#abortably(options, (bucket, rest) => bucket.#apply(key, operation, rest))
+
+  /** Runs a write that has a signal. @param write gets a twin of this bucket that obeys the signal, and the other options */
+  #abortably<O extends AbortOptions, R>(options: O, write: (bucket: Bucket<T>, rest: O) => Promise<R>): Promise<R> {
+    return abortableWrite(options, this.#ports.core, core =>
+      write(new Bucket(this.name, { ...this.#ports, core }, this.#codec, this.#session), { ...options, signal: undefined })
+    )
+  }
+
+  async #properties(name: 'bucket-get' | 'bucket-set', request: object, options: CallOptions): Promise<Properties> {
+    checkNames(options, ['timeoutMs', 'signal'])
+    const timeoutMs = timeoutOf(options.timeoutMs, this.#ports.timeoutMs + (name === 'bucket-set' ? spreadMs : 0))
+    const ask = () => this.#ports.admin(name, { bucket: this.name, ...request }, timeoutMs)
+    const { bucket: _, ...properties } = (await abortable(options, ask, name === 'bucket-set')) as AdminReply<'bucket-get'>
+    return properties
+  }
 
   #found(key: Key, got: Got, reading: Reading): Found<T> | undefined {
     const doubtful: string[] = []
@@ -307,8 +386,14 @@ export class Bucket<T = unknown> {
   }
 
   #ask(name: Key, options: ReadOptions | undefined): Promise<Got> {
+    if (options?.signal !== undefined) return this.#askAbortably(name, options)
     const quorum = readQuorum(options)
     return this.#ports.core.get(name, quorum, timeoutOf(options?.timeoutMs, this.#ports.timeoutMs), traceparentOf(options))
+  }
+
+  /** A method of its own, since its closure would cost every `#ask` an allocation. */
+  #askAbortably(name: Key, options: ReadOptions): Promise<Got> {
+    return abortable(options, () => this.#ask(name, { ...options, signal: undefined }))
   }
 
   /** Reads concurrent values without resolving them. A coordinator merges the replicas, so that the ETag covers all of them. */
@@ -322,8 +407,8 @@ export class Bucket<T = unknown> {
   #merged(key: StoreKey, found: Found<T>, options: ReadOptions | undefined): Promise<Found<T> | undefined> {
     const { timeoutMs } = options ?? {}
     const write = (value: T, { context, etag }: Found<T>) => this.put(key, value, { context, ifMatch: etag, timeoutMs })
-    const read = () => this.#siblings(key, options)
-    return this.#ports.resolvers.merge({ bucket: this.name, key, write, read }, found)
+    const read = () => this.#siblings(key, { ...options, signal: undefined })
+    return abortable(options ?? {}, () => this.#ports.resolvers.merge({ bucket: this.name, key, write, read }, found))
   }
 
   #write(
@@ -333,6 +418,8 @@ export class Bucket<T = unknown> {
     names: readonly string[],
     mode: 'put' | 'create' | 'set'
   ): Promise<Written> {
+    if (options?.signal !== undefined)
+      return this.#abortably(options, (bucket, rest) => bucket.#write(key, { bytes, contentType }, rest, names, mode))
     const quorum = writeQuorum(options, names)
     this.#checkSize(key, bytes)
     if (options !== undefined) flag('create', options.create)

@@ -6,6 +6,7 @@ import { keyBytesOf } from '../../model/key.ts'
 import { contextOfBytes } from '../../model/siblings-codec.ts'
 import { limits } from '../../model/limits.ts'
 import { textOfKey } from '../key-text.ts'
+import { abortable, type AbortOptions, checkAbort, onAbort, signalOf } from './abort.ts'
 import { badRequest } from './errors.ts'
 import { type FeedCore, FeedReader } from './feed-reader.ts'
 import { readingOf, type Version, versionOf } from './found.ts'
@@ -13,7 +14,7 @@ import { checkNames } from './operation-options.ts'
 import type { StoreKey } from './store-key.ts'
 import type { ValueCodec } from './value-codec.ts'
 
-export interface ChangesOptions {
+export interface ChangesOptions extends AbortOptions {
   /** Position to continue from; `first` for all keys and then their changes. Default: begin now. */
   readonly since?: string | undefined
   /** Only keys with this prefix, as text. */
@@ -38,8 +39,8 @@ export interface ChangesGap {
 }
 
 /** A change of a key. */
-export interface StoreChange<T> {
-  readonly key: StoreKey
+export interface StoreChange<T, K extends StoreKey = StoreKey> {
+  readonly key: K
   readonly op: ChangeKind
   /** The newest value; undefined after a delete or an expiry. */
   readonly value: T | undefined
@@ -60,7 +61,7 @@ const waitMsOfMember = 3_000
 const initialFailuresMax = 4
 
 /** The changes of a bucket, for one loop. Created by `Bucket.changes`. */
-export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
+export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterableIterator<StoreChange<T, K>> {
   readonly #reader: FeedReader
   readonly #options: ChangesOptions
   readonly #bucket: string
@@ -77,7 +78,8 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
 
   /** @internal */
   constructor(core: FeedCore, bucket: string, options: ChangesOptions, codec: ValueCodec<T>) {
-    checkNames(options, ['since', 'prefix', 'group', 'onGap', 'onCurrent'])
+    checkNames(options, ['since', 'prefix', 'group', 'onGap', 'onCurrent', 'signal'])
+    signalOf(options)
     const { since = '', prefix = '', group, onGap, onCurrent } = options
     if (typeof since !== 'string') throw badRequest('since is not a string: pass the position of a change, or first')
     if (typeof prefix !== 'string' || Buffer.byteLength(prefix) > limits.keyBytesMax)
@@ -111,18 +113,20 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
     while (!this.#hasStarted && !this.#ended.signal.aborted) await this.#fill()
   }
 
-  next(): Promise<IteratorResult<StoreChange<T>, undefined>> {
+  next(): Promise<IteratorResult<StoreChange<T, K>, undefined>> {
     return this.#enqueue(async () => {
       while (!this.#ended.signal.aborted) {
+        checkAbort(this.#options.signal)
         const change = this.#take()
         if (change !== undefined) return { value: change, done: false }
         await this.#fill()
       }
+      checkAbort(this.#options.signal)
       return { value: undefined, done: true }
     })
   }
 
-  return(): Promise<IteratorResult<StoreChange<T>, undefined>> {
+  return(): Promise<IteratorResult<StoreChange<T, K>, undefined>> {
     this.#ended.abort()
     return Promise.resolve({ value: undefined, done: true })
   }
@@ -131,13 +135,17 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
     return this
   }
 
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return()
+  }
+
   #enqueue<R>(run: () => Promise<R>): Promise<R> {
     const result = this.#queueTail.then(run)
     this.#queueTail = result.catch(() => {})
     return result
   }
 
-  #take(): StoreChange<T> | undefined {
+  #take(): StoreChange<T, K> | undefined {
     const pulled = this.#pulled
     if (pulled === undefined) return undefined
     const change = pulled.changes[this.#index]
@@ -152,19 +160,20 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
     return this.#toStoreChange(change)
   }
 
-  /** Waits for the next reply, or until the feed is closed. */
+  /** Waits for the next reply, or until the feed is closed. @throws {AbortError} */
   #fill(): Promise<void> {
-    const { signal } = this.#ended
-    return (this.#filling ??= new Promise((resolve, reject) => {
-      const onEnd = (): void => resolve()
-      signal.addEventListener('abort', onEnd)
-      this.#pull()
-        .finally(() => {
-          signal.removeEventListener('abort', onEnd)
-          this.#filling = undefined
-        })
-        .then(resolve, reject)
+    return (this.#filling ??= abortable(this.#options, () => this.#pullUnlessClosed()).finally(() => {
+      this.#filling = undefined
+      // Otherwise the reader would go on trying hosts.
+      if (this.#options.signal?.aborted === true) this.#ended.abort()
     }))
+  }
+
+  #pullUnlessClosed(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const stopListening = onAbort(this.#ended.signal, resolve)
+      this.#pull().finally(stopListening).then(resolve, reject)
+    })
   }
 
   async #pull(): Promise<void> {
@@ -179,14 +188,14 @@ export class ChangeFeed<T> implements AsyncIterableIterator<StoreChange<T>> {
     if (pulled.gap !== undefined) this.#options.onGap?.({ bucket: this.#bucket, why: pulled.gap })
   }
 
-  #toStoreChange({ key, op, siblings, isRepeated }: Change): StoreChange<T> {
+  #toStoreChange({ key, op, siblings, isRepeated }: Change): StoreChange<T, K> {
     const bytes = keyBytesOf(key)
     const got = { siblings, kind: 'got', strength: 'weak', answered: 0, epoch: '', receipt: undefined } as const
     const { versions } = op === 'put' ? readingOf(got, 0) : { versions: [] }
     const shown = versions.map(version => versionOf(version, this.#codec, undefined))
     const context = encodeContext(siblings.length === 0 ? emptyContext : contextOfBytes(siblings))
     return {
-      key: textOfKey(bytes) ?? new Uint8Array(bytes),
+      key: (textOfKey(bytes) ?? new Uint8Array(bytes)) as K,
       op,
       value: shown[0]?.value,
       siblings: shown,

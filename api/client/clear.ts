@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { clearStepMsMax } from '../../actors/repair/clearer-protocol.ts'
+import { checkAbort, signalOf } from './abort.ts'
 import { badRequest, StoreError } from './errors.ts'
 import { bad, checkNames, timeoutOf } from './operation-options.ts'
 
@@ -55,10 +56,10 @@ async function stepwise(
   { onProgress, timeoutMs, signal }: DropOptions
 ): Promise<Cleared> {
   if (onProgress !== undefined && typeof onProgress !== 'function') throw badRequest('onProgress has to be a function')
-  if (signal !== undefined && !(signal instanceof AbortSignal)) throw bad('signal', signal, 'an AbortSignal')
+  checkAbort(signalOf({ signal }), 'refused')
   const stepMs = timeoutOf(timeoutMs, stepMsDefault)
   for (let cursor = '', attempt = 1; ; ) {
-    signal?.throwIfAborted()
+    checkAbort(signal, 'indeterminate')
     let reply: Cleared & { readonly cursor: string | null }
     try {
       reply = (await admin(name, { ...request, cursor }, stepMs)) as typeof reply

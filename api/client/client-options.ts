@@ -59,6 +59,8 @@ export interface ConnectOptions {
    * the same trace. Default false.
    */
   readonly traces?: boolean | undefined
+  /** Ends the attempt to connect, with an `AbortError`. It has no effect on the store afterwards. */
+  readonly signal?: AbortSignal | undefined
 }
 
 /** Source of the replies: each owner of a key by itself, or one coordinator for all. */
@@ -98,7 +100,7 @@ export const clientDefaults = Object.freeze({
   traces: false
 } as const)
 
-const names = ['servers', 'token', 'user', 'password', 'tls', 'name', ...Object.keys(clientDefaults)]
+const names = ['servers', 'token', 'user', 'password', 'tls', 'name', 'signal', ...Object.keys(clientDefaults)]
 /** A port alone would be taken for an address such as 0.0.28.254. */
 const serverPattern = /^(?!\d{1,5}$)(?:(?:nats|tls):\/\/)?(?:\[[0-9A-Fa-f:]+\]|[A-Za-z0-9._-]+)(?::(\d{1,5}))?$/
 

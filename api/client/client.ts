@@ -9,6 +9,7 @@ import { userOf } from '../../model/access/user-token.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
+import { abortable } from './abort.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
 import { errorOf } from './errors.ts'
 import { connectError, ClusterConnection, isSilence } from './cluster-connection.ts'
@@ -24,7 +25,8 @@ const ringTimeoutMs = 1_000
  * @throws {StoreError} `bad_request` for an invalid option; `unauthorized`; `unavailable` or `timeout` if no cluster answers
  */
 export async function connect(options: ConnectOptions): Promise<Store> {
-  return await connectWith(await loggedIn(clientSettings(options)))
+  const settings = clientSettings(options)
+  return await connectWith(await abortable(options, () => loggedIn(settings)), {}, options.signal)
 }
 
 /**
@@ -48,14 +50,14 @@ export interface StorePlace {
 }
 
 /** @throws {StoreError} as `connect` */
-export async function connectWith(settings: ClientSettings, place: StorePlace = {}): Promise<Store> {
+export async function connectWith(settings: ClientSettings, place: StorePlace = {}, signal?: AbortSignal): Promise<Store> {
   const opening: Opening = { opened: [], lastError: undefined, isOver: false }
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(lateError(settings, opening.lastError)), settings.connectTimeoutMs)
   })
   try {
-    return await Promise.race([open(settings, opening, place), late])
+    return await abortable({ signal }, () => Promise.race([open(settings, opening, place), late]))
   } catch (error) {
     // Connections that open after this point are closed at once.
     const { opened } = opening

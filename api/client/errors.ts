@@ -72,6 +72,11 @@ export class Timeout extends StoreError {}
 export class StorageFull extends StoreError {}
 export class StorageFailed extends StoreError {}
 export class CorruptRecord extends StoreError {}
+/** The caller's signal aborted. `cause` is its reason. */
+export class AbortError extends StoreError {
+  // Programs test this name, so it has to survive their minifiers.
+  override name = 'AbortError'
+}
 
 const classes: Readonly<Record<FaultCode, new (fault: Fault) => StoreError>> = Object.freeze({
   bad_request: BadRequest,
@@ -93,7 +98,8 @@ const classes: Readonly<Record<FaultCode, new (fault: Fault) => StoreError>> = O
   timeout: Timeout,
   storage_full: StorageFull,
   storage_failed: StorageFailed,
-  corrupt_record: CorruptRecord
+  corrupt_record: CorruptRecord,
+  aborted: AbortError
 })
 
 /** An error of the fault's own class, or a plain `StoreError` if a later version sent an unknown code. */

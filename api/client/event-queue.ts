@@ -1,4 +1,5 @@
 import { fault } from '../../model/fault.ts'
+import { abortError, onAbort } from './abort.ts'
 import { errorOf } from './errors.ts'
 
 /**
@@ -12,6 +13,7 @@ export class EventQueue<E> implements AsyncIterableIterator<E> {
   #waiting: { resolve: (result: IteratorResult<E, undefined>) => void; reject: (error: Error) => void }[] = []
   #error: Error | undefined = undefined
   #ended = false
+  #stopListening: (() => void) | undefined = undefined
 
   /** @param onEnd called once, when no more events are needed */
   constructor(max: number, onEnd: () => void) {
@@ -32,6 +34,16 @@ export class EventQueue<E> implements AsyncIterableIterator<E> {
     }
   }
 
+  /** Once the signal aborts, queued events are dropped and the loop throws. */
+  endOn(signal: AbortSignal): void {
+    const abort = (): void => {
+      this.#events = []
+      this.end(abortError(signal))
+    }
+    if (signal.aborted) abort()
+    else if (!this.#ended) this.#stopListening = onAbort(signal, abort)
+  }
+
   /** Queued events can still be read. Then the loop ends, or throws `error`. */
   end(error?: Error): void {
     if (this.#ended) return
@@ -46,6 +58,7 @@ export class EventQueue<E> implements AsyncIterableIterator<E> {
         this.#error = undefined
       }
     }
+    this.#stopListening?.()
     this.#onEnd()
   }
 
@@ -66,5 +79,9 @@ export class EventQueue<E> implements AsyncIterableIterator<E> {
 
   [Symbol.asyncIterator](): this {
     return this
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return()
   }
 }

@@ -18,8 +18,11 @@ export {
   type SessionOptions,
   type StoreFigures
 } from './store.ts'
-export { Bucket } from './bucket.ts'
+export { Bucket, type Properties } from './bucket.ts'
+export type { AbortOptions, CallOptions } from './abort.ts'
 export type { BatchOptions, KeyOutcome, Operation, Outcome } from './batch.ts'
+export type { PropertyChanges } from '../../model/bucket-properties.ts'
+export type { Entry } from './listed-keys.ts'
 export type { KeysOptions } from './bucket-ports.ts'
 export type { Cleared, ClearOptions, DropOptions } from './clear.ts'
 export { ChangeFeed, type ChangesGap, type ChangesOptions, type StoreChange } from './change-feed.ts'
@@ -42,8 +45,9 @@ export type {
 export type { StoreKey } from './store-key.ts'
 export type { Updated, UpdateOptions } from './update.ts'
 export type { EncodedValue, ValueCodec } from './value-codec.ts'
-export type { GapReason, StoreEvent, WatchGap, WatchOptions } from './watch.ts'
+export type { GapReason, StoreEvent, StoreWatch, WatchGap, WatchOptions } from './watch.ts'
 export {
+  AbortError,
   AlreadyRunning,
   BadRequest,
   CorruptRecord,

@@ -7,6 +7,7 @@ import { type Key, lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { wireOfAll, wireOfEveryday } from '../../model/wire-version.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import { abortError, checkAbort, onAbort, signalOf } from './abort.ts'
 import { errorOf, StoreError } from './errors.ts'
 import { bad, checkNames } from './operation-options.ts'
 import type { KeyStore } from './store-core.ts'
@@ -18,7 +19,7 @@ export interface LockOptions {
   readonly ttl?: number | undefined
   /** How long to wait for the lock; default 30,000. With 0 there is one attempt, and `Infinity` sets no limit. */
   readonly waitMs?: number | undefined
-  /** Ends the wait, with the signal's reason. It has no effect on a lock that is held. */
+  /** Ends the wait, with an `AbortError`. It has no effect on a lock that is held. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -67,7 +68,7 @@ export class Locks {
   async take(name: string, options: LockOptions): Promise<Lock> {
     const { ttl, waitMs, signal } = checked(name, options)
     const key = keyIn(lockBucket, name)
-    signal?.throwIfAborted()
+    checkAbort(signal)
     if (this.#isClosed) throw errorOf(closed)
     const held = new AbortController()
     const terms = { key, holder: Buffer.from(`"${randomUUID()}"`), ttlSeconds: ttl, waitMs, timeoutMs: this.#timeoutMs }
@@ -76,9 +77,9 @@ export class Locks {
       let onOver: () => void
       const over = new Promise<void>(resolve => (onOver = resolve))
       const release = (): Promise<void> => (claim.end(), over)
-      const onAbort = (): void => (reject(signal!.reason), claim.end())
+      const stopListening = signal && onAbort(signal, () => (reject(abortError(signal)), claim.end()))
       const stopWaiting = (): void => {
-        signal?.removeEventListener('abort', onAbort)
+        stopListening?.()
         this.#stopWaiting(key, claim)
       }
       const claim: LockClaim = new LockClaim(terms, {
@@ -112,7 +113,6 @@ export class Locks {
         }
       })
       this.#claims.set(claim, release)
-      signal?.addEventListener('abort', onAbort)
     })
   }
 
@@ -175,10 +175,9 @@ export class Locks {
 function checked(name: unknown, options: LockOptions) {
   if (typeof name !== 'string') throw bad('the name of a lock', name, 'a string')
   checkNames(options, ['ttl', 'waitMs', 'signal'])
-  const { ttl = ttlDefault, waitMs = waitMsDefault, signal } = options
+  const { ttl = ttlDefault, waitMs = waitMsDefault } = options
   const { lockSecondsMin: min, lockSecondsMax: max } = limits
   if (typeof ttl !== 'number' || !(ttl >= min && ttl <= max)) throw bad('ttl', ttl, `seconds from ${min} to ${max}`)
   if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw bad('waitMs', waitMs, 'milliseconds from 0, or Infinity')
-  if (signal !== undefined && !(signal instanceof AbortSignal)) throw bad('signal', signal, 'an AbortSignal')
-  return { ttl, waitMs, signal }
+  return { ttl, waitMs, signal: signalOf(options) }
 }

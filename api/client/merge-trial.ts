@@ -1,3 +1,4 @@
+import type { AbortOptions } from './abort.ts'
 import type { MergeCalls, MergeSource } from './merge-function.ts'
 import type { StoreKey } from './store-key.ts'
 
@@ -12,7 +13,7 @@ export interface MergeTrial<T> {
   readonly problem?: string
 }
 
-export interface TrialOptions {
+export interface TrialOptions extends AbortOptions {
   /** Only keys that begin with this text. */
   readonly prefix?: string | undefined
   /** Time limit for one call, in milliseconds; default 1,000. */

@@ -13,11 +13,10 @@ import {
   ttlSecondsFrom
 } from '../../actors/coordinator/option-table.ts'
 import { parseTraceparent } from '../../runtime/trace-context.ts'
+import type { CallOptions } from './abort.ts'
 import { badRequest } from './errors.ts'
 
-interface CommonOptions {
-  /** Default: the client's `timeoutMs`. */
-  readonly timeoutMs?: number | undefined
+interface CommonOptions extends CallOptions {
   /** W3C trace context of the caller's span: `00-TRACE-SPAN-FLAGS`. The hosts' spans become its children. */
   readonly traceparent?: string | undefined
 }
@@ -55,7 +54,12 @@ export interface PutBytesOptions extends PutOptions {
   readonly contentType?: string | undefined
 }
 
-const namesOn = (side: Side): readonly string[] => [...optionsBySide[side].map(({ name }) => name), 'timeoutMs', 'traceparent']
+const namesOn = (side: Side): readonly string[] => [
+  ...optionsBySide[side].map(({ name }) => name),
+  'timeoutMs',
+  'traceparent',
+  'signal'
+]
 
 const writing = namesOn('write')
 const replacing = [...writing, 'context', 'ifMatch'] as const

@@ -6,6 +6,7 @@ import { isSessionToken, sessionOf } from '../../model/session/session-token.ts'
 import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
 import { type Clock, pause } from '../../runtime/clock.ts'
 import { SessionStore } from '../session/session-store.ts'
+import { abortable, type CallOptions, signalOf } from './abort.ts'
 import { Bucket } from './bucket.ts'
 import type { BucketPorts } from './bucket-ports.ts'
 import { type Cleared, clearKeys, dropBucket, type DropOptions } from './clear.ts'
@@ -19,8 +20,9 @@ import { bad, checkNames, flag, timeoutOf, wholeNumber } from './operation-optio
 import { type ResolverOptions, Resolvers } from './resolvers.ts'
 import { SessionMemory, sessionKeysDefault, sessionKeysMax } from './session-memory.ts'
 import type { StoreCore, StoreCoreFigures } from './store-core.ts'
+import type { StoreKey } from './store-key.ts'
 import { anyValue, anyValueWithBigints, type ValueCodec } from './value-codec.ts'
-import { watchEventsDefault, watchEventsMax, type StoreEvent, type WatchOptions } from './watch.ts'
+import { watchEventsDefault, watchEventsMax, type StoreWatch, type WatchOptions } from './watch.ts'
 
 export interface BucketOptions<T> {
   /** How values are converted to bytes. Default: bytes are stored unchanged, everything else as JSON. */
@@ -43,7 +45,7 @@ export interface StorePorts {
   pause?(ms: number): Promise<void>
   /** Sends an admin request. @returns the JSON of its reply */
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
-  watch(bucket: string, eventsMax: number, options: WatchOptions): AsyncIterable<StoreEvent>
+  watch(bucket: string, eventsMax: number, options: WatchOptions): StoreWatch & { endOn(signal: AbortSignal): void }
   /** Releases all resources. */
   close(): Promise<void>
 }
@@ -69,7 +71,7 @@ export interface StoreFigures extends StoreCoreFigures {
 }
 
 export interface Session {
-  bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>
+  bucket<T = unknown, K extends StoreKey = StoreKey>(name: string, options?: BucketOptions<T>): Bucket<T, K>
 }
 
 /** Buckets through which one client sees its own writes, and never older values than before. Created by `Store.session`. */
@@ -107,6 +109,7 @@ export class Store implements Session {
       keys: (bucket, options) => listedKeys(ports.admin, bucket, options, settings.timeoutMs),
       clear: (bucket, options) => clearKeys(ports.admin, bucket, options),
       watch: (bucket, options) => this.#watch(bucket, options),
+      admin: (name, request, timeoutMs) => ports.admin(name, request, timeoutMs),
       updates: new KeyQueue(),
       doubtful: new DoubtfulReads(),
       resolvers: this.#resolvers,
@@ -117,7 +120,7 @@ export class Store implements Session {
   }
 
   /** @throws {BadRequest} the name of the bucket is not valid */
-  bucket<T = unknown>(name: string, options: BucketOptions<T> = {}): Bucket<T> {
+  bucket<T = unknown, K extends StoreKey = StoreKey>(name: string, options: BucketOptions<T> = {}): Bucket<T, K> {
     return this.#bucket(name, options, this.#forBuckets, undefined)
   }
 
@@ -187,14 +190,26 @@ export class Store implements Session {
     return { ...this.#ports.core.figures(), merged, mergesFailed: failed }
   }
 
-  /** Sends a request to `<cluster>.admin.<name>`. docs/admin.md lists the requests and their rights. @throws {StoreError} */
-  admin<Name extends AdminName>(name: Name, request?: AdminRequest<Name>, timeoutMs?: number): Promise<AdminReply<Name>>
+  /**
+   * Sends a request to `<cluster>.admin.<name>`. docs/admin.md lists the requests and their rights.
+   * @param options a number is the timeout in milliseconds
+   * @throws {StoreError}
+   */
+  admin<Name extends AdminName>(
+    name: Name,
+    request?: AdminRequest<Name>,
+    options?: number | CallOptions
+  ): Promise<AdminReply<Name>>
   /** For requests and members that this release does not know. */
-  admin(name: string, request?: Readonly<Record<string, unknown>>, timeoutMs?: number): Promise<unknown>
-  async admin(name: string, request: Readonly<Record<string, unknown>> = {}, timeoutMs?: number): Promise<unknown> {
+  admin(name: string, request?: Readonly<Record<string, unknown>>, options?: number | CallOptions): Promise<unknown>
+  async admin(name: string, request: Readonly<Record<string, unknown>> = {}, options?: number | CallOptions): Promise<unknown> {
     if (!/^[a-z][a-z0-9-]{0,63}(\.[a-z][a-z0-9-]{0,63})?$/.test(name))
       throw badRequest(`${JSON.stringify(name)} is not an admin request`)
-    return await this.#ports.admin(name, request, timeoutOf(timeoutMs, this.#settings.timeoutMs))
+    const call = typeof options === 'object' ? options : { timeoutMs: options }
+    checkNames(call, ['timeoutMs', 'signal'])
+    const timeoutMs = timeoutOf(call.timeoutMs, this.#settings.timeoutMs)
+    // The client does not know which requests only read.
+    return await abortable(call, () => this.#ports.admin(name, request, timeoutMs), true)
   }
 
   /** Releases locks, ends requests in flight with `Unavailable`, ends watches, and closes the connections. */
@@ -203,7 +218,16 @@ export class Store implements Session {
     await Promise.all([this.#ports.close(), this.#resolvers.calls.close()])
   }
 
-  #bucket<T>(name: string, options: BucketOptions<T>, ports: BucketPorts, memory: SessionMemory | undefined): Bucket<T> {
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  #bucket<T, K extends StoreKey>(
+    name: string,
+    options: BucketOptions<T>,
+    ports: BucketPorts,
+    memory: SessionMemory | undefined
+  ): Bucket<T, K> {
     checkNames(options, ['codec', 'bigints'])
     if (flag('bigints', options.bigints) === true && options.codec !== undefined)
       throw badRequest('codec and bigints exclude each other: give only one')
@@ -211,7 +235,7 @@ export class Store implements Session {
     const wrong = bucketFault(name)
     if (wrong !== undefined) throw errorOf(wrong)
     const json: ValueCodec<unknown> = options.bigints === true ? anyValueWithBigints : anyValue
-    return new Bucket<T>(name, ports, options.codec ?? (json as ValueCodec<T>), memory)
+    return new Bucket<T, K>(name, ports, options.codec ?? (json as ValueCodec<T>), memory)
   }
 
   /** The merge function that a bucket names; '' if it names none. */
@@ -222,13 +246,16 @@ export class Store implements Session {
     return typeof properties?.merge === 'string' ? properties.merge : ''
   }
 
-  #watch(bucket: string, options: WatchOptions): AsyncIterable<StoreEvent> {
-    checkNames(options, ['eventsMax', 'onReady', 'onGap'])
+  #watch(bucket: string, options: WatchOptions): StoreWatch {
+    checkNames(options, ['eventsMax', 'onReady', 'onGap', 'signal'])
+    const signal = signalOf(options)
     for (const name of ['onReady', 'onGap'] as const)
       if (options[name] !== undefined && typeof options[name] !== 'function') throw badRequest(`${name} has to be a function`)
     const eventsMax =
       options.eventsMax === undefined ? watchEventsDefault : wholeNumber('eventsMax', options.eventsMax, 1, watchEventsMax)
-    return this.#ports.watch(bucket, eventsMax, options)
+    const events = this.#ports.watch(bucket, eventsMax, options)
+    if (signal !== undefined) events.endOn(signal)
+    return events
   }
 }
 

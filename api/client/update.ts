@@ -1,12 +1,13 @@
 import type { Got, QuorumOptions, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { fault } from '../../model/fault.ts'
+import type { AbortOptions } from './abort.ts'
 import { errorOf, KeyExists, PreconditionFailed, type StoreError } from './errors.ts'
 import { etagOf } from '../reading.ts'
 import type { Ttl } from './operation-options.ts'
 import { storedOf, type Reading, type Stored } from './found.ts'
 
-export interface UpdateOptions<T> {
+export interface UpdateOptions<T> extends AbortOptions {
   /**
    * Merges several concurrent values, newest first, into one. Called only if there are several. Default: the bucket's own merge
    * function. Without either, such a key is refused with `TooManySiblings`, because choosing one value would discard the others.

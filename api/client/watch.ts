@@ -1,10 +1,12 @@
 import { textOfBytes } from '../json-value.ts'
+import type { AbortOptions } from './abort.ts'
+import type { StoreKey } from './store-key.ts'
 
 /** An accepted write, as its event describes it. */
-export interface StoreEvent {
+export interface StoreEvent<K extends StoreKey = StoreKey> {
   readonly bucket: string
   /** Text if the key's bytes are UTF-8, otherwise the bytes. */
-  readonly key: string | Uint8Array
+  readonly key: K
   readonly op: 'put' | 'delete'
   /** Content type of a put. */
   readonly contentType: string | undefined
@@ -36,7 +38,10 @@ export interface WatchGap {
   readonly hosts: readonly string[]
 }
 
-export interface WatchOptions {
+/** The events of a bucket, for one loop. Created by `Bucket.watch`. */
+export interface StoreWatch<K extends StoreKey = StoreKey> extends AsyncIterable<StoreEvent<K>>, AsyncDisposable {}
+
+export interface WatchOptions extends AbortOptions {
   /** Most events that wait for the reader; default 10,000. */
   readonly eventsMax?: number | undefined
   /** Called once events are being received. Earlier writes are not reported. */

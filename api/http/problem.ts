@@ -24,7 +24,8 @@ const titles: Readonly<Record<FaultCode, string>> = Object.freeze({
   timeout: 'Time-out',
   storage_full: 'Storage is full',
   storage_failed: 'Storage failed',
-  corrupt_record: 'Corrupt record'
+  corrupt_record: 'Corrupt record',
+  aborted: 'Aborted'
 })
 
 /** A fault as members of a problem document, ordered for human readers. */

@@ -283,3 +283,86 @@ t.test('batch: options beside the key, or for the whole batch → they take effe
   t.match(await errorOf(bucket.batch([], { ifMatch: '1f' } as never)), { message: /"ifMatch" is unknown/ })
   await store.close()
 })
+
+/** A store whose listings give these pages, with the requests for them. */
+function listingRig(...pages: readonly unknown[][]) {
+  const asked: Readonly<Record<string, unknown>>[] = []
+  const rig = storeRig({
+    admin: async (_, request) => {
+      asked.push(request)
+      const page = Number(request['cursor'] ?? 0)
+      return { keys: pages[page], cursor: page + 1 < pages.length ? String(page + 1) : null }
+    }
+  })
+  const all = async <I>(items: AsyncIterable<I>): Promise<I[]> => {
+    const found: I[] = []
+    for await (const item of items) found.push(item)
+    return found
+  }
+  return { asked, all: <I>(items: AsyncIterable<I>) => rig.run(all(items)), ...rig }
+}
+
+t.test('has: a value, even null or one that the codec cannot read → true; none or a deleted one → false', async t => {
+  const { store, run } = storeRig()
+  const bucket = store.bucket('b')
+  await run(Promise.all([bucket.put('null', null), bucket.put('gone', 1)]))
+  await run(bucket.putBytes('broken', Buffer.from('{'), { contentType: 'application/json' }))
+  await run(bucket.delete('gone'))
+  t.same(await run(Promise.all(['null', 'broken', 'gone', 'never'].map(key => bucket.has(key)))), [true, true, false, false])
+  await store.close()
+})
+
+t.test('entries: a listed key has no value any more → it is left out, and the limit counts only the others', async t => {
+  const { store, run, all, asked } = listingRig(['a', 'gone'], ['b', 'c'], ['d'])
+  const bucket = store.bucket<{ name: string }>('b')
+  for (const name of 'abcd') await run(bucket.put(name, { name }))
+  const entries = await all(bucket.entries({ prefix: 'p', from: 'f', to: 't', limit: 2 }))
+  t.strictSame(entries, [
+    { key: 'a', ...(await run(bucket.get('a'))) },
+    { key: 'b', ...(await run(bucket.get('b'))) }
+  ])
+  t.match(asked, { length: 2, 0: { prefix: 'p', from: 'f', to: 't', limit: 2 } })
+  t.same(await all(bucket.entries({ limit: 0 })), [])
+  t.same(await all(bucket.keys({ limit: 3 })), ['a', 'gone', 'b'])
+  t.equal((await all(bucket.entries())).length, 4)
+  for (const wrong of [{ limit: -1 }, { limit: 1.5 }, { keysAs: 'hex' }, { values: true }, { prefix: 7 }])
+    t.throws(() => bucket.entries(wrong as never), { code: 'bad_request' })
+  await store.close()
+})
+
+t.test('listings: a key that is not UTF-8 → never comes typed as a string; bytes are given if asked for', async t => {
+  const { store, run, all } = listingRig(['a', { key_base64: '/w==' }])
+  const bucket = store.bucket('b')
+  const bytes = [Uint8Array.of(97), Uint8Array.of(255)]
+  for (const key of bytes) await run(bucket.put(key, 1))
+  const refusal = { code: 'bad_request', message: /ff \(in hex\) is not UTF-8/ }
+  await t.rejects(all(bucket.entries() satisfies AsyncIterable<{ key: string }>), refusal)
+  await t.rejects(all(bucket.keys({ keysAs: 'text' }) satisfies AsyncIterable<string>), refusal)
+  t.strictSame(await all(bucket.keys({ keysAs: 'bytes' }) satisfies AsyncIterable<Uint8Array>), bytes)
+  t.strictSame(
+    (await all(bucket.entries({ keysAs: 'bytes' }))).map(({ key }): Uint8Array => key),
+    bytes
+  )
+  // This would not compile if the keys were typed as strings.
+  t.same(
+    (await all(bucket.keys())).map(key => key instanceof Uint8Array),
+    [false, true]
+  )
+  await store.close()
+})
+
+t.test('configure: NaN, which JSON would turn into a reset → refused unsent; names and values are typed', async t => {
+  const asked: unknown[] = []
+  const { store } = storeRig({ admin: async (name, request) => (asked.push([name, request]), { bucket: 'b', n: 3 }) })
+  const bucket = store.bucket('b')
+  t.strictSame(await bucket.configure({ type: 'counter', ttl: null }), { n: 3 })
+  t.equal((await bucket.properties()).n satisfies number, 3)
+  await t.rejects(bucket.configure({ ttl: Number.NaN }), { code: 'bad_request', message: /ttl is NaN/ })
+  t.same(asked, [
+    ['bucket-set', { bucket: 'b', properties: { type: 'counter', ttl: null } }],
+    ['bucket-get', { bucket: 'b' }]
+  ])
+  // @ts-expect-error there is no such type
+  await bucket.configure({ type: 'list' })
+  await store.close()
+})

@@ -4,11 +4,12 @@ import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { build } from 'esbuild'
 import t from 'tap'
 import { connect, startHost } from '../../index.ts'
 import { root } from '../project/checkout.ts'
 import { natsBinary } from '../bus/nats-fixture.ts'
-import { freeBasePort, until } from './cluster-rig.ts'
+import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
 import { examplesOf, ofThisBuild, patternOf, run } from './document-examples.ts'
 
 /** Other programs may use the default ports. */
@@ -150,4 +151,59 @@ t.test('examples/orders: killed right after an order, and started again → ever
   t.same(await second.ended, [0, null])
   t.match(out, 'o-3: 12.50 from alice')
   t.equal(out.match(/^o-1: /gm)?.length, 1)
+})
+
+const bundledProgram = `import { connect } from 'carillon/client'
+
+async function main(servers: string, name: string) {
+  await using store = await connect({ servers, signal: AbortSignal.timeout(15_000) })
+  const bells = store.bucket<string, string>(name)
+  await bells.configure({ ttl: 600 })
+  await using feed = bells.changes()
+  await using watch = bells.watch()
+  await feed.ready()
+  for (const key of 'cab') await bells.put(key, key.repeat(2_000))
+  const entries = []
+  for await (const { key, value } of bells.entries({ limit: 2 })) entries.push(key + value.length)
+  const { ttl } = await bells.properties()
+  console.log(entries.join(), await bells.has('c'), await bells.has('d'), ttl, (await feed.next()).done, 'require' in globalThis)
+}
+main(process.argv[2], process.argv[3])
+`
+
+t.test('carillon/client: bundled as ESM and CommonJS → no warning, nothing of a host, and both run against one', async t => {
+  // Outside the checkout, so that the bundles find no packages.
+  const folder = temporaryDirectory(t)
+  const ports = { httpPort: 0, natsPort: 0, routePort: 0, monitorPort: 0 }
+  const host = await startHost({ name: 'a', data: join(folder, 'a'), logLevel: 'error', threads: 1, ...ports })
+  t.teardown(() => host.stop())
+  for (const [format, file] of [
+    ['esm', 'app.mjs'],
+    ['cjs', 'app.cjs']
+  ] as const) {
+    const outfile = join(folder, file)
+    const stdin = { contents: bundledProgram, loader: 'ts', resolveDir: root } as const
+    const { warnings, metafile } = await build({
+      stdin,
+      outfile,
+      format,
+      bundle: true,
+      platform: 'node',
+      target: 'node20',
+      metafile: true,
+      absWorkingDir: root
+    })
+    t.same(warnings, [])
+    const ofHosts = /lmdb|fastify|^build\/(?:deploy|ops|storage|simulation|api\/(?:http|nats))\/|^build\/actors\//
+    const ofMessages = /(?:wire|-protocol|option-table|ring-view|request-id|reply-times|lock-claim)\.js$/
+    t.same(
+      Object.keys(metafile.inputs).filter(path => ofHosts.test(path) && !ofMessages.test(path)),
+      []
+    )
+    t.equal(await run(process.execPath, [outfile, host.nats, format]), 'a2000,b2000 true false 600 false false\n')
+  }
+  const statusOf = async (key: string) => (await fetch(`${host.http}/api/v1/buckets/esm/keys/${key}`, { method: 'HEAD' })).status
+  t.same([await statusOf('c'), await statusOf('d')], [200, 404])
+  await host[Symbol.asyncDispose]()
+  t.equal(await host.ended, undefined)
 })
