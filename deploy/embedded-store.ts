@@ -1,12 +1,14 @@
 import { Worker } from 'node:worker_threads'
 import { clientDefaults } from '../api/client/client-options.ts'
-import { errorOf } from '../api/client/errors.ts'
+import { errorOf, Unavailable } from '../api/client/errors.ts'
 import { bad, checkNames } from '../api/client/operation-options.ts'
 import { Store } from '../api/client/store.ts'
 import { StoreCore } from '../api/client/store-core.ts'
 import { threadAddressOf } from '../bus/bus.ts'
 import { fault } from '../model/fault.ts'
+import { probeKeyOf } from '../model/probe-key.ts'
 import { localPorts } from '../ops/local-store.ts'
+import { pause } from '../runtime/clock.ts'
 import { guardExit, guardProcessExit } from '../runtime/exit-guard.ts'
 import { systemClock } from '../runtime/system-clock.ts'
 import { ConfigurationError } from './configuration/configuration-error.ts'
@@ -24,6 +26,10 @@ export interface OpenOptions {
 
 /** How long the exit of the process waits for a store that is still open. */
 const exitMsMax = 10_000
+
+/** How often, and at what interval, a store that opens checks that its data thread serves. After that, requests say what is wrong. */
+const probesMax = 500
+const probePauseMs = 10
 
 /** The hosts that run in this process. `exit` is one event for all of them. */
 const running = new Set<HostThread>()
@@ -100,7 +106,7 @@ async function storeOn(thread: HostThread, { host, busPort }: Opened & { kind: '
     await ports.close()
     return error
   })
-  await Promise.race([core.ready(), ended])
+  await Promise.race([serving(core), ended])
   if (core.isClosed) throw failed(await ended)
   let closing: Promise<void> | undefined
   const close = async (): Promise<void> => {
@@ -110,4 +116,15 @@ async function storeOn(thread: HostThread, { host, busPort }: Opened & { kind: '
     if (error !== undefined) throw failed(error)
   }
   return new Store({ ...ports, close: () => (closing ??= close()) }, clientDefaults)
+}
+
+/** Waits until the data thread knows the ring. It may learn it after the program, and refuses requests until then. */
+async function serving(core: StoreCore): Promise<void> {
+  await core.ready()
+  const key = probeKeyOf('get', 0, core.view!.partitions)
+  for (let left = probesMax; left > 0 && !core.isClosed; left--) {
+    const answer: unknown = await core.get(key, {}, clientDefaults.timeoutMs).catch((error: unknown) => error)
+    if (!(answer instanceof Unavailable)) return
+    await pause(systemClock, probePauseMs)
+  }
 }

@@ -4,10 +4,11 @@ import { type Act, AuditTrail } from '../ops/audit/audit-trail.ts'
 import { errorOf } from '../runtime/crash.ts'
 import { PortExchange } from '../runtime/port-bus.ts'
 import { systemClock } from '../runtime/system-clock.ts'
+import { identityIn } from '../storage/host-identity.ts'
 import { readConfiguration } from './configuration/configuration.ts'
 import { ConfigurationError, type ConfigurationProblem } from './configuration/configuration-error.ts'
 import { runHost } from './host.ts'
-import { type HostStartCode, HostStartError } from './host-start-error.ts'
+import { type HostStartCode, HostStartError, under } from './host-start-error.ts'
 import type { RunningHost } from './running-host.ts'
 
 /*
@@ -46,8 +47,10 @@ async function start(): Promise<void> {
   try {
     // One data thread serves about as many requests as the program's one thread can send.
     const from = { hostname: 'carillon', workingDirectory: process.cwd(), given: { ...given, threads: 1 } }
+    const { settings } = readConfiguration(from)
+    const { name, cluster } = (await under('data_refused', () => identityIn(settings.data))) ?? settings
     const exchange = new PortExchange()
-    host = await runHost(readConfiguration(from).settings, noOutput, 'name', exchange)
+    host = await runHost({ ...settings, name: given.name ?? name, cluster }, noOutput, 'name', exchange)
     void host.ended.then(stop)
     const busPort = exchange.attach(threadAddressOf(host.name, 'api'))
     program.postMessage({ kind: 'open', host: host.name, busPort } satisfies Opened, [busPort])

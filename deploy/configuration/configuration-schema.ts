@@ -20,7 +20,8 @@ export const hostSettingsSchema = Type.Object(
       pattern: '^(?!(client|all)$)[A-Za-z0-9_-]{1,64}$',
       allowed: '1 to 64 of A-Z a-z 0-9 _ -, except "client" and "all"',
       defaultText: "the machine's hostname",
-      description: 'Name of the host, unique in its cluster. It is part of bus subjects and of the default data directory.'
+      description:
+        'Name of the host, unique in its cluster. It is part of bus subjects and of the default data directory. A directory of `openStore` keeps its name.'
     }),
     cluster: Type.String({
       default: 'carillon',

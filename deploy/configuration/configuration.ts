@@ -153,7 +153,7 @@ function gatherDefaults(gathered: Gathered, hostname: string): void {
 }
 
 /** File in which `openStore` leaves the name of its host, so that the directory works under any hostname. */
-export const nameFile = 'name'
+export const nameFile = 'host-name'
 
 function takeStoredName({ values }: Gathered, workingDirectory: string): void {
   if (typeof values.data !== 'string') return

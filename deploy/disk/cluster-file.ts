@@ -105,7 +105,7 @@ export function claimForProgram({ data, name, cluster }: Configuration['settings
   const found = identityIn(data)
   const refusal = found && otherHostOf(data, found, { name, cluster })
   if (refusal !== undefined) throw new Error(refusal)
-  if (!existsSync(join(data, nameFile))) replaceFile(join(data, nameFile), `${name}\n`)
+  if (found === undefined || !existsSync(join(data, nameFile))) replaceFile(join(data, nameFile), `${name}\n`)
 }
 
 /** Whether the directory holds a cluster of one host. Such a host cannot join another cluster. */

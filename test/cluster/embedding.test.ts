@@ -22,6 +22,13 @@ const codeOf = (mark: string) => {
   return example
 }
 
+t.test('docs/typescript.md: a store inside a program → it prints the documented output and exits', async t => {
+  const { code, printed } = codeOf('openStore({')
+  const file = join(t.testdir(), 'store.mjs')
+  writeFileSync(file, ofThisBuild(code).replace('./data/app', join(t.testdirName, 'app')))
+  t.match((await run(process.execPath, [file])).trim(), patternOf(printed))
+})
+
 t.test('docs/typescript.md: the first program → it prints the documented output and exits', async t => {
   const { code, printed } = codeOf('host.store()')
   const file = join(t.testdir(), 'first.mjs')

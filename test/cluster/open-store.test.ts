@@ -31,7 +31,7 @@ async function keysOf(store: Store, bucket: string): Promise<string[]> {
 }
 
 t.test(
-  'openStore: two directories in one process → each has its own data, buckets of every type, watches and an audit',
+  'openStore: two directories in one process → each has its own data, buckets of every type, watches, locks and feeds',
   async t => {
     const folder = temporaryDirectory(t)
     const data = join(folder, 'one')
@@ -44,8 +44,8 @@ t.test(
       const events = users.watch({ onReady: () => resolve(events) })[Symbol.asyncIterator]()
     })
     const events = await isReady
-    await users.put('ada', { born: 1815 })
-    await users.put('bytes', Buffer.from([0, 255]))
+    await users.set('ada', { born: 1815 })
+    await users.set('bytes', Buffer.from([0, 255]))
     t.match((await events.next()).value, { bucket: 'users', key: 'ada', op: 'put' })
     t.same((await users.get('ada'))?.value, { born: 1815 })
     t.same([...((await users.get('bytes'))!.value as Uint8Array)], [0, 255])
@@ -60,6 +60,18 @@ t.test(
     t.match(JSON.stringify(await store.admin('audit')), /"door":"program".*"act":"bucket-set"/)
     t.match(await store.admin('metrics'), /carillon_store_writes_total/)
 
+    const lock = await store.lock('job')
+    await t.rejects(store.lock('job', { waitMs: 0 }))
+    await lock.release()
+    t.same([await users.clear({ prefix: 'b' }), await keysOf(store, 'users')], [{ deleted: 1 }, ['ada']])
+
+    const feed = users.changes()
+    await feed.ready()
+    await users.set('bob', 1)
+    const { position } = (await feed.next()).value!
+    await feed.return()
+    await users.set('eve', 2)
+
     await t.rejects(openStore({ data }), { name: 'HostStartError', code: 'data_in_use', message: /in use by this very process/ })
     await t.rejects(openStore({ data, name: 'a b' }), { name: 'ConfigurationError', message: /name is "a b"/ })
     await t.rejects(openStore({ data, port: 1 } as never), { code: 'bad_request', message: /port/ })
@@ -67,6 +79,12 @@ t.test(
     await store.close()
     await t.rejects(users.get('ada'), { code: 'unavailable' })
     await t.rejects(openStore({ data, name: 'b' }), { code: 'data_refused', message: /holds the data of host carillon/ })
+
+    const again = await openStore({ data })
+    t.teardown(() => again.close())
+    const resumed = again.bucket('users').changes({ since: position, onGap: gap => t.fail(gap.why) })
+    t.match((await resumed.next()).value, { key: 'eve', value: 2 }, 'a feed resumes after a close')
+    await again.close()
   }
 )
 
