@@ -3,6 +3,7 @@ import type { WorkMessage } from '../actors/repair/work-protocol.ts'
 import { addressOf, threadAddressOf } from '../bus/bus.ts'
 import type { Key } from '../model/key.ts'
 import { playCalmPhase } from './calm-phase.ts'
+import { ClearCrew } from './clear-crew.ts'
 import { startCrew, treeOf } from './client-crew.ts'
 import { ConsistentCrew } from './consistent-crew.ts'
 import { checkElements } from './elements.ts'
@@ -97,6 +98,7 @@ class Run {
   readonly #feeds = new FeedCrew()
   readonly #expiry: ExpiryCrew
   readonly #locks: LockCrew
+  readonly #clears: ClearCrew
 
   constructor(scenario: Scenario, observer: RunObserver) {
     this.#scenario = scenario
@@ -123,6 +125,7 @@ class Run {
     this.#consistent = new ConsistentCrew(this.#cluster)
     this.#expiry = new ExpiryCrew(this.#cluster, this.#check)
     this.#locks = new LockCrew(this.#cluster)
+    this.#clears = new ClearCrew(this.#cluster, this.#check, () => !this.#injector.hasLostData)
     this.#injector = new FaultInjector(this.#cluster, text => observer.onFault?.(this.#cluster.clock.now(), text))
     this.#course = this.#courseOf(scenario)
     observer.onCluster?.(this.#cluster)
@@ -264,6 +267,7 @@ class Run {
     if (this.#scenario.hasLocks === true) this.#locks.start(common)
     if (this.#scenario.hasFeeds === true)
       this.#feeds.start(this.#cluster.simulation, [...clients, 'decided'], common, this.#check)
+    if (this.#scenario.hasClears === true) this.#clears.start(common, this.#scenario.isConsistent === true && datacenters === 1)
     if (this.#scenario.hasExpiry === true) this.#expiry.start(common, this.#scenario.isConsistent === true && datacenters === 1)
   }
 
@@ -367,7 +371,13 @@ class Run {
   #readAll(): void {
     const cluster = this.#cluster
     const finals = new Map<Key, string[]>()
-    const keys = [...this.#history.keys.keys(), ...this.#tallies.keys, ...this.#consistent.keys, ...this.#expiry.keys]
+    const keys = [
+      ...this.#history.keys.keys(),
+      ...this.#tallies.keys,
+      ...this.#consistent.keys,
+      ...this.#expiry.keys,
+      ...this.#clears.keys
+    ]
     const tree = treeOf(finalReader, { hosts: this.#names(), keys, level: 'all', finals })
     cluster.simulation.host('reader').thread('client', { tree })
     cluster.simulation.runUntil(() => finals.size === keys.length, readersMsMax)
@@ -388,10 +398,9 @@ class Run {
   #final(key: Key, values: readonly string[]): void {
     if (this.#tallies.keys.includes(key)) return this.#tallies.check(key, values, !this.#injector.hasLostData, this.#check)
     if (this.#consistent.keys.includes(key)) return this.#checkConsistent(key, values)
-    if (this.#expiry.has(key)) {
-      const clocks = this.#scenario.faults.every(({ kind }) => kind !== 'skew')
-      return this.#expiry.check(key, values, { disks: !this.#injector.hasLostData, clocks })
-    }
+    const clocks = this.#scenario.faults.every(({ kind }) => kind !== 'skew')
+    if (this.#expiry.has(key)) return this.#expiry.check(key, values, { disks: !this.#injector.hasLostData, clocks })
+    if (this.#clears.keys.includes(key)) return this.#clears.check(key, values, clocks)
     const { acknowledged } = this.#history.of(key)
     this.#check.read(key, values, { acknowledged, isFinal: true }, 'the last read')
     if (!this.#injector.hasLostData) this.#feeds.check(key, values, this.#check)

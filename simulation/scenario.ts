@@ -40,6 +40,8 @@ export interface Scenario {
   readonly hasExpiry?: boolean
   /** Whether further clients compete for locks; omitted: no. */
   readonly hasLocks?: boolean
+  /** Whether a further client clears keys and drops buckets; omitted: no. */
+  readonly hasClears?: boolean
   /** Whether hosts store the same versions in different forms; omitted: no. */
   readonly mixesForms?: boolean
   /** Whether requests arrive in bursts at busy hosts, and so travel in longer lists; omitted: no. */
@@ -99,6 +101,8 @@ const feedingShare = 10
 const lockingShare = 4
 /** One run in this many has values that expire. */
 const expiringShare = 3
+/** In one of this many runs, keys are cleared. */
+const clearingShare = 3
 /**
  * Size limits for runs with large values. A key becomes full either by the number of values or by their bytes. Clients that merge
  * a full key at the same moment each add a value, and all of these have to fit.
@@ -145,6 +149,7 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     ...(seed % feedingShare === 0 ? { hasFeeds: true } : {}),
     ...(seed % expiringShare === 2 ? { hasExpiry: true } : {}),
     ...((options.hasLocks ?? (seed % lockingShare === 3 && workloads.length === workloadNames.length)) ? { hasLocks: true } : {}),
+    ...(seed % clearingShare === 1 && workloads.length === workloadNames.length ? { hasClears: true } : {}),
     ...(drawnClients.includes('large') ? drawSizes(dice.fork('large')) : {}),
     faults:
       drawnCourse?.faults ??

@@ -1,16 +1,17 @@
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import type { Key } from '../../model/key.ts'
+import { bucketOf, type Key } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { wireOfAll, wireOfEveryday } from '../../model/wire-version.ts'
-import type { ServedProperties } from '../ring/bucket-table.ts'
-import { epochOfAll } from '../ring/floor-owners.ts'
+import type { RingKeeperReply } from '../membership/ring-keeper-protocol.ts'
+import { propertiesOf, type ServedProperties, versionOf } from '../ring/bucket-table.ts'
+import { awayOf, epochOfAll } from '../ring/floor-owners.ts'
 import { type HostView, hostsOfAll, isReachableDirectly, type RingView } from '../ring/ring-view.ts'
 import { clearerName, type ClearOrder, clearPasses, type ClearReply } from './clearer-protocol.ts'
 
-/** How far a clear has come. Any host can continue from it. */
+/** How far a clear or a drop has come. Any host can continue from it. */
 export interface ClearProgress {
-  /** Index into `clearPasses`; their number once the clear is complete. */
+  /** Index into `clearPasses`; their number once all are complete. */
   readonly pass: number
   /** The ring and the properties for which the passes so far hold; '' before the first step. */
   readonly terms: string
@@ -22,6 +23,10 @@ export interface ClearProgress {
   /** Steps in a row in which a thread failed without progress. */
   readonly failures: number
   readonly starts: number
+  /** For a drop: the version of the properties that are still to be removed; otherwise 0. */
+  readonly version: number
+  /** Set in the drop of a consistent bucket: a host that missed it would go on voting. */
+  readonly needsAll: boolean
 }
 
 export const noProgress: ClearProgress = Object.freeze({
@@ -31,11 +36,15 @@ export const noProgress: ClearProgress = Object.freeze({
   tickets: {},
   deleted: 0,
   failures: 0,
-  starts: 0
+  starts: 0,
+  version: 0,
+  needsAll: false
 })
 
 /** One order for each thread that takes part. */
 export interface ClearStep {
+  /** If set, the caller has to remove the bucket's properties. There are no orders then. */
+  readonly removesProperties?: boolean
   readonly orders: readonly { readonly to: Ref<ClearOrder>; readonly order: Omit<ClearOrder, 'replyTo'> }[]
   /** @param replies in the order of `orders`; a fault for a thread that did not reply */
   after(replies: readonly (ClearReply | Fault)[]): ClearProgress | Fault
@@ -47,49 +56,64 @@ const failuresMax = 12
 /** How often the passes may begin, since they do so again when the ring changes or another host goes away. */
 const startsMax = 16
 
-export function isCleared({ pass }: ClearProgress): boolean {
-  return pass >= clearPasses.length
+export function isCleared({ pass, version }: ClearProgress): boolean {
+  return pass >= clearPasses.length && version === 0
 }
 
 /**
- * The next step of a clear. The caller sends the orders only while it still waits for the result.
+ * The next step of a clear. A drop clears the bucket, removes its properties, and clears it again: that replaces the tombstones in
+ * which its type has left something.
  * @param keys what the keys begin with, bucket included
  */
-export function clearStep(before: ClearProgress, keys: Key, view: RingView, properties: ServedProperties): ClearStep | Fault {
+export function clearStep(
+  before: ClearProgress,
+  { keys, isDrop }: { readonly keys: Key; readonly isDrop: boolean },
+  { view, table, defaults }: Pick<RingKeeperReply, 'view' | 'table' | 'defaults'>
+): ClearStep | Fault {
+  const properties = propertiesOf(table, bucketOf(keys), defaults)
   const { type = 'plain', n, home } = properties
-  if (wireOfAll(hostsOfAll(view)) < wireOfEveryday)
-    return fault('bad_request', 'some hosts run a release that cannot clear keys: upgrade all hosts first', {
-      outcome: 'refused'
-    })
+  const version = versionOf(table, bucketOf(keys))
   const rings = [view, ...(view.others ?? [])].filter(({ hosts }) => home === undefined || hosts[0]?.dc === home)
-  const hosts = rings.flatMap(ring => ring.hosts).filter(({ isWaiting }) => isWaiting !== true)
-  const away = hosts.filter(host => !isReachableDirectly(host))
-  const epoch = epochOfAll(view)
-  const terms = `${epoch} ${type} ${n}`
-  const holds = terms === before.terms && away.every(({ uid }) => before.away.includes(uid))
-  const progress = holds
-    ? before
-    : { ...before, pass: 0, terms, away: away.map(({ uid }) => uid), tickets: {}, starts: before.starts + 1 }
-  const outcome = before.starts === 0 ? 'refused' : 'indeterminate'
-  const why = rings.map(ring => shortage(ring, progress.away, properties)).find(each => each !== undefined)
-  if (why !== undefined) return { ...why, outcome }
-  if (progress.starts > startsMax)
-    return fault('unavailable', 'hosts keep coming and going: clear the keys again later', { outcome })
+  const away = rings.flatMap(({ hosts }) => hosts).flatMap(host => (isReachableDirectly(host) ? [] : host.uid))
+  const terms = `${epochOfAll(view)} ${type} ${n} ${version}`
+  const holds = terms === before.terms && away.every(uid => before.away.includes(uid))
+  const needsAll = before.needsAll || (isDrop && type === 'consistent')
+  const start = { pass: 0, terms, away, tickets: {}, starts: before.starts + 1, version: isDrop ? version : 0, needsAll }
+  const progress = holds ? before : { ...before, ...start }
+  const why = obstacle(progress, view) ?? rings.map(ring => shortage(ring, progress.away, properties)).find(Boolean)
+  if (why !== undefined) return { ...why, outcome: before.starts === 0 ? 'refused' : 'indeterminate' }
+  // If this step is late and the name is in use again, the terms have changed.
+  if (progress.pass >= clearPasses.length)
+    return { removesProperties: true, orders: [], after: () => ({ ...progress, pass: 0, terms: '', version: 0 }) }
+  const order = { keys, type, version, epoch: epochOfAll(view), isShortOfHosts: progress.away.length > 0 }
+  return stepOfPass(
+    progress,
+    order,
+    rings.flatMap(({ hosts }) => hosts)
+  )
+}
+
+function stepOfPass(
+  progress: ClearProgress,
+  terms: Omit<ClearOrder, 'kind' | 'pass' | 'ticket' | 'replyTo'>,
+  hosts: readonly HostView[]
+): ClearStep {
   // The other datacenters get the deletes from this one. They look for the rest, and count nothing.
-  const countedDc = rings.map(ring => ring.hosts[0]?.dc ?? '').sort()[0]
+  const countedDc = hosts.map(({ dc }) => dc).sort()[0]
   const pass = clearPasses[progress.pass]!
   const hasBegun = Object.keys(progress.tickets).length > 0
   const threads = hosts
-    .filter(({ uid, dc }) => !progress.away.includes(uid) && (pass !== 'first' || dc === countedDc))
+    .filter(
+      ({ uid, dc, isWaiting }) => isWaiting !== true && !progress.away.includes(uid) && (pass !== 'first' || dc === countedDc)
+    )
     .flatMap(host =>
       Array.from({ length: host.threads }, (_, at) => ({ host, thread: threadAddressOf(host.name, `data-${at}`) }))
     )
     .filter(({ thread }) => !hasBegun || Object.hasOwn(progress.tickets, thread))
-  const order = { kind: 'clear-step', keys, pass, type, epoch, isShortOfHosts: progress.away.length > 0 } as const
   return {
     orders: threads.map(({ thread }) => ({
       to: refTo(addressOf(thread, clearerName)),
-      order: { ...order, ticket: progress.tickets[thread] ?? 0 }
+      order: { kind: 'clear-step', ...terms, pass, ticket: progress.tickets[thread] ?? 0 }
     })),
     after(replies) {
       const tickets: Record<string, number> = {}
@@ -107,6 +131,15 @@ export function clearStep(before: ClearProgress, keys: Key, view: RingView, prop
       return { ...progress, pass: progress.pass + (Object.keys(tickets).length === 0 ? 1 : 0), tickets, deleted, failures }
     }
   }
+}
+
+function obstacle({ starts, needsAll }: ClearProgress, view: RingView): Fault | undefined {
+  if (wireOfAll(hostsOfAll(view)) < wireOfEveryday)
+    return fault('bad_request', 'some hosts run a release that cannot clear keys: upgrade all hosts first')
+  if (starts > startsMax) return fault('unavailable', 'the hosts or the properties of the bucket keep changing: try again later')
+  const away = needsAll ? awayOf(view).map(({ name }) => name) : []
+  if (away.length === 0) return undefined
+  return fault('unavailable', `a consistent bucket can be dropped only while all hosts are up: wait for ${away.join(', ')}`)
 }
 
 function failureAt({ name }: HostView, { code, detail }: Fault): Fault {

@@ -22,8 +22,9 @@ export interface ClearOrder {
   /** What the keys begin with, bucket included. */
   readonly keys: Key
   readonly pass: (typeof clearPasses)[number]
-  /** The order is refused unless the thread has the same type for the bucket, and the same ring: see `epochOfAll`. */
+  /** The order is refused unless the thread has the same properties and ring: see `versionOf` and `epochOfAll`. */
   readonly type: BucketType
+  readonly version: number
   readonly epoch: string
   /** Whether some hosts take no part. They may hold a value whose delete only this replica knows, so deletes are sent again. */
   readonly isShortOfHosts: boolean

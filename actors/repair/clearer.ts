@@ -12,7 +12,7 @@ import { decodeSiblings } from '../../model/siblings-codec.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import type { ClearRequest, PutReply } from '../coordinator/coordinator-protocol.ts'
-import { defaultsIn, propertiesOf, type ServedProperties } from '../ring/bucket-table.ts'
+import { defaultsIn, propertiesOf, type ServedProperties, versionOf } from '../ring/bucket-table.ts'
 import { epochOfAll } from '../ring/floor-owners.ts'
 import { type HostView, isReachableDirectly, ownersOf, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
@@ -70,13 +70,13 @@ const scannedMax = 256
 const stepMs = 500
 const askMs = 2_000
 
-const outOfStep = fault('unavailable', 'it does not know the present ring or type of the bucket yet')
+const outOfStep = fault('unavailable', 'it does not know the present ring or properties of the bucket yet')
 const busy = fault('overloaded', `it has ${jobsMax} clears in progress, which is the limit`, { limit: jobsMax })
 const unanswered = fault('timeout', 'an owner did not answer in time')
 
 /**
  * Deletes the keys with a prefix from the partitions of its thread, as ordinary deletes. There is one per data thread.
- * @see docs/decisions/0039-clear.md
+ * @see docs/decisions/0041-clear.md
  */
 export const clearer: Behaviour<Clearer, ClearerMessage, undefined, StoreResources> = {
   kind: 'clearer',
@@ -143,7 +143,8 @@ class Clearer {
     if (shared.ring.news === undefined) return refuse(outOfStep)
     const { view, table } = shared.ring.news
     const properties = propertiesOf(table, bucketOf(keys), defaultsIn(view.replicas, settings.defaults))
-    if (epochOfAll(view) !== order.epoch || (properties.type ?? 'plain') !== order.type) return refuse(outOfStep)
+    const isSame = (properties.type ?? 'plain') === order.type && versionOf(table, bucketOf(keys)) === order.version
+    if (!isSame || epochOfAll(view) !== order.epoch) return refuse(outOfStep)
     const known = [...this.#jobs.values()].find(
       job =>
         ticket !== 0 &&

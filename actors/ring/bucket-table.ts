@@ -77,6 +77,12 @@ export function entryOf(table: BucketTable, bucket: string): BucketEntry | undef
   return Object.hasOwn(table, bucket) ? table[bucket] : bucket === lockBucket ? unusedLocks : undefined
 }
 
+/** The version of a bucket's own properties; 0 if it has none. */
+export function versionOf(table: BucketTable, bucket: string): number {
+  const entry = entryOf(table, bucket)
+  return entry === undefined || entry.removal !== undefined ? 0 : entry.version
+}
+
 /** A bucket's properties as its users have chosen them, whether or not a change of n is complete. */
 export function chosenProperties(
   entry: Pick<BucketEntry, 'properties'> | undefined,

@@ -2,16 +2,14 @@ import { setTimeout as wait } from 'node:timers/promises'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { clearPauseMs, type ClearProgress, clearStep, isCleared, noProgress } from '../../actors/repair/clear-progress.ts'
 import { clearPasses, type ClearReply, clearStepMsMax } from '../../actors/repair/clearer-protocol.ts'
-import { entryOf, propertiesOf } from '../../actors/ring/bucket-table.ts'
-import { awayOf } from '../../actors/ring/floor-owners.ts'
 import type { Ref } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { ordinaryBucketFault, bucketOf, type Key, keyBase64Of, keyOf } from '../../model/key.ts'
+import { keyBase64Of, keyOf, ordinaryBucketFault } from '../../model/key.ts'
 import { isObject, isWhole } from '../../model/value-checks.ts'
 import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { fieldsOf } from '../keys/keys.ts'
-import { valid } from '../request-members.ts'
+import { type Members, valid } from '../request-members.ts'
 
 export interface ClearQuery {
   readonly bucket: string
@@ -31,15 +29,10 @@ export interface ClearShown {
   readonly cursor: string | null
 }
 
-interface Position {
-  readonly progress: ClearProgress
-  /** For a drop: the version of the properties at the last step. 0 if there are none to remove. */
-  readonly version: number
-}
-
 const cursorCharactersMax = 64 * 1024
+const abandoned = fault('unavailable', 'the connection was closed, so keys may be left: try again', { outcome: 'indeterminate' })
 
-/** Deletes keys by their prefix, and drops buckets. Every method may reject with a `StoreError`. */
+/** Deletes keys by their prefix, and drops buckets. */
 export class ClearAdmin {
   readonly #core: StoreCore
   readonly #describe: () => Promise<RingKeeperReply>
@@ -51,56 +44,26 @@ export class ClearAdmin {
     this.#removeProperties = removeProperties
   }
 
+  /** @throws {StoreError} */
   async run({ bucket, prefix, cursor, isAwaited }: ClearQuery): Promise<ClearShown> {
     valid(ordinaryBucketFault(bucket))
     const isDrop = prefix === 'drop'
     const keys = keyOf(bucket, isDrop ? new Uint8Array(0) : prefix)
     const about = `${isDrop ? 'drop' : 'clear'} ${keyBase64Of(keys)}`
-    let position = cursor === undefined || cursor === '' ? { progress: noProgress, version: 0 } : positionOf(cursor, about)
+    let progress = cursor === undefined || cursor === '' ? noProgress : progressOf(cursor, about)
     for (;;) {
-      if (this.#core.isClosed || isAwaited?.() === false)
-        throw errorOf(
-          fault('unavailable', 'the connection was closed, so keys may be left: try again', { outcome: 'indeterminate' })
-        )
-      const described = await this.#describe()
-      const version = isDrop ? versionOf(described, bucket) : 0
-      const progress = await this.#step(position, version, keys, described)
-      position = { progress, version }
-      if (isCleared(progress) && version === 0) return { bucket, deleted: progress.deleted, cursor: null }
-      if (cursor === undefined) continue
-      return {
-        bucket,
-        deleted: progress.deleted,
-        cursor: Buffer.from(JSON.stringify([about, version, progress])).toString('base64url')
-      }
+      if (progress.failures > 0) await wait(clearPauseMs)
+      const step = valid(clearStep(progress, { keys, isDrop }, await this.#describe()))
+      if (this.#core.isClosed || isAwaited?.() === false) throw errorOf(abandoned)
+      if (step.removesProperties === true) await this.#removeProperties(bucket)
+      const replies = step.orders.map(({ to, order }) =>
+        this.#core.ask<ClearReply>(to as Ref<never>, order, clearStepMsMax).catch(faultOf)
+      )
+      progress = valid(step.after(await Promise.all(replies)))
+      if (isCleared(progress)) return { bucket, deleted: progress.deleted, cursor: null }
+      if (cursor !== undefined) break
     }
-  }
-
-  /**
-   * A drop deletes the keys, removes the properties, and then clears what the bucket's type has left in the tombstones.
-   * @param version as in `Position`, for this step
-   */
-  async #step(before: Position, version: number, keys: Key, { view, table, defaults }: RingKeeperReply): Promise<ClearProgress> {
-    const { progress } = before
-    const bucket = bucketOf(keys)
-    const properties = propertiesOf(table, bucket, defaults)
-    // A host that missed the drop would go on voting.
-    const away = version !== 0 && properties.type === 'consistent' ? awayOf(view).map(({ name }) => name) : []
-    if (away.length > 0) {
-      const detail = `a consistent bucket can be dropped only while all hosts are up: wait for ${away.join(', ')}`
-      throw errorOf(fault('unavailable', detail, { outcome: progress.starts === 0 ? 'refused' : 'indeterminate' }))
-    }
-    if (isCleared(progress)) {
-      // If this step is late, the name may be in use again.
-      if (version === before.version) await this.#removeProperties(bucket)
-      return { ...noProgress, deleted: progress.deleted, starts: 1 }
-    }
-    if (progress.failures > 0) await wait(clearPauseMs)
-    const step = valid(clearStep(progress, keys, view, properties))
-    const replies = step.orders.map(({ to, order }) =>
-      this.#core.ask<ClearReply>(to as Ref<never>, order, clearStepMsMax).catch(faultOf)
-    )
-    return valid(step.after(await Promise.all(replies)))
+    return { bucket, deleted: progress.deleted, cursor: Buffer.from(JSON.stringify([about, progress])).toString('base64url') }
   }
 }
 
@@ -109,27 +72,23 @@ function faultOf(error: unknown): Fault {
   throw error
 }
 
-/** @returns 0 if the bucket has no properties of its own */
-function versionOf({ table }: RingKeeperReply, bucket: string): number {
-  const entry = entryOf(table, bucket)
-  return entry === undefined || entry.removal !== undefined ? 0 : entry.version
-}
-
 /** @param about names the work, so that the cursor cannot continue another by mistake @throws {BadRequest} */
-export function positionOf(cursor: string, about: string): Position {
-  const [madeFor, version, progress] = cursor.length > cursorCharactersMax ? [] : fieldsOf(cursor)
-  const { pass, terms, away, tickets, deleted, failures, starts } = isObject(progress)
-    ? progress
-    : ({} as Record<string, unknown>)
-  const isCount = (value: unknown): boolean => isWhole(value, 0, Number.MAX_SAFE_INTEGER)
+export function progressOf(cursor: string, about: string): ClearProgress {
+  const [madeFor, given] = cursor.length > cursorCharactersMax ? [] : fieldsOf(cursor)
+  const members: Members = isObject(given) ? given : {}
+  const { pass, terms, away, tickets, deleted, failures, starts, version, needsAll } = members
   const isValid =
     madeFor === about &&
+    // Only a drop may come to the step that removes the properties.
     (version === 0 || about.startsWith('drop')) &&
     isWhole(pass, 0, clearPasses.length - (version === 0 ? 1 : 0)) &&
     typeof terms === 'string' &&
+    typeof needsAll === 'boolean' &&
     Array.isArray(away) &&
     isObject(tickets) &&
-    [version, deleted, failures, starts, ...(away as unknown[]), ...Object.values(tickets)].every(isCount)
+    [version, deleted, failures, starts, ...(away as unknown[]), ...Object.values(tickets)].every(count =>
+      isWhole(count, 0, Number.MAX_SAFE_INTEGER)
+    )
   if (!isValid) throw badRequest('the cursor is not valid for this request: start again with an empty one')
-  return { version, progress: { pass, terms, away, tickets, deleted, failures, starts } } as Position
+  return { pass, terms, away, tickets, deleted, failures, starts, version, needsAll } as ClearProgress
 }

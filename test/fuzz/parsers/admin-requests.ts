@@ -2,7 +2,7 @@ import { adminAnswer } from '../../../ops/admin-requests.ts'
 import { StoreError } from '../../../api/client/errors.ts'
 import { fullAccess } from '../../../model/access/access.ts'
 import { noProgress } from '../../../actors/repair/clear-progress.ts'
-import { positionOf } from '../../../ops/buckets/clears.ts'
+import { progressOf } from '../../../ops/buckets/clears.ts'
 import { SmallStore } from '../../api/small-store.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
 import { jsonLike } from '../hostile-json.ts'
@@ -35,8 +35,8 @@ export const adminParsers: readonly FuzzedParser[] = [
   fuzzed<string>({
     name: 'cursor of a clear',
     covers: ['ops/buckets/clears.ts'],
-    make: draw => jsonLike(draw, ['drop b', 1, { ...noProgress, away: [7], tickets: { 'a.data-0': 5 } }]),
-    call: text => positionOf(Buffer.from(text).toString('base64url'), 'drop b'),
+    make: draw => jsonLike(draw, ['drop b', { ...noProgress, away: [7], tickets: { 'a.data-0': 5 } }]),
+    call: text => progressOf(Buffer.from(text).toString('base64url'), 'drop b'),
     refusals: [StoreError]
   }),
   fuzzed<string>({

@@ -1,0 +1,133 @@
+import t from 'tap'
+import type { ClearOrder } from '../../actors/repair/clearer-protocol.ts'
+import type { Message } from '../../bus/bus.ts'
+import { descends } from '../../model/causal-context.ts'
+import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
+import { clearing, type Script, scripted } from '../../simulation/clear-crew.ts'
+import { treeOf } from '../../simulation/client-crew.ts'
+import { runScenario } from '../../simulation/run.ts'
+import { drawScenario } from '../../simulation/scenario.ts'
+import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { areEqual } from './exchange-cluster.ts'
+import { servingCluster } from './serving-cluster.ts'
+
+const partitions = 8
+const all = { level: 'all' } as const
+const keysOf = (bucket: string, count: number): Key[] => Array.from({ length: count }, (_, at) => keyOfText(bucket, `a:${at}`))
+let scripts = 0
+
+function play<Result>(cluster: SimulatedCluster, script: Script<Result>): Result {
+  const results: Result[] = []
+  const whole = function* (): Script {
+    results.push(yield* script)
+  }
+  cluster.simulation.host(`script${++scripts}`).thread('client', { tree: treeOf(scripted, whole) })
+  cluster.simulation.runUntil(() => results.length > 0, 120_000, 10)
+  return results[0]!
+}
+
+function clear(cluster: SimulatedCluster, bucket: string, host = 'h1', isDrop = false): number | string {
+  return play(
+    cluster,
+    clearing(keyOfText(bucket, isDrop ? '' : 'a:'), isDrop, () => host)
+  )
+}
+
+function wait({ clock }: SimulatedCluster, ms: number): void {
+  clock.run(clock.now() + ms)
+}
+
+t.test('I34: a host dies, unnoticed at first → the clear succeeds, and the host brings no key back', async t => {
+  const { cluster, client } = servingCluster({ seed: 1, hosts: 3, partitions, isRepairing: true })
+  client.setBucket('single', { n: 1 })
+  client.setBucket('votes', { type: 'consistent' })
+  const keys = [...keysOf('b', 30), ...keysOf('votes', 5)]
+  for (const key of keys) client.put('h1', key, 'old', undefined, all)
+  cluster.kill('h3', false)
+  t.type(clear(cluster, 'b'), 'number')
+  t.equal(clear(cluster, 'votes'), 5)
+  t.match(clear(cluster, 'single'), /only on hosts that are away \(h3\)/)
+  t.match(clear(cluster, 'votes', 'h1', true), /only while all hosts are up: wait for h3/)
+  client.put('h2', keys[0]!, 'new')
+  cluster.start('h3')
+  t.ok(cluster.simulation.runUntil(() => areEqual(cluster.machines), 120_000, 1_000))
+  t.same(
+    keys.flatMap(key => client.values('h3', key, all)),
+    ['new']
+  )
+  t.same(cluster.crashes, [])
+})
+
+t.test('I34: values that only hints hold → they are cleared too', async t => {
+  const { cluster, client } = servingCluster({ seed: 2, hosts: 5, partitions })
+  const [key] = keysOf('b', 1) as [Key]
+  const partition = partitionOf(positionOf(key), partitions)
+  client.put('h1', key, 'old', undefined, all)
+  const owners = cluster.machines.filter(({ disk }) => new Map(disk.pairs(partition)).has(key)).map(({ name }) => name)
+  const { name: other } = cluster.machines.find(({ name }) => !owners.includes(name))!
+  for (const owner of owners) cluster.network.isolate(owner)
+  wait(cluster, 20_000)
+  const hinted = client.put(other, key, 'hinted')
+  t.match(hinted, { kind: 'written', strength: 'sloppy' })
+  cluster.network.heal()
+  wait(cluster, 20_000)
+  t.same(client.values(owners[0]!, key, all), ['old'], 'no handoff runs')
+  t.equal(clear(cluster, 'b'), 1)
+  const reply = client.get(owners[0]!, key, all)
+  const { context, versions } = decodeSiblingsOrEmpty(reply?.kind === 'got' ? reply.siblings : new Uint8Array(0))
+  t.match(versions, [{ tombstone: true }])
+  t.ok(hinted?.kind === 'written' && descends(context, hinted.context), 'the hint cannot bring its value back')
+})
+
+t.test('I34: the orders of an abandoned clear arrive after another has answered → later writes stay', async t => {
+  const { cluster, client } = servingCluster({ seed: 3, hosts: 3, threads: 1, partitions })
+  const buckets = { plain: {}, latest: { resolver: 'last-write-wins' }, votes: { type: 'consistent' } } as const
+  for (const [bucket, properties] of Object.entries(buckets)) {
+    client.setBucket(bucket, properties)
+    const keys = keysOf(bucket, 8)
+    for (const key of keys) client.put('h1', key, 'old', undefined, all)
+    const abandoned = clearing(keyOfText(bucket, 'a:'), false, () => 'h1')
+    const late = play(
+      cluster,
+      (function* () {
+        for (let replies: readonly (Message | undefined)[] = []; ; ) {
+          const { value } = abandoned.next(replies)
+          if (typeof value !== 'object') throw new Error(`the clear has ended: ${value}`)
+          if (value.some(([, order]) => (order(undefined as never) as ClearOrder).ticket > 0)) return value
+          replies = yield value
+        }
+      })()
+    )
+    t.equal(clear(cluster, bucket), 8)
+    for (const key of keys) client.put('h2', key, 'new')
+    wait(cluster, 100)
+    const replies = play(
+      cluster,
+      (function* () {
+        return [...(yield late), ...(yield late)]
+      })()
+    )
+    t.ok(replies.every(reply => reply?.kind === 'clear-stepped'))
+    t.same(
+      keys.map(key => client.values('h3', key, all)),
+      keys.map(() => ['new']),
+      bucket
+    )
+  }
+})
+
+t.test('I34: orders that miss the prefix, or reach beyond it → the simulator reports it', async t => {
+  const scenario = { ...drawScenario({ seed: 1, hosts: 3, minutes: 0.1, clients: 1, faults: [] }), hasClears: true }
+  for (const [wrong, report] of [
+    [(keys: string) => `${keys}~`, /is back/],
+    [(keys: string) => keys.replace(/:$/, ''), /is lost/]
+  ] as const) {
+    const { violations } = runScenario(scenario, {
+      onMessage({ message, isArrival }) {
+        if (isArrival && message.kind === 'clear-step') Object.assign(message, { keys: wrong((message as ClearOrder).keys) })
+      }
+    })
+    t.match(violations[0], { invariant: 'I34', text: report })
+  }
+})
