@@ -1,7 +1,9 @@
 import type { Got, Written } from '../actors/coordinator/coordinator-protocol.ts'
 import { emptyContext, encodeContext } from '../model/causal-context.ts'
+import { stampIn } from '../model/consistent/shown-value.ts'
 import { fault } from '../model/fault.ts'
 import { hexOf } from '../model/hex-word.ts'
+import { lockBucket } from '../model/key.ts'
 import { shownVersions } from '../model/mergeable/folded.ts'
 import { newest, newestFirst, type Sibling } from '../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../model/siblings-codec.ts'
@@ -89,3 +91,8 @@ export function writtenEtag({ digest }: Written): string | undefined {
 
 /** What the doors answer to a touch whose reply has no ETag. */
 export const nothingTouched = Object.freeze(fault('not_found', 'there is no value under this key'))
+
+/** The fence of a lock that was taken or renewed; undefined after any other write. */
+export function writtenFence({ digest, context }: Written, bucket: string): number | undefined {
+  return bucket === lockBucket && digest !== undefined ? stampIn(context) : undefined
+}

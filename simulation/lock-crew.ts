@@ -29,7 +29,7 @@ type LockerContext = Context<LockerMessage, undefined>
 
 const clients = 4
 const names = ['a', 'b']
-const ttlSecondsDrawn = [1, 1, 3]
+const ttlSecondsDrawn = [0.5, 1, 3]
 const requestMs = 1_000
 const lastWaitMs = 120_000
 const troubleEveryMs = 3_000

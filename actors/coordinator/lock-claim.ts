@@ -16,6 +16,8 @@ export interface ClaimTerms {
   readonly holder: Uint8Array
   readonly ttlSeconds: number
   readonly waitMs: number
+  /** Pause before the first attempt; default: none. */
+  readonly delayMs?: number
   /** Longest time for one request, and for all attempts to release. */
   readonly timeoutMs: number
 }
@@ -72,7 +74,9 @@ export class LockClaim {
     this.#terms = terms
     this.#ports = ports
     this.#untilMs = ports.clock.now() + terms.waitMs
-    this.#next()
+    const delayMs = Math.min(terms.delayMs ?? 0, terms.waitMs)
+    if (delayMs > 0) this.#pause = ports.clock.after(delayMs, () => this.#next())
+    else this.#next()
   }
 
   /** Tries again at once, because the lock may be free. */

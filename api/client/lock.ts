@@ -45,6 +45,12 @@ const waitMsDefault = 30_000
 /** Longest pause of a waiting claim, since an event can be lost. It is shorter if the client gets no events. */
 const watchedPauseMsMax = 10_000
 const unwatchedPauseMsMax = 1_000
+/**
+ * A caller that takes a lock again right after releasing it is faster than the event that wakes other clients. So after a turn of
+ * `turnMs`, it waits for `yieldMs`.
+ */
+const turnMs = 250
+const yieldMs = 25
 
 const closed = fault('unavailable', 'the client is closed', { outcome: 'refused' })
 const tooOld = fault('bad_request', 'some hosts run a release without locks: upgrade all hosts first', { outcome: 'refused' })
@@ -58,6 +64,9 @@ export class Locks {
   /** Claims that wait for each lock, oldest first. */
   readonly #waiting = new Map<Key, Set<LockClaim>>()
   #watch: { readonly events: AsyncIterator<StoreEvent>; isWorking: boolean } | undefined
+  /** Locks released within the last `yieldMs`, oldest first, and since when this store had held them without a pause. */
+  readonly #released = new Map<Key, { readonly atMs: number; readonly sinceMs: number }>()
+  #mayWatch = true
   #isClosed = false
 
   constructor(ports: LockPorts, timeoutMs: number) {
@@ -71,9 +80,12 @@ export class Locks {
     checkAbort(signal)
     if (this.#isClosed) throw errorOf(closed)
     const held = new AbortController()
-    const terms = { key, holder: Buffer.from(`"${randomUUID()}"`), ttlSeconds: ttl, waitMs, timeoutMs: this.#timeoutMs }
+    const { clock } = this.#ports
+    const turn = this.#recentlyReleased().get(key)
+    const delayMs = turn !== undefined && turn.atMs - turn.sinceMs >= turnMs ? yieldMs : 0
+    const terms = { key, holder: Buffer.from(`"${randomUUID()}"`), ttlSeconds: ttl, waitMs, delayMs, timeoutMs: this.#timeoutMs }
     return await new Promise((resolve, reject) => {
-      let wasHeld = false
+      let sinceMs: number | undefined
       let onOver: () => void
       const over = new Promise<void>(resolve => (onOver = resolve))
       const release = (): Promise<void> => (claim.end(), over)
@@ -83,12 +95,12 @@ export class Locks {
         this.#stopWaiting(key, claim)
       }
       const claim: LockClaim = new LockClaim(terms, {
-        clock: this.#ports.clock,
+        clock,
         random: () => this.#ports.random(),
         ask: (request, timeoutMs, onReply) => void this.#ask(request, timeoutMs).then(onReply),
         onTaken: () => this.#wait(key, claim),
         onHeld: fence => {
-          wasHeld = true
+          sinceMs = turn !== undefined && delayMs === 0 ? turn.sinceMs : clock.now()
           stopWaiting()
           resolve({
             fence,
@@ -107,8 +119,12 @@ export class Locks {
         },
         onOver: () => {
           this.#claims.delete(claim)
+          if (sinceMs !== undefined) {
+            this.#recentlyReleased().delete(key)
+            this.#released.set(key, { atMs: clock.now(), sinceMs })
+          }
           // After a release, all clients start on the same event. A claim that gave up may have used up an event.
-          if (!wasHeld || this.#watch?.isWorking !== true) this.#wakeFirst(key)
+          if (sinceMs === undefined || this.#watch?.isWorking !== true) this.#wakeFirst(key)
           onOver()
         }
       })
@@ -120,6 +136,14 @@ export class Locks {
   close(): Promise<void>[] {
     this.#isClosed = true
     return [...this.#claims].map(([claim, release]) => (claim.end(closed), release()))
+  }
+
+  #recentlyReleased() {
+    for (const [key, { atMs }] of this.#released) {
+      if (this.#ports.clock.now() - atMs < yieldMs) break
+      this.#released.delete(key)
+    }
+    return this.#released
   }
 
   async #ask(request: ClaimRequest, timeoutMs: number): Promise<ClaimReply> {
@@ -136,7 +160,7 @@ export class Locks {
 
   #wait(key: Key, claim: LockClaim): number {
     this.#waiting.set(key, (this.#waiting.get(key) ?? new Set()).add(claim))
-    if (this.#watch === undefined) void this.#follow()
+    if (this.#watch === undefined && this.#mayWatch) void this.#follow()
     return this.#watch?.isWorking === true ? watchedPauseMsMax : unwatchedPauseMsMax
   }
 
@@ -163,8 +187,9 @@ export class Locks {
     try {
       for (let next = await events.next(); next.done !== true; next = await events.next())
         if (next.value.op === 'delete') this.#wakeFirst(keyIn(lockBucket, next.value.key))
-    } catch {
-      // A user whose grant has a prefix may not watch the bucket.
+    } catch (error) {
+      // A user whose grant has a prefix may not watch the bucket, and each attempt would be audited.
+      if (error instanceof StoreError && error.code === 'forbidden') this.#mayWatch = false
       wakeAll()
     }
     watch.isWorking = false

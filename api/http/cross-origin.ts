@@ -10,6 +10,7 @@ const exposedHeaders = [
   'carillon-answered',
   'carillon-receipt',
   'carillon-error',
+  'carillon-fence',
   'carillon-request-id',
   'carillon-session',
   'etag',

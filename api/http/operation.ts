@@ -9,7 +9,7 @@ import { pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import type { KeyStore } from '../client/store-core.ts'
 import { type KeyEncoding, keyBytesOf, keyEncodings } from '../key-text.ts'
-import { type Reading, writtenEtag } from '../reading.ts'
+import { type Reading, writtenEtag, writtenFence } from '../reading.ts'
 import { badParameter, OptionsReader, oneOf, type StoreOperation, textOptionNames } from '../request-options.ts'
 import { datacenterOf } from '../session/session-read.ts'
 import { SessionStore } from '../session/session-store.ts'
@@ -234,12 +234,14 @@ export function tellReceipt(reply: HttpReply, receipt: Receipt | undefined): voi
 }
 
 /** Sets the headers that describe a write. */
-export function tellWritten(reply: HttpReply, written: Written, hasContext = true): void {
+export function tellWritten(reply: HttpReply, written: Written, { bucket }: OperationTerms, hasContext = true): void {
   reply.header('carillon-consistency', written.strength)
   reply.header('carillon-answered', String(written.answered))
   if (hasContext) reply.header('carillon-context', encodeContext(written.context))
   const etag = writtenEtag(written)
   if (etag !== undefined) reply.header('etag', etag)
+  const fence = writtenFence(written, bucket)
+  if (fence !== undefined) reply.header('carillon-fence', String(fence))
 }
 
 /** Evaluates the conditions of a read, which needs no replica. @returns the status to reply with, 0 for the value */

@@ -66,7 +66,7 @@ const url = '/api/v1/buckets/:bucket/keys/:key'
 const mediaType = /^\s*[\w!#$%&'*+.^`|~-]+\/[\w!#$%&'*+.^`|~-]+\s*(?:;|$)/
 
 function setWriteHeaders(reply: HttpReply, written: Written, operation: OperationTerms, { core }: KeyDoor): void {
-  tellWritten(reply, written)
+  tellWritten(reply, written, operation)
   tellSession(reply, operation, core)
   tellReceipt(reply, written.receipt)
 }
@@ -155,7 +155,7 @@ async function touch(door: KeyDoor, request: HttpRequest, reply: HttpReply): Pro
   const written = await touchKey(storeFor(operation, core), operation, key, hasBody)
   if (isFault(written)) return sendFault(reply, written)
   // The caller has seen no value, so it gets no context.
-  tellWritten(reply, written, false)
+  tellWritten(reply, written, operation, false)
   tellSession(reply, operation, core)
   tellReceipt(reply, written.receipt)
   return reply.code(204).send()

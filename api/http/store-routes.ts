@@ -81,7 +81,7 @@ async function put(
   if (isFault(context)) return sendFault(reply, context)
   const written = await putValue(storeFor(operation, core), operation, key, value, context, mode)
   if (isFault(written)) return sendFault(reply, written)
-  tellWritten(reply, written)
+  tellWritten(reply, written, operation)
   tellSession(reply, operation, core)
   if (mode === 'create' && operation.encoding === 'utf8') reply.header('location', locationOf(text, operation))
   return reply
@@ -107,7 +107,7 @@ async function del({ core, settings }: KeyDoor, request: HttpRequest, reply: Htt
   if (isFault(context)) return sendFault(reply, context)
   const written = await deleteKey(storeFor(operation, core), operation, key, context)
   if (isFault(written)) return sendFault(reply, written)
-  tellWritten(reply, written)
+  tellWritten(reply, written, operation)
   tellSession(reply, operation, core)
   tellReceipt(reply, written.receipt)
   return reply.code(204).send()

@@ -2,11 +2,12 @@ import type { Got, Written } from '../../actors/coordinator/coordinator-protocol
 import { withHeaders } from '../../bus/nats-wire.ts'
 import { encodeContext } from '../../model/causal-context.ts'
 import { type Fault, fault, statusOf } from '../../model/fault.ts'
+import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import { bytesType, jsonType, valueMembers } from '../json-value.ts'
 import { CorruptRecord } from '../client/errors.ts'
-import { type Reading, readingOf, writtenEtag } from '../reading.ts'
+import { type Reading, readingOf, writtenEtag, writtenFence } from '../reading.ts'
 import type { Shown } from './kv-request.ts'
 import { type DoorConnection, headerText } from './connection.ts'
 
@@ -79,9 +80,9 @@ function readReply(got: Got, { versions, context, etag }: Reading, shows: Shown)
   return { payload, headers: headers + header('Content-Type', jsonType) }
 }
 
-export function writtenReply(written: Written): KvReply {
+export function writtenReply(written: Written, key: Key): KvReply {
   const { context, strength, value } = written
-  const etag = header('Carillon-ETag', writtenEtag(written))
+  const etag = header('Carillon-ETag', writtenEtag(written)) + header('Carillon-Fence', writtenFence(written, bucketOf(key)))
   const headers = `Carillon-Context: ${encodeContext(context)}\r\nCarillon-Consistency: ${strength}\r\n${etag}${receiptHeader(written)}`
   return value === undefined
     ? { payload: nothing, headers }

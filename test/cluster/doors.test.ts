@@ -13,6 +13,7 @@ import { events } from './door-events.ts'
 import { examples } from './examples.ts'
 import { httpContract } from './door-http-contract.ts'
 import { doorRig } from './door-rig.ts'
+import { locks } from './door-locks.ts'
 import { manyKeys } from './door-many-keys.ts'
 import { mergeableTypes } from './door-types.ts'
 import { setAndTouch } from './door-set.ts'
@@ -48,6 +49,7 @@ t.test('three hosts → every door keeps its contract at every host', async t =>
   await manyKeys(t, rig)
   await consistentBucket(t, rig)
   await clearing(t, rig)
+  await locks(t, rig)
   await conditions(t, rig)
   await setAndTouch(t, rig)
   await badInput(t, rig)

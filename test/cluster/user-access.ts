@@ -71,6 +71,19 @@ export async function usersAtEveryDoor(t: Test, { hosts, ca, token }: Place): Pr
   await t.rejects(secured.get('k7'), { code: 'forbidden' })
   await t.rejects(secured.put('k7', 1), { code: 'forbidden' })
   await t.rejects(store.bucket('x').delete('k'), { code: 'forbidden' })
+  await t.rejects(store.lock('a'), { code: 'forbidden', message: /carillon grant shop _locks/ })
+  for (const grant of ['_locks', '_locks:shop-']) {
+    const { token } = await send('POST', '/api/v1/users', { user: `locker${grant.length}`, role: 'writer', grants: [grant] })
+    const locker = await connect({ servers, token, tls: { ca }, timeoutMs, connectTimeoutMs: timeoutMs })
+    t.teardown(() => locker.close())
+    const first = await locker.lock('shop-1', { ttl: 600 })
+    const second = locker.lock('shop-1')
+    await t.rejects(locker.lock('shop-1', { waitMs: 200 }), { code: 'timeout' })
+    await first.release()
+    t.ok((await second).fence > first.fence, `a user with the grant ${grant} waits for a lock, and gets it`)
+    await locker.close()
+    await send('DELETE', `/api/v1/users/locker${grant.length}`)
+  }
 
   const feed = mine.changes()
   await feed.ready()
