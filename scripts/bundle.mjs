@@ -102,12 +102,22 @@ export async function bundleThreads(out, { mapsToSources = false } = {}) {
 
 /** A relative path of a module in an import or a URL. Declarations name each other by `.ts`. */
 const modulePath = /['"](\.\.?\/[^'"\n]+)\.[jt]s['"]/g
-/** Names stay, for stack traces. Lines stay short, since Node prints the line of an uncaught error. */
-const compact = { minifyWhitespace: true, minifySyntax: true, charset: 'utf8', lineLimit: 120 }
+/** Lines stay short, since Node prints the line of an uncaught error. */
+const compact = { minify: true, charset: 'utf8', lineLimit: 120 }
+
+/**
+ * Minifies a module, but shortens only the names within functions, since stack traces show the others. esbuild has no option for
+ * that. It keeps the names that an `eval` could see, and private members if they look like public ones.
+ */
+async function compacted(source) {
+  const letter = '\u01c3'
+  const { code } = await transform(`${source.replace(/(?<=[.\s(*!])#(?=\w)/g, letter)}\nfunction keepNames() { eval() }`, compact)
+  return code.slice(0, code.search(/function\s+keepNames\s*\(/)).replaceAll(letter, '#')
+}
 
 /**
  * Replaces the compiler's output by the files of the package: the threads' bundles, and the modules and declarations that they or the
- * entry points of package.json lead to. Modules lose their comments and spaces.
+ * entry points of package.json lead to. Modules are minified.
  * @param top folder of package.json and the sources
  */
 export async function shrinkToPackage(top, out) {
@@ -126,8 +136,7 @@ export async function shrinkToPackage(top, out) {
   const programs = [...Object.values(bin), ...doors.map(door => door.default)].map(inOut)
   for (const path of reachable([...programs, ...threads.map(name => join(bundles, `${name}.js`))], '.js')) {
     if (files.has(path)) continue
-    const { code } = await transform(readFileSync(path, 'utf8'), compact)
-    files.set(path, code)
+    files.set(path, await compacted(readFileSync(path, 'utf8')))
   }
   const declarations = doors.map(door => inOut(door.types))
   dropUnusedDeclarations(declarations)

@@ -14,8 +14,10 @@ import { keyIn, type StoreKey } from './store-key.ts'
 /** Listing a page takes longer on a large cluster. */
 const timeoutMsMin = 10_000
 
-/** Keys that `entries` reads at once, unless the caller sets `pageSize`. */
+/** Values that `entries` holds at once, unless the caller sets `pageSize`. */
 const entriesPerPage = 500
+/** A busy host would refuse part of a larger burst, and so fail the loop. */
+const readsInFlightMax = 64
 
 const retryPauseMs = 100
 /** Failures that may pass. A page is only read, so it is safe to ask for it again. */
@@ -57,7 +59,7 @@ export async function* listedEntries<T>(
   let left = limit
   for await (const keys of pagesOf(list({ ...options, pageSize, keysAs: keysAs === 'bytes' ? keysAs : undefined }), pageSize)) {
     // A key that cannot be read fails the loop only when its turn comes.
-    const reads = await together(keys, inFlightMax, key => Promise.allSettled([get(key)]))
+    const reads = await together(keys, Math.min(inFlightMax, readsInFlightMax), key => Promise.allSettled([get(key)]))
     for (const [index, [read]] of reads.entries()) {
       checkAbort(options.signal)
       if (read.status === 'rejected') throw read.reason
