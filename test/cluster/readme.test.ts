@@ -20,7 +20,7 @@ t.test('README.md, docs/http.md: their examples run in order on three hosts → 
   const examples = examplesOf(readFileSync(join(root, 'README.md'), 'utf8')).filter(example => !example.code.startsWith('npm '))
   t.same(
     examples.map(example => example.language),
-    ['sh', 'sh', 'js', 'wire', 'js']
+    ['js', 'sh', 'sh', 'js', 'wire', 'js']
   )
   const overHttp = examplesOf(readFileSync(join(root, 'docs', 'http.md'), 'utf8')).filter(example => example.printed !== '')
   t.equal(overHttp.length, 4)
@@ -35,7 +35,7 @@ t.test('README.md, docs/http.md: their examples run in order on three hosts → 
       t.match((await run('sh', ['-c', runnable.replaceAll('curl ', "curl -sS -w '\\n' ")])).trim(), patternOf(printed), name)
     } else {
       const file = join(directory, `example-${index}.mjs`)
-      writeFileSync(file, ofThisBuild(runnable))
+      writeFileSync(file, ofThisBuild(runnable.replace('./data/', `${directory}/`)))
       t.match((await run(process.execPath, [file])).trim(), patternOf(printed), name)
     }
   }
