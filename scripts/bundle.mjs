@@ -9,6 +9,8 @@ import { brotliCompressSync } from 'node:zlib'
 import { build, transform } from 'esbuild'
 
 const threads = ['data-thread', 'system-thread', 'api-thread', 'embedded-thread']
+/** Loaded by `carillon/testing` on the program's own thread, so its stack traces are left alone. */
+const testHost = 'test-host'
 const mapComment = /^\/\/# sourceMappingURL=.*$/m
 
 /**
@@ -75,7 +77,7 @@ function isCommonJs(name) {
 export async function bundleThreads(out, { mapsToSources = false } = {}) {
   const outdir = join(out, 'deploy', 'bundles')
   rmSync(outdir, { recursive: true, force: true })
-  const programs = threads.filter(name => existsSync(join(out, 'deploy', `${name}.js`)))
+  const programs = [...threads, testHost].filter(name => existsSync(join(out, 'deploy', `${name}.js`)))
   if (programs.length === 0) return
   await build({
     entryPoints: programs.map(name => join(out, 'deploy', `${name}.js`)),
@@ -96,7 +98,7 @@ export async function bundleThreads(out, { mapsToSources = false } = {}) {
     plugins: [ownModules(outdir, mapsToSources), importedGlobals, thirdParty],
     logLevel: 'error'
   })
-  for (const name of programs)
+  for (const name of programs.filter(name => name !== testHost))
     writeFileSync(join(outdir, `${name}.js`), `import '../named-stacks.js'\nimport './${name}-modules.js'\n`)
 }
 

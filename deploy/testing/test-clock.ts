@@ -8,8 +8,8 @@ const realNow = performance.now.bind(performance)
 
 /** How much of an advance the host lives through, timer by timer. This covers its longest wait that a program can notice. */
 const livedMsMax = 15_000
-/** Most timers of the program that one advance stops at. The clock then skips to the end. */
-const stopsMax = 2_000
+/** Most timers of the program that one advance stops at. Only the wall clock skips the rest, so a lock stays held for a month. */
+const stopsMax = 500
 /** Most events in one turn of the event loop, so that a busy store does not keep the program from its input. */
 const turnEventsMax = 1_000
 /** Most turns that an advance waits at one point in time. A program that keeps the store busy cannot stop it. */
@@ -39,6 +39,7 @@ export class TestClock {
   readonly #timers = new Set<Timer>()
   #livedMs = 0
   #skippedMs = 0
+  #programSkippedMs = 0
   #events = 0
   #real: NodeJS.Timeout | undefined = undefined
   #isTurnDue = false
@@ -60,7 +61,10 @@ export class TestClock {
     for (let stops = 0; skipMs > 0; stops++) {
       const stepMs = stops < stopsMax ? Math.min(skipMs, this.#untilNextMs(true)) : skipMs
       this.#skippedMs += stepMs
-      for (const timer of this.#timers) if (timer.isProgram) timer.atMs -= stepMs
+      if (stops < stopsMax) {
+        this.#programSkippedMs += stepMs
+        for (const timer of this.#timers) if (timer.isProgram) timer.atMs -= stepMs
+      }
       skipMs -= stepMs
       await this.#settle(slow)
     }
@@ -91,7 +95,7 @@ export class TestClock {
 
   #clock(isProgram: boolean): Clock {
     return {
-      now: () => this.#now() + (isProgram ? this.#skippedMs : 0),
+      now: () => this.#now() + (isProgram ? this.#programSkippedMs : 0),
       wallMs: () => Math.floor(this.#wallStartMs + this.#now() + this.#skippedMs),
       after: (delayMs, run) => this.#after(delayMs, isProgram, run),
       defer: run => void this.#after(0, false, run)

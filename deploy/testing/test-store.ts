@@ -1,36 +1,15 @@
 import type { ChangesPulled, PullChanges } from '../../actors/feed/feed-protocol.ts'
-import type { HostMessage, HostReply } from '../../actors/membership/host-protocol.ts'
-import type { SystemResources } from '../../actors/ring/system-resources.ts'
-import { dataTree, systemTree, userKeeperSpec, workBehaviours } from '../../actors/tree.ts'
-import { storeResources } from '../../actors/vnode/store-resources.ts'
-import { wireCodecs } from '../../actors/wire.ts'
 import { clientDefaults } from '../../api/client/client-options.ts'
 import { errorOf } from '../../api/client/errors.ts'
-import { eventRelaySpec } from '../../api/client/local-watches.ts'
+import type { Lock, LockOptions } from '../../api/client/lock.ts'
 import { bad, checkNames, wholeNumber } from '../../api/client/operation-options.ts'
 import { Store, type StorePorts, type StoreSettings } from '../../api/client/store.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
-import { type Message, type Ref, threadAddressOf } from '../../bus/bus.ts'
-import { codecRegistry } from '../../bus/codec.ts'
-import { MemoryNetwork } from '../../bus/memory-bus.ts'
-import type { UserTable } from '../../model/access/user-table.ts'
-import { bucketDefaults } from '../../model/bucket-properties.ts'
+import type { Bus, Message, Ref } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { versionWithRange } from '../../model/wire-version.ts'
 import { localPorts } from '../../ops/local-store.ts'
-import type { Behaviour, SupervisorSpec } from '../../runtime/actor.ts'
-import { ActorSystem } from '../../runtime/actor-system.ts'
-import { type Clock, pause } from '../../runtime/clock.ts'
-import { silentLog } from '../../runtime/log.ts'
-import { MetricRegistry } from '../../runtime/metrics.ts'
-import { systemRandom } from '../../runtime/random.ts'
-import { memoryMembership, memorySettings } from '../../simulation/memory-host.ts'
-import { CountingDotClock } from '../../storage/dot-clock.ts'
-import { HostIdentity } from '../../storage/host-identity.ts'
-import { MemoryStore } from '../../storage/memory-store.ts'
-import { VirtualDisk } from '../../storage/virtual-disk.ts'
-import { version } from '../version.ts'
+import { pause } from '../../runtime/clock.ts'
 import { TestClock } from './test-clock.ts'
 
 /*
@@ -42,8 +21,11 @@ export interface TestStoreOptions {
   readonly pairBytesMax?: number | undefined
 }
 
+// The host comes from the threads' bundles, since its hundreds of modules take long to load one by one.
+const hostBundle = new URL('../bundles/test-host-modules.js', import.meta.url)
+const { startTestHost } = (await import(hostBundle.href)) as typeof import('../test-host.ts')
+
 const host = 'test'
-const partitions = 8
 /** A hundred years. */
 const advanceMsMax = 100 * 365 * 86_400_000
 /** How long a feed that waits keeps the process alive: after its start, a change or an advance; and after any other request. */
@@ -69,6 +51,10 @@ export class TestStore extends Store {
     if (typeof ms !== 'number' || !(ms >= 0 && ms <= advanceMsMax)) throw bad('ms', ms, `0 to ${advanceMsMax} milliseconds`)
     await this.#core.advance(ms)
   }
+
+  override lock(name: string, options?: LockOptions): Promise<Lock> {
+    return this.#core.awaited(super.lock(name, options))
+  }
 }
 
 /**
@@ -81,14 +67,7 @@ export async function testStore(options: TestStoreOptions = {}): Promise<TestSto
   const pairBytesMax = wholeNumber('pairBytesMax', options.pairBytesMax ?? limits.pairBytesDefault, 1, limits.pairBytesCeiling)
   const time: TestClock = new TestClock(() => core.isAwaited)
   const clock = time.host
-  const network = new MemoryNetwork({
-    schedule: (delayMs, run) => void clock.after(delayMs, run),
-    now: () => clock.now(),
-    random: Math.random,
-    codec: codecRegistry(wireCodecs)
-  })
-  const core = new TestCore(network, time)
-  startHost(network, clock, pairBytesMax)
+  const core = new TestCore(startTestHost(host, clock, pairBytesMax), time)
   const local = localPorts({ core, clock, host })
   await core.awaited(core.ready())
   const ports: StorePorts = {
@@ -111,8 +90,8 @@ class TestCore extends StoreCore {
   #requestsSeen = 0
   #feedAliveUntilMs = 0
 
-  constructor(network: MemoryNetwork, time: TestClock) {
-    super({ bus: network.bus(threadAddressOf(host, 'api')), clock: time.host, random: Math.random, preferredHost: host })
+  constructor(bus: Bus, time: TestClock) {
+    super({ bus, clock: time.host, random: Math.random, preferredHost: host })
     this.#time = time
   }
 
@@ -142,12 +121,13 @@ class TestCore extends StoreCore {
 
   /** Advances run one after another. */
   advance(ms: number): Promise<void> {
-    this.#advancing = this.#advancing.then(async () => {
+    const advanced = this.#advancing.then(async () => {
       if (this.isClosed) throw errorOf(fault('unavailable', 'the client is closed'))
       await this.#time.advance(ms, this.#adminRequests)
       this.#keepFeedsAlive(feedAliveMs)
     })
-    return this.awaited(this.#advancing)
+    this.#advancing = advanced.catch(() => {})
+    return this.awaited(advanced)
   }
 
   override ask<R extends Message = Message>(to: Ref<never>, message: { readonly kind: string }, timeoutMs: number): Promise<R> {
@@ -165,66 +145,5 @@ class TestCore extends StoreCore {
 
   #keepFeedsAlive(ms: number): void {
     this.#feedAliveUntilMs = Math.max(this.#feedAliveUntilMs, this.#time.host.now() + ms)
-  }
-}
-
-function startHost(network: MemoryNetwork, clock: Clock, pairBytesMax: number): void {
-  const random = systemRandom()
-  const threads: ActorSystem[] = []
-  const start = (thread: string, resources: unknown, tree: SupervisorSpec): void => {
-    const bus = network.bus(threadAddressOf(host, thread))
-    const system = new ActorSystem({ host, thread, clock, random, bus, resources, log: silentLog, metrics: new MetricRegistry() })
-    system.start(tree)
-    threads.push(system)
-  }
-  const identity = new HostIdentity(undefined, () => {}, {
-    cluster: clientDefaults.cluster,
-    name: host,
-    randomUint32: () => Math.floor(Math.random() * 2 ** 32),
-    wallMs: () => clock.wallMs()
-  })
-  let users: UserTable = {}
-  const resources: SystemResources = {
-    ...memoryMembership({ name: host, uid: identity.uid, dc: 'dc1', threads: 1, version: versionWithRange(version) }, partitions),
-    clusterName: clientDefaults.cluster,
-    joins: false,
-    foundsDatacenter: true,
-    defaults: bucketDefaults,
-    clusterFile: { load: () => undefined, save() {} },
-    users: { load: () => users, save: () => undefined, use: table => (users = table), inUse: () => users }
-  }
-  start('system', resources, systemTree(workBehaviours, [userKeeperSpec]))
-  const schedule = (delayMs: number, work: () => void): void => void clock.after(delayMs, work)
-  const store = new MemoryStore({ disk: new VirtualDisk(), schedule, commitMs: 0, flushMs: 0 })
-  const dots = new CountingDotClock(identity.takeEpoch(0))
-  start(
-    'data-0',
-    storeResources(store, dots, memorySettings(bucketDefaults, pairBytesMax, true)),
-    dataTree(undefined, eventRelaySpec)
-  )
-  const children = [{ type: 'actor', name: 'host', behaviour: inspector }] as const
-  start('main', threads, { type: 'supervisor', name: 'main', strategy: 'one-for-one', intensity: 5, periodMs: 30_000, children })
-}
-
-/** Answers requests about the whole host, and refuses those that need a process or a machine. */
-const inspector: Behaviour<undefined, HostMessage, undefined, readonly ActorSystem[]> = {
-  kind: 'host-inspector',
-  start: () => undefined,
-  receive(_, message, context) {
-    if (!('replyTo' in message)) return
-    const reply = (answer: HostReply): void => context.send(message.replyTo as Ref<HostReply>, answer)
-    const children = context.resources.map(thread => thread.describe())
-    if (message.kind === 'describe-host') {
-      const tree = { ...children.at(-1)!, name: host, kind: 'host', children }
-      reply({ kind: 'host-description', host, tree, readiness: { ready: true, serves: true, missing: [] } })
-    } else if (message.kind === 'collect-metrics') {
-      const metrics = context.resources.map(thread => (thread.metrics as MetricRegistry).snapshot())
-      void import('../../runtime/prometheus.ts')
-        .then(({ prometheusText }) => prometheusText(metrics))
-        .then(text => reply({ kind: 'host-metrics', host, text }))
-    } else {
-      const why = 'a test store has no process or machine of its own to ask: use openStore or startHost for this request'
-      reply({ kind: 'refused', fault: fault('bad_request', why), epoch: '' })
-    }
   }
 }

@@ -85,14 +85,36 @@ t.test('test store: a watch → gets the writes of its bucket, and ends with the
   await store.bucket('b').delete(Uint8Array.of(255))
   await store.advance(5_000)
   await store.close()
-  t.match(await events, [
-    { op: 'put', key: Uint8Array.of(255), contentType: 'application/json' },
-    { op: 'delete' }
-  ])
+  t.match(await events, [{ op: 'put', key: Uint8Array.of(255), contentType: 'application/json' }, { op: 'delete' }])
   t.equal((await events).length, 2)
   t.same(gaps, [])
   await t.rejects(store.bucket('b').get('k'), Unavailable)
   await t.rejects(store.advance(1), Unavailable)
+})
+
+t.test('test store: a lock over a month → stays held, and a wait for it times out', async t => {
+  const store = await storeFor(t)
+  const held = await store.lock('leader', { ttl: 60 })
+  const refused = t.rejects(store.lock('leader', { waitMs: 600_000 }), { code: 'timeout' })
+  await store.advance(30 * dayMs)
+  await refused
+  t.notOk(held.signal.aborted)
+  const next = store.lock('leader')
+  await held.release()
+  t.ok((await next).fence > held.fence)
+})
+
+t.test('test store: set, touch and clear → as in a cluster', async t => {
+  const store = await storeFor(t)
+  const bucket = store.bucket('b')
+  for (const key of ['a1', 'a1', 'a2', 'b1', 'b2']) await bucket.set(key, 1, { ttl: 3_600 })
+  t.ok(await bucket.touch('b1', 86_400))
+  await bucket.clear({ prefix: 'a' })
+  t.same(await all(bucket.keys()), ['b1', 'b2'])
+  await store.advance(3_600_000)
+  t.same(await all(bucket.keys()), ['b1'])
+  await store.dropBucket('b')
+  t.same(await all(bucket.keys()), [])
 })
 
 t.test('test store: behind an HTTP server → answers without being driven', async t => {
@@ -118,7 +140,7 @@ t.test('test store: bad input → refused, and the clock stays', async t => {
   await t.rejects(testStore({ data: 'x' } as TestStoreOptions), BadRequest)
 })
 
-t.test('test store: never closed, with a feed and a watch open → the process runs to its last line, and exits', async t => {
+t.test('test store: never closed, with a feed, a watch and a lock → the process runs to its last line, and exits', async t => {
   const program = `
     import { testStore } from '${new URL('../../deploy/testing/test-store.js', import.meta.url).href}'
     const store = await testStore()
@@ -130,6 +152,8 @@ t.test('test store: never closed, with a feed and a watch open → the process r
     const { value } = await feed.next()
     void feed.next()
     await store.admin('buckets')
+    await store.lock('held')
+    await store.lock('held', { waitMs: 200 }).catch(() => {})
     console.log(value.op)`
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { timeout: 60_000 })
   t.equal(stdout, 'put\n')
