@@ -85,7 +85,7 @@ const inspector: Behaviour<undefined, HostMessage, undefined, readonly ActorSyst
       reply({ kind: 'host-description', host, tree, readiness: { ready: true, serves: true, missing: [] } })
     } else if (message.kind === 'collect-metrics') {
       const metrics = context.resources.map(thread => (thread.metrics as MetricRegistry).snapshot())
-      void import('../../runtime/prometheus.ts')
+      void import('../runtime/prometheus.ts')
         .then(({ prometheusText }) => prometheusText(metrics))
         .then(text => reply({ kind: 'host-metrics', host, text }))
     } else {

@@ -27,11 +27,18 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
   const ring = followRing(core, clock, host)
   const watches = new LocalWatches(core, clock, host)
   let admin: Admin | undefined
-  const answer = async (name: string, request: object): Promise<unknown> => {
-    // Loaded on demand, since the table of operations takes longer to load than the store itself.
+  const answer = async (name: string, request: object, timeoutMs: number): Promise<unknown> => {
+    // Loaded on demand, since the table of operations takes longer to load than the store itself. That time is not the request's.
     const [{ Admin }, { adminAnswer }] = await Promise.all([import('./admin.ts'), import('./admin-requests.ts')])
+    if (core.isClosed) throw errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))
     admin ??= new Admin({ core, host, isOpen: true })
-    const text = await adminAnswer(admin, name, Buffer.from(JSON.stringify(request)), note)
+    const text = await new Promise<string>((resolve, reject) => {
+      const answered = adminAnswer(admin!, name, Buffer.from(JSON.stringify(request)), note)
+      const late = clock.after(timeoutMs, () => reject(errorOf(fault('timeout', `there was no answer to ${name} in time`))))
+      answered
+        .finally(() => late.cancel())
+        .then(resolve, (error: Error) => reject(error instanceof StoreError ? error : unexpected(name, error)))
+    })
     // Metrics are plain text, not JSON.
     return name === 'metrics' ? text : JSON.parse(text)
   }
@@ -39,14 +46,7 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
     core,
     clock,
     random: Math.random,
-    admin: (name, request, timeoutMs) =>
-      new Promise((resolve, reject) => {
-        if (core.isClosed) return reject(errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' })))
-        const late = clock.after(timeoutMs, () => reject(errorOf(fault('timeout', `there was no answer to ${name} in time`))))
-        answer(name, request)
-          .finally(() => late.cancel())
-          .then(resolve, (error: Error) => reject(error instanceof StoreError ? error : unexpected(name, error)))
-      }),
+    admin: answer,
     watch: (bucket, eventsMax, options) => watches.add(bucket, eventsMax, options),
     async close() {
       ring.end()

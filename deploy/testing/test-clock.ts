@@ -86,11 +86,12 @@ export class TestClock {
     })
   }
 
-  /** No timer fires any more. */
+  /** The host's timers do not fire any more. The program's fire at once, so that no call stays in a pause. */
   close(): void {
     this.#isClosed = true
-    this.#timers.clear()
     clearTimeout(this.#real)
+    for (const { isProgram, run } of this.#timers) if (isProgram) setImmediate(run)
+    this.#timers.clear()
   }
 
   #clock(isProgram: boolean): Clock {
@@ -107,8 +108,10 @@ export class TestClock {
   }
 
   #after(delayMs: number, isProgram: boolean, run: () => void): Cancellable {
-    // A closed store still ends the pauses of its callers.
-    if (this.#isClosed) return { cancel: clearTimeout.bind(undefined, setTimeout(run, delayMs).unref()) }
+    if (this.#isClosed) {
+      if (isProgram) setImmediate(run)
+      return { cancel() {} }
+    }
     const timer: Timer = { atMs: this.#now() + Math.max(0, delayMs), isProgram, run }
     this.#timers.add(timer)
     this.wake()

@@ -10,6 +10,7 @@ import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { localPorts } from '../../ops/local-store.ts'
 import { pause } from '../../runtime/clock.ts'
+import type * as TestHost from '../test-host.ts'
 import { TestClock } from './test-clock.ts'
 
 /*
@@ -23,7 +24,7 @@ export interface TestStoreOptions {
 
 // The host comes from the threads' bundles, since its hundreds of modules take long to load one by one.
 const hostBundle = new URL('../bundles/test-host-modules.js', import.meta.url)
-const { startTestHost } = (await import(hostBundle.href)) as typeof import('../test-host.ts')
+const { startTestHost } = (await import(hostBundle.href)) as typeof TestHost
 
 const host = 'test'
 /** A hundred years. */

@@ -40,6 +40,7 @@ const [source, app] = [join(top, 'source'), join(top, 'app')]
 const program = `import { connect, startHost, type Found, type Host } from 'carillon'
 import { threadAddressOf, type ThreadSpec } from 'carillon/runtime'
 import { Simulation } from 'carillon/simulation'
+import { testStore } from 'carillon/testing'
 
 const host: Host = await startHost({ name: 'one', data: './data', httpPort: 0, natsPort: 0, routePort: 0, monitorPort: 0, threads: 1 })
 const store = await connect({ servers: host.nats })
@@ -49,6 +50,10 @@ const found: Found<{ sound: string }> | undefined = await bells.get('big')
 const name: ThreadSpec['name'] = threadAddressOf('one', 'two')
 await store.close()
 await host.stop()
+const inMemory = await testStore()
+await inMemory.bucket('bells').set('small', 'ding', { ttl: 60 })
+await inMemory.advance(60_000)
+for await (const key of inMemory.bucket('bells').keys()) throw new Error(key + ' has not expired')
 console.log('found', found?.value.sound, name, typeof Simulation)
 `
 
