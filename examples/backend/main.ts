@@ -3,7 +3,7 @@
  * Follows the orders in a cluster, and prints totals as they change:
  *
  *     node build/examples/backend/main.js nats://127.0.0.1:7421
- *     npx carillon put order-1 '{"customer":"alice","amountCents":1250,"isCancelled":false}' --bucket orders
+ *     npx carillon set order-1 '{"customer":"alice","amountCents":1250,"isCancelled":false}' --bucket orders
  */
 import { connect } from '../../index.ts'
 import { OrdersBackend } from './orders-backend.ts'

@@ -20,8 +20,7 @@ const ports = { httpPort: Number(httpPort), natsPort: 0, routePort: 0, monitorPo
 const host = await startHost({ name: 'orders', data, ...ports, logLevel: 'error' })
 const store = await host.store()
 const bills = store.bucket<Order>('bills')
-// In a session, each position replaces the one before.
-const positions = store.session().bucket<string>('positions')
+const positions = store.bucket<string>('positions')
 
 /** After a failure an order may come again. The bill has the key of its order, so there is only one. */
 async function bill(id: StoreKey, order: Order): Promise<void> {
@@ -41,6 +40,6 @@ console.log(`taking orders at ${host.http}`)
 for await (const { op, key, value, position } of orders) {
   if (op === 'put') await bill(key, value!)
   // Saved after the work, never before: what was not finished comes again.
-  await positions.put('billing', position)
+  await positions.set('billing', position)
 }
 await host.stop()

@@ -40,11 +40,11 @@ class Nats:
 nats = Nats(sys.argv[1], int(sys.argv[2]))
 as_json = {'Content-Type': 'application/json'}
 
-nats.request('carillon.kv.put.default.bell-python', json.dumps({'sound': 'ding'}).encode(), as_json)
+nats.request('carillon.kv.set.default.bell-python', json.dumps({'sound': 'ding'}).encode(), as_json)
 reply, value = nats.request('carillon.kv.get.default.bell-python')
 print(json.loads(value))
 
-# The context of the read makes this write replace what was read. Leave it out, and both values stay, as siblings.
+# A set replaces any value. A put replaces only what its context has read: a concurrent change would stay, as a sibling.
 changed = {**json.loads(value), 'sound': 'dong'}
 nats.request('carillon.kv.put.default.bell-python', json.dumps(changed).encode(), {**as_json, 'Carillon-Context': reply['Carillon-Context']})
 reply, value = nats.request('carillon.kv.get.default.bell-python')

@@ -10,7 +10,7 @@ import { compressedBucket } from './door-compression.ts'
 import { conditions } from './door-conditions.ts'
 import { consistentBucket } from './door-consistent.ts'
 import { events } from './door-events.ts'
-import { examples } from './examples.ts'
+import { adapters, examples } from './examples.ts'
 import { httpContract } from './door-http-contract.ts'
 import { doorRig } from './door-rig.ts'
 import { locks } from './door-locks.ts'
@@ -56,5 +56,6 @@ t.test('three hosts → every door keeps its contract at every host', async t =>
   await traces(t, rig)
   await packages(t, rig.cluster)
   await ordersBackend(t, rig.cluster)
+  await adapters(t, rig.cluster)
   await examples(t, rig.cluster)
 })

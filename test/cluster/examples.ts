@@ -1,14 +1,26 @@
 import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
 import type { DevCluster } from '../../deploy/dev.ts'
 import { connect } from '../../index.ts'
+import { keyvContract, rateLimitContract, sessionContract } from '../api/adapter-contract.ts'
 import { root } from '../project/checkout.ts'
 import { until } from './cluster-rig.ts'
 import { run } from './document-examples.ts'
 
 const compiled = (name: string): string => fileURLToPath(new URL(`../../examples/${name}.js`, import.meta.url))
+
+/** The adapters, with each app at another host. */
+export async function adapters(t: Test, cluster: DevCluster): Promise<void> {
+  const at = (host: number) => connect({ servers: cluster.servers[host]!, timeoutMs: 30_000 })
+  const stores = [await at(0), await at(1)] as const
+  t.teardown(() => Promise.all(stores.map(store => store.close())))
+  for (const contract of [sessionContract, rateLimitContract, keyvContract])
+    await contract(t, { stores, after: (_, what, holds) => until(what, holds) })
+}
 
 /** Programs of `examples/` that use a running cluster. */
 export async function examples(t: Test, cluster: DevCluster): Promise<void> {
@@ -21,38 +33,36 @@ export async function examples(t: Test, cluster: DevCluster): Promise<void> {
     )
   })
 
-  await t.test('examples/rate-limiter: seven calls, five are allowed → the last two are refused', async t => {
-    // The span may end in between: the counter then starts over, once.
-    const limiter = () => run(process.execPath, [compiled('rate-limiter/main'), 'alice', server])
-    const verdicts: readonly string[] = ((await limiter()) + (await limiter())).match(/allowed|too many/g) ?? []
-    t.equal(verdicts.length, 14)
-    const allowed = verdicts.filter(verdict => verdict === 'allowed').length
-    t.ok(allowed >= 5 && allowed <= 10, `${allowed} of 14 calls`)
-    t.ok(verdicts.includes('too many'))
+  await t.test('examples/express-app: its test → passes in memory, and on the cluster with one line changed', async t => {
+    const source = readFileSync(join(root, 'examples/express-app/app.test.mjs'), 'utf8')
+    // Inside the checkout, where 'carillon' and the frameworks are found.
+    const folder = mkdtempSync(join(root, 'build', 'express-app-'))
+    t.teardown(() => rmSync(folder, { recursive: true }))
+    cpSync(join(root, 'examples/express-app'), folder, { recursive: true })
+    const line = /For a new cluster: (.+)/.exec(source)![1]!.replace('nats://127.0.0.1:7421', server)
+    writeFileSync(join(folder, 'cluster.test.mjs'), source.replace('await testStore()', line))
+    for (const name of ['app.test.mjs', 'cluster.test.mjs'])
+      t.match(await run(process.execPath, [join(folder, name)]), /pass 1\n/)
   })
 
-  await t.test('examples/sessions: a cookie → visits are counted; after a pause → a new session with a new id', async t => {
-    const child = spawn(process.execPath, [compiled('sessions/main'), '0', '6', server], { stdio: ['ignore', 'pipe', 'inherit'] })
-    t.teardown(() => child.kill('SIGKILL'))
-    let out = ''
-    child.stdout.setEncoding('utf8').on('data', (text: string) => void (out += text))
-    await until('the server listens', () => out.includes('http://'))
-    const visit = async (cookie: string) => {
-      const response = await fetch(out.trim(), { headers: { cookie, connection: 'close' } })
-      return { text: await response.text(), cookie: response.headers.get('set-cookie')!.split(';')[0]! }
+  await t.test('examples/express-app: started twice on one directory → the session is still there', async t => {
+    const options = { cwd: t.testdir(), env: { ...process.env, PORT: '0' } }
+    let cookie = ''
+    for (const [method, path, wanted] of [
+      ['POST', '/shows/tosca/tickets', { show: 'tosca', seat: 1 }],
+      ['GET', '/tickets', [{ show: 'tosca', seat: 1 }]]
+    ] as const) {
+      const child = spawn(process.execPath, [join(root, 'examples/express-app/main.mjs')], options)
+      t.teardown(() => child.kill('SIGKILL'))
+      let out = ''
+      child.stdout.setEncoding('utf8').on('data', (text: string) => void (out += text))
+      await until('the server listens', () => out.includes('http://'), 60_000)
+      const response = await fetch(out.trim() + path, { method, headers: { cookie, connection: 'close' } })
+      t.strictSame(await response.json(), wanted)
+      cookie ||= response.headers.get('set-cookie')!.split(';')[0]!
+      child.kill('SIGINT')
+      t.strictSame(await once(child, 'exit'), [0, null])
     }
-    const { cookie } = await visit('')
-    t.strictSame(await visit(`theme=dark; ${cookie}`), { text: 'visit 2\n', cookie })
-    const store = await connect({ servers: cluster.servers })
-    t.teardown(() => store.close())
-    const id = cookie.slice('session='.length)
-    await until('the session has expired', async () => (await store.bucket('sessions').get(id)) === undefined)
-    const next = await visit(cookie)
-    t.equal(next.text, 'visit 1\n')
-    t.not(next.cookie, cookie)
-    const ended = new Promise(resolve => child.once('exit', resolve))
-    child.kill('SIGINT')
-    t.equal(await ended, 0)
   })
 
   const python = spawnSync('python3', ['--version']).status === 0 ? false : 'python3 is not installed'

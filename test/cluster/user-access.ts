@@ -4,6 +4,8 @@ import { headers as natsHeaders, type NatsConnection } from 'nats'
 import type { Test } from 'tap'
 import type { AuditShown } from '../../ops/audit/audit.ts'
 import type { UserChanged } from '../../ops/users/users.ts'
+import SessionStore from '../../api/adapters/express-session.ts'
+import RateLimitStore from '../../api/adapters/rate-limit.ts'
 import { connect } from '../../api/client/client.ts'
 import { connectToNats } from '../../bus/nats-connect.ts'
 import { natsTls } from '../../bus/nats-tls.ts'
@@ -84,6 +86,13 @@ export async function usersAtEveryDoor(t: Test, { hosts, ca, token }: Place): Pr
     await locker.close()
     await send('DELETE', `/api/v1/users/locker${grant.length}`)
   }
+
+  const hits = new RateLimitStore({ store, bucket: 'mine' })
+  const sessions = new SessionStore({ store, bucket: 'mine' })
+  await sessions.set('id', { cookie: { originalMaxAge: null }, visits: 1 })
+  t.same([(await hits.increment('client')).totalHits, (await sessions.get('id'))?.visits], [1, 1], 'adapters need no operator')
+  await Promise.all([hits.resetAll(), sessions.clear()])
+  t.same([await hits.get('client'), await sessions.length()], [undefined, 0])
 
   const feed = mine.changes()
   await feed.ready()

@@ -1,0 +1,46 @@
+import type { Bucket } from '../client/bucket.ts'
+import { badRequest, PreconditionFailed } from '../client/errors.ts'
+import { bad, checkNames } from '../client/operation-options.ts'
+import type { Store } from '../client/store.ts'
+import type { ValueCodec } from '../client/value-codec.ts'
+
+/** What an adapter needs of a store from `connect`, `openStore` or `testStore`. */
+export type AdaptedStore = Pick<Store, 'bucket' | 'wallMs'>
+
+/** A host tries each of them several times. */
+const deleteAttemptsMax = 16
+
+/** Options with their defaults; an option that is undefined keeps its default. @throws {BadRequest} */
+export function withDefaults<T extends Record<string, string | number | boolean>>(options: object, defaults: T): T {
+  checkNames(options, ['store', ...Object.keys(defaults)])
+  const given = Object.entries(options).filter(([name, value]) => name in defaults && value !== undefined)
+  for (const [name, value] of given)
+    if (typeof value !== typeof defaults[name]) throw bad(name, value, `a ${typeof defaults[name]}`)
+  return { ...defaults, ...Object.fromEntries(given) }
+}
+
+/** @param usage shows how the adapter is created @throws {BadRequest} */
+export function bucketOf<T>(store: AdaptedStore | undefined, name: string, usage: string, codec?: ValueCodec<T>): Bucket<T> {
+  if (typeof store?.bucket === 'function' && typeof store.wallMs === 'function') return store.bucket(name, { codec })
+  const what = store instanceof Promise ? 'a promise' : 'missing, or not a Store'
+  throw badRequest(`the store is ${what}: await connect(), openStore() or testStore(), then call ${usage}`)
+}
+
+/**
+ * Deletes with a condition, so that the key's owner orders the delete among other conditional writes. A plain delete would leave
+ * the value of a concurrent one.
+ * @returns whether there was a value
+ */
+export async function deleteValue<T>(bucket: Bucket<T>, key: string): Promise<boolean> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await bucket.delete(key, { ifMatch: '*' })
+      return true
+    } catch (error) {
+      if (!(error instanceof PreconditionFailed)) throw error
+      // Either there is no value, or other writers kept winning.
+      if (!(await bucket.has(key))) return false
+      if (attempt === deleteAttemptsMax) throw error
+    }
+  }
+}

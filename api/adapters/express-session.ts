@@ -1,0 +1,129 @@
+// oxlint-disable typescript/no-misused-promises -- express-session passes callbacks, and then no promise rejects
+import session, { type SessionData } from 'express-session'
+import type { Bucket } from '../client/bucket.ts'
+import { bad } from '../client/operation-options.ts'
+import { type AdaptedStore, bucketOf, deleteValue, withDefaults } from './adapted-bucket.ts'
+
+export interface CarillonStoreOptions {
+  readonly store: AdaptedStore
+  /** Default: `sessions`. */
+  readonly bucket?: string | undefined
+  /** Put before each session id; default `sess:`. */
+  readonly prefix?: string | undefined
+  /** Seconds to live if the cookie does not expire; default one day. */
+  readonly ttl?: number | undefined
+  /** Whether only saves renew a session; default false. */
+  readonly disableTouch?: boolean | undefined
+}
+
+type Callback<T = void> = (error: unknown, result?: T) => void
+
+const defaults = { bucket: 'sessions', prefix: 'sess:', ttl: 86_400, disableTouch: false }
+
+/** Cookies expire in whole seconds, so a smaller difference is no renewal. */
+const renewalMsMin = 1_000
+
+/** A store for express-session; see docs/adapters.md. Each method takes a callback, or else returns a promise. */
+export class CarillonStore extends session.Store {
+  readonly #store: AdaptedStore
+  readonly #bucket: Bucket<SessionData>
+  readonly #settings: typeof defaults
+  /** Sessions that requests have loaded, with their ids. */
+  readonly #loaded = new WeakMap<SessionData, string>()
+
+  /** @throws {BadRequest} */
+  constructor(options: CarillonStoreOptions) {
+    super()
+    this.#bucket = bucketOf(options?.store, options?.bucket ?? defaults.bucket, 'new CarillonStore({ store })')
+    this.#settings = withDefaults(options, defaults)
+    this.#store = options.store
+    if (!(this.#settings.ttl > 0)) throw bad('ttl', options.ttl, 'a number of seconds above 0')
+  }
+
+  override createSession(...[request, data]: Parameters<session.Store['createSession']>): session.Session & SessionData {
+    const created = super.createSession(request, data)
+    this.#loaded.set(created, created.id)
+    return created
+  }
+
+  get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null> {
+    return answer(callback, async () => {
+      const found = await this.#bucket.get(this.#settings.prefix + id)
+      return found === undefined ? null : this.#renewed(found.value, found.siblings[0]!.expiresMs)
+    })
+  }
+
+  set(id: string, data: SessionData, callback?: Callback): Promise<void> {
+    return answer(callback, async () => {
+      const key = this.#settings.prefix + id
+      const ttl = this.#ttlOf(data)
+      if (ttl <= 0) await deleteValue(this.#bucket, key)
+      else if (this.#loaded.get(data) !== id) await this.#bucket.set(key, data, { ttl })
+      // A request that was running during a logout must not bring the session back.
+      else await this.#bucket.update(key, stored => stored && data, { ttl, merge: ([newest]) => newest! })
+    })
+  }
+
+  override touch(id: string, data: SessionData, callback?: Callback): Promise<void> {
+    return answer(callback, async () => {
+      if (this.#settings.disableTouch) return
+      const key = this.#settings.prefix + id
+      const ttl = this.#ttlOf(data)
+      await (ttl <= 0 ? deleteValue(this.#bucket, key) : this.#bucket.touch(key, ttl))
+    })
+  }
+
+  destroy(id: string, callback?: Callback): Promise<void> {
+    return answer(callback, async () => void (await deleteValue(this.#bucket, this.#settings.prefix + id)))
+  }
+
+  /** All sessions, each with its `id`. */
+  override all(callback?: Callback<(SessionData & { id: string })[]>): Promise<(SessionData & { id: string })[]> {
+    return answer(callback, async () => {
+      const { prefix } = this.#settings
+      const all = []
+      for await (const { key, value } of this.#bucket.entries({ prefix })) all.push({ ...value, id: key.slice(prefix.length) })
+      return all
+    })
+  }
+
+  override length(callback?: Callback<number>): Promise<number> {
+    return answer(callback, async () => {
+      let count = 0
+      // Unlike `keys`, this leaves out a session whose logout has not reached every replica yet.
+      for await (const _ of this.#bucket.entries({ prefix: this.#settings.prefix })) count++
+      return count
+    })
+  }
+
+  override clear(callback?: Callback): Promise<void> {
+    return answer(callback, async () => void (await this.#bucket.clear({ prefix: this.#settings.prefix })))
+  }
+
+  #ttlOf({ cookie }: SessionData): number {
+    return cookie?.expires ? (new Date(cookie.expires).getTime() - Date.now()) / 1_000 : this.#settings.ttl
+  }
+
+  /** A touch leaves the stored cookie as it is. If that kept its old expiry, the next `save()` could end a live session. */
+  #renewed(data: SessionData, expiresMs: number | undefined): SessionData {
+    if (!data.cookie?.expires || expiresMs === undefined) return data
+    const expires = new Date(Date.now() + expiresMs - this.#store.wallMs())
+    if (expires.getTime() - new Date(data.cookie.expires).getTime() >= renewalMsMin)
+      Object.assign(data.cookie, { expires: expires.toISOString() })
+    return data
+  }
+}
+
+export default CarillonStore
+
+/** With a callback, the promise never rejects. The callback runs outside of it, so that what it throws is not swallowed. */
+function answer<T>(callback: Callback<T> | undefined, work: () => Promise<T>): Promise<T> {
+  if (callback === undefined) return work()
+  return work().then(
+    result => {
+      process.nextTick(callback, null, result)
+      return result
+    },
+    error => process.nextTick(callback, error) as T
+  )
+}

@@ -1,0 +1,164 @@
+// test: own process
+import suite, { keyvIteratorTests } from '@keyv/test-suite'
+import { Keyv, type KeyvStoreAdapter } from 'keyv'
+import t, { type Test } from 'tap'
+import SessionStore from '../../api/adapters/express-session.ts'
+import { createKeyv, KeyvCarillon } from '../../api/adapters/keyv.ts'
+import RateLimitStore from '../../api/adapters/rate-limit.ts'
+import { testStore } from '../../deploy/testing/test-store.ts'
+import { until } from '../cluster/cluster-rig.ts'
+import { type AdaptedStores, keyvContract, rateLimitContract, sessionContract } from './adapter-contract.ts'
+
+async function storeOf(t: Test) {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  return store
+}
+
+/** The part of vitest's `expect` that Keyv's suite uses. */
+function expectIn(t: Test) {
+  const expect = (found: unknown) => ({
+    toBe: (wanted: unknown) => t.equal(found, wanted),
+    toEqual: (wanted: unknown) => t.strictSame(found, wanted),
+    toBeTruthy: () => t.ok(found),
+    toBeFalsy: () => t.notOk(found),
+    toBeNull: () => t.equal(found, null),
+    toBeUndefined: () => t.equal(found, undefined),
+    toBeDefined: () => t.not(found, undefined)
+  })
+  return Object.assign(expect, { assertions: (count: number) => t.plan(count) })
+}
+
+// The suite replaces `Date` for a moment, so this file has its own process.
+t.test("Keyv's own test suite → passes", async t => {
+  const store = await storeOf(t)
+  const hooks: (() => Promise<void>)[] = []
+  const cases: [string, (context: object) => unknown][] = []
+  const runner = {
+    beforeEach: (hook: () => Promise<void>) => hooks.push(hook),
+    afterEach: (hook: () => Promise<void>) => hooks.unshift(hook),
+    it: (...each: (typeof cases)[number]) => cases.push(each)
+  }
+  let bucket = ''
+  const adapter = (): KeyvStoreAdapter => new KeyvCarillon(store, { bucket })
+  for (const tests of [suite, keyvIteratorTests]) tests(runner as never, Keyv, adapter)
+  t.equal(cases.length, 42)
+  for (const [index, [name, run]] of cases.entries()) {
+    // Some cases leave writes in flight.
+    bucket = `keyv-${index}`
+    await t.test(name, async t => {
+      for (const hook of hooks) await hook()
+      await run({ expect: expectIn(t) })
+    })
+  }
+})
+
+t.test('two adapters on a store in memory → the contracts hold', async t => {
+  const store = await storeOf(t)
+  const after: AdaptedStores['after'] = async (ms, what, holds) => {
+    await store.advance(ms)
+    await until(what, holds)
+  }
+  for (const contract of [sessionContract, rateLimitContract, keyvContract]) await contract(t, { stores: [store, store], after })
+})
+
+t.test('Keyv: a ttl in milliseconds → the store expires the value; failures → error events', async t => {
+  const store = await storeOf(t)
+  const cache = createKeyv<string>(store, { ttl: 60_000 })
+  t.strictSame(
+    await cache.setMany([
+      { key: 'short', value: 'a' },
+      { key: 'long', value: 'b', ttl: 120_500 }
+    ]),
+    [true, true]
+  )
+  await cache.set('endless', 'c', 0)
+  await cache.set('past', 'd', -1)
+  await store.advance(60_000)
+  t.strictSame(await cache.hasMany(['short', 'long', 'endless', 'past']), [false, true, true, false])
+  await store.advance(60_500)
+  t.strictSame(await cache.get(['long', 'endless']), [undefined, 'c'])
+  t.equal((await store.bucket('keyv').get('keyv:endless'))?.value, '{"value":"c"}')
+
+  const errors: unknown[] = []
+  cache.on('error', error => errors.push(error))
+  t.equal(await cache.set('large', 'x'.repeat(11_000)), false)
+  t.equal(await cache.get('k'.repeat(600)), undefined)
+  t.match(errors, [{ code: 'too_large' }, { message: /512/ }])
+})
+
+t.test(
+  'express-session: a touch → renews the session and its cookie; without an expiry → the ttl; in the past → gone',
+  async t => {
+    const store = await storeOf(t)
+    const sessions = new SessionStore({ store, ttl: 3_600 })
+    const endingIn = (ms: number) => ({ cookie: { originalMaxAge: ms, expires: new Date(Date.now() + ms) }, visits: 1 })
+    for (const id of ['touched', 'untouched', 'past']) await sessions.set(id, endingIn(600_000))
+    await sessions.set('endless', { cookie: { originalMaxAge: null }, visits: 1 })
+    await sessions.touch('touched', endingIn(7_200_000))
+    await new SessionStore({ store, disableTouch: true }).touch('untouched', endingIn(7_200_000))
+    await sessions.set('past', endingIn(-1))
+    await sessions.touch('unknown', endingIn(600_000))
+    const ids = async () => (await sessions.all()).map(({ id }) => id)
+    t.strictSame(await ids(), ['endless', 'touched', 'untouched'])
+    await store.advance(600_000)
+    t.strictSame(await ids(), ['endless', 'touched'])
+    await store.advance(3_000_000)
+    t.strictSame(await ids(), ['touched'])
+    const leftMs = new Date((await sessions.get('touched'))!.cookie.expires!).getTime() - Date.now()
+    t.ok(leftMs > 3_000_000 && leftMs <= 3_601_000, `${leftMs} ms`)
+
+    const large = { ...endingIn(1_000), text: 'x'.repeat(11_000) }
+    t.match(await new Promise(resolve => void sessions.set('large', large, resolve)), { code: 'too_large' })
+  }
+)
+
+t.test('rate limit: hits → do not move the end of their window; a flood → few writes; decrement → never below 0', async t => {
+  const store = await storeOf(t)
+  const hits = new RateLimitStore({ store })
+  hits.init({ windowMs: 600_000 })
+  const client = 'token'.repeat(200)
+  await hits.decrement(client)
+  t.equal(await hits.get(client), undefined)
+  await hits.increment(client)
+  await store.advance(400_000)
+  const { totalHits, resetTime } = await hits.increment(client)
+  const leftMs = resetTime!.getTime() - Date.now()
+  t.ok(totalHits === 2 && leftMs > 100_000 && leftMs <= 201_000, `${totalHits} hits, ${leftMs} ms`)
+  await store.advance(200_000)
+  t.equal(await hits.get(client), undefined)
+
+  const before = store.figures().requests
+  const flood = await Promise.all(Array.from({ length: 20_000 }, () => hits.increment(client)))
+  t.ok(flood.every(({ totalHits }, index) => totalHits === index + 1))
+  t.equal(store.figures().requests - before, 2)
+
+  await hits.increment('other')
+  await Promise.all([hits.decrement('other'), hits.decrement('other')])
+  t.equal((await hits.increment('other')).totalHits, 1)
+  await hits.resetAll()
+  t.strictSame([await hits.get(client), await hits.get('other')], [undefined, undefined])
+})
+
+t.test('rate limit: concurrent windows, as a partition leaves them → counting goes on from the highest', async t => {
+  const store = await storeOf(t)
+  const endMs = store.wallMs() + 600_000
+  for (const hits of [7, 9, 8]) await store.bucket('rate-limits').put('rl:client', { hits, endMs })
+  t.equal((await new RateLimitStore({ store }).increment('client')).totalHits, 10)
+})
+
+t.test('adapters: a wrong argument → an error that says what to give', async t => {
+  const store = await storeOf(t)
+  for (const Adapter of [SessionStore, RateLimitStore]) {
+    const refuses = (options: unknown, message: RegExp) => t.throws(() => new Adapter(options as never), { message })
+    refuses(undefined, /the store is missing.*new CarillonStore\({ store }\)/)
+    refuses(store, /new CarillonStore\({ store }\)/)
+    refuses({ store: Promise.resolve(store) }, /the store is a promise: await/)
+    refuses({ store, prefix: 1 }, /prefix is 1: expected a string/)
+    refuses({ store, bucket: 'a b' }, /bucket/)
+    refuses({ store, client: 1 }, /"client" is unknown/)
+  }
+  t.throws(() => new SessionStore({ store, ttl: 0 }), { message: /ttl is 0/ })
+  t.throws(() => new KeyvCarillon('nats://127.0.0.1' as never), { message: /new KeyvCarillon\(store\)/ })
+  t.throws(() => createKeyv(store, { prefix: 'a' } as never), { message: /"prefix" is unknown/ })
+})
