@@ -89,7 +89,7 @@ export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): Su
       { type: 'actor', name: changeListerName, behaviour: changeLister, mailboxMax: 16_384 },
       { type: 'actor', name: feedServerName, behaviour: feedServer, mailboxMax: 32_768 },
       { type: 'actor', name: 'eraser', behaviour: eraser },
-      { type: 'actor', name: clearerName, behaviour: clearer }
+      { type: 'actor', name: clearerName, behaviour: clearer, args: { publisher: publisher?.name }, mailboxMax: 32_768 }
     ]
   }
 }

@@ -5,30 +5,41 @@ import { shownContext } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { hintsStartOf, keyOfHint } from '../../model/hint.ts'
 import { bucketOf, type Key, keyBefore } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { holdsLog } from '../../model/mergeable/entry.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
+import { quorumOf } from '../../model/quorum.ts'
 import { newest, type Sibling } from '../../model/siblings.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import type { ClearRequest, PutReply } from '../coordinator/coordinator-protocol.ts'
+import type { Accepted, ClearRequest, PutReply } from '../coordinator/coordinator-protocol.ts'
 import { defaultsIn, propertiesOf, type ServedProperties, versionOf } from '../ring/bucket-table.ts'
 import { epochOfAll } from '../ring/floor-owners.ts'
 import { type HostView, isReachableDirectly, ownersOf, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
+import type { ListReply } from '../vnode/list-protocol.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
+import { type Deletion, listCorrelations, TombstoneList } from './tombstone-list.ts'
 
-type Reply = PutReply | VnodeReply
+type Reply = PutReply | VnodeReply | ListReply
 /** The orders, the replies, and for the job with this id: continue its scan; stop waiting for replies; forget it. */
 type ClearerMessage = ClearOrder | Reply | { readonly kind: 'scan-on' | 'late' | 'forget'; readonly id: number }
 type ClearerContext = Context<ClearerMessage, StoreResources>
 
 /** A record that a scan has found, and what to do with it. */
-type Found = { readonly key: Key } & (
-  | (Pick<ClearRequest, 'seen' | 'stampMs'> & { readonly hadValue: boolean })
-  | { readonly partition: number; readonly siblings: Uint8Array; readonly owner: HostView }
+type Found = { readonly key: Key; readonly partition: number } & (
+  | (Deletion & { readonly hadValue: boolean })
+  | { readonly siblings: Uint8Array; readonly owner: HostView }
 )
+
+/** One record in flight, or a list of them. */
+interface Asked {
+  readonly job: Job
+  readonly found: readonly Found[]
+  readonly list?: TombstoneList
+}
 
 /** Keys of one partition that are still to be scanned: the users' keys, or the hints for one host. */
 interface Range {
@@ -61,7 +72,7 @@ interface Job {
 const jobsMax = 256
 /** A job that gets no order for this long is forgotten. A later order begins the pass again. */
 const idleMs = 30_000
-/** Limit for all jobs together, so that requests of clients wait behind few deletes. Each job may always have one. */
+/** Limit on keys for all jobs together, so that requests of clients wait behind few. Each job may always have one list. */
 const inFlightMax = 256
 const foundMax = 4_096
 /** Records that are read in one turn. */
@@ -78,10 +89,10 @@ const unanswered = fault('timeout', 'an owner did not answer in time')
  * Deletes the keys with a prefix from the partitions of its thread, as ordinary deletes. There is one per data thread.
  * @see docs/decisions/0041-clear.md
  */
-export const clearer: Behaviour<Clearer, ClearerMessage, undefined, StoreResources> = {
+export const clearer: Behaviour<Clearer, ClearerMessage, { readonly publisher: string | undefined }, StoreResources> = {
   kind: 'clearer',
 
-  start: (_, context) => new Clearer(context),
+  start: ({ publisher }, context) => new Clearer(publisher, context),
 
   receive: (state, message, context) => state.receive(message, context),
 
@@ -95,18 +106,22 @@ class Clearer {
   readonly #failed: Counter
   readonly #coordinator: Ref<ClearRequest>
   readonly #jobs = new Map<number, Job>()
-  /** By correlation id. */
-  readonly #asked = new Map<number, { readonly job: Job; readonly found: Found }>()
+  readonly #publisher: Ref<Accepted> | undefined
+  /** By correlation id, divided by `listCorrelations`. */
+  readonly #asked = new Map<number, Asked>()
+  #inFlight = 0
   #lastId = 0
 
-  constructor({ metrics, thread }: ClearerContext) {
+  /** @param publisher name of the actor on this thread that hears of accepted writes */
+  constructor(publisher: string | undefined, { metrics, thread, resources }: ClearerContext) {
+    this.#publisher = publisher === undefined || !resources.settings.events ? undefined : refTo(addressOf(thread, publisher))
     this.#cleared = metrics.counter('keys_cleared_total', 'Keys that were deleted by a clear or with their bucket')
     this.#failed = metrics.counter('clear_steps_failed_total', 'Steps of a clear in which some keys could not be deleted')
     this.#coordinator = refTo(addressOf(thread, 'coordinator'))
   }
 
   summary(): Record<string, number> {
-    return { clears: this.#jobs.size, in_flight: this.#asked.size }
+    return { clears: this.#jobs.size, in_flight: this.#inFlight }
   }
 
   receive(message: ClearerMessage, context: ClearerContext): void {
@@ -120,18 +135,24 @@ class Clearer {
     else for (const [id, asked] of [...this.#asked]) if (asked.job === job) this.replied(undefined, context, id)
   }
 
-  replied(reply: Reply | undefined, context: ClearerContext, id = context.correlation): void {
+  replied(reply: Reply | undefined, context: ClearerContext, id = Math.floor(context.correlation / listCorrelations)): void {
     const asked = this.#asked.get(id)
     if (asked === undefined) return
-    const { job, found } = asked
+    const { job, found, list } = asked
+    const slot = context.correlation % listCorrelations
+    const outcome =
+      reply === undefined
+        ? unanswered
+        : (list?.replied(slot, reply as VnodeReply, context) ?? ('fault' in reply ? reply.fault : true))
+    if (outcome === false) return
     this.#asked.delete(id)
+    this.#inFlight -= found.length
     job.inFlight--
-    const why = reply === undefined ? unanswered : 'fault' in reply ? reply.fault : undefined
-    if (why === undefined) job.deleted += 'hadValue' in found && found.hadValue ? 1 : 0
+    if (outcome === true) job.deleted += found.filter(each => 'hadValue' in each && each.hadValue).length
     // In a consistent bucket, the key has changed since the scan.
-    else if (why.code !== 'precondition_failed') {
-      job.fault ??= why
-      job.found.push(found)
+    else if (outcome.code !== 'precondition_failed') {
+      job.fault ??= outcome
+      job.found.push(...found)
     }
     this.#delete(job, context)
   }
@@ -178,24 +199,40 @@ class Clearer {
 
   /** Sends more of what earlier steps have found. When all of it is answered, the scan continues. */
   #delete(job: Job, context: ClearerContext): void {
-    while (job.found.length > 0 && (this.#asked.size < inFlightMax || job.inFlight === 0)) {
+    while (job.found.length > 0 && (this.#inFlight < inFlightMax || job.inFlight === 0)) {
       if (job.fault !== undefined || context.recently() >= job.startedMs + stepMs) break
-      const found = job.found.pop()!
-      const { key } = found
-      this.#asked.set(++this.#lastId, { job, found })
+      const id = ++this.#lastId
+      const asked = this.#send(job, id * listCorrelations, context)
+      this.#asked.set(id, asked)
+      this.#inFlight += asked.found.length
       job.inFlight++
-      const replyTo = context.replyRef<Message>(this.#lastId)
-      if ('owner' in found) {
-        const { owner, partition, siblings } = found
-        const terms = { resolver: job.properties.resolver, durability: 'flushed' } as const
-        context.send(
-          refTo<VnodeMessage>(vnodeAddressOf(owner, partition)),
-          { kind: 'replicate', key, siblings, replyTo, ...terms },
-          askMs
-        )
-      } else context.send(this.#coordinator, { kind: 'clear-key', key, seen: found.seen, stampMs: found.stampMs, replyTo }, askMs)
     }
     if (job.inFlight === 0) this.#scan(job, context)
+  }
+
+  #send(job: Job, correlation: number, context: ClearerContext): Asked {
+    const found = job.found.pop()!
+    const { key, partition } = found
+    const { resolver, durability } = job.properties
+    const replyTo = context.replyRef<Message>(correlation)
+    if ('owner' in found) {
+      const to = refTo<VnodeMessage>(vnodeAddressOf(found.owner, partition))
+      context.send(to, { kind: 'replicate', key, siblings: found.siblings, resolver, durability, replyTo }, askMs)
+      return { job, found: [found] }
+    }
+    const others = listedOwners(job, partition, context.host)
+    if (others === undefined) {
+      context.send(this.#coordinator, { kind: 'clear-key', key, seen: found.seen, stampMs: found.stampMs, replyTo }, askMs)
+      return { job, found: [found] }
+    }
+    const listed = [found]
+    for (let next = job.found.at(-1); listed.length < limits.listRequestsMax; next = job.found.at(-1)) {
+      if (next?.partition !== partition || 'owner' in next) break
+      listed.push(next)
+      job.found.pop()
+    }
+    const terms = { partition, others, resolver, durability, publisher: this.#publisher, correlation, budgetMs: askMs }
+    return { job, found: listed, list: new TombstoneList(listed, terms, context) }
   }
 
   /** Reads for one turn, and replies if the step is over. */
@@ -233,6 +270,17 @@ type Terms = Pick<Job, 'order' | 'view' | 'properties'>
 
 function reachableOwners({ view, properties }: Terms, partition: number, self: string): readonly HostView[] {
   return ownersOf(view, partition, properties.n).filter(host => host.name === self || isReachableDirectly(host))
+}
+
+/** The other owners, if a `TombstoneList` can do all that a coordinator would. */
+function listedOwners(terms: Terms, partition: number, self: string): readonly HostView[] | undefined {
+  const { order, view, properties } = terms
+  const isSettled = view.future.length === 0 && properties.smaller === undefined && (view.others ?? []).length === 0
+  const owners = reachableOwners(terms, partition, self)
+  // A host beyond the owners would keep hints for one that is away.
+  const needed = view.hosts.length > properties.n ? properties.n : properties.w || quorumOf(view.hosts.length)
+  if (order.type !== 'plain' || !isSettled || owners.length < needed) return undefined
+  return owners.filter(({ name }) => name !== self)
 }
 
 function rangesOf(terms: Terms, { resources: { shared }, host }: ClearerContext): Range[] {
@@ -273,7 +321,7 @@ function note(job: Job, partition: number, key: Key, record: Uint8Array, context
   }
   const seen = order.type === 'consistent' ? shownContext(decided) : siblings.context
   const stampMs = properties.resolver === 'last-write-wins' ? Math.floor(newest(siblings)!.modifiedMs) + 1 : undefined
-  found.push({ key, seen, stampMs, hadValue: hasValue(siblings, context.wallMs()) })
+  found.push({ key, partition, seen, stampMs, hadValue: hasValue(siblings, context.wallMs()) })
 }
 
 /** In a plain bucket, the tombstones of its earlier types go as well: a vote would hide later values, and a log later operations. */
