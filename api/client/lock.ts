@@ -1,11 +1,9 @@
 import { randomUUID } from 'node:crypto'
 import { type ClaimReply, type ClaimRequest, LockClaim } from '../../actors/coordinator/lock-claim.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
-import { hostsOfAll } from '../../actors/ring/ring-view.ts'
-import { type Fault, fault } from '../../model/fault.ts'
+import { fault } from '../../model/fault.ts'
 import { type Key, lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { wireOfAll, wireOfEveryday } from '../../model/wire-version.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { abortError, checkAbort, onAbort, signalOf } from './abort.ts'
 import { errorOf, StoreError } from './errors.ts'
@@ -53,7 +51,6 @@ const turnMs = 250
 const yieldMs = 25
 
 const closed = fault('unavailable', 'the client is closed', { outcome: 'refused' })
-const tooOld = fault('bad_request', 'some hosts run a release without locks: upgrade all hosts first', { outcome: 'refused' })
 
 /** The locks of one store. While any of them waits, one watch reports releases. */
 export class Locks {
@@ -61,7 +58,7 @@ export class Locks {
   readonly #timeoutMs: number
   /** Claims that are not over, each with the function that releases it. */
   readonly #claims = new Map<LockClaim, () => Promise<void>>()
-  /** Claims that wait for each lock, oldest first. */
+  /** Claims that do not hold their lock yet, oldest first. */
   readonly #waiting = new Map<Key, Set<LockClaim>>()
   #watch: { readonly events: AsyncIterator<StoreEvent>; isWorking: boolean } | undefined
   /** Locks released within the last `yieldMs`, oldest first, and since when this store had held them without a pause. */
@@ -98,7 +95,7 @@ export class Locks {
         clock,
         random: () => this.#ports.random(),
         ask: (request, timeoutMs, onReply) => void this.#ask(request, timeoutMs).then(onReply),
-        onTaken: () => this.#wait(key, claim),
+        onTaken: () => this.#watchReleases(),
         onHeld: fence => {
           sinceMs = turn !== undefined && delayMs === 0 ? turn.sinceMs : clock.now()
           stopWaiting()
@@ -129,6 +126,8 @@ export class Locks {
         }
       })
       this.#claims.set(claim, release)
+      // From the start, since the event of a release can overtake the first refusal.
+      this.#waiting.set(key, (this.#waiting.get(key) ?? new Set()).add(claim))
     })
   }
 
@@ -152,14 +151,12 @@ export class Locks {
       if (request.kind === 'get') return await core.get(request.key, noOptions, timeoutMs)
       return await (request.kind === 'put' ? core.put(request, noOptions, timeoutMs) : core.delete(request, noOptions, timeoutMs))
     } catch (error) {
-      const why: Fault = error instanceof StoreError ? error.fault : fault('internal', String(error))
-      // Hosts of earlier releases only say that the bucket's name is not valid.
-      return why.code === 'bad_request' && wireOfAll(hostsOfAll(core.view!)) < wireOfEveryday ? tooOld : why
+      return error instanceof StoreError ? error.fault : fault('internal', String(error))
     }
   }
 
-  #wait(key: Key, claim: LockClaim): number {
-    this.#waiting.set(key, (this.#waiting.get(key) ?? new Set()).add(claim))
+  /** @returns the longest pause of a waiting claim */
+  #watchReleases(): number {
     if (this.#watch === undefined && this.#mayWatch) void this.#follow()
     return this.#watch?.isWorking === true ? watchedPauseMsMax : unwatchedPauseMsMax
   }

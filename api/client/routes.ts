@@ -9,7 +9,7 @@ import {
   type RingView
 } from '../../actors/ring/ring-view.ts'
 import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../bus/bus.ts'
-import { partitionOf } from '../../model/key.ts'
+import { bucketOf, lockBucket, partitionOf } from '../../model/key.ts'
 import { isLost } from './retry-policy.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { wireOfAll, wireOfEveryday } from '../../model/wire-version.ts'
@@ -170,10 +170,11 @@ export class Routes {
     for (const [thread, known] of before.#coordinators) if (!this.#coordinators.has(thread)) known.isDown = true
   }
 
-  /** @returns a fault if some host would take the write for a plain put, or misread its time to live */
-  tooNewFault({ mode, ttlSeconds }: Pick<PutRequest, 'mode' | 'ttlSeconds'>): Fault | undefined {
+  /** @returns a fault if some host would take the write for a plain put, or misread its time to live, or refuse its bucket */
+  tooNewFault({ key, mode, ttlSeconds }: Pick<PutRequest, 'key' | 'mode' | 'ttlSeconds'>): Fault | undefined {
     if (this.#wire >= wireOfEveryday) return undefined
-    const what = mode === 'set' || mode === 'touch' ? mode : isWholeTtl(ttlSeconds) ? undefined : 'ttl of keep or with a fraction'
+    const ttl = isWholeTtl(ttlSeconds) ? undefined : 'ttl of keep or with a fraction'
+    const what = bucketOf(key) === lockBucket ? 'locks' : mode === 'set' || mode === 'touch' ? mode : ttl
     if (what === undefined) return undefined
     return fault('bad_request', `some hosts run a release that has no ${what}: upgrade all hosts first`, { outcome: 'refused' })
   }
