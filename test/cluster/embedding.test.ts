@@ -29,6 +29,13 @@ t.test('docs/typescript.md: a store inside a program → it prints the documente
   t.match((await run(process.execPath, [file])).trim(), patternOf(printed))
 })
 
+t.test('docs/typescript.md: a store for tests → it prints the documented output and exits', async t => {
+  const { code, printed } = codeOf('testStore()')
+  const file = join(t.testdir(), 'test-store.mjs')
+  writeFileSync(file, code.replace('carillon/testing', new URL('../../deploy/testing/test-store.js', import.meta.url).href))
+  t.match((await run(process.execPath, [file])).trim(), patternOf(printed))
+})
+
 t.test('docs/typescript.md: the first program → it prints the documented output and exits', async t => {
   const { code, printed } = codeOf('host.store()')
   const file = join(t.testdir(), 'first.mjs')
