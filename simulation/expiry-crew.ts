@@ -20,7 +20,9 @@ interface Write {
   readonly startedMs: number
   /** What the write replaces. */
   readonly seen: CausalContext | undefined
-  /** Set once it is acknowledged. */
+  /** Whether it only gives the first value of its key another expiry. */
+  readonly isTouch: boolean
+  /** Set once it is acknowledged; for a touch, only if it found a value. */
   acknowledged?: { readonly atMs: number; readonly context: CausalContext }
 }
 
@@ -108,10 +110,15 @@ export class ExpiryCrew {
     if (first === undefined || !trusts.disks) return
     const bucket = bucketOf(key)
     const held = bucket === sets ? values.flatMap(text => JSON.parse(text) as string[]) : values
+    const lasts = (write: Write | undefined): boolean => write?.acknowledged !== undefined && write.ttlSeconds === lastingSeconds
+    if (second?.isTouch === true) {
+      if (lasts(second) && trusts.clocks && !held.includes(first.value))
+        this.#check.report('I32', key, `the touched value ${first.value} of ${keyText(key)} is lost`)
+      return
+    }
     const isReplaced = second?.seen !== undefined || (second !== undefined && bucket === locks)
     if (isReplaced && second.acknowledged !== undefined && held.includes(first.value))
       this.#check.report('I12', key, `the replaced value ${first.value} of ${keyText(key)} is back`)
-    const lasts = (write: Write | undefined): boolean => write?.acknowledged !== undefined && write.ttlSeconds === lastingSeconds
     // In these buckets, timestamps decide between two writes.
     if (second !== undefined && (bucket === latest || bucket === sets) && !trusts.clocks) return
     const isRenewed = bucket === sets && lasts(second) && second!.acknowledged!.atMs < first.startedMs + first.ttlSeconds * 1_000
@@ -141,7 +148,7 @@ interface WriterState {
   readonly sent: (readonly [Key, Write])[]
 }
 
-/** Writes new keys. Most keys are written once more, some seconds after the first write was acknowledged. */
+/** Writes new keys. Most keys are written once more or touched, some seconds after the first write was acknowledged. */
 const writer: Behaviour<WriterState, WriterMessage, WriterArguments, undefined> = {
   kind: 'expiry-client',
 
@@ -155,6 +162,7 @@ const writer: Behaviour<WriterState, WriterMessage, WriterArguments, undefined> 
     if (message.kind === 'written') {
       const [key, write] = state.sent[context.correlation - 1] ?? []
       if (key === undefined || write === undefined || write.acknowledged !== undefined) return
+      if (write.isTouch && message.digest === undefined) return
       write.acknowledged = { atMs: context.now(), context: message.context }
       if (writes.get(key)?.length === 1 && context.random() < 0.8)
         context.after(againMsMax * context.random() ** 2, { kind: 'again', key })
@@ -179,7 +187,9 @@ function send({ args, sent }: WriterState, key: Key, context: WriterContext): vo
   const bucket = bucketOf(key)
   const isLasting = context.random() < (before.length === 0 ? 0.25 : 0.6)
   const hasSeen = (bucket === plain || bucket === latest) && context.random() < 0.5
+  const isTouch = before.length > 0 && sent.length % 3 === 0
   const write: Write = {
+    isTouch,
     value: `e${sent.length}`,
     ttlSeconds: isLasting ? lastingSeconds : 1 + Math.floor(context.random() * briefSecondsMax),
     startedMs: context.now(),
@@ -190,7 +200,8 @@ function send({ args, sent }: WriterState, key: Key, context: WriterContext): vo
   const value = Buffer.from(bucket === sets ? JSON.stringify({ add: [write.value] }) : write.value)
   const put = plainPut({ key, value, replyTo: context.replyRef<StoreReply>(sent.push([key, write])) })
   const terms = { contentType: bucket === sets ? mutationType : '', ttlSeconds: write.ttlSeconds, context: write.seen }
-  context.send(refTo<CoordinatorMessage>(addressOf(thread, 'coordinator')), { ...put, ...terms }, requestMs)
+  const touch = { mode: 'touch', value: new Uint8Array(0), ttlSeconds: write.ttlSeconds } as const
+  context.send(refTo<CoordinatorMessage>(addressOf(thread, 'coordinator')), { ...put, ...(isTouch ? touch : terms) }, requestMs)
 }
 
 function pick(items: readonly string[], context: WriterContext): string {

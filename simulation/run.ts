@@ -20,6 +20,7 @@ import { checkRings } from './ring-check.ts'
 import { ringObserver, type RingViews } from './ring-observer.ts'
 import { type CourseOutcome, newcomersOfResize, ResizeOperator } from './resize-course.ts'
 import type { Scenario } from './scenario.ts'
+import { SetCrew } from './set-crew.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 import { NeverRests } from './simulation.ts'
 import { SteadyTimes } from './steady-times.ts'
@@ -95,6 +96,7 @@ class Run {
   readonly #steady: SteadyTimes
   readonly #tallies = new TallyCrew()
   readonly #consistent: ConsistentCrew
+  readonly #sets = new SetCrew()
   readonly #feeds = new FeedCrew()
   readonly #expiry: ExpiryCrew
   readonly #locks: LockCrew
@@ -265,6 +267,8 @@ class Run {
       this.#tallies.start(this.#cluster.simulation, { ...common, areQuorumsSound }, this.#check)
     if (this.#scenario.isConsistent === true && datacenters === 1) this.#consistent.start(own, common)
     if (this.#scenario.hasLocks === true) this.#locks.start(common)
+    if (this.#scenario.hasSets === true)
+      this.#sets.start(this.#cluster.simulation, { ...common, areQuorumsSound, check: this.#check })
     if (this.#scenario.hasFeeds === true)
       this.#feeds.start(this.#cluster.simulation, [...clients, 'decided'], common, this.#check)
     if (this.#scenario.hasClears === true) this.#clears.start(common, this.#scenario.isConsistent === true && datacenters === 1)
@@ -376,6 +380,7 @@ class Run {
       ...this.#tallies.keys,
       ...this.#consistent.keys,
       ...this.#expiry.keys,
+      ...this.#sets.keys,
       ...this.#clears.keys
     ]
     const tree = treeOf(finalReader, { hosts: this.#names(), keys, level: 'all', finals })
@@ -398,6 +403,7 @@ class Run {
   #final(key: Key, values: readonly string[]): void {
     if (this.#tallies.keys.includes(key)) return this.#tallies.check(key, values, !this.#injector.hasLostData, this.#check)
     if (this.#consistent.keys.includes(key)) return this.#checkConsistent(key, values)
+    if (this.#sets.has(key)) return this.#injector.hasLostData ? undefined : this.#sets.check(key, values, this.#check)
     const clocks = this.#scenario.faults.every(({ kind }) => kind !== 'skew')
     if (this.#expiry.has(key)) return this.#expiry.check(key, values, { disks: !this.#injector.hasLostData, clocks })
     if (this.#clears.keys.includes(key)) return this.#clears.check(key, values, clocks)

@@ -42,6 +42,8 @@ export interface Scenario {
   readonly hasLocks?: boolean
   /** Whether a further client clears keys and drops buckets; omitted: no. */
   readonly hasClears?: boolean
+  /** Whether a further client sets and touches keys; omitted: no. */
+  readonly hasSets?: boolean
   /** Whether hosts store the same versions in different forms; omitted: no. */
   readonly mixesForms?: boolean
   /** Whether requests arrive in bursts at busy hosts, and so travel in longer lists; omitted: no. */
@@ -99,6 +101,8 @@ const consistentShare = 4
 const feedingShare = 10
 /** One run in this many has locks, if it has all workloads. */
 const lockingShare = 4
+/** One run in this many has sets and touches, if it has all workloads. */
+const settingShare = 3
 /** One run in this many has values that expire. */
 const expiringShare = 3
 /** In one of this many runs, keys are cleared. */
@@ -147,6 +151,7 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     ...(seed % tallyingShare === 0 ? { hasTallies: true } : {}),
     ...((options.isConsistent ?? seed % consistentShare === 1) ? { isConsistent: true } : {}),
     ...(seed % feedingShare === 0 ? { hasFeeds: true } : {}),
+    ...(seed % settingShare === 1 && workloads.length === workloadNames.length ? { hasSets: true } : {}),
     ...(seed % expiringShare === 2 ? { hasExpiry: true } : {}),
     ...((options.hasLocks ?? (seed % lockingShare === 3 && workloads.length === workloadNames.length)) ? { hasLocks: true } : {}),
     ...(seed % clearingShare === 1 && workloads.length === workloadNames.length ? { hasClears: true } : {}),

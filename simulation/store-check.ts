@@ -7,6 +7,7 @@ import { decodeSiblings } from '../model/siblings-codec.ts'
 import { plainVersion } from '../model/value-coding.ts'
 import { epochOf, uidOf } from '../model/version-vector.ts'
 import type { ReadCheck } from './read-check.ts'
+import { setBuckets } from './set-crew.ts'
 import type { StoreWrite } from './simulated-cluster.ts'
 
 /** Maximum number of checked records that are remembered. They are known by object identity, since replicas share their bytes. */
@@ -53,7 +54,8 @@ export class StoreCheck {
     if (before === record) return
     const after = decodeSiblings(record)
     // If the last write wins, a write that meets a later stamp is made again, and replaces its first version.
-    const mayBeRestamped = machine.saved?.table[bucketOf(key)]?.properties.resolver === 'last-write-wins'
+    const bucket = bucketOf(key)
+    const mayBeRestamped = machine.saved?.table[bucket]?.properties.resolver === 'last-write-wins' || setBuckets.includes(bucket)
     if (!isKnown) this.#remember(key, record, after, mayBeRestamped)
     if (before !== undefined) this.#replaced(machine.name, key, decodeSiblings(before), after)
   }

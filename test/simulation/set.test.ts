@@ -7,6 +7,7 @@ import { limits } from '../../model/limits.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { contextOfBytes, decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
+import { type SetEvent, setFaults } from '../../simulation/set-crew.ts'
 import { sumOf } from './exchange-cluster.ts'
 import { servingCluster } from './serving-cluster.ts'
 
@@ -165,4 +166,22 @@ t.test('touch: siblings → all are renewed, and a context from before still rep
   t.same([values(key).sort(), new Set(expiries(key)).size], [['h1', 'h2'], 1])
   client.put('h2', key, 'merged', read?.kind === 'got' ? contextOfBytes(read.siblings) : undefined)
   t.same(values(key), ['merged'])
+})
+
+t.test('I35: the check of sets → a value that a later strong set or a delete has left is reported, and no other', async t => {
+  const key = keyOfText('b', 'k')
+  const event = (kind: SetEvent['kind'], value: string, startedMs: number, atMs: number, isStrong = true): SetEvent => ({
+    kind,
+    key,
+    value,
+    startedMs,
+    acknowledged: { atMs, isStrong, context: emptyContext }
+  })
+  const faults = (second: SetEvent, readMs = 50) => setFaults([event('set', 'a', 0, 10), second], ['a'], readMs).length
+  t.same([faults(event('set', 'b', 20, 30)), faults(event('delete', 'a', 20, 30))], [1, 1])
+  t.same(
+    [event('set', 'b', 5, 30), event('set', 'b', 20, 30, false), event('set', 'b', 20, 60)].map(each => faults(each)),
+    [0, 0, 0]
+  )
+  t.match(setFaults([], [''], 0), [/never set/])
 })

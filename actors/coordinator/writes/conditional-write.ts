@@ -120,7 +120,8 @@ function readFirst(
       const exists = hasValue(known, context.wallMs())
       const unmet = unmetCondition(request, exists, siblings)
       if (unmet !== undefined) return refuseRequest(request, unmet, state, context, read)
-      const basis = basisOf(known, exists)
+      const found = basisOf(known, exists)
+      const basis = found && request.kind === 'put' && request.mode === 'set' ? { isSloppy: !slots.isStrict, ...found } : found
       if (hasWritten) return putAgain(state, read, basis!, context)
       const next = basis && takeAgain(read, state, context)
       if (next !== undefined) put(state, next, basis!, context)

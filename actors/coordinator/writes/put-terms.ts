@@ -44,6 +44,8 @@ export interface WriteBasis {
   readonly expiresMs?: number | undefined
   /** Continues a set that may have missed a version. @param written the context of what it has written so far */
   readonly contested?: (state: CoordinatorState, taken: TakenWrite, written: CausalContext, context: CoordinatorContext) => void
+  /** Set if stand-ins answered the read of a set, which may therefore miss a value. */
+  readonly isSloppy?: boolean | undefined
   /** Set if the request has sent a version already, so that no failure is certain to have had no effect. */
   readonly hasWritten?: true
   /** Set if the write was stamped before, and lost to a version with this stamp. */
@@ -121,7 +123,7 @@ interface WriteQuorum {
 /** Answers a write that has its quorum, counts it, and tells the event publisher. */
 export function acceptWrite(
   taken: TakenWrite,
-  { update, renews }: WriteBasis,
+  { update, renews, isSloppy = false }: WriteBasis,
   { siblings, context: written }: Minted,
   { answered, acks, isStrict, others }: WriteQuorum,
   nowMs: number,
@@ -131,7 +133,7 @@ export function acceptWrite(
   const { request, route, needs } = taken
   const { view, wire } = state.ring!
   const { present } = route.set
-  const grade = strength(route.properties.r || quorumOf(present), needs.needed, present, !isStrict)
+  const grade = strength(route.properties.r || quorumOf(present), needs.needed, present, isSloppy || !isStrict)
   const isTouch = request.kind === 'put' && request.mode === 'touch'
   const isMutation = update !== undefined && !isTouch
   const isGone = (request.kind === 'delete' || isMutation) && !hasValue(decodeSiblings(siblings), context.wallMs())
