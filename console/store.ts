@@ -56,6 +56,18 @@ export async function writeKey(bucket: string, key: string, context: string, val
   await send(path, { method: 'PUT', headers, body: bytes } satisfies Question)
 }
 
+/** Replaces whatever the key holds, and keeps its expiry time. @throws {RequestFailure} */
+export async function setKey(bucket: string, key: string, context: string, value: StoredValue): Promise<void> {
+  const question = { method: 'PUT', headers: { 'content-type': value.contentType }, body: value.bytes } satisfies Question
+  try {
+    await send(`${pathOf(bucket, key)}&replace=true&ttl=keep`, question)
+  } catch (error) {
+    // During an upgrade, the cluster may not know sets yet.
+    if (!(error instanceof RequestFailure) || error.status !== 400) throw error
+    await writeKey(bucket, key, context, value)
+  }
+}
+
 /** @throws {RequestFailure} */
 export async function deleteKey(bucket: string, key: string, context: string): Promise<void> {
   await send(pathOf(bucket, key), { method: 'DELETE', headers: contextHeader(context) })

@@ -127,7 +127,7 @@ export const stampStepMs = 1 / 1024
  * If the last write wins, a version must keep its rank for ever. So a copy replaces it, stamped before any later write.
  * @param hasNoGaps see `write`
  * @returns undefined if there is no live value
- * @see docs/decisions/0041-set-and-touch.md
+ * @see docs/decisions/0042-set-and-touch.md
  */
 export function renewed(
   local: Siblings,

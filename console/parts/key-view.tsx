@@ -7,7 +7,7 @@ import { counted, oneLine, durationText, visible } from '../model/text.ts'
 import { refresh } from '../polling.ts'
 import { messageOf } from '../requests.ts'
 import { useRights } from '../rights.ts'
-import { deleteKey, explainPath, readKey, writeKey } from '../store.ts'
+import { deleteKey, explainPath, readKey, setKey, writeKey } from '../store.ts'
 import { ConfirmButton } from './confirm-button.tsx'
 import { Failure } from './notes.tsx'
 import { ReplicaTable } from './replica-table.tsx'
@@ -74,7 +74,9 @@ export function KeyView({ bucket, name }: KeyProps) {
   }, [bucket, name, attempt])
   const reload = (): void => setAttempt(attempt + 1)
   const store = async (value: StoredValue): Promise<void> => {
-    await writeKey(bucket, name, stored?.context ?? '', value)
+    // A merge must not replace a value that the page has not shown.
+    const write = (stored?.values.length ?? 0) > 1 ? writeKey : setKey
+    await write(bucket, name, stored?.context ?? '', value)
     reload()
   }
   return (
@@ -141,8 +143,9 @@ function Values({ stored: { values }, store, children }: ValuesProps) {
     <>
       <div class="panel warn">
         <p>
-          <strong>This key has {values.length} values</strong>, because clients wrote it at the same time, or without the context
-          of a read. None of them is lost. {store ? 'Keep one, or store a merged value.' : 'A user who may write can settle it.'}
+          <strong>This key has {values.length} values</strong>, because clients wrote it at the same time, or put it without the
+          context of a read. None of them is lost.{' '}
+          {store ? 'Keep one, or store a merged value.' : 'A user who may write can settle it.'}
         </p>
       </div>
       <div class="siblings">
@@ -165,7 +168,7 @@ function Values({ stored: { values }, store, children }: ValuesProps) {
         ))}
       </div>
       {store && (
-        <ValueEditor label="Merge" like={newest} store={store}>
+        <ValueEditor label="Merge" isMerge like={newest} store={store}>
           {children}
         </ValueEditor>
       )}

@@ -9,13 +9,15 @@ interface EditorProps {
   readonly label: string
   /** The initial value. The new value keeps its content type. */
   readonly like: StoredValue
+  /** Whether the new value replaces only the values that the page shows. */
+  readonly isMerge?: boolean
   readonly store: (value: StoredValue) => Promise<void>
   /** Further buttons, beside the one that opens the editor. */
   readonly children?: ComponentChildren
 }
 
 /** Edits a value as text. */
-export function ValueEditor({ label, like, store, children }: EditorProps) {
+export function ValueEditor({ label, like, isMerge = false, store, children }: EditorProps) {
   const [text, setText] = useState<string | undefined>()
   const field = useRef<HTMLTextAreaElement>(null)
   const isOpen = text !== undefined
@@ -59,7 +61,11 @@ export function ValueEditor({ label, like, store, children }: EditorProps) {
             if (typeof value !== 'string') await store(value)
           }}
         >
-          <p>The new value replaces what this page shows. If another client has written in the meantime, both values stay.</p>
+          <p>
+            {isMerge
+              ? 'The new value replaces what this page shows. If another client has written in the meantime, both values stay.'
+              : 'The new value replaces whatever the key holds, even if another client has written in the meantime.'}
+          </p>
         </ConfirmButton>
         <button type="button" onClick={() => setText(undefined)}>
           Cancel

@@ -15,7 +15,7 @@ import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { bucketChangeOf, type BucketProperties } from '../../model/bucket-properties.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import { bucketFault, ordinaryBucketFault } from '../../model/key.ts'
-import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
+import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { isObject } from '../../model/value-checks.ts'
 import { wireOfAll, wireOfEveryday, wireOfResizes, wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
@@ -134,7 +134,7 @@ export class BucketAdmin {
       properties: { ...properties, ...home },
       ...(cleared.length === 0 ? {} : { cleared })
     })
-    if (properties.type !== undefined) await this.#waitUntilKnown(bucket, properties.type, hostsOfAll(view))
+    if ((properties.type ?? properties.writes) !== undefined) await this.#waitUntilKnown(bucket, properties, hostsOfAll(view))
     return this.#shownAfter(bucket, hostsOfAll(view))
   }
 
@@ -161,10 +161,10 @@ export class BucketAdmin {
   }
 
   /**
-   * Waits until all hosts that answer know the type. Otherwise they would refuse the first operations.
+   * Waits until all hosts that answer know `type` and `writes`. Otherwise they would refuse the first operations, or make siblings.
    * @throws {StoreError} a host has not confirmed that the bucket is consistent
    */
-  async #waitUntilKnown(bucket: string, type: BucketType, hosts: readonly HostView[]): Promise<void> {
+  async #waitUntilKnown(bucket: string, { type, writes }: Partial<BucketProperties>, hosts: readonly HostView[]): Promise<void> {
     const untilMs = performance.now() + spreadMsMax
     const unconfirmed = new Set(hosts)
     const isConsistent = type === 'consistent'
@@ -172,7 +172,8 @@ export class BucketAdmin {
       if (isConsistent) return isKnownToAll(this.#core, host, bucket)
       const keeper = ringKeeperOf(threadAddressOf(host.name, 'system')) as Ref<never>
       const { table, defaults } = await this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, spreadMsMax)
-      return propertiesOf(table, bucket, defaults).type === type
+      const known = propertiesOf(table, bucket, defaults)
+      return known.type === (type ?? known.type) && known.writes === (writes ?? known.writes)
     }
     const waitFor = async (host: HostView): Promise<void> => {
       while (performance.now() < untilMs) {

@@ -71,7 +71,7 @@ function seenBy(request: WriteRequest, known: CausalContext): CausalContext {
 /**
  * A set is written like a put, and replaces what this host's replica holds. If W owners hold nothing else, that is all that a
  * quorum knows. Otherwise it reads from a quorum, and is written once more.
- * @see docs/decisions/0041-set-and-touch.md
+ * @see docs/decisions/0042-set-and-touch.md
  */
 export const setBasis: WriteBasis = Object.freeze<WriteBasis>({
   contested(state, taken, written, context) {
