@@ -2,9 +2,12 @@ import { addressOf, type Message, type Ref, refTo, threadAddressOf } from '../..
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { agreedTimeOf } from '../../model/clock-offset.ts'
 import { heldIn } from '../../model/consistent/held.ts'
-import { erasureOf, nextExpiryOf } from '../../model/erasure.ts'
+import { type Erasure, erasureOf, nextExpiryOf } from '../../model/erasure.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
-import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
+import { isEntry } from '../../model/mergeable/entry.ts'
+import { expiredVersions } from '../../model/mergeable/folded.ts'
+import { hasVersion, merge, type Siblings } from '../../model/siblings.ts'
+import { decodeSiblings, decodeSiblingsOrEmpty, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import { wireOfAll, wireOfErasure } from '../../model/wire-version.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
@@ -256,7 +259,7 @@ class Eraser {
     ask(
       others,
       replyTo => ({ kind: 'compare', key, digest: digestOf(record), replyTo }),
-      reply => (reply.kind === 'same' && --left === 0 ? write() : undefined)
+      reply => (agrees(reply, siblings, erasure, byMs) && --left === 0 ? write() : undefined)
     )
   }
 
@@ -276,6 +279,14 @@ class Eraser {
     this.#asked.set(++this.#correlation, onReply)
     context.send(to, message(context.replyRef<Reply>(this.#correlation)), askMs)
   }
+}
+
+/** Whether the reply of another owner to a `compare` shows that it knows of no renewal. */
+function agrees(reply: Reply, own: Siblings, { expired }: Erasure, byMs: number): boolean {
+  if (reply.kind !== 'record' || expired.some(isEntry)) return reply.kind === 'same'
+  const both = merge(own, decodeSiblingsOrEmpty(reply.siblings))
+  const stillExpired = { ...both, versions: expiredVersions(both, byMs) }
+  return expired.every(version => hasVersion(stillExpired, version))
 }
 
 /** The ring, if all hosts are up, none is joining or leaving, and all of them know the tombstones of expired values. */

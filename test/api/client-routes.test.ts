@@ -1,6 +1,8 @@
 import t from 'tap'
+import { keepTtl } from '../../actors/coordinator/option-table.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { versionWithRange } from '../../model/wire-version.ts'
 import { acceptAll, Coordinators, got, putOf, rejection, ringOf } from './client-coordinators.ts'
 
 const hosts = ['a', 'b', 'c']
@@ -172,5 +174,26 @@ t.test('store core: no ring yet → requests are refused, and ready() resolves o
   core.setView(view)
   await ready
   await cluster.settle(core.get(key, {}, 1_000))
+  await core.close()
+})
+
+t.test('I30: a set, a touch or a new form of ttl, while one host is of the release before → refused, and not sent', async t => {
+  const cluster = new Coordinators(hosts, acceptAll)
+  const viewWith = (most: number) => ({
+    ...view,
+    hosts: view.hosts.map((host, at) => ({
+      ...host,
+      version: versionWithRange('0.2.0', { least: 1, most: at === 0 ? most : 10 })
+    }))
+  })
+  const core = cluster.core({ view: viewWith(9) })
+  const puts = [{ mode: 'set' }, { mode: 'touch' }, { ttlSeconds: 0.5 }, { ttlSeconds: keepTtl }] as const
+  for (const put of puts)
+    await t.rejects(core.put(putOf(key, put), {}, 1_000), { outcome: 'refused', message: /upgrade all hosts/ })
+  await cluster.settle(core.put(putOf(key, { ttlSeconds: 5 }), {}, 1_000))
+  t.equal(cluster.requests.length, 1)
+  core.setView(viewWith(10))
+  for (const put of puts) await cluster.settle(core.put(putOf(key, put), {}, 1_000))
+  t.equal(cluster.requests.length, 5)
   await core.close()
 })

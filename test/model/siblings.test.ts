@@ -9,6 +9,7 @@ import {
   merge,
   newest,
   relation,
+  renewed,
   resolveLastWriteWins,
   write,
   type Sibling,
@@ -179,4 +180,27 @@ t.test('resolveLastWriteWins: replicas resolve before or after merging, in any o
     }),
     { numRuns: 2000 }
   )
+})
+
+t.test('renewed: any writes, touches and merges at three replicas → equal contexts mean equal records, in any order', async t => {
+  const step = fc.tuple(fc.constantFrom('set', 'put', 'touch', 'merge'), fc.nat(2), fc.nat(2))
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 30, size: 'max' }), steps => {
+      const replicas = [emptySiblings, emptySiblings, emptySiblings]
+      const states: Siblings[] = []
+      for (const [index, [kind, at, other]] of steps.entries()) {
+        const own = replicas[at]!
+        const version = sibling(at + 1, index + 1, { expiresMs: other * 100 })
+        if (kind === 'merge') replicas[at] = merge(own, replicas[other]!)
+        else if (kind === 'touch') replicas[at] = renewed(own, version, 'siblings', 0) ?? own
+        else replicas[at] = write(own, kind === 'set' ? own.context : emptyContext, version)
+        states.push(replicas[at])
+      }
+      const [a, b, c] = replicas as [Siblings, Siblings, Siblings]
+      states.push(merge(merge(a, b), c), merge(a, merge(c, b)), merge(merge(c, a), b), states.reduce(merge, emptySiblings))
+      const byContext = new Map(states.map(state => [JSON.stringify(state.context), JSON.stringify(state.versions)]))
+      return states.every(state => byContext.get(JSON.stringify(state.context)) === JSON.stringify(state.versions))
+    })
+  )
+  t.pass()
 })

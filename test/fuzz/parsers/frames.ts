@@ -153,7 +153,12 @@ function drawnRequest(draw: Draw): Message {
   }
   const context = draw.pick([undefined, { vector: [2 ** 20, 1 + draw.whole(2 ** 40)], cloud: [] }])
   const write = { context, ifMatch: draw.pick(['', '*', 'abc']) }
-  const value = { value: draw.bytes(12_000), contentType: 'text/plain', mode: 'put', ttlSeconds: draw.whole(2 ** 33) }
+  const value = {
+    value: draw.bytes(12_000),
+    contentType: 'text/plain',
+    mode: draw.pick(['put', 'set', 'touch']),
+    ttlSeconds: draw.whole(2 ** 33) / draw.pick([1, 8])
+  }
   const asked = draw.list(4, number => ({ number, slot: draw.below(18), isDigest: true, key: about.key }))
   const replyTo = { address: addressOf(client, 'store'), correlation: 1, incarnation: 0 }
   return draw.pick<object>([
