@@ -124,7 +124,8 @@ export const stampStepMs = 1 / 1024
  * `local` after a touch, which gives its live values another expiry. They keep their dots, so any write or delete that has seen
  * them still replaces them. The dot of the touch joins only the context, by which replicas notice that they differ.
  *
- * If the last write wins, a version must keep its rank for ever. So a copy replaces it, stamped before any later write.
+ * If the last write wins, a version must keep its rank for ever. So a copy replaces it. That is stamped before any later write,
+ * but after the tombstone of a replica that has missed the touch: see `erasureOf`.
  * @param hasNoGaps see `write`
  * @returns undefined if there is no live value
  * @see docs/decisions/0042-set-and-touch.md
@@ -142,7 +143,7 @@ export function renewed(
   return {
     context: (hasNoGaps ? contexts.withCounter : contexts.withDot)(local.context, vnode, counter),
     versions: versions.map(version =>
-      isLive(version, nowMs) ? { ...version, expiresMs, modifiedMs: version.modifiedMs + stampStepMs, ...copy } : version
+      isLive(version, nowMs) ? { ...version, expiresMs, modifiedMs: version.modifiedMs + 2 * stampStepMs, ...copy } : version
     )
   }
 }

@@ -5,8 +5,7 @@ import { heldIn } from '../../model/consistent/held.ts'
 import { type Erasure, erasureOf, nextExpiryOf } from '../../model/erasure.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { isEntry } from '../../model/mergeable/entry.ts'
-import { expiredVersions } from '../../model/mergeable/folded.ts'
-import { hasVersion, merge, type Siblings } from '../../model/siblings.ts'
+import { hasVersion, live, merge, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import { wireOfAll, wireOfErasure } from '../../model/wire-version.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
@@ -284,9 +283,8 @@ class Eraser {
 /** Whether the reply of another owner to a `compare` shows that it knows of no renewal. */
 function agrees(reply: Reply, own: Siblings, { expired }: Erasure, byMs: number): boolean {
   if (reply.kind !== 'record' || expired.some(isEntry)) return reply.kind === 'same'
-  const both = merge(own, decodeSiblingsOrEmpty(reply.siblings))
-  const stillExpired = { ...both, versions: expiredVersions(both, byMs) }
-  return expired.every(version => hasVersion(stillExpired, version))
+  const renewed = { ...own, versions: live(merge(own, decodeSiblingsOrEmpty(reply.siblings)), byMs) }
+  return !expired.some(version => hasVersion(renewed, version))
 }
 
 /** The ring, if all hosts are up, none is joining or leaving, and all of them know the tombstones of expired values. */

@@ -93,18 +93,20 @@ t.test('erasure: an expired value beside a live one → only that one goes, and 
 })
 
 t.test('erasure: a touch that one owner has missed → the value stays', async t => {
-  const { cluster, client } = servingCluster({ seed: 4, hosts: 3, partitions })
-  const keys = Array.from({ length: 12 }, (_, index) => keyOfText('b', `k${index}`))
-  for (const key of keys) client.put('h1', key, 'kept', undefined, all, { ttlSeconds: 2 })
-  cluster.network.cut('h1', 'h3')
-  for (const key of keys) client.put('h1', key, '', undefined, {}, { mode: 'touch', ttlSeconds: 3_600 })
-  cluster.network.heal()
-  wait(cluster, 40_000)
-  t.same(
-    keys.flatMap(key => shown(cluster, client, key)),
-    keys.map(() => 'kept')
-  )
-  calm(t, cluster)
+  for (const resolver of ['siblings', 'last-write-wins'] as const) {
+    const { cluster, client } = servingCluster({ seed: 4, hosts: 3, partitions, defaults: { resolver } })
+    const keys = Array.from({ length: 12 }, (_, index) => keyOfText('b', `k${index}`))
+    for (const key of keys) client.put('h1', key, 'kept', undefined, all, { ttlSeconds: 2 })
+    cluster.network.cut('h1', 'h3')
+    for (const key of keys) client.put('h1', key, '', undefined, {}, { mode: 'touch', ttlSeconds: 3_600 })
+    cluster.network.heal()
+    wait(cluster, 40_000)
+    t.same(
+      keys.flatMap(key => shown(cluster, client, key)),
+      keys.map(() => 'kept')
+    )
+    calm(t, cluster)
+  }
 })
 
 t.test('erasure: a write that the first owner has not seen → it survives, also if the last write wins', async t => {
