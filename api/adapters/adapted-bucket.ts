@@ -1,3 +1,4 @@
+import { limits } from '../../model/limits.ts'
 import type { Bucket } from '../client/bucket.ts'
 import { badRequest, PreconditionFailed } from '../client/errors.ts'
 import { bad, checkNames } from '../client/operation-options.ts'
@@ -43,4 +44,9 @@ export async function deleteValue<T>(bucket: Bucket<T>, key: string): Promise<bo
       if (attempt === deleteAttemptsMax) throw error
     }
   }
+}
+
+/** A time to live for the store. A longer time than it can hold means no expiry. */
+export function secondsOf(ms: number): number {
+  return Math.min(Math.ceil(ms) / 1_000, limits.ttlSecondsMax)
 }

@@ -2,7 +2,7 @@
 import session, { type SessionData } from 'express-session'
 import type { Bucket } from '../client/bucket.ts'
 import { bad } from '../client/operation-options.ts'
-import { type AdaptedStore, bucketOf, deleteValue, withDefaults } from './adapted-bucket.ts'
+import { type AdaptedStore, bucketOf, deleteValue, secondsOf, withDefaults } from './adapted-bucket.ts'
 
 export interface CarillonStoreOptions {
   readonly store: AdaptedStore
@@ -101,7 +101,7 @@ export class CarillonStore extends session.Store {
   }
 
   #ttlOf({ cookie }: SessionData): number {
-    return cookie?.expires ? (new Date(cookie.expires).getTime() - Date.now()) / 1_000 : this.#settings.ttl
+    return cookie?.expires ? secondsOf(new Date(cookie.expires).getTime() - Date.now()) : this.#settings.ttl
   }
 
   /** A touch leaves the stored cookie as it is. If that kept its old expiry, the next `save()` could end a live session. */

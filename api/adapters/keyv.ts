@@ -4,7 +4,7 @@ import { together } from '../client/batch.ts'
 import type { Bucket } from '../client/bucket.ts'
 import { checkNames } from '../client/operation-options.ts'
 import { anyValue, type ValueCodec } from '../client/value-codec.ts'
-import { type AdaptedStore, bucketOf, deleteValue } from './adapted-bucket.ts'
+import { type AdaptedStore, bucketOf, deleteValue, secondsOf } from './adapted-bucket.ts'
 
 export interface KeyvCarillonOptions {
   /** Default: `keyv`. */
@@ -50,7 +50,7 @@ export class KeyvCarillon extends EventEmitter {
   /** @param ttlMs default: the bucket's `ttl` */
   async set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
     if (ttlMs !== undefined && ttlMs < 0) await this.delete(key)
-    else await this.#bucket.set(this.#prefix + key, value, { ttl: isLimited(ttlMs) ? Math.ceil(ttlMs) / 1_000 : undefined })
+    else await this.#bucket.set(this.#prefix + key, value, { ttl: ttlMs ? secondsOf(ttlMs) : undefined })
     return true
   }
 
@@ -113,7 +113,3 @@ export function createKeyv<Value = any>(
 }
 
 export default KeyvCarillon
-
-function isLimited(ttlMs: number | undefined): ttlMs is number {
-  return ttlMs !== undefined && ttlMs !== 0 && ttlMs !== Number.POSITIVE_INFINITY
-}

@@ -99,7 +99,7 @@ export async function sessionContract(t: Test, { stores, after }: AdaptedStores)
     }
   })
 
-  await t.test('express-session: touches at the same moment as a save or a logout → that always holds', async t => {
+  await t.test('express-session: touches at the moment of a save, and both at that of a logout → neither is undone', async t => {
     const [one, other] = stores.map(store => new SessionStore({ store, prefix: 'race:' })) as [SessionStore, SessionStore]
     const data = (visits: number) => ({ cookie: { originalMaxAge: null }, visits })
     for (const turn of upTo(10)) {
@@ -109,7 +109,8 @@ export async function sessionContract(t: Test, { stores, after }: AdaptedStores)
       await one.set(id, data(1))
       await amidTouches(() => other.set(id, data(2)))
       t.strictSame(await one.get(id), data(2))
-      await amidTouches(() => other.destroy(id))
+      const loaded = one.createSession({ sessionID: id } as never, data(3))
+      await Promise.all([one.set(id, loaded), amidTouches(() => other.destroy(id))])
       t.equal(await one.get(id), null)
     }
   })

@@ -72,6 +72,7 @@ t.test('Keyv: a ttl in milliseconds â†’ the store expires the value; failures â†
     ]),
     [true, true]
   )
+  t.equal(await cache.set('endless', 'c', Number.MAX_SAFE_INTEGER), true)
   await cache.set('endless', 'c', 0)
   await cache.set('past', 'd', -1)
   await store.advance(60_000)
@@ -108,7 +109,10 @@ t.test(
     const leftMs = new Date((await sessions.get('touched'))!.cookie.expires!).getTime() - Date.now()
     t.ok(leftMs > 3_000_000 && leftMs <= 3_601_000, `${leftMs} ms`)
 
-    const large = { ...endingIn(1_000), text: 'x'.repeat(11_000) }
+    await sessions.set('century', endingIn(100 * 365 * 86_400_000))
+  t.ok(await sessions.get('century'))
+
+  const large = { ...endingIn(1_000), text: 'x'.repeat(11_000) }
     t.match(await new Promise(resolve => void sessions.set('large', large, resolve)), { code: 'too_large' })
   }
 )
