@@ -1,5 +1,6 @@
-// test: own process
+// test: slow, own process
 import suite, { keyvIteratorTests } from '@keyv/test-suite'
+import { build } from 'esbuild'
 import { Keyv, type KeyvStoreAdapter } from 'keyv'
 import t, { type Test } from 'tap'
 import SessionStore from '../../api/adapters/express-session.ts'
@@ -7,6 +8,7 @@ import { createKeyv, KeyvCarillon } from '../../api/adapters/keyv.ts'
 import RateLimitStore from '../../api/adapters/rate-limit.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
 import { until } from '../cluster/cluster-rig.ts'
+import { root } from '../project/checkout.ts'
 import { type AdaptedStores, keyvContract, rateLimitContract, sessionContract } from './adapter-contract.ts'
 
 async function storeOf(t: Test) {
@@ -110,9 +112,9 @@ t.test(
     t.ok(leftMs > 3_000_000 && leftMs <= 3_601_000, `${leftMs} ms`)
 
     await sessions.set('century', endingIn(100 * 365 * 86_400_000))
-  t.ok(await sessions.get('century'))
+    t.ok(await sessions.get('century'))
 
-  const large = { ...endingIn(1_000), text: 'x'.repeat(11_000) }
+    const large = { ...endingIn(1_000), text: 'x'.repeat(11_000) }
     t.match(await new Promise(resolve => void sessions.set('large', large, resolve)), { code: 'too_large' })
   }
 )
@@ -165,4 +167,16 @@ t.test('adapters: a wrong argument → an error that says what to give', async t
   t.throws(() => new SessionStore({ store, ttl: 0 }), { message: /ttl is 0/ })
   t.throws(() => new KeyvCarillon('nats://127.0.0.1' as never), { message: /new KeyvCarillon\(store\)/ })
   t.throws(() => createKeyv(store, { prefix: 'a' } as never), { message: /"prefix" is unknown/ })
+})
+
+t.test('adapters: an entry point → loads its framework and parts of the client, and nothing of a host', async t => {
+  const frameworks = { keyv: ['keyv'], 'express-session': ['express-session'], 'rate-limit': [] }
+  for (const [name, wanted] of Object.entries(frameworks)) {
+    const options = { bundle: true, write: false, metafile: true, platform: 'node', packages: 'external' } as const
+    const { inputs } = (await build({ entryPoints: [`build/api/adapters/${name}.js`], absWorkingDir: root, ...options })).metafile
+    const loaded = Object.values(inputs).flatMap(({ imports }) => imports.map(({ path }) => path))
+    const ofClients =
+      /^node:|^xxhash-wasm$|^build\/(?:model\/|api\/(?:adapters\/|client\/|[^/]+$))|(?:option-table|trace-context)\.js$/
+    t.strictSame([...new Set(loaded.filter(path => !ofClients.test(path)))], wanted, name)
+  }
 })
