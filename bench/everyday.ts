@@ -40,7 +40,6 @@ await askTargets('What do a set and a touch cost beside a put?', async (bench, {
     for (const run of runs) {
       const from = cpuUs(cluster.pids)
       const done = await drive(() => run.write(keys[run.next++ % keys.length]!), { inFlight, rate: 0, seconds })
-      await cluster.settle()
       if (round === 0) continue
       run.us.push((cpuUs(cluster.pids) - from) / done.operations)
       run.rates.push(done.operations / done.seconds)
