@@ -99,7 +99,8 @@ const kinds: Readonly<Record<string, Partial<BucketProperties>>> = Object.freeze
   plain: {},
   latest: { resolver: 'last-write-wins' },
   sets: { type: 'set' },
-  wide: { n: 4 }
+  // A higher n would keep hosts from leaving.
+  narrow: { n: 2 }
 })
 const keysPerRound = 6
 const dropShare = 0.3
