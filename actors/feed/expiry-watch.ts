@@ -76,8 +76,7 @@ export class ExpiryWatch {
     for (const { key, record } of pairs) {
       const siblings = decodeSiblings(record)
       if (siblings.versions.every(({ expiresMs }) => expiresMs === 0)) continue
-      if (lastExpiryOf(siblings, nowMs) > this.#sinceMs && !this.#due.has(key))
-        resources.shared.changes.expired(key, atMs)
+      if (lastExpiryOf(siblings, nowMs) > this.#sinceMs && !this.#due.has(key)) resources.shared.changes.expired(key, atMs)
       resources.shared.changes.expiries.add(partition, key, nextExpiryOf(siblings, nowMs))
     }
     this.#after = next

@@ -66,7 +66,8 @@ t.test('audit: every admin request over NATS → noted, unless it is one that on
     })
     // Some ask again until a host answers.
     await (isReading && name !== 'backup-begin' ? Promise.race([ended, pause(100)]) : ended)
-    t.same(noted, isReading && name !== 'backup-begin' ? [] : [name], name)
+    // A clear writes keys, and the audit holds no writes of keys.
+    t.same(noted, (isReading && name !== 'backup-begin') || name === 'clear' ? [] : [name], name)
     if (!isReading || name === 'log-levels-get') continue
     t.same(
       [...sent].filter(kind => !readingMessage.test(kind)),

@@ -109,7 +109,7 @@ t.test('carillon: an invalid command line → the reason with a suggestion or th
     [['bucket', 'set', 'b'], /missing required argument/],
     [['bucket', 'set', 'b', 'n'], /is not a property: write PROPERTY=VALUE/],
     [['bucket', 'set', 'b', 'n=1', 'n=2'], /given twice/],
-    [['bucket', 'drop', 'b'], /unknown command 'drop'/],
+    [['bucket', 'shred', 'b'], /unknown command 'shred'/],
     [['bench', '--op', 'put,post'], /Expected put, get, mixed/],
     [['bench', '--in-flight', '1,0'], /whole numbers from 1 to 16384/],
     [['bench', '--zipf', '4'], /a number from 0 to 3/],
