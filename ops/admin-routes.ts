@@ -1,11 +1,15 @@
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifySchema, RouteOptions } from 'fastify'
-import { isObject } from '../model/value-checks.ts'
 import { badRequest } from '../api/client/errors.ts'
+import { certificateIn } from '../api/http/client-certificate.ts'
 import type { Door } from '../api/http/door.ts'
+import { sendFault } from '../api/http/problem.ts'
 import { problem } from '../api/http/schema-parts.ts'
 import type { Query } from '../api/http/unused-input.ts'
 import { jsonTextOf } from '../api/json-text.ts'
+import { certificateLogin } from '../model/access/user-token.ts'
+import { fault } from '../model/fault.ts'
+import { isObject } from '../model/value-checks.ts'
 import { eventRoute } from './cluster/event-route.ts'
 import type { PiecedFile } from './file-pieces.ts'
 import { keysRoute } from './keys/keys-route.ts'
@@ -14,7 +18,25 @@ import { type OperationName, operations } from './operations.ts'
 import { type Call, type Parameter, valuesOf } from './parameter.ts'
 import { checkMembers, type Members, valid } from './request-members.ts'
 import type { Reply, Schema } from './schema.ts'
-import { tokenRoute } from './users/token-route.ts'
+
+const noCertificate = fault(
+  'bad_request',
+  'this connection has shown no certificate of a user: create one with carillon certificates DIR --user NAME'
+)
+
+/** Exchanges a client certificate for a token. */
+function tokenRoute({ gate, settings }: Door): Pick<RouteOptions, 'handler'> {
+  return {
+    handler(request, reply) {
+      const certificate = certificateIn(request.raw, settings.cluster)
+      const token = certificate === undefined ? undefined : gate.tokenFor(certificate)
+      if (certificate === undefined || token === undefined) return sendFault(reply, noCertificate)
+      const { user } = certificate
+      const body = JSON.stringify({ user, login: certificateLogin(user), token })
+      return reply.header('content-type', 'application/json; charset=utf-8').send(body)
+    }
+  }
+}
 
 type Handler = Pick<RouteOptions, 'handler' | 'exposeHeadRoute'>
 type Entry = readonly [name: string, parameter: Parameter]

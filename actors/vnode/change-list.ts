@@ -11,7 +11,10 @@ export class ListedChange {
   /** Increases with each change in the list. For a minted version, it is the counter of its dot. */
   number: number
   readonly key: Key
-  /** How the record changed: `minted` here, `merged` with what another replica sent, or a value `expired`. A change from an earlier span counts as merged. */
+  /**
+   * How the record changed: `minted` here, `merged` with what another replica sent, or a value `expired`. A change from an
+   * earlier span counts as merged.
+   */
   how: 'minted' | 'merged' | 'expired'
   /**
    * Dot of the version that was merged. `vnode` is 0 if there were several, or if the local record held something that the
