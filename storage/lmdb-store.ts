@@ -245,8 +245,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     }
   }
 
-  scan(partition: number, after: Key | undefined, pairsMax: number): StorePage {
-    const page = mergedPage(this.#table, this.#memory.after(partition, after), partition, after, pairsMax, this.#frames)
+  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key): StorePage {
+    const newer = this.#memory.after(partition, after, end)
+    const page = mergedPage(this.#table, newer, partition, after, end, pairsMax, this.#frames)
     this.#corruptRecords += page.corrupt.length
     return page
   }
@@ -356,13 +357,14 @@ function mergedPage(
   newer: readonly Entry[],
   partition: number,
   after: Key | undefined,
+  end: Key | undefined,
   pairsMax: number,
   frames: RecordFrames
 ): StorePage {
   const prefix = tablePrefix(partition)
   const range = table.getRange({
     start: after === undefined ? prefix : `${prefix}${after}\0`,
-    end: endOfPairs(partition)
+    end: end === undefined ? endOfPairs(partition) : prefix + end
   })
   const older = range[Symbol.iterator]()
   const pairs: StoredPair[] = []

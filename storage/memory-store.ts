@@ -1,7 +1,7 @@
 import { fault, type Fault } from '../model/fault.ts'
 import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
-import { Entry, MemoryTable } from './memory-table.ts'
+import { Entry, isBetween, MemoryTable } from './memory-table.ts'
 import { RefusedWrites } from './refused-writes.ts'
 import {
   CorruptRecord,
@@ -177,11 +177,11 @@ export class MemoryStore implements RecordStore {
     if (this.#closing !== undefined && !this.#isWriting) this.#closing()
   }
 
-  scan(partition: number, after: Key | undefined, pairsMax: number): StorePage {
+  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key): StorePage {
     const stored = this.#disk.pairs(partition)
-    const newer = this.#memory.after(partition, after)
+    const newer = this.#memory.after(partition, after, end)
     const records = new Map<Key, Uint8Array | undefined>()
-    if (stored !== undefined) for (const [key, record] of stored) if (after === undefined || key > after) records.set(key, record)
+    if (stored !== undefined) for (const [key, record] of stored) if (isBetween(key, after, end)) records.set(key, record)
     for (const entry of newer) records.set(entry.key, entry.record)
     const fromMemory = new Set(newer.map(entry => entry.key))
     const pairs: StoredPair[] = []

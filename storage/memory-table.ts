@@ -114,14 +114,14 @@ export class MemoryTable {
     return undefined
   }
 
-  /** The newest entry of each key of the partition after `after`, sorted by key. */
-  after(partition: number, after: Key | undefined): Entry[] {
+  /** The newest entry of each key of the partition after `after` and before `end`, sorted by key. */
+  after(partition: number, after: Key | undefined, end?: Key): Entry[] {
     let newest: Map<Key, Entry> | undefined
     for (const generation of this.#generations) {
       const pairs = generation.partitions[partition]
       if (pairs === undefined) continue
       newest ??= new Map()
-      for (const [key, entry] of pairs) if ((after === undefined || key > after) && !newest.has(key)) newest.set(key, entry)
+      for (const [key, entry] of pairs) if (isBetween(key, after, end) && !newest.has(key)) newest.set(key, entry)
     }
     return newest === undefined ? [] : [...newest.values()].sort(byKey)
   }
@@ -137,6 +137,10 @@ export class MemoryTable {
     for (const generation of this.#generations) pairs += generation.pairs
     return pairs
   }
+}
+
+export function isBetween(key: Key, after: Key | undefined, end: Key | undefined): boolean {
+  return (after === undefined || key > after) && (end === undefined || key < end)
 }
 
 function byKey(a: Entry, b: Entry): number {

@@ -27,7 +27,7 @@ export interface StorePage {
   readonly pairs: readonly StoredPair[]
   /** Keys of this page whose records fail their checksum. They are not in `pairs`. */
   readonly corrupt: readonly Key[]
-  /** Key to continue after; undefined at the end of the partition. */
+  /** Key to continue after; undefined at the end of the partition or range. */
   readonly next: Key | undefined
 }
 
@@ -72,8 +72,8 @@ export interface RecordStore {
    * stop showing them: before their completions, and before any action based on the remaining data.
    */
   readonly failures: number
-  /** Pairs of one partition in key order, starting after `after`. */
-  scan(partition: number, after: Key | undefined, pairsMax: number): StorePage
+  /** Pairs of one partition in key order, starting after `after`. Keys from `end` on are not read. */
+  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key): StorePage
   figures(): StoreFigures
   /** Settles everything, flushes and closes the store. */
   close(): Promise<void>

@@ -252,17 +252,15 @@ export class VnodeFloors {
   }
 
   #load(context: VnodeContext): void {
-    const { pairs, corrupt } = context.resources.store.scan(this.#partition, floorsStart, floorsMax)
-    for (const { key, record } of pairs) {
-      if (key >= floorsEnd) break
+    const { pairs, corrupt } = context.resources.store.scan(this.#partition, floorsStart, floorsMax, floorsEnd)
+    for (const { record } of pairs) {
       const kept = decodeFloor(record)
       // An empty floor was about to be erased, see `VnodeStrays`.
       if (kept !== undefined && kept.vector.length > 0) this.#keep(kept)
       else if (kept === undefined) context.log.error({ partition: this.#partition }, 'skipping a floor of an unknown format')
     }
-    for (const key of corrupt) {
-      if (key < floorsEnd) context.log.error({ partition: this.#partition }, 'a copy of a floor is damaged: using the other copy')
-    }
+    if (corrupt.length > 0)
+      context.log.error({ partition: this.#partition }, 'a copy of a floor is damaged: using the other copy')
   }
 
   /** Rewrites a damaged copy of a floor from the other copy. */

@@ -112,9 +112,8 @@ export class VnodeHints {
     const found = new Map<number, number>()
     let after: Key | undefined = hintsStart
     while (after !== undefined) {
-      const { pairs, corrupt, next } = resources.store.scan(this.#partition, after, scanPairs)
+      const { pairs, corrupt, next } = resources.store.scan(this.#partition, after, scanPairs, hintsEnd)
       for (const key of [...pairs.map(pair => pair.key), ...corrupt]) {
-        if (key >= hintsEnd) return found
         const target = targetOfHint(key)
         found.set(target, (found.get(target) ?? 0) + 1)
       }
@@ -194,7 +193,8 @@ export class VnodeHints {
     const { target, after, pairsMax, replyTo } = message
     const start = hintsStartOf(target)
     const from = after === undefined ? start : hintKeyOf(target, after)
-    const page = context.resources.store.scan(this.#partition, from, Math.min(pairsMax, limits.listPageMax))
+    const end = `${start}\xff` as Key
+    const page = context.resources.store.scan(this.#partition, from, Math.min(pairsMax, limits.listPageMax), end)
     if (page.corrupt.length > 0) {
       context.log.error(
         { partition: this.#partition, target, hints: page.corrupt.length },
@@ -205,10 +205,6 @@ export class VnodeHints {
     let bytes = 0
     let next = page.next
     for (const { key, record } of page.pairs) {
-      if (!key.startsWith(start)) {
-        next = undefined
-        break
-      }
       bytes += key.length + record.length
       if (bytes > pageBytesMax && pairs.length > 0) {
         next = hintKeyOf(target, pairs.at(-1)!.key)
@@ -216,8 +212,7 @@ export class VnodeHints {
       }
       pairs.push({ key: keyOfHint(key), siblings: record })
     }
-    const hasMore = next?.startsWith(start) === true
-    context.send<VnodeReply>(replyTo, { kind: 'hints', pairs, next: hasMore ? keyOfHint(next as Key) : undefined })
+    context.send<VnodeReply>(replyTo, { kind: 'hints', pairs, next: next === undefined ? undefined : keyOfHint(next) })
   }
 }
 

@@ -146,16 +146,13 @@ export class VnodeOwed {
   #page({ tag, after, pairsMax, keysOnly, replyTo }: Extract<OwedMessage, { kind: 'owed-page' }>, context: VnodeContext): void {
     const start = owedStartOf(tag)
     const from = after === undefined ? start : owedKeyOf(tag, after)
-    const page = context.resources.store.scan(this.#partition, from, Math.min(pairsMax, limits.listPageMax))
+    const end = `${start}\xff` as Key
+    const page = context.resources.store.scan(this.#partition, from, Math.min(pairsMax, limits.listPageMax), end)
     const pairs: OwedPair[] = []
-    let damaged = page.corrupt.filter(key => key.startsWith(start)).length
+    let damaged = page.corrupt.length
     let bytes = 0
     let next = page.next
     for (const { key: owedKey, record } of page.pairs) {
-      if (!owedKey.startsWith(start)) {
-        next = undefined
-        break
-      }
       const owed = decodeOwed(record)
       const key = keyOfOwed(owedKey)
       const siblings = keysOnly ? nothing : this.#recordToDeliver(key, owed, context)
@@ -175,8 +172,7 @@ export class VnodeOwed {
       }
       pairs.push({ key, sinceMs: owed.sinceMs, digest: owed.digest, siblings })
     }
-    const hasMore = next?.startsWith(start) === true
-    context.send(replyTo, { kind: 'owed', pairs, damaged, next: hasMore ? keyOfOwed(next as Key) : undefined })
+    context.send(replyTo, { kind: 'owed', pairs, damaged, next: next === undefined ? undefined : keyOfOwed(next) })
   }
 
   /**
@@ -210,11 +206,8 @@ export class VnodeOwed {
     const found: { tag: number; sinceMs: number }[] = []
     let after: Key | undefined = owedStart
     while (after !== undefined) {
-      const { pairs, next } = resources.store.scan(this.#partition, after, scanPairs)
-      for (const { key, record } of pairs) {
-        if (key >= owedEnd) return found
-        found.push({ tag: tagOfOwed(key), sinceMs: decodeOwed(record).sinceMs })
-      }
+      const { pairs, next } = resources.store.scan(this.#partition, after, scanPairs, owedEnd)
+      for (const { key, record } of pairs) found.push({ tag: tagOfOwed(key), sinceMs: decodeOwed(record).sinceMs })
       after = next
     }
     return found

@@ -55,8 +55,8 @@ export class FaultyStore implements RecordStore {
     return this.#store.failures
   }
 
-  scan(partition: number, after: Key | undefined, pairsMax: number): StorePage {
-    return this.#store.scan(partition, after, pairsMax)
+  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key): StorePage {
+    return this.#store.scan(partition, after, pairsMax, end)
   }
 
   figures(): StoreFigures {

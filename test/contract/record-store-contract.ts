@@ -138,6 +138,13 @@ export function storeContract(t: Test, newHarness: () => Promise<StoreHarness>):
       const inOrder = [...expected].sort(([x], [y]) => (x < y ? -1 : 1))
       for (const pairsMax of [1, 7, 1000])
         t.same(scanAll(store, 9, pairsMax), inOrder, `before they are settled, pages of ${pairsMax}`)
+      const end = keyOfText('b', 'old-5')
+      const bounded = store.scan(9, undefined, 1000, end)
+      t.same(
+        [bounded.pairs.map(({ key }) => key), bounded.next],
+        [inOrder.map(([key]) => key).filter(key => key < end), undefined],
+        'up to an end'
+      )
       await Promise.all(writes)
       await harness.settled(store)
       t.same(scanAll(store, 9, 13), inOrder, 'all on the disk')
