@@ -141,6 +141,8 @@ export const limits = Object.freeze({
   feedWaitMsMax: 30_000,
   mailboxDataDefault: 4096,
   mailboxControlMax: 65_536,
+  /** An actor that has this many timers and slices refuses messages instead of postponing them. */
+  postponedPerActorMax: 512,
   /** Messages that one actor handles before the next actor gets its turn. */
   actorTurnMessagesMax: 64,
   /** Length of a scheduler turn before it yields to the event loop, in milliseconds. */

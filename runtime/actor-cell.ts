@@ -1,4 +1,4 @@
-import type { Address, Lane, UndeliveredReason } from '../bus/bus.ts'
+import type { Address, Lane, Message, UndeliveredReason } from '../bus/bus.ts'
 import { addressOf } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
 import { ActorContext, type ContextOwner } from './actor-context.ts'
@@ -339,11 +339,22 @@ export class ActorCell implements Child, ContextOwner {
       // The timer was cancelled after it fell due.
       if (item.owner !== this) return undefined
       this.#host.timers.release(item)
-      return behaviour.receive(state, item.message, context)
+      return item.slice === undefined ? behaviour.receive(state, item.message, context) : this.#slice(item, behaviour, context)
     }
     if (item instanceof Undelivered) return behaviour.undelivered?.(state, item.reason, context)
     if (item instanceof Unreachable) return behaviour.unreachable?.(state, item.thread, context)
     return behaviour.receive(state, item, context)
+  }
+
+  #slice({ message, slice }: Timer, behaviour: AnyBehaviour, context: ActorContext<ActorCell>): unknown {
+    Object.assign(context, slice?.sent)
+    if (context.deadlineMs < this.#host.recently()) return this.#figures.expired.add()
+    context.granted = message
+    const result = behaviour.receive(this.#actorState, message, context)
+    const end = (): void => {
+      context.granted = undefined
+    }
+    return isPromise(result) ? Promise.resolve(result).then(end) : end()
   }
 
   /** @param item the message that was handled last, if the exit follows one */
@@ -418,7 +429,7 @@ export class ActorCell implements Child, ContextOwner {
       if (reason !== undefined && hasState) void this.#callStop(this.#actorState, reason, context)
       context.alive = false
     }
-    const reply = reason instanceof Error ? crashReplyTo(item, reason) : undefined
+    const reply = reason instanceof Error ? crashReplyTo(postponedIn(item) ?? item, reason) : undefined
     // Sent together with a restart, and as data, so that it does not overtake a reply.
     if (reply !== undefined) this.#host.soon(() => this.#host.tell(undefined, reply.to, reply.message, 'data', 0, undefined))
     this.#awaited = undefined
@@ -430,6 +441,8 @@ export class ActorCell implements Child, ContextOwner {
     this.#shutdown?.cancel()
     this.#shutdown = undefined
     this.#host.watchDrain(this, false)
+    for (let timer = this.timers; timer !== undefined; timer = timer.behind)
+      if (postponedIn(timer) !== undefined) this.#host.refuse(timer.message, 'stale-incarnation')
     this.#host.timers.dropAll(this)
     this.mailbox.drop(replyTo => this.#host.undelivered(replyTo, 'stale-incarnation'))
     this.resume()
@@ -473,6 +486,10 @@ function notPromise<T>(handler: string, result: T): T {
   if (!isPromise(result)) return result
   result.then(undefined, () => {})
   throw new TypeError(`${handler} returned a promise: make it synchronous`)
+}
+
+function postponedIn(item: unknown): Message | undefined {
+  return item instanceof Timer && item.slice?.sent !== undefined ? item.message : undefined
 }
 
 function kindOf(item: unknown): string | null {

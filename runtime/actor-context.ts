@@ -1,4 +1,4 @@
-import type { Address, Lane, Message, Ref, ThreadAddress } from '../bus/bus.ts'
+import type { Address, Lane, Message, Ref, ThreadAddress, UndeliveredReason } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
 import type { ActorSpec, ChildSpec, Context, TimerId } from './actor.ts'
 import { type Asker, askTimeoutMsDefault } from './ask.ts'
@@ -6,7 +6,7 @@ import type { Clock } from './clock.ts'
 import { type Log, withFields } from './log.ts'
 import type { Metrics } from './metrics.ts'
 import type { Random } from './random.ts'
-import type { TimerOwner, Timers } from './timers.ts'
+import type { Slice, TimerOwner, Timers } from './timers.ts'
 import { traceIdOf } from './trace-context.ts'
 
 /** Services that a context uses from its thread. */
@@ -23,6 +23,8 @@ export interface ContextHost<O extends ContextOwner> {
   recently(): number
   tell(from: O | undefined, to: Ref, message: Message, lane: Lane, budgetMs: number, traceparent: string | undefined): void
   askFor(from: O, asker: Asker, to: Ref, question: Message, timeoutMs: number, traceparent: string | undefined): Promise<Message>
+  /** Counts a message that is not handled, and tells its `replyTo`. */
+  refuse(message: Message, reason: UndeliveredReason): void
   startChild(supervisor: string, spec: ChildSpec): Ref | undefined
   stopChild(supervisor: string, name: string): void
 }
@@ -48,6 +50,8 @@ export class ActorContext<O extends ContextOwner> implements Context<Message, un
   /** Added to all messages that are sent while the current one is handled. */
   traceparent: string | undefined = undefined
   alive = true
+  /** The current message, if the budget has allowed it. */
+  granted: Message | undefined = undefined
   readonly #host: ContextHost<O>
   readonly #owner: O
 
@@ -126,11 +130,27 @@ export class ActorContext<O extends ContextOwner> implements Context<Message, un
   }
 
   after(delayMs: number, message: Message): TimerId {
+    return this.#addTimer(delayMs, message, undefined)
+  }
+
+  background(work: string, message: Message, delayMs = 0): TimerId {
+    return this.#addTimer(delayMs, message, { work })
+  }
+
+  postpone(work: string, message: Message): boolean {
+    if (message === this.granted) return false
+    const { correlation, deadlineMs, traceparent } = this
+    if (this.alive && this.#owner.timersHeld >= limits.postponedPerActorMax) this.#host.refuse(message, 'overloaded')
+    else this.#addTimer(0, message, { work, sent: { correlation, deadlineMs, traceparent } })
+    return true
+  }
+
+  #addTimer(delayMs: number, message: Message, slice: Slice | undefined): TimerId {
     if (!this.alive) return 0
     if (this.#owner.timersHeld >= limits.timersPerActorMax) {
       throw new RangeError(`${this.name} has reached its limit of ${limits.timersPerActorMax} timers`)
     }
-    return this.#host.timers.add(this.#owner, delayMs, message)
+    return this.#host.timers.add(this.#owner, delayMs, message, slice)
   }
 
   cancel(timer: TimerId): void {

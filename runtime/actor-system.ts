@@ -4,6 +4,7 @@ import { limits } from '../model/limits.ts'
 import type { ActorDescription, Behaviour, ChildSpec, SupervisorSpec } from './actor.ts'
 import type { ActorCell } from './actor-cell.ts'
 import { type Asker, Asks, askTimeoutMsDefault, type Question, type Reply } from './ask.ts'
+import { Budget } from './budget.ts'
 import type { EndReason, Parent } from './child.ts'
 import type { Clock } from './clock.ts'
 import { type CrashReport, errorOf, errorText } from './crash.ts'
@@ -74,6 +75,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   readonly #crashes: CrashReport[] = []
   readonly #taps = new Taps()
   readonly #queue: RunQueue
+  readonly #budget: Budget
   readonly #asks: Asks
   #incarnation: number
   #isWaking = false
@@ -99,7 +101,12 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     this.#gateways = options.gateways ?? new Map()
     this.#bus = options.bus
     this.#queue = new RunQueue(this.clock, () => this.#flush(), options.gatherFrom, options.hurryBelow)
-    this.timers = new Timers(this.clock, () => this.#queue.wake())
+    this.#budget = new Budget(this.clock, this.#queue, this.metrics)
+    this.timers = new Timers(
+      this.clock,
+      () => this.#queue.wake(),
+      (timer, work) => this.#budget.add(timer, work)
+    )
     const counted = (reason: UndeliveredReason): Counter =>
       this.metrics.counter('messages_undelivered_total', 'Messages that no actor handled, by reason', { reason })
     this.#undelivered = {
@@ -274,7 +281,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
       cell === undefined
         ? 'no-such-actor'
         : cell.accept(undefined, to.incarnation, message, lane, to.correlation, deadlineMs, envelope.traceparent)
-    if (refused !== undefined) this.#refuse(message, refused)
+    if (refused !== undefined) this.refuse(message, refused)
   }
 
   delivered(): void {
@@ -307,13 +314,13 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     if (cell !== undefined) {
       const deadlineMs = budgetMs > 0 ? this.recently() + budgetMs : Number.POSITIVE_INFINITY
       const refused = cell.accept(from, to.incarnation, message, lane, to.correlation, deadlineMs, traceparent)
-      if (refused !== undefined) this.#refuse(message, refused)
+      if (refused !== undefined) this.refuse(message, refused)
       return
     }
     if (!to.address.startsWith(this.#ownPrefix)) {
-      if (!this.#sendOut({ to, lane, budgetMs, traceparent, message })) this.#refuse(message, 'overloaded')
+      if (!this.#sendOut({ to, lane, budgetMs, traceparent, message })) this.refuse(message, 'overloaded')
     } else if (to.address === this.#asks.address) this.#asks.receive(to, message)
-    else this.#refuse(message, 'no-such-actor')
+    else this.refuse(message, 'no-such-actor')
   }
 
   askFor(
@@ -423,11 +430,13 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     const error = errorOf(reason)
     this.log.error({ thread: this.thread, error: errorText(error) }, 'the root supervisor gave up')
     this.timers.close()
+    this.#budget.close()
     this.#options.onGiveUp?.(error)
   }
 
   #finishStop(): void {
     this.timers.close()
+    this.#budget.close()
     this.#asks.close()
     this.#flush()
     this.#stopped?.()
@@ -442,7 +451,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     return hostOf(address) === everyHost ? this.#cells.get(addressOf(this.thread, actorOf(address))) : undefined
   }
 
-  #refuse(message: Message, reason: UndeliveredReason): void {
+  refuse(message: Message, reason: UndeliveredReason): void {
     if (message.replyTo === undefined) this.#undelivered[reason].add()
     else this.undelivered(message.replyTo, reason)
   }

@@ -62,6 +62,17 @@ export interface Context<M extends Message = Message, R = unknown> {
   /** Sends the actor itself a control message later. Cancelled when this incarnation ends. */
   after(delayMs: number, message: M): TimerId
   cancel(timer: TimerId): void
+  /**
+   * Like `after`, but the message also waits for the thread's budget for background work. Handle it in about a millisecond.
+   * @param work kind of work, such as 'scrub'. Kinds share the budget equally, and label its metrics
+   */
+  background(work: string, message: M, delayMs?: number): TimerId
+  /**
+   * Makes the current message background work: `if (context.postpone('export', message)) return`. The message is received again
+   * when the budget allows, with its correlation, deadline and trace.
+   * @returns false if that time has come
+   */
+  postpone(work: string, message: M): boolean
 
   /**
    * Adds a child to a one-for-one supervisor of this thread.

@@ -10,6 +10,8 @@ export interface Clock {
   defer(run: () => void): void
   /** Calls `run` right after the current work, before events that are waiting. If missing, `defer` is used. */
   hurry?(run: () => void): void
+  /** How long the thread has waited for events so far, in milliseconds. If missing, the thread counts as always idle. */
+  idleMs?(): number
 }
 
 export interface Cancellable {

@@ -22,7 +22,10 @@ export class RunQueue {
   readonly #hurryBelow: number
   /** How many more turns may begin at once. */
   #hurries = 0
-  readonly #turn = (): void => this.#run()
+  readonly #turn = (): void => {
+    this.#scheduled = false
+    this.#run()
+  }
   readonly #gathered = (): void => this.#endGathering()
   #first: ActorCell | undefined = undefined
   #last: ActorCell | undefined = undefined
@@ -95,8 +98,17 @@ export class RunQueue {
     return this.turnNow > this.#turnEnds
   }
 
+  get hasWork(): boolean {
+    return this.#first !== undefined || this.#soon.length > 0
+  }
+
+  /** Runs a turn at once, which begins with `job`. Not for use within a turn. */
+  runNow(job?: () => void): void {
+    if (job !== undefined) this.#soon.push(job)
+    this.#run()
+  }
+
   #run(): void {
-    this.#scheduled = false
     this.#inTurn = true
     this.turnNow = this.#clock.now()
     this.#turnEnds = this.turnNow + limits.schedulerTurnMsMax
@@ -124,7 +136,7 @@ export class RunQueue {
       this.running = undefined
       this.#inTurn = false
       const handled = this.#ticks - ticksBefore
-      const isWorkLeft = this.#first !== undefined || this.#soon.length > 0
+      const isWorkLeft = this.hasWork
       if (isWorkLeft || handled >= this.#hurryBelow) this.#hurries = 0
       if (isWorkLeft) this.wake()
       this.#sendOrGather(handled)

@@ -24,5 +24,6 @@ export const systemClock: Clock = Object.freeze({
   defer: (run: () => void) => {
     setImmediate(run)
   },
-  hurry: (run: () => void) => void settled.then(run)
+  hurry: (run: () => void) => void settled.then(run),
+  idleMs: () => performance.nodeTiming.idleTime
 })

@@ -9,21 +9,30 @@ export interface TimerOwner {
   due(timer: Timer): void
 }
 
+/** Makes a timer a slice of background work: once it is due, it waits for the thread's budget. */
+export interface Slice {
+  readonly work: string
+  /** Set if the message was sent to the actor, which has postponed it. */
+  readonly sent?: { readonly correlation: number; readonly deadlineMs: number; readonly traceparent: string | undefined }
+}
+
 /** One timer. It is in the heap by time, in the slots by id, and in its owner's list. */
 export class Timer {
   readonly at: number
   readonly sequence: number
   readonly message: Message
+  readonly slice: Slice | undefined
   owner: TimerOwner | undefined
   id = 0
   heapIndex = -1
   before: Timer | undefined = undefined
   behind: Timer | undefined = undefined
-  constructor(at: number, sequence: number, owner: TimerOwner, message: Message) {
+  constructor(at: number, sequence: number, owner: TimerOwner, message: Message, slice: Slice | undefined) {
     this.at = at
     this.sequence = sequence
     this.owner = owner
     this.message = message
+    this.slice = slice
   }
 }
 
@@ -45,11 +54,16 @@ export class Timers {
   #armedAt = Number.POSITIVE_INFINITY
   readonly #fire = (): void => this.#onClock()
   readonly #fired: () => void
+  readonly #sliceDue: (timer: Timer, work: string) => void
 
-  /** @param fired called after due timers were passed to their owners */
-  constructor(clock: Clock, fired: () => void) {
+  /**
+   * @param fired called after due timers were passed to their owners
+   * @param sliceDue takes a slice whose delay has passed; by default its owner does
+   */
+  constructor(clock: Clock, fired: () => void, sliceDue = (timer: Timer, _work: string) => timer.owner?.due(timer)) {
     this.#clock = clock
     this.#fired = fired
+    this.#sliceDue = sliceDue
   }
 
   /** Number of pending timers. */
@@ -58,9 +72,9 @@ export class Timers {
   }
 
   /** @returns the timer's id, never 0 */
-  add(owner: TimerOwner, delayMs: number, message: Message): number {
+  add(owner: TimerOwner, delayMs: number, message: Message, slice?: Slice): number {
     if (!(delayMs >= 0)) throw new RangeError(`the delay is ${delayMs}: use 0 or more milliseconds`)
-    const timer = new Timer(this.#clock.now() + delayMs, this.#sequence, owner, message)
+    const timer = new Timer(this.#clock.now() + delayMs, this.#sequence, owner, message, slice)
     this.#sequence += 1
     let slot = this.#free.pop()
     if (slot === undefined) {
@@ -76,8 +90,11 @@ export class Timers {
     if (owner.timers !== undefined) owner.timers.before = timer
     owner.timers = timer
     owner.timersHeld += 1
-    this.#up(timer, this.#heap.length)
-    if (timer.at < this.#armedAt) this.#arm(timer.at)
+    if (slice !== undefined && delayMs === 0) this.#sliceDue(timer, slice.work)
+    else {
+      this.#up(timer, this.#heap.length)
+      if (timer.at < this.#armedAt) this.#arm(timer.at)
+    }
     return timer.id
   }
 
@@ -124,7 +141,8 @@ export class Timers {
     let any = false
     for (let top = this.#heap[0]; top !== undefined && top.at <= now; top = this.#heap[0]) {
       this.#remove(top)
-      top.owner?.due(top)
+      if (top.slice === undefined) top.owner?.due(top)
+      else this.#sliceDue(top, top.slice.work)
       any = true
     }
     const next = this.#heap[0]

@@ -126,6 +126,14 @@ export class RecordedContext implements Context {
     return this.#record(`after ${message.kind}`, [delayMs, message], this.#inner.after(delayMs, message))
   }
 
+  background(work: string, message: Message, delayMs = 0): TimerId {
+    return this.#record(`background ${message.kind}`, [work, delayMs, message], this.#inner.background(work, message, delayMs))
+  }
+
+  postpone(work: string, message: Message): boolean {
+    return this.#record(`postpone ${message.kind}`, [work], this.#inner.postpone(work, message))
+  }
+
   cancel(timer: TimerId): void {
     this.#inner.cancel(timer)
   }

@@ -83,6 +83,14 @@ export class ReplayedContext implements Context {
     return this.#answer(`after ${message.kind}`, [delayMs, message], 0)
   }
 
+  background(work: string, message: Message, delayMs = 0): TimerId {
+    return this.#answer(`background ${message.kind}`, [work, delayMs, message], 0)
+  }
+
+  postpone(work: string, message: Message): boolean {
+    return this.#answer(`postpone ${message.kind}`, [work], false)
+  }
+
   cancel(): void {}
 
   startChild(supervisor: string, { name }: ChildSpec): Ref | undefined {

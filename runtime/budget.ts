@@ -1,0 +1,150 @@
+import type { Cancellable, Clock } from './clock.ts'
+import type { Counter, Metrics } from './metrics.ts'
+import type { RunQueue } from './run-queue.ts'
+import type { Timer } from './timers.ts'
+
+/** The part of a thread's time that background work may take: at least, at first, and at most. */
+const shareMin = 1 / 8
+const shareFirst = 1 / 4
+const shareMax = 4 / 5
+/** The share is adjusted at most this often: up by a step, or down by a factor. */
+const windowMs = 20
+const shareStep = 0.05
+const shareFactor = 0.75
+/** Requests are likely to wait if other messages take more than this part of the time that background work leaves. */
+const busyMax = 0.5
+/** If timers are later than this on average, other threads or processes are waiting for the CPU too. */
+const lateMsMax = 2
+/** How much unused time can be saved up. */
+const creditMsMax = 4
+/** The least that a slice costs. On virtual time every slice costs this, so endless work lets time pass. */
+const sliceMsMin = 0.05
+/** The most that a slice costs, so that one that was held up, as in a paused process, does not stop all work for long. */
+const sliceMsMax = 50
+
+/** Why the share was reduced: the thread is busy with other messages, or it has to wait for the CPU. */
+export type Pressure = 'requests' | 'cpu'
+
+/** One kind of work. */
+interface Work {
+  /** Oldest first. May hold timers that were cancelled. */
+  readonly waiting: Timer[]
+  /** Time used, for fairness. A kind that had nothing to do does not save up. */
+  usedMs: number
+  readonly seconds: Counter
+}
+
+/**
+ * The time that a thread gives to background work. Slices run one at a time, each in a turn of its own, after the messages that
+ * wait. The kind of work that has used the least time goes next. When the credit is used up, the budget rests, and learns from
+ * its rests whether the thread and the machine have time to spare.
+ * @see Jacobson, Congestion Avoidance and Control (SIGCOMM 1988): additive increase, multiplicative decrease
+ */
+export class Budget {
+  readonly #clock: Clock
+  readonly #queue: RunQueue
+  readonly #metrics: Metrics
+  readonly #works = new Map<string, Work>()
+  #share = shareFirst
+  /** Of the last window. */
+  #pressure: Pressure | undefined = undefined
+  #creditMs = creditMsMax
+  #creditedAtMs = 0
+  /** `usedMs` of the kind that ran last, before its slice. */
+  #fairMs = 0
+  #window = { startMs: 0, idleMs: 0, usedMs: 0, lateMs: 0, rests: 0 }
+  #state: 'idle' | 'working' | 'closed' = 'idle'
+  #rest: Cancellable | undefined = undefined
+  readonly #step = (): void => this.#runSlice()
+
+  constructor(clock: Clock, queue: RunQueue, metrics: Metrics) {
+    this.#clock = clock
+    this.#queue = queue
+    this.#metrics = metrics
+  }
+
+  /** Queues a timer whose delay has passed. */
+  add(timer: Timer, name: string): void {
+    const work = this.#works.get(name) ?? this.#begin(name)
+    if (work.waiting.length === 0) work.usedMs = Math.max(work.usedMs, this.#fairMs)
+    work.waiting.push(timer)
+    if (this.#state !== 'idle') return
+    this.#state = 'working'
+    this.#clock.defer(this.#step)
+  }
+
+  /** Stops using the clock. */
+  close(): void {
+    this.#state = 'closed'
+    this.#rest?.cancel()
+  }
+
+  #begin(name: string): Work {
+    const labels = { work: name }
+    const seconds = this.#metrics.counter('background_seconds_total', 'Time spent on background work, by kind', labels)
+    const work: Work = { waiting: [], usedMs: 0, seconds }
+    this.#metrics.observe('background_waiting', 'Slices that wait for the budget', () => work.waiting.length, labels)
+    this.#works.set(name, work)
+    return work
+  }
+
+  #runSlice(): void {
+    if (this.#state === 'closed') return
+    if (this.#queue.hasWork) this.#queue.runNow()
+    const work = this.#next()
+    if (work === undefined) {
+      if (this.#state === 'working') this.#state = 'idle'
+      return
+    }
+    const startMs = this.#clock.now()
+    if (startMs - this.#window.startMs >= windowMs) this.#adjust(startMs)
+    this.#creditMs = Math.min(creditMsMax, this.#creditMs + (startMs - this.#creditedAtMs) * this.#share)
+    this.#creditedAtMs = startMs
+    if (this.#creditMs < 0) return this.#restFor(Math.ceil(-this.#creditMs / this.#share), startMs)
+    const timer = work.waiting.shift()!
+    this.#fairMs = work.usedMs
+    // The whole turn is charged, since the slice has caused its messages and its output.
+    this.#queue.runNow(() => timer.owner?.due(timer))
+    const tookMs = Math.max(sliceMsMin, this.#clock.now() - startMs)
+    work.usedMs += Math.min(tookMs, sliceMsMax)
+    work.seconds.add(tookMs / 1_000)
+    this.#window.usedMs += tookMs
+    this.#creditMs -= Math.min(tookMs, sliceMsMax)
+    this.#clock.defer(this.#step)
+  }
+
+  #next(): Work | undefined {
+    let next: Work | undefined
+    for (const work of this.#works.values()) {
+      while (work.waiting.length > 0 && work.waiting[0]!.owner === undefined) work.waiting.shift()
+      if (work.waiting.length > 0 && (next === undefined || work.usedMs < next.usedMs)) next = work
+    }
+    return next
+  }
+
+  #restFor(restMs: number, nowMs: number): void {
+    if (this.#state === 'closed') return
+    this.#rest = this.#clock.after(restMs, () => {
+      this.#window.lateMs += Math.max(0, this.#clock.now() - nowMs - restMs)
+      this.#window.rests += 1
+      if (this.#pressure !== undefined) {
+        const help = 'Time that background work waited with a reduced share, by cause'
+        this.#metrics.counter('background_held_seconds_total', help, { by: this.#pressure }).add(restMs / 1_000)
+      }
+      // Input that has arrived is read first.
+      this.#clock.defer(this.#step)
+    })
+  }
+
+  #adjust(nowMs: number): void {
+    const { startMs, usedMs, lateMs, rests } = this.#window
+    const idleMs = this.#clock.idleMs?.() ?? nowMs
+    const isBusy = idleMs - this.#window.idleMs < (nowMs - startMs - usedMs) * (1 - busyMax)
+    const pressure = isBusy ? 'requests' : lateMs > rests * lateMsMax ? 'cpu' : undefined
+    // A share that was not used up shrinks too, since only rests show whether timers are late.
+    const share = pressure === undefined && rests > 0 ? this.#share + shareStep : this.#share * shareFactor
+    this.#share = Math.max(shareMin, Math.min(shareMax, share))
+    this.#pressure = pressure
+    this.#window = { startMs: nowMs, idleMs, usedMs: 0, lateMs: 0, rests: 0 }
+  }
+}
