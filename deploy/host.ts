@@ -27,6 +27,8 @@ import { hostTlsOf } from './security/host-tls.ts'
 import { version } from './version.ts'
 
 export type { Host } from './running-host.ts'
+export { renamingOf } from './disk/cluster-file.ts'
+export { HostStartError }
 
 /** How long a host that was just killed may keep its lock, in milliseconds. */
 const lockMsMax = 2_000

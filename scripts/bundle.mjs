@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { brotliCompressSync } from 'node:zlib'
 import { build, transform } from 'esbuild'
 
-const threads = ['data-thread', 'system-thread', 'api-thread', 'embedded-thread']
+const threads = ['host', 'data-thread', 'system-thread', 'api-thread', 'embedded-thread']
 /** Loaded by `carillon/testing` on the program's own thread, so its stack traces are left alone. */
 const testHost = 'test-host'
 const mapComment = /^\/\/# sourceMappingURL=.*$/m
@@ -99,7 +99,7 @@ export async function bundleThreads(out, { mapsToSources = false } = {}) {
     logLevel: 'error'
   })
   for (const name of programs.filter(name => name !== testHost))
-    writeFileSync(join(outdir, `${name}.js`), `import '../named-stacks.js'\nimport './${name}-modules.js'\n`)
+    writeFileSync(join(outdir, `${name}.js`), `import '../named-stacks.js'\nexport * from './${name}-modules.js'\n`)
 }
 
 /** A relative path of a module in an import or a URL. Declarations name each other by `.ts`. */

@@ -101,12 +101,21 @@ export function preferenceOf(owners: readonly (readonly number[])[], partition: 
   const own = owners[partition] ?? []
   if (own.length >= n) return own.slice(0, n)
   const list = [...own]
-  for (let step = 1; step < owners.length && list.length < n; step++) {
+  const wanted = Math.min(n, countOfOwners(owners))
+  for (let step = 1; step < owners.length && list.length < wanted; step++) {
     for (const index of owners[(partition + step) % owners.length] ?? []) {
       if (list.length < n && !list.includes(index)) list.push(index)
     }
   }
   return list
+}
+
+const ownerCounts = new WeakMap<object, number>()
+
+/** Number of hosts on a ring. With fewer than n, each search for more owners would otherwise go round the whole ring. */
+function countOfOwners(owners: readonly (readonly number[])[]): number {
+  if (!ownerCounts.has(owners)) ownerCounts.set(owners, new Set(owners.flat()).size)
+  return ownerCounts.get(owners)!
 }
 
 /** The present owners of a partition in one datacenter, in order of preference. @param n see `propertiesOf` */

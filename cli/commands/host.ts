@@ -4,7 +4,8 @@ import { CommandFailure, departed, type Terminal } from '../terminal.ts'
 import type { FaultMessage } from '../../deploy/threads/fault-injection.ts'
 import { addHostOptions, configurationOf, type HostFlags } from './configuration.ts'
 import { letHeapsDouble } from '../../deploy/threads/heap-growth.ts'
-import { HostStartError } from '../../deploy/host-start-error.ts'
+import type { HostStartError } from '../../deploy/host-start-error.ts'
+import { moduleOf } from '../../deploy/threads/thread-settings.ts'
 import { watchLauncher } from '../../deploy/machine/launcher-watch.ts'
 
 export const notes = `
@@ -19,13 +20,13 @@ export function define(command: Command, terminal: Terminal): void {
   addHostOptions(command).action(async (flags: HostFlags) => {
     const configuration = configurationOf(flags)
     const { settings } = configuration
-    const { renamingOf } = await import('../../deploy/disk/cluster-file.ts')
+    const { HostStartError, renamingOf, runHost } = await hostModule()
     const renaming = renamingOf(configuration)
     if (renaming !== undefined) throw startFailure(settings.name, new HostStartError('data_refused', renaming))
-    const { runHost } = await import('../../deploy/host.ts')
     await interruptible(terminal, async signal => {
       const host = await runHost(settings).catch(error => {
-        throw startFailure(settings.name, error)
+        // Errors that the environment does not explain are bugs in Carillon. They keep their stack.
+        throw error instanceof HostStartError ? startFailure(settings.name, error) : error
       })
       letHeapsDouble(process.execArgv)
       const forget = onHangup(() => void host.renewCertificate())
@@ -42,9 +43,12 @@ export function define(command: Command, terminal: Terminal): void {
   })
 }
 
-/** Errors that the environment does not explain are bugs in Carillon. They keep their stack. */
-function startFailure(name: string, error: unknown): unknown {
-  if (!(error instanceof HostStartError)) return error
+/** The host's main thread has a bundle like the others. It holds its own copy of each class. */
+function hostModule(): Promise<typeof import('../../deploy/host.ts')> {
+  return import(moduleOf('host').href)
+}
+
+function startFailure(name: string, error: HostStartError): CommandFailure {
   return new CommandFailure(`host ${name} cannot start: ${error.message}`, error.code === 'departed' ? departed : undefined)
 }
 
