@@ -66,27 +66,34 @@ export class SilenceWatch {
 
   /** Data was sent to the server. */
   sent(): void {
-    this.#hasSent = true
-    if (this.#timer !== undefined) return
+    this.#hasSent = this.#timer !== undefined
+    if (this.#hasSent) return
     this.#signs = new LifeSigns(this.#nc)
-    this.#quiet = 0
-    this.#timer = setInterval(() => this.#tick(), tickMs).unref()
+    // Nothing would happen at the first ticks, so they are skipped.
+    this.#quiet = quietTicks - 1
+    this.#tickAfter(quietTicks)
   }
 
   /** The connection has ended or was replaced. */
   stop(): void {
-    clearInterval(this.#timer)
+    clearTimeout(this.#timer)
     this.#timer = undefined
     this.#quiet = 0
+  }
+
+  #tickAfter(ticks: number): void {
+    this.#timer = setTimeout(() => this.#tick(), ticks * tickMs).unref()
   }
 
   #tick(): void {
     if (this.#signs?.look() === true) {
       this.#quiet = 0
-      if (!this.#hasSent) this.stop()
+      if (this.#hasSent) this.#tickAfter(1)
+      else this.stop()
       this.#hasSent = false
       return
     }
+    this.#tickAfter(1)
     this.#quiet += 1
     if (this.#quiet === quietTicks) {
       this.#nc.flush().catch(() => {

@@ -12,6 +12,7 @@ import { observeRing } from '../ops/cluster/ring-metrics.ts'
 import { buildHttp } from '../api/http/http-door.ts'
 import { AdminDoor } from '../api/nats/admin-door.ts'
 import type { ActorDescription } from '../runtime/actor.ts'
+import { type Cancellable, untilNextMs } from '../runtime/clock.ts'
 import type { Log } from '../runtime/log.ts'
 import { LoadCounts } from '../model/busiest/load-counts.ts'
 import { limits } from '../model/limits.ts'
@@ -47,7 +48,12 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   const admin = new Admin({ core, host: host.name, isOpen: host.token === '' })
   const connection = await doorConnection(settings, `carillon door ${host.name} ${seat.name}`)
   const feed = new EventFeed(() => systemClock.wallMs(), idsBegin(Math.random))
-  const beats = setInterval(() => feed.beat(systemClock.now()), feedBeatMs)
+  let beats: Cancellable
+  const beat = (): void => {
+    feed.beat(systemClock.now())
+    beats = systemClock.after(untilNextMs(systemClock.now(), feedBeatMs), beat)
+  }
+  beat()
   await bus.ready()
   const audit = auditOf(seat)
   const gate = new Gate(host.token, settings.users, certificateSecretOf(host))
@@ -93,7 +99,7 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   }
 
   async function closeInOrder(): Promise<void> {
-    clearInterval(beats)
+    beats.cancel()
     probe.close()
     subscription.end()
     adminDoor.close()

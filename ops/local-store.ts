@@ -6,7 +6,7 @@ import type { StorePorts } from '../api/client/store.ts'
 import type { StoreCore } from '../api/client/store-core.ts'
 import { threadAddressOf } from '../bus/bus.ts'
 import { fault } from '../model/fault.ts'
-import type { Cancellable, Clock } from '../runtime/clock.ts'
+import { type Cancellable, type Clock, untilNextMs } from '../runtime/clock.ts'
 import type { Admin } from './admin.ts'
 import type { Act } from './audit/audit-trail.ts'
 
@@ -76,7 +76,7 @@ export function followRing(
   let timer: Cancellable
   const subscribe = (): void => {
     core.tell(keeper, { kind: 'subscribe', have: core.view?.revision ?? '', replyTo } as RingKeeperMessage)
-    timer = clock.after(core.view === undefined ? ringLeaseMs / 8 : ringLeaseMs, subscribe)
+    timer = clock.after(core.view === undefined ? ringLeaseMs / 8 : untilNextMs(clock.now(), ringLeaseMs), subscribe)
   }
   subscribe()
   return {

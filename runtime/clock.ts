@@ -19,6 +19,11 @@ export interface Cancellable {
   cancel(): void
 }
 
+/** Time until the next multiple of `periodMs`. Periodic timers that use it are due together, so an idle thread wakes less often. */
+export function untilNextMs(nowMs: number, periodMs: number): number {
+  return periodMs - (nowMs % periodMs)
+}
+
 /** Waits for `ms` milliseconds. Ends early if the signal aborts. */
 export function pause(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise(resolve => {

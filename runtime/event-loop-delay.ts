@@ -1,8 +1,10 @@
-import type { Cancellable, Clock } from './clock.ts'
+import { type Cancellable, type Clock, untilNextMs } from './clock.ts'
 import { type Histogram, type Metrics } from './metrics.ts'
 
-/** Delays shorter than this may be missed. A shorter interval would wake an idle thread more often. */
-const intervalMs = 100
+/** Interval while the thread is busy. Shorter delays may be missed. */
+const busyIntervalMs = 100
+/** A thread that has waited for this share of an interval is idle, and is woken less often. */
+const idleShareMin = 0.95
 
 /** Histogram buckets for delays, in seconds. The first one absorbs the normal latency of timers. */
 export const loopDelayBounds: readonly number[] = Object.freeze([0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10])
@@ -16,24 +18,33 @@ export function kindOfThread(name: string): string {
 export class EventLoopDelay {
   readonly #clock: Clock
   readonly #seconds: Histogram
+  readonly #idleIntervalMs: number
+  readonly #beat: (() => void) | undefined
   #timer: Cancellable | undefined
 
-  constructor(metrics: Metrics, clock: Clock, thread: string) {
+  /** @param idleIntervalMs interval while the thread is idle @param beat called with each measurement */
+  constructor(metrics: Metrics, clock: Clock, thread: string, idleIntervalMs = 1_000, beat?: () => void) {
     this.#clock = clock
+    this.#idleIntervalMs = idleIntervalMs
+    this.#beat = beat
     const help = 'How late timers run because their thread is busy, by kind of thread'
     this.#seconds = metrics.histogram('event_loop_delay_seconds', help, loopDelayBounds, { thread: kindOfThread(thread) })
-    this.#next()
+    this.#next(false)
   }
 
   close(): void {
     this.#timer?.cancel()
   }
 
-  #next(): void {
-    const dueMs = this.#clock.now() + intervalMs
-    this.#timer = this.#clock.after(intervalMs, () => {
-      this.#seconds.record(Math.max(0, this.#clock.now() - dueMs) / 1000)
-      this.#next()
+  #next(isIdle: boolean): void {
+    const clock = this.#clock
+    const [fromMs, idleMs] = [clock.now(), clock.idleMs?.() ?? 0]
+    const delayMs = untilNextMs(fromMs, Math.min(isIdle ? Number.POSITIVE_INFINITY : busyIntervalMs, this.#idleIntervalMs))
+    this.#timer = clock.after(delayMs, () => {
+      const passedMs = clock.now() - fromMs
+      this.#seconds.record(Math.max(0, passedMs - delayMs) / 1000)
+      this.#beat?.()
+      this.#next((clock.idleMs?.() ?? 0) - idleMs > idleShareMin * passedMs)
     })
   }
 }

@@ -15,7 +15,7 @@ export interface ThreadBirth {
   readonly control: MessagePort
   /** Port for messages that the thread sends on its own: `ThreadNews`. */
   readonly news: MessagePort
-  /** A 32-bit counter that the thread's event loop increments. */
+  /** The time at which the thread's event loop last ran, in milliseconds, cut to 32 bits. */
   readonly heartbeat: SharedArrayBuffer
   readonly heartbeatMs: number
   /** A 32-bit flag that the main thread sets once it guards the thread's exit (`exit-guard.ts`). */

@@ -38,6 +38,8 @@ export class Timer {
 
 /** Maximum number of timers. An id is slot + generation × `slotsMax`, so that an expired timer's id is not reused. */
 const slotsMax = 2 ** 22
+/** If the first timer is cancelled at least this long before its time, the clock is set for the next one. */
+const armAgainMsMin = 100
 
 /**
  * The timers of a thread's actors: a binary heap on top of a single timer of the clock. Adding a timer that is later than most
@@ -101,7 +103,11 @@ export class Timers {
   /** Has no effect if the timer was already handled or cancelled, or belongs to another owner. */
   cancel(owner: TimerOwner, id: number): void {
     const timer = this.#slots[id % slotsMax]
-    if (timer !== undefined && timer.id === id && timer.owner === owner) this.release(timer)
+    if (timer === undefined || timer.id !== id || timer.owner !== owner) return
+    this.release(timer)
+    // Spares an idle thread a wake-up. A busy one rarely has this much time until its clock's timer.
+    const nextAt = this.#heap[0]?.at
+    if (timer.at === this.#armedAt && nextAt !== undefined && timer.at - this.#clock.now() > armAgainMsMin) this.#arm(nextAt)
   }
 
   /** Removes a timer that was cancelled, or whose message is about to be handled. */

@@ -66,7 +66,7 @@ export interface ThreadSpec {
   /** Default 'permanent'. */
   readonly restart?: RestartType
   readonly resourceLimits?: ResourceLimits
-  /** Default 250. */
+  /** Longest time between two heartbeats; default 1,000. */
   readonly heartbeatMs?: number
   /** How long the event loop may be blocked; default 10,000. */
   readonly silenceMs?: number
@@ -173,7 +173,7 @@ export class WorkerHost {
         module: spec.module,
         incarnationBase: this.#incarnation,
         resourceLimits: spec.resourceLimits,
-        heartbeatMs: spec.heartbeatMs ?? 250,
+        heartbeatMs: spec.heartbeatMs ?? 1_000,
         silenceMs: spec.silenceMs ?? 10_000,
         startMs: spec.startMs ?? 30_000,
         exitMs: spec.exitMs ?? 5_000,

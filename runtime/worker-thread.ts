@@ -52,10 +52,11 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
   const birth = (workerData as { readonly birth?: ThreadBirth } | null)?.birth
   if (birth === undefined) throw new Error('this module is a thread of a host: start it with WorkerHost, not by itself')
   const counter = new Int32Array(birth.heartbeat)
-  const beat = setInterval(() => Atomics.add(counter, 0, 1), birth.heartbeatMs)
-  Atomics.add(counter, 0, 1)
+  // Odd, since 0 means that the thread has not begun.
+  const beat = (): void => void Atomics.store(counter, 0, systemClock.now() | 1)
+  beat()
   const own = new MetricRegistry()
-  const delay = new EventLoopDelay(own, systemClock, birth.name)
+  const delay = new EventLoopDelay(own, systemClock, birth.name, birth.heartbeatMs, beat)
   const stopWatchingGarbage = watchGarbageCollection(own, birth.name)
   const metricsOf = (program: ThreadProgram): MetricSnapshot[] => [...(program.metrics?.() ?? []), ...own.snapshot()]
 
@@ -104,7 +105,6 @@ export function runThread<C>(begin: (config: C, seat: Seat) => ThreadProgram | P
       reportFigures()
       // Sends the answer first. After that, nothing here keeps the event loop alive.
       setImmediate(() => {
-        clearInterval(beat)
         delay.close()
         stopWatchingGarbage()
         birth.control.close()

@@ -1,6 +1,7 @@
 import { hostOf, type ThreadAddress } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
 import { isDoubted, isGone, successorOf } from '../../model/membership.ts'
+import type { TimerId } from '../../runtime/actor.ts'
 import { readClock } from './gossip-clocks.ts'
 import { type Gossip, gossipAgentOf, type SwimMessage } from './gossip-protocol.ts'
 import { suspect } from './gossip-rows.ts'
@@ -98,7 +99,9 @@ function probe(
     for (const other of state.probes.values()) if (other.uid === uid && other.origin === undefined) return
   }
   const sequence = state.nextSequence++
+  const timers: TimerId[] = []
   state.probes.set(sequence, {
+    timers,
     uid,
     name: member.name,
     origin,
@@ -111,8 +114,9 @@ function probe(
   ask(state, sequence, uid, member.name, context)
   const { periodMs, probeTimeoutMs } = context.resources.gossip
   // If the probe is for another host, it must report in time, whatever this host's own health.
-  if (origin === undefined && !isKnock) context.after(state.health.scale(probeTimeoutMs), { kind: 'probe-late', sequence })
-  context.after(origin === undefined ? state.health.scale(periodMs) * 0.95 : probeTimeoutMs, { kind: 'probe-over', sequence })
+  if (origin === undefined && !isKnock) timers.push(context.after(state.health.scale(probeTimeoutMs), { kind: 'probe-late', sequence }))
+  const overMs = origin === undefined ? state.health.scale(periodMs) * 0.95 : probeTimeoutMs
+  timers.push(context.after(overMs, { kind: 'probe-over', sequence }))
 }
 
 /** Includes a suspicion in the probe, so that the member learns of it at once and can refute it. */
@@ -171,6 +175,7 @@ export function takeAck(state: GossipState, { gist, target, wallMs }: Gossip<'go
   const probe = state.probes.get(sequence)
   if (probe === undefined || probe.uid !== target) return
   state.probes.delete(sequence)
+  for (const timer of probe.timers) context.cancel(timer)
   if (probe.origin !== undefined) {
     context.signal(probe.origin, { kind: 'gossip-ack', gist: gistOf(state, context, target), target })
     return

@@ -11,7 +11,7 @@ import type { ProbeOrder } from '../../model/probe-order.ts'
 import type { Promised } from '../../model/ring-change.ts'
 import type { Suspicion, LocalHealth } from '../../model/suspicion.ts'
 import { wireOfAll } from '../../model/wire-version.ts'
-import type { Context } from '../../runtime/actor.ts'
+import type { Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import type { Refused } from '../coordinator/coordinator-protocol.ts'
 import type { BucketTable } from '../ring/bucket-table.ts'
@@ -58,6 +58,7 @@ export interface Probe {
   readonly origin: Ref<SwimMessage> | undefined
   readonly startedMs: number
   readonly isKnock: boolean
+  readonly timers: readonly TimerId[]
   relays: number
   nacks: number
   isUnheard: boolean

@@ -1,5 +1,6 @@
 import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import type { Context } from '../../runtime/actor.ts'
+import { untilNextMs } from '../../runtime/clock.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
 import type { BucketTable, ServedProperties } from '../ring/bucket-table.ts'
 import type { RingNews } from '../ring/ring-news.ts'
@@ -61,9 +62,9 @@ export interface RenewRing {
 
 /** Subscribes an actor to the ring, and sends it `renew-ring` when the subscription is due. @param view the ring that it has */
 export function followRing(
-  context: Pick<Context<RenewRing>, 'host' | 'signal' | 'replyRef' | 'after'>,
+  context: Pick<Context<RenewRing>, 'host' | 'signal' | 'replyRef' | 'after' | 'now'>,
   view: RingView | undefined
 ): void {
   subscribeToRing(context, view?.revision)
-  context.after(ringLeaseMs, { kind: 'renew-ring' })
+  context.after(untilNextMs(context.now(), ringLeaseMs), { kind: 'renew-ring' })
 }

@@ -3,6 +3,7 @@ import { mergeUsers, type UserTable, usersDigest } from '../../model/access/user
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { wireOfUsers, wireRangeOf } from '../../model/wire-version.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
+import { untilNextMs } from '../../runtime/clock.ts'
 import { type HostView, hostsOfAll, isReachable } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import { ringLeaseMs, subscribeToRing } from './ring-keeper-protocol.ts'
@@ -78,7 +79,7 @@ export const userKeeper: Behaviour<State, UserKeeperMessage, undefined, SystemRe
 
 function round(context: KeeperContext, knownRevision: string): void {
   subscribeToRing(context, knownRevision)
-  context.after(Math.min(roundMs, ringLeaseMs), { kind: 'round' })
+  context.after(untilNextMs(context.now(), Math.min(roundMs, ringLeaseMs)), { kind: 'round' })
 }
 
 /**

@@ -3,6 +3,14 @@ import type { Socket } from 'node:net'
 import type { Log } from '../../runtime/log.ts'
 import type { Counter, Metrics } from '../../runtime/metrics.ts'
 
+/**
+ * Requests wait while Node reports all connections that have timed out since its last check. So a server with many connections is
+ * checked often, until it has few again.
+ */
+const manyConnections = 256
+const fewConnections = 16
+export const timeoutsCheckedMsMin = 100
+
 /** Minimum interval between two searches for idle connections. */
 const idleSearchIntervalMs = 1_000
 
@@ -32,7 +40,12 @@ export class ConnectionLimit {
 
   watch(server: Server): void {
     this.#servers.add(server)
-    server.on('connection', (socket: Socket) => this.#accept(socket))
+    const usualMs = (server as CheckedServer).connectionsCheckingInterval
+    server.on('connection', (socket: Socket) => {
+      this.#accept(socket)
+      if (this.#open.size >= manyConnections) checkTimeouts(server, timeoutsCheckedMsMin)
+      else if (this.#open.size <= fewConnections) checkTimeouts(server, usualMs)
+    })
     server.on('request', (request: IncomingMessage) => this.#onRequest(request))
   }
 
@@ -80,6 +93,15 @@ export class ConnectionLimit {
     this.#closed.idle.add(before - this.#open.size)
     return this.#open.size < this.#limit
   }
+}
+
+type CheckedServer = Server & { connectionsCheckingInterval?: number | undefined }
+
+/** Node has no public way to change the interval of its checks, but reads it in a listener of its own. */
+function checkTimeouts(server: CheckedServer, intervalMs: number | undefined): void {
+  if (server.connectionsCheckingInterval === intervalMs) return
+  server.connectionsCheckingInterval = intervalMs
+  for (const listener of server.listeners('listening')) if (listener.name === 'setupConnectionsTracking') listener.call(server)
 }
 
 function clientOf({ remoteAddress, remotePort }: Socket): string {

@@ -23,7 +23,7 @@ import { BrokenRequests } from './broken-requests.ts'
 import { withoutByteOrderMark } from './byte-order-mark.ts'
 import { changeRoutes } from './change-routes.ts'
 import { accessIn } from './client-certificate.ts'
-import { ConnectionLimit } from './connection-limit.ts'
+import { ConnectionLimit, timeoutsCheckedMsMin } from './connection-limit.ts'
 import { consoleRoutes } from './console-routes.ts'
 import { permitOrigins } from './cross-origin.ts'
 import { describeApi, schemasUnused } from './description.ts'
@@ -135,9 +135,6 @@ export interface HttpOptions {
   extend?(app: FastifyInstance): void
 }
 
-/** Requests wait while Node reports all connections that have timed out since its last check. */
-const timeoutsCheckedMs = 100
-
 /** The HTTP door, not yet listening. `close` ends its connections and streams, but not the core. */
 export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> {
   const settings: HttpSettings = { ...httpSettingsDefault, ...options.settings }
@@ -243,7 +240,9 @@ async function addSteps(
 }
 
 function serverOptionsOf({ tls, headersTimeoutMs: headersTimeout, wholeRequestTimeoutMs: requestTimeout }: HttpSettings) {
-  const http = { maxHeaderSize: headerBytesMax, headersTimeout, connectionsCheckingInterval: timeoutsCheckedMs }
+  // Each check wakes the thread.
+  const connectionsCheckingInterval = Math.max(timeoutsCheckedMsMin, Math.floor(headersTimeout / 10))
+  const http = { maxHeaderSize: headerBytesMax, headersTimeout, connectionsCheckingInterval }
   return {
     requestTimeout,
     connectionTimeout: silentTimeoutMs,
