@@ -1,5 +1,6 @@
 import { releaseProxy, type Remote, transfer as transferring, wrap } from 'comlink'
 import nodeEndpoint from 'comlink/dist/umd/node-adapter.js'
+import { readdirSync, readFileSync } from 'node:fs'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type ResourceLimits, Worker } from 'node:worker_threads'
 import type { Cancellable, Clock } from './clock.ts'
 import { errorOf } from './crash.ts'
@@ -17,7 +18,7 @@ export interface ThreadLifeOptions {
   readonly heartbeatMs: number
   /** How long the event loop may be blocked before the thread is terminated. */
   readonly silenceMs: number
-  /** Time limit from the creation of the thread until its program has started. */
+  /** Time limit for the start of its program. Until that has started, time spent waiting for a core or the disk does not count. */
   readonly startMs: number
   /** Time limit for the thread to exit after its stop, before it is terminated. */
   readonly exitMs: number
@@ -33,6 +34,51 @@ export interface ThreadEvents {
   ended(error: Error | undefined): void
   /** The thread cannot be terminated: it is blocked in native code and keeps its locks. Only ending the process helps. */
   stuck(error: Error): void
+}
+
+/** The threads of this process, as Linux lists them; empty on other systems. */
+function taskIds(): string[] {
+  try {
+    return readdirSync('/proc/self/task')
+  } catch {
+    return []
+  }
+}
+
+/** Linux counts CPU time in ticks of this length. */
+const tickMs = 10
+
+/** Tells a thread that a busy machine holds back from one that spins or waits for ever. */
+class OwnTime {
+  readonly #tasks: readonly string[]
+  #cpuMs = 0
+  #pageReads = 0
+
+  /** @param tasks the thread, and any other that began at the same moment; empty if it is not known */
+  constructor(tasks: readonly string[]) {
+    this.#tasks = tasks
+  }
+
+  /** How much of the last `ms` the thread has to answer for: its CPU time if it was working, otherwise all. */
+  of(ms: number): number {
+    let [cpuMs, pageReads, wantsCore] = [0, 0, false]
+    for (const task of this.#tasks) {
+      try {
+        const stat = readFileSync(`/proc/self/task/${task}/stat`, 'latin1')
+        const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+        wantsCore ||= fields[0] === 'R'
+        pageReads += Number(fields[9])
+        cpuMs += (Number(fields[11]) + Number(fields[12])) * tickMs
+      } catch {
+        // It has ended.
+      }
+    }
+    const usedMs = Math.max(0, cpuMs - this.#cpuMs)
+    const isWorking = wantsCore || usedMs > 0 || pageReads > this.#pageReads
+    this.#cpuMs = cpuMs
+    this.#pageReads = pageReads
+    return isWorking ? Math.min(ms, usedMs) : ms
+  }
 }
 
 /**
@@ -52,7 +98,11 @@ export class ThreadLife {
   readonly #waiting = new Set<(error: Error) => void>()
   #heartbeat: Cancellable | undefined = undefined
   #lastBeat = 0
-  #silentChecks = 0
+  #silentMs = 0
+  /** Undefined once the program has started. */
+  #ownTime: OwnTime | undefined
+  /** How long the program has been starting; undefined before and after that. */
+  #startingMs: number | undefined
   #cause: Error | undefined = undefined
   #isStopRequested = false
   #hasEnded = false
@@ -78,12 +128,14 @@ export class ThreadLife {
       logLevel: logLevel.shared
     }
     guardProcessExit()
+    const others = new Set(taskIds())
     this.#worker = new Worker(options.module, {
       name,
       workerData: { birth },
       transferList: [control.port2, news.port2],
       ...(options.resourceLimits === undefined ? {} : { resourceLimits: options.resourceLimits })
     })
+    this.#ownTime = new OwnTime(taskIds().filter(task => !others.has(task)))
     this.#control = control.port1
     this.#news = news.port1
     this.#remote = wrap<ThreadControl>(nodeEndpoint(control.port1))
@@ -106,11 +158,12 @@ export class ThreadLife {
    * @param transfer objects in `config` that move to the thread, such as ports
    */
   async start(config: unknown, transfer: readonly Movable[]): Promise<void> {
-    const { startMs } = this.#options
+    this.#startingMs = 0
     const given =
       transfer.length > 0 && typeof config === 'object' && config !== null ? transferring(config, [...transfer]) : config
     try {
-      await this.ask('start', startMs, remote => remote.start(given))
+      await this.ask('start', undefined, remote => remote.start(given))
+      this.#startingMs = this.#ownTime = undefined
     } catch (error) {
       this.#cause ??= errorOf(error)
       await this.terminate(this.#cause)
@@ -119,20 +172,18 @@ export class ThreadLife {
   }
 
   /** @throws if the thread ends meanwhile, does not answer in time, or answers with an error */
-  ask<T>(what: string, timeoutMs: number, question: (remote: Remote<ThreadControl>) => Promise<T>): Promise<T> {
+  ask<T>(what: string, timeoutMs: number | undefined, question: (remote: Remote<ThreadControl>) => Promise<T>): Promise<T> {
     if (this.#hasEnded) return Promise.reject(new Error(`the thread ${this.#options.name} has ended`))
     return new Promise<T>((resolve, reject) => {
       const settle = (): void => {
         this.#waiting.delete(fail)
-        timer.cancel()
+        timer?.cancel()
       }
       const fail = (error: Error): void => {
         settle()
         reject(error)
       }
-      const timer = this.#clock.after(timeoutMs, () =>
-        fail(new Error(`the thread ${this.#options.name} did not answer '${what}' within ${timeoutMs} ms`))
-      )
+      const timer = timeoutMs === undefined ? undefined : this.#clock.after(timeoutMs, () => fail(this.#late(what, timeoutMs)))
       this.#waiting.add(fail)
       question(this.#remote).then(
         answer => {
@@ -142,6 +193,10 @@ export class ThreadLife {
         (error: unknown) => fail(errorOf(error))
       )
     })
+  }
+
+  #late(what: string, timeoutMs: number): Error {
+    return new Error(`the thread ${this.#options.name} did not answer '${what}' within ${timeoutMs} ms`)
   }
 
   /** Drains and stops the thread, and waits for its exit. Terminates it if a step takes too long. */
@@ -205,13 +260,16 @@ export class ThreadLife {
     this.#heartbeat = this.#clock.after(heartbeatMs, () => {
       if (this.#hasEnded) return
       const beat = Atomics.load(this.#counter, 0)
-      this.#silentChecks = beat === this.#lastBeat ? this.#silentChecks + 1 : 0
+      const passedMs = this.#ownTime?.of(heartbeatMs) ?? heartbeatMs
+      this.#silentMs = beat === this.#lastBeat ? this.#silentMs + passedMs : 0
+      if (this.#startingMs !== undefined) this.#startingMs += passedMs
       this.#lastBeat = beat
       // Before the first heartbeat, the thread is loading its modules.
       const allowedMs = beat === 0 ? startMs : silenceMs
-      if (this.#silentChecks * heartbeatMs > allowedMs) {
+      if (this.#silentMs > allowedMs) {
         void this.terminate(new Error(`the thread ${name} was silent for ${allowedMs} ms: its event loop is blocked`))
-      } else this.#watchHeartbeat()
+      } else if ((this.#startingMs ?? 0) > startMs) void this.terminate(this.#late('start', startMs))
+      else this.#watchHeartbeat()
     })
   }
 

@@ -137,6 +137,25 @@ t.test('threads: the second thread does not start → start() rejects with the c
   t.equal(threads.thread('one')!.state, 'stopped')
 })
 
+t.test(
+  'threads: a start takes longer than all limits but makes progress → it completes; one that is stuck → it is ended',
+  { skip: process.platform !== 'linux' },
+  async t => {
+    const outcomeOf = async (start: NonNullable<ThreadFixtureConfig['start']>, limitMs: number): Promise<string> => {
+      const limits = { heartbeatMs: 200, silenceMs: limitMs, startMs: 3_500 }
+      const { threads } = group([thread('one', { ...limits, fixture: () => ({ start }) })])
+      const outcome = await threads.start().then(
+        () => 'started',
+        (error: Error) => String(error.cause)
+      )
+      await threads.stop()
+      return outcome
+    }
+    const outcomes = [outcomeOf('crawls', 3_000), outcomeOf('spins', 300), outcomeOf('sleeps', 300), outcomeOf('waits', 3_000)]
+    t.match(await Promise.all(outcomes), [/^started$/, /silent for 300 ms/, /silent for 300 ms/, /'start' within 3500 ms/])
+  }
+)
+
 t.test('threads: replacements fail to start → they count as restarts, until the group gives up and stops', async t => {
   const { threads, gaveUp } = group([thread('one', { fixture: life => ({ failStart: life > 1 }) }), thread('two')], {
     intensity: 2,
