@@ -103,6 +103,7 @@ export class HostThreads {
   #renewedTls: TlsMaterial | undefined
   #users: readonly User[] | undefined
   #fullShare = 0
+  #isAside = true
   httpPort: number
 
   constructor(
@@ -313,6 +314,15 @@ export class HostThreads {
     await Promise.all(running.map(thread => thread.command('room', fullShare)))
   }
 
+  /** Tells other hosts and clients whether to avoid this one. A system thread that is being replaced learns it later. */
+  async standAside(isAside: boolean): Promise<void> {
+    this.#isAside = isAside
+    await this.#group
+      .thread('system')
+      ?.command('aside', isAside, answerMsMax)
+      .catch(() => {})
+  }
+
   /** Makes the data threads encrypt under the first of these keys. @returns whether all records use it */
   async useKeys(keys: readonly Uint8Array[]): Promise<boolean> {
     const threads = this.#group.threads().filter(({ name }) => name.startsWith('data-'))
@@ -330,6 +340,7 @@ export class HostThreads {
   #replaced(name: string): void {
     const thread = this.#group.thread(name)
     const room = name.startsWith('data-') && this.#fullShare > 0 ? this.#fullShare : undefined
+    if (name === 'system') void this.standAside(this.#isAside)
     for (const [command, argument] of Object.entries({ tls: this.#renewedTls, users: this.#users, room })) {
       if (argument === undefined) continue
       thread
@@ -363,6 +374,7 @@ export class HostThreads {
       ...common,
       uid: this.#identity.uid,
       runId: this.#runId,
+      isAside: this.#isAside,
       natsUrl: nats,
       httpUrl: this.#isEmbedded
         ? ''

@@ -77,7 +77,8 @@ export interface Host extends AsyncDisposable {
 }
 
 /**
- * Time between the announcement of the stop and the stop itself. Clients move to other hosts while this one still serves them.
+ * Time between the announcement of the stop and the stop itself. Clients and coordinators move to other hosts while this one
+ * still serves them.
  */
 const stopNoticeMs = 1_000
 
@@ -166,6 +167,7 @@ export class RunningHost implements Host {
 
   async start(): Promise<void> {
     await this.#start()
+    await this.#threads?.standAside(false)
     this.#hasStarted = true
     if (this.#earlyFailure !== undefined) this.#fail(this.#earlyFailure)
   }
@@ -293,6 +295,7 @@ export class RunningHost implements Host {
 
   async #announceStop(): Promise<void> {
     if (this.#nats === undefined) return
+    await this.#threads?.standAside(true)
     this.#nats.announceEnd()
     await wait(stopNoticeMs)
   }

@@ -1,3 +1,4 @@
+import { gossipAgentOf, type GossipMessage } from '../actors/membership/gossip-protocol.ts'
 import type { HostMessage } from '../actors/membership/host-protocol.ts'
 import { autoscaler } from '../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
@@ -70,6 +71,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   const left = (): void => system.signal<HostMessage>(main, { kind: 'left' })
   const usersFile = usersFileIn(host.data)
   let usersInUse: UserTable = {}
+  let { isAside } = settings
   const run = runPortIn(host.data, settings.runId, (name, why) => seat.tell(name, why))
   const resources = resourcesOf(settings, left, run, {
     load: () => usersFile.load(),
@@ -90,7 +92,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
     clock: systemClock,
     random: systemRandom(),
     bus,
-    resources,
+    resources: { ...resources, isAside: () => isAside },
     log: logOfActors(seat.log),
     metrics,
     incarnationBase: seat.incarnationBase,
@@ -111,6 +113,10 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
     command(name, argument) {
       if (name === 'tls') return renewTls(settings, argument as TlsMaterial)
       if (name === 'users') return undefined
+      if (name === 'aside') {
+        isAside = argument as boolean
+        return system.signal<GossipMessage>(gossipAgentOf(host.name), { kind: 'publish' })
+      }
       if (name === usersAccepted) {
         usersInUse = argument as UserTable
         return undefined

@@ -65,7 +65,7 @@ export interface Member {
   readonly route: string
   readonly version: string
   readonly pid: number
-  /** Epoch of the ring that all data threads of the host use for writes, as of its heartbeat. */
+  /** Epoch of the ring that all data threads of the host use for writes, as of its heartbeat; '' while it starts or stops. */
   readonly seen: string
   /** The future ring for which the host has all its data, see `arrivalOf`; '' if none. */
   readonly arrived: string

@@ -23,7 +23,7 @@ import { Shipments } from './datacenters/shipments.ts'
 import { DeadlineWheel } from './deadline-wheel.ts'
 import { servePeek, servePeekList } from './reads/peek-service.ts'
 import { slotsMax } from './replica-slots.ts'
-import { ReplyTimes } from './reply-times.ts'
+import { LateThreads, ReplyTimes } from './reply-times.ts'
 import { clearKey, erase, serve } from './request-service.ts'
 import { SilentThreads } from './silent-threads.ts'
 import { BucketRequests } from './tracing/bucket-requests.ts'
@@ -80,6 +80,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       fullHosts: new FullHosts(),
       shipments: new Shipments(metrics, slotsMax),
       replyTimes: new ReplyTimes(context.resources.settings.hedgeMs),
+      late: new LateThreads(),
       hotReads: new HotReads(),
       decisions: new DecisionQueue(),
       slow: new SlowRequests(context.resources.settings.slowRequestMs, metrics),

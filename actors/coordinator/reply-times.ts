@@ -1,3 +1,6 @@
+import { limits } from '../../model/limits.ts'
+import type { Replica } from '../ring/ring-index.ts'
+
 const share = 0.95
 const hedgeMsMin = 10
 const hedgeMsMax = 500
@@ -31,5 +34,25 @@ export class ReplyTimes {
   /** If a read has not completed after this time, it asks further replicas. */
   get hedgeMs(): number {
     return Math.max(hedgeMsMin, this.#usualMs)
+  }
+}
+
+/**
+ * Threads of other hosts whose latest answer to a read was late. Reads avoid them, except those that ask all owners: these find
+ * out at no cost when a thread is quick again.
+ */
+export class LateThreads {
+  /** Addresses of their list servers. */
+  readonly #late = new Set<string>()
+
+  note({ address }: Replica['lists'], isLate: boolean): void {
+    if (this.#late.size >= limits.hostsMax) this.#late.clear()
+    if (isLate) this.#late.add(address)
+    else if (this.#late.size > 0) this.#late.delete(address)
+  }
+
+  /** Whether to ask the replica only if the others are too few. */
+  avoids({ host, lists }: Replica): boolean {
+    return host.isAside === true || (this.#late.size > 0 && this.#late.has(lists.address))
   }
 }

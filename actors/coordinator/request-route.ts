@@ -145,17 +145,20 @@ function placeOf(state: CoordinatorState, request: StoreRequest, route: Route, c
   return (isDecidedByFirst ? undefined : set.fallbacks.find(replica => replica.isSelf)) ?? set.fallbacks[0]
 }
 
-/** The first owner that can be reached, as far as the ring and the bus know. */
+/** The first owner that can be reached, as far as the ring and the bus know. Hosts that start or stop come last. */
 function firstOwnerOf(state: CoordinatorState, { set, partition }: Route, context: CoordinatorContext): Replica | undefined {
+  let aside: Replica | undefined
   let silent: Replica | undefined
   for (const replica of set.replicas) {
     if (!replica.isPresent || !replica.isReachable) continue
     const { host, isSelf } = replica
-    if (isSelf || !state.silent.isAny) return replica
-    if (!state.silent.has(threadAddressOf(host.name, dataThreadOf(host, partition)), context.now())) return replica
-    silent ??= replica
+    const maybeSilent = !isSelf && state.silent.isAny
+    if (maybeSilent && state.silent.has(threadAddressOf(host.name, dataThreadOf(host, partition)), context.now()))
+      silent ??= replica
+    else if (host.isAside === true) aside ??= replica
+    else return replica
   }
-  return silent
+  return aside ?? silent
 }
 
 /** Whether this host is the first reachable owner of the key, or has to act as if it were. */

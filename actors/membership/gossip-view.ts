@@ -22,8 +22,8 @@ export function publish(state: GossipState, context: GossipContext): void {
   proceedWithChange(state, context)
   if (state.isRingStale) state.epoch = membershipEpoch(ringRowsOf(state))
   const self = selfOf(state, context)
-  if (self.seen !== state.epoch && hasSettled(state, state.epoch, context))
-    setSelf(state, { ...self, seen: state.epoch }, context)
+  const seen = context.resources.isAside?.() === true ? '' : hasSettled(state, state.epoch, context) ? state.epoch : self.seen
+  if (seen !== self.seen) setSelf(state, { ...self, seen }, context)
   // Changes made just now are included in this message.
   state.isRingStale = false
   const keeper = ringKeeperOf(context.thread)

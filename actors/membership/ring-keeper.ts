@@ -188,7 +188,8 @@ function hostViewOf(member: SeenMember): HostView {
     isRemoving,
     seen,
     arrived,
-    ...(member.isWaiting === true ? { isWaiting: true } : {})
+    ...(member.isWaiting === true ? { isWaiting: true } : {}),
+    ...(seen === '' ? { isAside: true } : {})
   }
 }
 

@@ -36,6 +36,8 @@ export interface HostView {
   readonly arrived: string
   /** Whether it is waiting for permission to join. It owns nothing, and no other host waits for it. */
   readonly isWaiting?: boolean
+  /** Whether it is starting or stopping. It still gets writes as a replica, but no request that other hosts can answer. */
+  readonly isAside?: boolean
 }
 
 /**
@@ -131,6 +133,11 @@ export function isReachable(host: Pick<HostView, 'state'>): boolean {
 /** Whether the host is reachable, and answers messages from here without the help of others. */
 export function isReachableDirectly(host: HostView): boolean {
   return isReachable(host) && host.isDirect
+}
+
+/** Whether the host is reachable, and neither starting nor stopping. */
+export function isServing(host: HostView): boolean {
+  return isReachable(host) && host.isAside !== true
 }
 
 export function hostNamed(view: Pick<RingView, 'hosts'> | undefined, name: string): HostView | undefined {

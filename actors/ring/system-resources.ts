@@ -43,6 +43,8 @@ export interface SystemResources {
   readonly floors?: FloorSettings
   /** undefined: the cluster is not scaled automatically. */
   readonly autoscale?: ScaleSettings | undefined
+  /** Whether the host is starting or stopping. After a change, send `publish` to the gossip agent. */
+  readonly isAside?: () => boolean
 }
 
 export interface ScrubSettings {

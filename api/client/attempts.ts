@@ -30,6 +30,8 @@ import { TimeoutWheel } from './timeout-wheel.ts'
 const earlySendSize = 64
 /** Most lists of peeks that are remembered until their owner replies. */
 const sentListsMax = 1024
+/** Late answers to peeks are dropped unseen. They are taken to need this many times as long as they were waited for. */
+const overdueFactor = 8
 /** Most buckets that are remembered as consistent. */
 const votedBucketsMax = 1024
 /** Interval between two requests for the ring. It doubles for as long as the ring does not change. */
@@ -285,7 +287,10 @@ export class Attempts {
 
   /** Asks one more owner, and after a while a coordinator. */
   #ownersAreSlow(request: Request, read: DirectRead, nowMs: number): void {
-    if (request.state === 'peeking') this.#directReads.ended(read, nowMs)
+    if (request.state === 'peeking') {
+      this.#directReads.ended(read, nowMs)
+      for (const owner of read.awaited) owner.took(overdueFactor * (nowMs - read.startedMs), nowMs)
+    }
     const slowMs = read.startedMs + this.#hedgeDelay.msFor(request.timeoutMs, 0)
     if (nowMs >= slowMs) return this.#askCoordinator(request, nowMs)
     this.#enter(request, 'peeking-more', slowMs)
@@ -329,6 +334,7 @@ export class Attempts {
     request.flush = this.#bus.isShort === true ? 0 : this.#flush
     request.sentMs = nowMs
     request.coordinator?.leaves(this.#flush)
+    request.coordinator?.asked(nowMs)
     this.flushSoon()
     const delay = this.#hedgeDelay
     let dueMs = deadlineMs
@@ -342,6 +348,7 @@ export class Attempts {
     if (reply.epoch !== this.routes?.view.epoch) this.#doubtRing(nowMs)
     // Only the contexts of consistent buckets have this vnode id.
     if (reply.kind === 'written' && reply.context.vector[0] === stampsId) this.#learnVoted(request)
+    request.coordinator?.took(nowMs - request.sentMs, nowMs)
     if (request.coordinator !== undefined) this.#hedgeDelay.answered(nowMs - request.deadlineMs + request.timeoutMs)
     this.#answer(request, reply)
   }

@@ -65,6 +65,11 @@ export class DirectRead {
     return this.#answers >= answer.needed && this.#record !== undefined ? 'agreed' : 'waiting'
   }
 
+  /** The owners that have not answered. */
+  get awaited(): Coordinator[] {
+    return this.owners.filter((_, slot) => (this.#answered & (1 << slot)) === 0)
+  }
+
   /** The answer, once owners have agreed. */
   got(): Got {
     const { siblings, strength } = this.#record!
@@ -113,7 +118,7 @@ export class DirectReads {
     const learnt = this.#needed.size === 0 ? undefined : this.#needed.get(bucketOf(key))
     const needed = options.replicas ?? (level === 'one' ? 1 : (learnt ?? quorumOf(routes.view.replicas)))
     if (needed < 1 || needed > ownersMax || this.#isCoordinated) return undefined
-    const owners = routes.owners(position, needed, this.#flush, this.#sinceFlush)
+    const owners = routes.owners(position, needed, this.#flush, this.#sinceFlush, nowMs)
     return owners === undefined ? undefined : new DirectRead(owners, routes.view.epoch, nowMs)
   }
 

@@ -1,4 +1,4 @@
-import { isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { isServing, type RingView } from '../../actors/ring/ring-view.ts'
 import { isToken } from '../../bus/bus.ts'
 import { betterReading, type ClockReading, clockReading } from '../../model/clock-offset.ts'
 import { fault } from '../../model/fault.ts'
@@ -7,7 +7,7 @@ import type { Cancellable, Clock } from '../../runtime/clock.ts'
 import { textOfBytes } from '../json-value.ts'
 import { errorOf, type StoreError } from './errors.ts'
 
-/** Interval of routine refreshes of the ring. It is shorter while a host cannot be reached, so that its return is noticed. */
+/** Interval of routine refreshes of the ring. It is shorter while a host does not serve, so that its return is noticed. */
 const routineIntervalMs = 15_000
 const degradedIntervalMs = 1_000
 const retryMsMin = 50
@@ -138,6 +138,6 @@ export class RingSource {
 
   #intervalMs(): number {
     if (this.#failures > 0) return Math.min(retryMsMin * 2 ** (this.#failures - 1), retryMsMax)
-    return this.#view?.hosts.every(host => isReachable(host)) === true ? routineIntervalMs : degradedIntervalMs
+    return this.#view?.hosts.every(isServing) === true ? routineIntervalMs : degradedIntervalMs
   }
 }

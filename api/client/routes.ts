@@ -26,6 +26,15 @@ const lastAnswersMs = 2_000
  */
 const togetherMax = 128
 
+/** A coordinator is slow if its answers take this many times as long as those of the key's quickest owner, plus `slowMsMin`. */
+const slowFactor = 4
+const slowMsMin = 10
+/** A measured delay fades by 1 ms in this time, so a slow coordinator is tried again after at most 4 s. */
+const fadeMs = 16
+const delayMsMax = 250
+/** After this time, a missing answer counts as lost, and no longer as a delay. */
+const waitMsMax = 2_000
+
 /** A data thread's coordinator, and what the client remembers of it. */
 export class Coordinator {
   readonly thread: ThreadAddress
@@ -39,6 +48,8 @@ export class Coordinator {
   goneMs = Number.NEGATIVE_INFINITY
   /** Whether the ring shows that its host has had all its data for a while. */
   isSettled: boolean
+  /** Whether the ring shows that its host is starting or stopping. */
+  isAside: boolean
   /** Number of the latest flush that carries a message for it. */
   lastFlush = 0
   /** Number of requests in that flush. */
@@ -56,6 +67,11 @@ export class Coordinator {
   #isEnding = false
   /** When a request first found the host down; undefined if the host is not down. */
   #foundDownMs: number | undefined
+  /** Running average of the time that its answers took, as of `#timedMs`. */
+  #tookMs = 0
+  #timedMs = 0
+  /** When the first request since its last answer was sent. */
+  #askedMs = Number.NEGATIVE_INFINITY
 
   constructor(host: HostView, partition: number) {
     this.thread = threadAddressOf(host.name, dataThreadOf(host, partition))
@@ -64,6 +80,7 @@ export class Coordinator {
     this.reachable = isReachable(host)
     this.isDown = isDown(host)
     this.isSettled = !host.isBack && !host.isReplaced
+    this.isAside = host.isAside === true
   }
 
   /** Counts the requests sent to it with that flush. @param requests infinity marks the batch as full */
@@ -83,12 +100,39 @@ export class Coordinator {
   /** Avoid it for a while, since it did not answer. Requests that fail together count once. */
   penalise(nowMs: number): void {
     this.takesLists = false
+    this.#askedMs = Number.NEGATIVE_INFINITY
     if (this.avoidedUntilMs > nowMs) return
     this.#penaltyMs = this.avoidedUntilMs === 0 ? penaltyMsMin : Math.min(this.#penaltyMs * 2, penaltyMsMax)
     this.avoidedUntilMs = nowMs + this.#penaltyMs
   }
 
+  asked(nowMs: number): void {
+    if (nowMs - this.#askedMs >= waitMsMax) this.#askedMs = nowMs
+  }
+
+  /** Records how long an answer took, or would take. */
+  took(ms: number, nowMs: number): void {
+    this.#tookMs = (3 * this.#usualMs(nowMs) + ms) / 4
+    this.#timedMs = nowMs
+  }
+
+  /** How long a request can expect to wait. If it has fallen silent, that grows from moment to moment. */
+  delayMs(nowMs: number): number {
+    const waitMs = nowMs - this.#askedMs
+    return Math.max(this.#usualMs(nowMs), waitMs < waitMsMax ? waitMs : 0)
+  }
+
+  /** @param slowMs see `slowMsAmong` */
+  isQuick(slowMs: number, nowMs: number): boolean {
+    return !this.isAside && this.delayMs(nowMs) <= slowMs
+  }
+
+  #usualMs(nowMs: number): number {
+    return Math.max(0, Math.min(this.#tookMs, delayMsMax) - (nowMs - this.#timedMs) / fadeMs)
+  }
+
   answered(): void {
+    this.#askedMs = Number.NEGATIVE_INFINITY
     if (!this.#isEnding) this.avoidedUntilMs = 0
   }
 
@@ -99,7 +143,7 @@ export class Coordinator {
   }
 
   get isInGoodStanding(): boolean {
-    return this.reachable && this.avoidedUntilMs === 0
+    return this.reachable && !this.isAside && this.avoidedUntilMs === 0
   }
 
   /**
@@ -121,6 +165,13 @@ export class Coordinator {
     this.#isEnding = false
     return true
   }
+}
+
+/** The delay above which an owner counts as slow, compared with the others. */
+function slowMsAmong(owners: readonly Coordinator[], nowMs: number): number {
+  let leastMs = Number.POSITIVE_INFINITY
+  for (const owner of owners) if (owner.isInGoodStanding) leastMs = Math.min(leastMs, owner.delayMs(nowMs))
+  return slowFactor * leastMs + slowMsMin
 }
 
 function isDown({ state }: HostView): boolean {
@@ -162,6 +213,7 @@ export class Routes {
           known.reachable = fresh.reachable
           known.isDown = fresh.isDown
           known.isSettled = fresh.isSettled
+          known.isAside = fresh.isAside
         }
         this.#coordinators.set(fresh.thread, known ?? fresh)
       }
@@ -188,7 +240,7 @@ export class Routes {
    * @param inOrder true: pick the first owner that can be asked; false: the owners take turns
    * @param failed the coordinator that failed this request: asked again only if there is no other
    * @param flush number of the next flush: hosts that get a batch with it are preferred
-   * @returns an owner in good standing; else any reachable owner, then any reachable host; undefined if there is none
+   * @returns an owner in good standing that is not slow; else any reachable owner, then any reachable host; undefined if there is none
    */
   pick(
     position: number,
@@ -200,18 +252,23 @@ export class Routes {
     const owners = this.#ownersAt(position)
     const count = owners.length
     let turn = 0
+    let slowMs = Number.POSITIVE_INFINITY
     if (!inOrder) {
       if (this.#preferredHost !== undefined) {
         for (const owner of owners) if (owner.host === this.#preferredHost && owner !== failed && owner.takes(nowMs)) return owner
       }
-      for (const owner of owners) if (owner.hasRoom(flush) && owner !== failed && owner.takes(nowMs)) return owner
+      slowMs = slowMsAmong(owners, nowMs)
+      for (const owner of owners)
+        if (owner.hasRoom(flush) && owner !== failed && owner.isQuick(slowMs, nowMs) && owner.takes(nowMs)) return owner
       this.#turn = (this.#turn + 1) & 0xffff
       turn = this.#turn
     }
     for (let step = 0; step < count; step += 1) {
       const owner = owners[(turn + step) % count]!
-      if (owner !== failed && owner.takes(nowMs)) return owner
+      if (owner !== failed && owner.isQuick(slowMs, nowMs) && owner.takes(nowMs)) return owner
     }
+    for (const owner of owners) if (owner !== failed && owner.isInGoodStanding) return owner
+    for (const owner of owners) if (owner !== failed && owner.takes(nowMs)) return owner
     for (const owner of owners) if (owner !== failed && owner.reachable) return owner
     const last =
       this.#anyOther(partitionOf(position, this.view.partitions), owners, failed) ??
@@ -221,19 +278,21 @@ export class Routes {
   }
 
   /**
-   * Owners for a get that the client coordinates itself. Those that are asked anyway come first; the others take turns.
+   * Owners for a get that the client coordinates itself. Those that are asked anyway come first; the others take turns, and
+   * slow ones come last.
    * @param flush number of the next flush
    * @param sinceFlush owners that got a batch with this flush or later are preferred next
    * @returns `count` owners; undefined if fewer are in good standing, or one has only just come back
    */
-  owners(position: number, count: number, flush: number, sinceFlush: number): Coordinator[] | undefined {
+  owners(position: number, count: number, flush: number, sinceFlush: number, nowMs: number): Coordinator[] | undefined {
     const owners = this.#ownersAt(position)
     for (const owner of owners) if (!owner.isSettled) return undefined
     const chosen: Coordinator[] = []
-    for (let rank = 0; rank < 3; rank += 1)
+    const slowMs = slowMsAmong(owners, nowMs)
+    for (let rank = 0; rank < 4; rank += 1)
       for (let step = 0; step < owners.length; step += 1) {
         const owner = owners[(sinceFlush + step) % owners.length]!
-        const ownRank = owner.hasRoom(flush) ? 0 : owner.hasRoom(sinceFlush) ? 1 : 2
+        const ownRank = !owner.isQuick(slowMs, nowMs) ? 3 : owner.hasRoom(flush) ? 0 : owner.hasRoom(sinceFlush) ? 1 : 2
         if (ownRank === rank && owner.isInGoodStanding && chosen.push(owner) === count) return chosen
       }
     return undefined

@@ -1,7 +1,7 @@
 import type { Msg } from 'nats'
 import { subscribeToRing } from '../../actors/membership/ring-keeper-protocol.ts'
 import { isOutdated } from '../../actors/ring/ring-news.ts'
-import { isReachable } from '../../actors/ring/ring-view.ts'
+import { hostNamed, isReachable, isServing } from '../../actors/ring/ring-view.ts'
 import { parseKvSubject, processInbox, serviceSubjects, timeHeader } from '../../bus/subject.ts'
 import { isGuestInbox, replySubject } from '../../bus/user-subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
@@ -72,6 +72,8 @@ export const natsDoor: Behaviour<State, NatsDoorMessage, NatsDoorArguments> = {
         if (isOutdated(message.view, state.routes?.view)) return
         state.routes = new Routes(message.view, state.routes, context.host)
         state.ringBytes = undefined
+        // While this host starts, its relay passes requests on to those that serve.
+        if (hostNamed(message.view, context.host)?.isAside === true && message.view.hosts.some(isServing)) return
         for (const queue of state.queues) queue.follow(message.view)
         return
       case 'tick':

@@ -1,5 +1,5 @@
 import { errors, headers as emptyHeaders, type Msg, type NatsConnection, type Subscription } from 'nats'
-import { isReachable, type RingView } from '../../actors/ring/ring-view.ts'
+import { isReachable, isServing, type RingView } from '../../actors/ring/ring-view.ts'
 import {
   ownRequests,
   passedOnRequests,
@@ -178,7 +178,8 @@ export class RequestRelay {
     // A host that does not know the ring yet reports that in a header, and cannot serve requests.
     if (answer.headers?.has('Nats-Service-Error') === true) return undefined
     const others = answer.json<RingView>().hosts.filter(host => host.name !== this.#options.host && isReachable(host))
-    return others.length === 0 ? undefined : others.map(({ name }) => name)
+    if (others.length === 0) return undefined
+    return (others.some(isServing) ? others.filter(isServing) : others).map(({ name }) => name)
   }
 
   /**

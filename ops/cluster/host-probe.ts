@@ -1,6 +1,6 @@
 import { refTo } from '../../bus/bus.ts'
 import type { CoordinatorMessage } from '../../actors/coordinator/coordinator-protocol.ts'
-import { coordinatorAddressOf, type HostView, type RingView } from '../../actors/ring/ring-view.ts'
+import { coordinatorAddressOf, hostNamed, type HostView, type RingView } from '../../actors/ring/ring-view.ts'
 import type { Ref } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
 import { probeKeyOf } from '../../model/probe-key.ts'
@@ -75,6 +75,7 @@ export class HostProbe {
   readonly #figures: Readonly<Record<ProbedOperation, { readonly seconds: Histogram; readonly failures: Counter }>>
   readonly #startedMs: number
   #isClosed = false
+  #hasStarted = false
   /** Time at which the log reported failing requests; undefined if it has not. */
   #loggedMs: number | undefined
 
@@ -126,9 +127,10 @@ export class HostProbe {
     return this.#series.flatMap(({ fault }) => fault ?? [])
   }
 
-  /** Whether each data thread has either answered a get and a put, or failed to. */
+  /** Whether the host has started, and each data thread has either answered a get and a put, or failed to. */
   get isTried(): boolean {
-    return this.#series.every(({ wellMs, fault }) => wellMs !== undefined || fault !== undefined)
+    this.#hasStarted ||= hostNamed(this.#core.view, this.#host)?.isAside !== true && this.#core.view !== undefined
+    return this.#hasStarted && this.#series.every(({ wellMs, fault }) => wellMs !== undefined || fault !== undefined)
   }
 
   #next(series: Series, delayMs: number): void {

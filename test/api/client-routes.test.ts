@@ -3,7 +3,8 @@ import { keepTtl } from '../../actors/coordinator/option-table.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
-import { acceptAll, Coordinators, got, putOf, rejection, ringOf } from './client-coordinators.ts'
+import { withHostChanges } from '../actors/host-views.ts'
+import { acceptAll, Coordinators, got, putOf, rejection, ringOf, written } from './client-coordinators.ts'
 
 const hosts = ['a', 'b', 'c']
 const view = ringOf(hosts)
@@ -197,3 +198,44 @@ t.test('I30: a set, a touch or a new form of ttl, while one host is of the relea
   t.equal(cluster.requests.length, 5)
   await core.close()
 })
+
+t.test('store core: the first owner starts or stops → it gets no request, also none with a condition, unless all do', async t => {
+  const cluster = new Coordinators(hosts, acceptAll)
+  const core = cluster.core({ view: withHostChanges(view, { [owners[0]!]: { isAside: true } }) })
+  const hostsAsked = async (mode: 'put' | 'create') => {
+    cluster.requests.length = 0
+    for (let turn = 0; turn < 6; turn += 1) await cluster.settle(core.put(putOf(key, { mode }), {}, 1_000))
+    return [...new Set(cluster.requests.map(each => each.at))].sort()
+  }
+  t.same(await hostsAsked('put'), owners.slice(1).sort())
+  t.same(await hostsAsked('create'), [owners[1]])
+  core.setView(withHostChanges(view, Object.fromEntries(hosts.map(host => [host, { isAside: true }]))))
+  t.same(await hostsAsked('create'), [owners[0]])
+  await core.close()
+})
+
+for (const [how, delayMs] of [['takes 100 ms', 100] as const, ['is frozen for 0.4 s', 400] as const]) {
+  t.test(`store core: a put every 2 ms, one owner ${how} → it gets under 2 % of them, and its share once it is well`, async t => {
+    let isSlow = true
+    const cluster: Coordinators = new Coordinators(hosts, (request, at) => {
+      if (!isSlow || !at.startsWith('a.')) return acceptAll(request)
+      return void cluster.clock.after(delayMs, () => {
+        cluster.reply('a', request.replyTo, written)
+        cluster.flush()
+      })
+    })
+    const core = cluster.core({ view })
+    const shareOfA = async () => {
+      cluster.requests.length = 0
+      const puts: Promise<unknown>[] = []
+      for (let turn = 0; turn < 1_000; turn += 1, cluster.clock.advance(2)) puts.push(core.put(putOf(key), {}, 5_000))
+      await cluster.settle(Promise.all(puts))
+      return cluster.requests.filter(each => each.at === 'a').length / puts.length
+    }
+    t.ok((await shareOfA()) < 0.02)
+    isSlow = false
+    cluster.clock.advance(4_000)
+    t.ok((await shareOfA()) > 0.3)
+    await core.close()
+  })
+}

@@ -92,11 +92,13 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
       return state.figures.coalesced.add()
     }
     const item = { place, partition, key: taken.request.key, digest: record.length === 0 ? 0 : digestOf(record) }
-    // Prefer threads that get a message anyway.
-    for (let step = this.peers.length === 0 ? set.present : 0; step < 2 * set.present && wanted > 0; step++) {
+    // Three passes: threads that get a message anyway, then the others in turn, and last those that are avoided.
+    for (let step = this.peers.length === 0 ? set.present : 0; step < 3 * set.present && wanted > 0; step++) {
       const slot = step < set.present ? step : (set.selfSlot + 1 + ((this.#turn + step) % (set.present - 1))) % set.present
-      const { isReachable, lists } = set.replicas[slot]!
-      if (!isReachable || (entry.asked & (1 << slot)) !== 0 || (step < set.present && this.peerAt(lists) === undefined)) continue
+      const replica = set.replicas[slot]!
+      if (!replica.isReachable || (entry.asked & (1 << slot)) !== 0) continue
+      if (step < set.present && this.peerAt(replica.lists) === undefined) continue
+      if (step < 2 * set.present && state.late.avoids(replica)) continue
       this.ask(entry, slot, item)
       wanted--
     }
@@ -132,6 +134,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
     const peer = this.peers[slot - firstPeerSlot]
     if (peer === undefined || peer.owed === 0 || reply.kind !== 'list-done') return
     const nowMs = (peer.repliedMs = context.now())
+    state.late.note(peer.to, false)
     if ((peer.owed & this.unanswered) !== 0) state.replyTimes.record(nowMs - this.departedMs)
     let differing = 0
     for (let rest = peer.owed; rest !== 0; rest &= rest - 1) {
@@ -155,6 +158,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
       state.wheel.add(this.id, context.now() + state.replyTimes.hedgeMs, context.now())
       return this.depart(state, context)
     }
+    for (const { to, owed } of this.peers) if (owed !== 0) state.late.note(to, true)
     state.figures.hedged.add(countOf(this.unanswered))
     this.expired(state, context)
   }

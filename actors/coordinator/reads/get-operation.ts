@@ -17,6 +17,7 @@ import {
   type Taken
 } from '../coordinator-state.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
+import type { LateThreads } from '../reply-times.ts'
 import { fallbackAtOf, slotsOf } from '../request-needs.ts'
 import { futureDigest, type VnodeMessage, type VnodeReply } from '../../vnode/vnode-protocol.ts'
 
@@ -70,6 +71,9 @@ export class GetOperation implements RequestInFlight {
   /** What the replicas have purged, by slot; undefined: none has reported anything. */
   #floors: Map<number, Floor> | undefined
   #isAnswered = false
+  /** Set by `start`. */
+  #late!: LateThreads
+  #isOverdue = false
 
   /** @param isUrgent see `startRead` */
   constructor(id: number, taken: Taken, consumer: GetConsumer, isUrgent: boolean, context: CoordinatorContext) {
@@ -91,6 +95,7 @@ export class GetOperation implements RequestInFlight {
 
   start(state: CoordinatorState, context: CoordinatorContext): void {
     const { startedMs } = this.#slots
+    this.#late = state.late
     begin(this, state, context)
     state.wheel.add(this.id, startedMs + state.replyTimes.hedgeMs, startedMs)
     if (this.#slots.verdict === 'unmet') return this.#conclude(state, context)
@@ -109,6 +114,7 @@ export class GetOperation implements RequestInFlight {
     }
     this.#slots.answered(slot, false, context.recently())
     if (slot === this.#slots.set.selfSlot) this.#askOthers(context)
+    else if (!this.#isOverdue) this.#late.note(this.#slots.replicaAt(slot)!.lists, false)
     this.#proceed(state, context, slot)
   }
 
@@ -127,9 +133,13 @@ export class GetOperation implements RequestInFlight {
   }
 
   overdue(state: CoordinatorState, context: CoordinatorContext): void {
+    const { set } = this.#slots
+    if (!this.#isOverdue)
+      for (const [slot, { isSelf, lists }] of set.replicas.entries())
+        if (!isSelf && this.#slots.is(slot, 'asked')) this.#late.note(lists, true)
+    this.#isOverdue = true
     if (this.#isAnswered) return
     const fallbackAtMs = this.#fallbackAtMs
-    const { set } = this.#slots
     const nowMs = context.now()
     if (nowMs >= fallbackAtMs) {
       this.#addFallbacks()
@@ -225,7 +235,10 @@ export class GetOperation implements RequestInFlight {
       this.#ask(slot, { kind: 'compare', digest: isFuture ? futureDigest : this.#digest }, context, isHedge)
       asked++
     }
-    for (let step = 0; step < present; step++) ask((this.id + step) % present)
+    for (let step = 0; step < 2 * present; step++) {
+      const slot = (this.id + step) % present
+      if (step >= present || !this.#late.avoids(replicas[slot]!)) ask(slot)
+    }
     for (let slot = replicas.length; slot < this.#slots.count; slot++) ask(slot)
     if (replicas.length === present || !(isHedge || this.#needsFutureOwners())) return asked
     count = Number.POSITIVE_INFINITY

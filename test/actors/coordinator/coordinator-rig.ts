@@ -43,7 +43,7 @@ import { VirtualClock } from '../../../runtime/virtual-clock.ts'
 import { CountingDotClock } from '../../../storage/dot-clock.ts'
 import { MemoryStore } from '../../../storage/memory-store.ts'
 import { VirtualDisk } from '../../../storage/virtual-disk.ts'
-import { hostViewOf, ringViewOf } from '../host-views.ts'
+import { hostViewOf, ringViewOf, withHostChanges } from '../host-views.ts'
 import { recordOf } from '../records.ts'
 
 /** A message from the coordinator to a vnode on another host. */
@@ -178,6 +178,14 @@ export class CoordinatorRig {
       future: future.length === 0 ? [] : ownersOf(future)
     })
     this.#tellRing()
+  }
+
+  /** These hosts start or stop. */
+  setAside(...hosts: readonly string[]): void {
+    const view = withHostChanges(this.#view, Object.fromEntries(hosts.map(host => [host, { isAside: true }])))
+    this.#view = { ...view, revision: String(++this.#revision) }
+    this.#tellRing()
+    this.run()
   }
 
   #tellRing(): void {

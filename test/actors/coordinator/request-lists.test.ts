@@ -209,3 +209,47 @@ t.test('list server: a list of writes → one reply when all are stored; a slow 
   rig.sendList({ kind: 'compare-list', items: compared })
   t.same(rig.replies, [{ kind: 'list-done', done: 0b1001 }], 'the same record, another one, and none on both sides')
 })
+
+/** Makes gets one after the other, and answers each at once. @returns the hosts that were asked */
+function askedByGets(rig: CoordinatorRig): string[] {
+  const asked = new Set<string>()
+  for (let turn = 0; turn < 4; turn++) {
+    rig.get()
+    for (const { host } of rig.vnodeRequests) asked.add(host)
+    rig.answerAll(same)
+  }
+  return [...asked].sort()
+}
+
+for (const hasNoLists of [false, true]) {
+  const course = hasNoLists ? 'operations' : 'lists'
+  t.test(`${course}: an owner starts or stops → it gets writes, and only the reads that need it`, async t => {
+    const rig = new CoordinatorRig({ hasNoLists })
+    rig.setAside('h3')
+    t.same(askedByGets(rig), ['h2'])
+    rig.put()
+    t.same([...rig.waiting].sort(), ['h2 replicate', 'h3 replicate'])
+    rig.answerAll(stored)
+    rig.get({ replicas: 3 })
+    t.equal(rig.answerAll(same), 2)
+    rig.setAside('h2')
+    t.same(askedByGets(rig), ['h2', 'h3'], 'all start at once')
+    t.notOk(outcomesOf(rig).some(outcome => outcome !== 'got' && outcome !== 'written'))
+    isIdle(rig)
+  })
+
+  t.test(`${course}: an owner is late for one get → later gets avoid it, until it is in time for one that asks all`, async t => {
+    const rig = new CoordinatorRig({ hasNoLists, hedgeMs: 50 })
+    rig.get()
+    const late = rig.vnodeRequests[0]!.host
+    const other = late === 'h2' ? 'h3' : 'h2'
+    rig.run(70)
+    rig.answer(other, same)
+    rig.run(70)
+    rig.answerAll(same)
+    t.same(askedByGets(rig), [other])
+    rig.get({ replicas: 3 })
+    rig.answerAll(same)
+    t.same(askedByGets(rig), ['h2', 'h3'])
+  })
+}
