@@ -61,6 +61,8 @@ function observeThread(metrics: Metrics, { store, opened, bus, clients, endpoint
   figure('store_writes_total', 'Records written', () => store.figures().writes)
   figure('store_flushes_total', 'Flushes of the commit log', () => store.figures().flushes)
   figure('store_reads_total', 'Records read', () => store.figures().reads)
+  figure('store_stalls_total', 'Reads for which a data thread waited for the disk', () => opened.prefetcher.stalls)
+  figure('store_prefetches_total', 'Records that were prefetched, since the disk was slow', () => opened.prefetcher.prefetches)
   figure('hot_cache_bytes', 'Bytes of the hot-value cache', () => opened.cacheFigures().bytes)
   figure('hot_cache_hits_total', 'Reads served by the hot-value cache', () => opened.cacheFigures().hits)
   figure('hot_cache_misses_total', 'Reads that missed the hot-value cache', () => opened.cacheFigures().misses)
@@ -262,6 +264,7 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
   const opened = LmdbStore.open({
     directory: host.data,
     thread: index,
+    threads: settings.threads,
     generation: settings.generation,
     tableWriter: connectTableWriter(port),
     hotCacheBytes: host.hotCacheBytes,

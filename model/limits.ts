@@ -178,6 +178,8 @@ export const limits = Object.freeze({
   listBytesMax: 64 * 1024,
   /** Age from which a list's acknowledgements stop waiting for its other writes. Checked every 50 ms. */
   listWaitMs: 10,
+  /** Reads of one data thread that wait for a prefetch. Further ones read the disk on the thread itself. */
+  coldReadsMax: 1_024,
   /** Keys that one coordinator shows as hot. */
   hotKeysMax: 128,
   /** Rate below which no key is hot, in reads a second. */
@@ -186,8 +188,10 @@ export const limits = Object.freeze({
   admissionTargetMs: 100,
   /** How long all requests may wait longer than the target before the coordinator refuses some. */
   admissionBurstMs: 250,
-  /** A request that has waited this long is always refused. */
+  /** A request that has waited this long is refused. */
   admissionWaitMsMax: 500,
+  /** In a burst, a request may also wait for as long as it still has until its deadline, but no longer than this. */
+  admissionPatienceMsMax: 5_000,
   /** How long a coordinator stays alert after an overload. */
   admissionAlertMs: 2_000,
   /** When a client may retry a request that was refused for overload. */

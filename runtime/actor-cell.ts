@@ -43,6 +43,8 @@ export class ActorCell implements Child, ContextOwner {
   #actorState: unknown = undefined
   #handled = 0
   #restarts = 0
+  /** Number of messages that are set aside: see `Context.hold`. */
+  #held = 0
   #exit: 'normal' | Error | undefined = undefined
   #crashes: CrashReport[] | undefined = undefined
   #shutdown: Cancellable | undefined = undefined
@@ -146,6 +148,16 @@ export class ActorCell implements Child, ContextOwner {
         )
       )
     } else if (!this.queued) this.#host.ready(this)
+  }
+
+  hold(message: Message, correlation: number, deadlineMs: number, traceparent: string | undefined): () => void {
+    const { incarnation } = this
+    this.#held++
+    return () => {
+      this.#held--
+      const refused = this.accept(this, incarnation, message, 'control', correlation, deadlineMs, traceparent)
+      if (refused !== undefined && message.replyTo !== undefined) this.#host.undelivered(message.replyTo, refused)
+    }
   }
 
   get listensToUnreachable(): boolean {
@@ -378,7 +390,7 @@ export class ActorCell implements Child, ContextOwner {
 
   /** @returns true if the actor has drained and has now ended */
   #drained(): boolean {
-    if (this.mailbox.length > 0 || this.#awaited !== undefined) return false
+    if (this.mailbox.length + this.#held > 0 || this.#awaited !== undefined) return false
     try {
       if (notPromise('idle', this.#behaviour.idle?.(this.#actorState)) === false) return false
     } catch (thrown) {

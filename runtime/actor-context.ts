@@ -35,6 +35,7 @@ export interface ContextOwner extends TimerOwner {
   readonly address: Address
   /** The current incarnation. */
   readonly incarnation: number
+  hold(message: Message, correlation: number, deadlineMs: number, traceparent: string | undefined): () => void
   exit(reason: 'normal' | Error): void
 }
 
@@ -116,6 +117,10 @@ export class ActorContext<O extends ContextOwner> implements Context<Message, un
     // A rejection would let a handler that retries loop for ever.
     if (!this.alive) return new Promise(() => {})
     return this.#host.askFor(this.#owner, this, to, question, timeoutMs, this.traceparent) as Promise<R>
+  }
+
+  hold(message: Message): () => void {
+    return this.alive ? this.#owner.hold(message, this.correlation, this.deadlineMs, this.traceparent) : () => {}
   }
 
   /** The current message has been handled. */

@@ -59,6 +59,12 @@ export interface Context<M extends Message = Message, R = unknown> {
   /** A reference to this incarnation of the actor. Messages sent to it arrive with `context.correlation` = correlation. */
   replyRef<T extends Message>(correlation: number): Ref<T>
 
+  /**
+   * Sets the current message aside. Once the returned function is called, the message is received again before all data
+   * messages, with its correlation, deadline and trace. A drain waits for it. The caller limits how many it holds.
+   */
+  hold(message: Message): () => void
+
   /** Sends the actor itself a control message later. Cancelled when this incarnation ends. */
   after(delayMs: number, message: M): TimerId
   cancel(timer: TimerId): void

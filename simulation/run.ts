@@ -117,6 +117,7 @@ class Run {
       weather,
       encode: encodes,
       mixesForms,
+      isCold: scenario.isCold === true,
       ...(pairBytesMax === undefined ? {} : { pairBytesMax }),
       onWrite: write => {
         this.#storeCheck.wrote(write)

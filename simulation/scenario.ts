@@ -48,6 +48,8 @@ export interface Scenario {
   readonly mixesForms?: boolean
   /** Whether requests arrive in bursts at busy hosts, and so travel in longer lists; omitted: no. */
   readonly hasBursts?: boolean
+  /** Whether records have to be prefetched, so that requests overtake each other; omitted: no. */
+  readonly isCold?: boolean
   readonly faults: readonly PlannedFault[]
   /** Planned changes of the cluster, in addition to the faults. */
   readonly course?: ResizeCourse
@@ -93,6 +95,8 @@ const encodingShare = 4
 const mixingShare = 3
 /** Of seven runs, this many have bursts. */
 const burstingOfSeven = 3
+/** One seed in this many has cold disks. */
+const coldShare = 5
 /** One run in this many has clients that change counters and sets. */
 const tallyingShare = 5
 /** One run in this many has clients of a consistent bucket. */
@@ -148,6 +152,7 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     encodes: seed % encodingShare === 0,
     ...(seed % mixingShare === 0 ? { mixesForms: true } : {}),
     ...(seed % 7 < burstingOfSeven ? { hasBursts: true } : {}),
+    ...(seed % coldShare === 2 ? { isCold: true } : {}),
     ...(seed % tallyingShare === 0 ? { hasTallies: true } : {}),
     ...((options.isConsistent ?? seed % consistentShare === 1) ? { isConsistent: true } : {}),
     ...(seed % feedingShare === 0 ? { hasFeeds: true } : {}),

@@ -44,6 +44,8 @@ export interface SimulationOptions {
   readonly pairBytesMax?: number
   /** Whether machines store the same versions in different forms, as real ones do; default false. */
   readonly mixesForms?: boolean
+  /** Whether records have to be prefetched; default false. */
+  readonly isCold?: boolean
   /** Called for each record written to a store, with the host, the previous record and the new one. */
   readonly onWrite?: (write: StoreWrite) => void
   /** Behaviours for the kinds of repair work; default: the product's own. */
@@ -424,18 +426,23 @@ export class SimulatedCluster {
   }
 
   #store(machine: Machine, clock: HostClock): MemoryStore {
-    const { onWrite } = this.#options
+    const { onWrite, isCold } = this.#options
+    const dice = isCold === true ? this.random.fork(`prefetch/${machine.name}/${this.#starts}`) : undefined
     return new MemoryStore({
       disk: machine.disk,
       schedule: (delayMs, work) => void clock.after(delayMs, work),
       commitMs: 0.2,
       flushMs: 1,
+      prefetchMs: dice && (() => prefetchMsMax * dice.next() ** 4),
       ...(onWrite === undefined
         ? {}
         : { onWrite: (partition, key, before, record) => onWrite({ machine, partition, key, before, record }) })
     })
   }
 }
+
+/** Most prefetches are much quicker. */
+const prefetchMsMax = 20
 
 /** Delay until an epoch is on disk, as with a real host's identity file. */
 const epochMs = 2

@@ -137,6 +137,11 @@ export class HotCache {
     return record
   }
 
+  /** Does not count as a read. */
+  has(partition: number, key: Key): boolean {
+    return this.#partitions[partition]?.get(key)?.record !== undefined
+  }
+
   /** Allocates the buffer for a record that is about to be cached. */
   allocate(bytes: number): Buffer {
     return this.#youngSlabs.allocate(bytes)

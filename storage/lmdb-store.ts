@@ -35,6 +35,7 @@ import {
   tablePrefix,
   tablePrefixCharacters
 } from './table.ts'
+import { TablePrefetcher } from './table-prefetcher.ts'
 import type { TableWriterPort } from './table-writer-protocol.ts'
 
 export interface LmdbStoreOptions {
@@ -42,6 +43,8 @@ export interface LmdbStoreOptions {
   readonly directory: string
   /** Number of the data thread, 0 ≤ thread < 65,536. */
   readonly thread: number
+  /** Number of the host's data threads, which share Node's thread pool; default 1. */
+  readonly threads?: number
   /** Number of times the host was started: `HostIdentity.generation`. */
   readonly generation: number
   readonly tableWriter: TableWriterPort
@@ -84,6 +87,7 @@ const logToMemoryMax = 4
  * @see docs/storage.md
  */
 export class LmdbStore implements RecordStore, CommitLogOwner {
+  readonly prefetcher: TablePrefetcher
   readonly #memory = new MemoryTable()
   readonly #cache: HotCache | undefined
   readonly #allocate: ((bytes: number) => Buffer) | undefined
@@ -142,6 +146,13 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       options.hotCacheBytes === undefined || options.hotCacheBytes === 0 ? undefined : new HotCache(options.hotCacheBytes)
     this.#cache = cache
     this.#allocate = cache === undefined ? undefined : bytes => cache.allocate(bytes)
+    this.prefetcher = new TablePrefetcher({
+      directory: options.directory,
+      threads: options.threads ?? 1,
+      isEnabled: this.#keepsViews,
+      table: () => this.#table,
+      isInMemory: (partition, key) => this.#memory.get(partition, key) !== undefined || cache?.has(partition, key) === true
+    })
     this.#memoryBytesMax = options.memoryTableBytesMax ?? limits.memoryTableBytesMax
     this.#logBytesMax = this.#memoryBytesMax * logToMemoryMax
     this.#sparesMax = options.sparesMax ?? sparesMaxDefault
@@ -176,7 +187,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   #readTable(partition: number, key: Key, cache: HotCache | undefined): Uint8Array | undefined {
     if (this.#view === undefined && this.#keepsViews)
       this.#view = { transaction: this.#table.useReadTransaction(), timer: setTimeout(this.#endView, viewMs).unref() }
+    const startMs = performance.now()
     const framed = tableRecord(this.#table, partition, key, this.#view)
+    this.prefetcher.read(performance.now() - startMs)
     if (framed === undefined) return undefined
     try {
       const record = this.#frames.read(framed, framed.length, partition, key, cache && this.#allocate)
@@ -249,6 +262,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     const newer = this.#memory.after(partition, after, end)
     const page = mergedPage(this.#table, newer, partition, after, end, pairsMax, this.#frames)
     this.#corruptRecords += page.corrupt.length
+    if (page.next !== undefined) this.prefetcher.scanned(partition, page.next, page.pairs.length)
     return page
   }
 
@@ -302,6 +316,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     if (this.#moving > 0 && this.#stalled === undefined) await new Promise<void>(resolve => (this.#moved = resolve))
     this.#released = true
     this.#endView()
+    await this.prefetcher.close()
     await this.#table.close()
   }
 

@@ -8,6 +8,7 @@ import {
   scanPageBytesMax,
   type Completion,
   type Durability,
+  type Prefetcher,
   type RecordStore,
   type StoreFigures,
   type StoredPair,
@@ -23,6 +24,8 @@ export interface MemoryStoreOptions {
   readonly commitMs: number
   /** Time from committed to flushed. */
   readonly flushMs: number
+  /** How long a prefetch takes. If set, all that is not in the memory table is cold. */
+  readonly prefetchMs?: (() => number) | undefined
   readonly memoryTableBytesMax?: number
   /** Called for each change. `before` undefined: there was no record, or it is corrupt. `record` undefined: an erase. */
   readonly onWrite?: (partition: number, key: Key, before: Uint8Array | undefined, record: Uint8Array | undefined) => void
@@ -33,6 +36,7 @@ export interface MemoryStoreOptions {
  * If the disk crashes, is wiped or restored, stores that are open on it are cut off and settle nothing more.
  */
 export class MemoryStore implements RecordStore {
+  readonly prefetcher: Prefetcher
   readonly #options: MemoryStoreOptions
   readonly #disk: VirtualDisk
   readonly #incarnation: number
@@ -56,6 +60,16 @@ export class MemoryStore implements RecordStore {
     this.#disk = options.disk
     this.#incarnation = options.disk.incarnation
     this.#refused = new RefusedWrites(work => options.schedule(0, work))
+    const { prefetchMs } = options
+    const isOn = prefetchMs !== undefined
+    const fetch = (done: () => void): void => options.schedule(prefetchMs?.() ?? 0, done)
+    this.prefetcher = {
+      isOn,
+      isCold: (partition, key) => isOn && this.#memory.get(partition, key) === undefined,
+      fetch: (_partition, _key, done) => fetch(done),
+      areScansCold: () => isOn,
+      fetchScan: (_partition, _after, _pairsMax, done) => fetch(done)
+    }
   }
 
   read(partition: number, key: Key): Uint8Array | undefined {

@@ -44,6 +44,17 @@ export interface StoreFigures {
   readonly corruptRecords: number
 }
 
+/** Reads pages of a store elsewhere, so that its thread does not wait for the disk. `done` is called once, in a later turn. */
+export interface Prefetcher {
+  /** If false, no key is cold. */
+  readonly isOn: boolean
+  /** Whether a read of the key may have to wait for the disk. */
+  isCold(partition: number, key: Key): boolean
+  fetch(partition: number, key: Key, done: () => void): void
+  areScansCold(): boolean
+  fetchScan(partition: number, after: Key | undefined, pairsMax: number, done: () => void): void
+}
+
 /**
  * One data thread's access to the host's storage. Records are opaque to it. Checksums are added on writes and verified on reads.
  *
@@ -51,6 +62,7 @@ export interface StoreFigures {
  * then the memory-mapped file.
  */
 export interface RecordStore {
+  readonly prefetcher: Prefetcher
   /**
    * @param isLast the record is about to be replaced, so it is not worth caching
    * @returns the record, or undefined if there is none; it is shared with the store and must not be changed

@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
 import { closeSync, existsSync, fstatSync, openSync, readSync, truncateSync } from 'node:fs'
+import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { tableDirectory } from './table.ts'
@@ -12,10 +13,16 @@ const metaVersion = 2
 const walkMsMin = 60_000
 const walkBytesPerMs = 10_000
 
-interface Meta {
+export interface Meta {
   readonly pageBytes: number
   readonly lastPage: number
   readonly transaction: number
+  /** The tree of records: its levels, numbers of pages and entries, and the page of its root. */
+  readonly depth: number
+  readonly leaves: number
+  readonly overflowPages: number
+  readonly entries: number
+  readonly root: number
 }
 
 interface TableFile {
@@ -76,18 +83,35 @@ function tableFile(directory: string): TableFile | undefined {
   }
 }
 
-function newestOf({ first, second }: TableFile): Meta | undefined {
+/** @throws {Error} if the file has no intact meta page */
+export async function newestMeta(file: FileHandle): Promise<Meta> {
+  const read = async (position: number) => metaIn((await file.read(Buffer.alloc(metaBytes), 0, metaBytes, position)).buffer)
+  const first = await read(0)
+  const newest = newestOf({ first, second: await read(first?.pageBytes ?? metaBytes) })
+  if (newest === undefined) throw new Error('the table has no intact meta page')
+  return newest
+}
+
+function newestOf({ first, second }: Pick<TableFile, 'first' | 'second'>): Meta | undefined {
   return first === undefined || (second !== undefined && second.transaction > first.transaction) ? second : first
 }
 
 function metaAt(fd: number, position: number): Meta | undefined {
   const page = Buffer.alloc(metaBytes)
-  if (readSync(fd, page, 0, metaBytes, position) < 160) return undefined
+  return readSync(fd, page, 0, metaBytes, position) < 160 ? undefined : metaIn(page)
+}
+
+function metaIn(page: Buffer): Meta | undefined {
   if (page.readUInt32LE(24) !== metaMagic || (page.readUInt32LE(28) & 0xffff) !== metaVersion) return undefined
   return {
     pageBytes: page.readUInt32LE(48),
     lastPage: Number(page.readBigUInt64LE(144)),
-    transaction: Number(page.readBigUInt64LE(152))
+    transaction: Number(page.readBigUInt64LE(152)),
+    depth: page.readUInt16LE(102),
+    leaves: page.readUIntLE(112, 6),
+    overflowPages: page.readUIntLE(120, 6),
+    entries: page.readUIntLE(128, 6),
+    root: page.readUIntLE(136, 6)
   }
 }
 

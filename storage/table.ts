@@ -89,6 +89,8 @@ function openTable(directory: string, readOnly: boolean, sync: TableSync): Table
     // Threads of one process share the map of the first one, whatever the others request.
     mapSize: map.bytes,
     remapChunks: map.inPieces,
+    // The kernel would read up to 512 KB around each missing page. Scans have a prefetch of their own, except in pieces.
+    noReadAhead: !map.inPieces,
     maxReaders: readersMax
   }
   return open<Buffer, TableKey>(options)

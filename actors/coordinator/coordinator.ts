@@ -21,7 +21,7 @@ import { adopt } from './datacenters/adopt-operation.ts'
 import type { OwedListed } from './datacenters/adopt-protocol.ts'
 import { Shipments } from './datacenters/shipments.ts'
 import { DeadlineWheel } from './deadline-wheel.ts'
-import { servePeek, servePeekList } from './reads/peek-service.ts'
+import { servePeek, servePeekList, waitsForDisk } from './reads/peek-service.ts'
 import { slotsMax } from './replica-slots.ts'
 import { LateThreads, ReplyTimes } from './reply-times.ts'
 import { clearKey, erase, serve } from './request-service.ts'
@@ -130,13 +130,13 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       case 'get':
       case 'put':
       case 'delete':
-        return serve(state, message, context)
+        return waitsForDisk(state, message, context) || serve(state, message, context)
       case 'erase':
         return erase(state, message, context)
       case 'clear-key':
         return clearKey(state, message, context)
       case 'peek':
-        return servePeek(state, message, context)
+        return waitsForDisk(state, message, context) || servePeek(state, message, context)
       case 'peek-list':
         return servePeekList(state, message, context)
       case 'list-done':

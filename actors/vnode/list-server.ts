@@ -66,8 +66,10 @@ export const listServer: Behaviour<State, ListServerMessage, undefined, StoreRes
 }
 
 /** A record that only its vnode can judge counts as different. The coordinator then asks that vnode. */
-function compare({ items, replyTo }: CompareList, context: ListServerContext): void {
-  const { reader } = context.resources.shared
+function compare(message: CompareList, context: ListServerContext): void {
+  const { items, replyTo } = message
+  const { reader, cold } = context.resources.shared
+  if (cold.holdsAll(items, message, context)) return
   let done = 0
   for (const { place, partition, key, digest } of items) {
     const record = reader.read(partition, key)

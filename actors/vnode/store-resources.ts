@@ -6,6 +6,7 @@ import type { Context } from '../../runtime/actor.ts'
 import type { SpanSink } from '../../runtime/finished-span.ts'
 import type { DotClock, RecordStore } from '../../storage/record-store.ts'
 import { ChangeList } from './change-list.ts'
+import { ColdReads } from './cold-reads.ts'
 import { ErasureLists } from './expiries.ts'
 import { HintLedger } from './hint-ledger.ts'
 import { OwedLedger } from './owed-ledger.ts'
@@ -51,6 +52,7 @@ export interface SharedState {
   readonly ring: ServedRing
   readonly room: HostRoom
   readonly reader: ReplicaReader
+  readonly cold: ColdReads
   readonly hints: HintLedger
   readonly owed: OwedLedger
   readonly writeFaults: WriteFaults
@@ -83,6 +85,7 @@ export function storeResources(store: RecordStore, dots: DotClock, settings: Sto
       ring,
       room: { fullShare: 0 },
       reader,
+      cold: new ColdReads(store.prefetcher),
       hints,
       ...ledgers,
       changes: new ChangeList(dots),

@@ -68,6 +68,8 @@ interface VnodeState {
   unsettled: number
 }
 
+/** Records that are prefetched for a slice of a count or a scrub. */
+const slicePairs = 256
 const nothing = new Uint8Array(0)
 const same: VnodeReply = Object.freeze({ kind: 'same' })
 const crowded: VnodeReply = Object.freeze({ kind: 'crowded' })
@@ -111,6 +113,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
 
   receive(state, message, context) {
     if (state.strays.isClearing) state.strays.heard(message)
+    if (waitsForDisk(state, message, context)) return
     try {
       switch (message.kind) {
         case 'write':
@@ -157,6 +160,15 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
     reads: reader.readsOf(partition),
     hints: hints.pending
   })
+}
+
+/** @returns true if the message comes again once its records are prefetched */
+function waitsForDisk({ partition }: VnodeState, message: VnodeMessage, context: VnodeContext): boolean {
+  const { cold } = context.resources.shared
+  if (message.kind !== 'scan' && message.kind !== 'count' && message.kind !== 'scrub')
+    return cold.isOn && 'key' in message && cold.holds(partition, message.key, message, context)
+  const pairsMax = message.kind === 'scan' ? Math.min(message.pairsMax, limits.listPageMax) : slicePairs
+  return cold.holdsScan(partition, message.after, pairsMax, message, context)
 }
 
 /** Handles the messages of background work. */

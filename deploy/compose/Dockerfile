@@ -26,7 +26,7 @@ RUN ln -s /opt/carillon/build/deploy/carillon.js /usr/local/bin/carillon && chmo
 USER 10001:10001
 WORKDIR /var/lib/carillon
 VOLUME /var/lib/carillon
-ENV NODE_ENV=production CARILLON_DATA=/var/lib/carillon
+ENV NODE_ENV=production UV_THREADPOOL_SIZE=16 CARILLON_DATA=/var/lib/carillon
 EXPOSE 7070 7420 7620
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/usr/bin/tini", "--", "carillon"]

@@ -24,11 +24,13 @@ export interface FaultMessage {
 
 /** A store that can be made to fail in ways that no real store should. */
 export class FaultyStore implements RecordStore {
+  readonly prefetcher: RecordStore['prefetcher']
   readonly #store: RecordStore
   #throws = 0
 
   constructor(store: RecordStore) {
     this.#store = store
+    this.prefetcher = store.prefetcher
   }
 
   isSettled(partition: number, key: Key): boolean {

@@ -118,6 +118,10 @@ export class RecordedContext implements Context {
   /** Not recorded: a replay is synchronous. */
   readonly ask: Context['ask'] = (to, question, timeoutMs) => this.#inner.ask(to, question, timeoutMs)
 
+  hold(message: Message): () => void {
+    return this.#inner.hold(message)
+  }
+
   replyRef<T extends Message>(correlation: number): Ref<T> {
     return this.#inner.replyRef(correlation)
   }

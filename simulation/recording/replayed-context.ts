@@ -75,6 +75,11 @@ export class ReplayedContext implements Context {
     throw new Error(`${this.name} uses ask, which cannot be replayed`)
   }
 
+  /** The recording has the message a second time. */
+  hold(): () => void {
+    return () => {}
+  }
+
   replyRef<T extends Message>(correlation: number): Ref<T> {
     return { address: this.self.address, correlation, incarnation: this.incarnation }
   }

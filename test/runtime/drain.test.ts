@@ -44,6 +44,36 @@ t.test('drain: an actor with work in flight → it takes replies, timers and its
   t.end()
 })
 
+t.test('drain: an actor holds a message → it stops only after it has received it again', async t => {
+  const history: string[] = []
+  const r = rig()
+  r.system.start(root([actor('a', { history })]))
+  let release = (): void => {}
+  const held = { kind: 'note', text: 'held' }
+  tell(r, 'a', { kind: 'do', work: context => (release = context.hold(held)) })
+  r.system.stopChild('root', 'a')
+  r.clock.advance(10)
+  t.equal(history.join(' '), '+a')
+  release()
+  r.clock.advance(0)
+  t.equal(history.join(' '), '+a a:held -a drained')
+})
+
+t.test('hold: the actor has ended meanwhile → the sender is told', async t => {
+  const history: string[] = []
+  const r = rig()
+  r.system.start(root([actor('client', { history }), actor('a', { history }, { shutdownMs: 5 })]))
+  let release = (): void => {}
+  let replyTo: Message['replyTo']
+  tell(r, 'client', { kind: 'do', work: context => (replyTo = context.replyRef(7)) })
+  tell(r, 'a', { kind: 'do', work: context => (release = context.hold({ kind: 'ping', replyTo: replyTo! })) })
+  r.system.stopChild('root', 'a')
+  r.clock.advance(10)
+  release()
+  r.clock.advance(0)
+  t.equal(history.join(' '), '+client +a -a Shutdown client?7 stale-incarnation')
+})
+
 t.test('drain: an actor that stays busy → it is stopped after shutdownMs', async t => {
   const history: string[] = []
   const r = rig()

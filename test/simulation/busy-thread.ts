@@ -7,7 +7,7 @@ import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol
 import { refTo, addressOf, type Envelope, hostOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
-import { encodeSiblings } from '../../model/siblings-codec.ts'
+import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import { vnodeIdOf } from '../../model/version-vector.ts'
 import { ActorSystem } from '../../runtime/actor-system.ts'
 import { silentLog } from '../../runtime/log.ts'
@@ -29,18 +29,33 @@ export interface Costs {
   readonly answer: number
   readonly read: number
   readonly write: number
+  /** The first read of each key that `isOnDisk`. It stops the thread, unless the key was prefetched. */
+  readonly disk?: number
 }
 
-class CostlyStore extends MemoryStore {
-  readonly #spend: (what: 'read' | 'write') => void
+/** Half of the keys. */
+export const isOnDisk = (key: Key): boolean => /[0-4]$/.test(key)
 
-  constructor(options: ConstructorParameters<typeof MemoryStore>[0], spend: (what: 'read' | 'write') => void) {
+class CostlyStore extends MemoryStore {
+  readonly #spend: (what: keyof Costs) => void
+  readonly #cached = new Set<Key>()
+
+  constructor(options: ConstructorParameters<typeof MemoryStore>[0], spend: (what: keyof Costs) => void) {
     super(options)
     this.#spend = spend
+    const { prefetcher } = this
+    prefetcher.isCold = (_partition, key) => prefetcher.isOn && isOnDisk(key) && !this.#cached.has(key)
+    prefetcher.fetch = (_partition, key, done) =>
+      options.schedule(options.prefetchMs!(), () => {
+        this.#cached.add(key)
+        done()
+      })
   }
 
   override read(partition: number, key: Key): Uint8Array | undefined {
     this.#spend('read')
+    if (isOnDisk(key) && !this.#cached.has(key)) this.#spend('disk')
+    this.#cached.add(key)
     return super.read(partition, key)
   }
 
@@ -53,6 +68,7 @@ class CostlyStore extends MemoryStore {
 /** A request by a client or by another host's coordinator, with its outcome. */
 export interface Asked {
   readonly kind: 'get' | 'put' | 'replicate'
+  readonly key: Key
   readonly sentMs: number
   answeredMs: number
   /** `got`, `written`, `stored`, the code of a fault, or `undelivered`. */
@@ -69,6 +85,8 @@ const self = 'h1'
 export class BusyThread {
   readonly clock = new BusyClock()
   readonly asked: Asked[] = []
+  /** What the store was given. A value is `v` and the number of its request, counted from 1. */
+  readonly written: { readonly key: Key; readonly value: string }[] = []
   readonly #system: ActorSystem<StoreResources>
   readonly #costs: Costs
   readonly #keys: Key[]
@@ -78,9 +96,20 @@ export class BusyThread {
   constructor(costs: Costs, peers: 'none' | 'frozen' = 'none') {
     this.#costs = costs
     const { clock } = this
+    const { disk } = costs
     const store = new CostlyStore(
-      { disk: new VirtualDisk(), schedule: (delayMs, work) => void clock.after(delayMs, work), commitMs: 0.2, flushMs: 1 },
-      what => clock.spend(costs[what])
+      {
+        disk: new VirtualDisk(),
+        schedule: (delayMs, work) => void clock.after(delayMs, work),
+        commitMs: 0.2,
+        flushMs: 1,
+        prefetchMs: disk === undefined ? undefined : () => disk,
+        onWrite: (_partition, key, _before, record) => {
+          if (record !== undefined)
+            this.written.push({ key, value: Buffer.from(decodeSiblings(record).versions[0]!.value).toString() })
+        }
+      },
+      what => clock.spend(costs[what] ?? 0)
     )
     const gateway = {
       send: (envelope: Envelope) => {
@@ -159,9 +188,8 @@ export class BusyThread {
   }
 
   #arrive(kind: Asked['kind'], atMs: number, budgetMs: number): void {
-    const asked: Asked = { kind, sentMs: atMs, answeredMs: Number.POSITIVE_INFINITY, answer: '' }
-    const correlation = this.asked.push(asked)
-    const key = this.#keys[correlation % this.#keys.length] as Key
+    const key = this.#keys[(this.asked.length + 1) % this.#keys.length] as Key
+    const correlation = this.asked.push({ kind, key, sentMs: atMs, answeredMs: Number.POSITIVE_INFINITY, answer: '' })
     const replyTo: Ref<any> = {
       address: addressOf(threadAddressOf(kind === 'replicate' ? 'h2' : 'client', 't'), 'a'),
       correlation,

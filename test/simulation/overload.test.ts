@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Asked, BusyThread } from './busy-thread.ts'
+import { type Asked, BusyThread, isOnDisk } from './busy-thread.ts'
 
 /** A put takes about 1 ms, a get half of that, a refusal a hundredth. So the capacity is about 1,400 requests a second. */
 const costs = { arrival: 0.005, answer: 0.005, read: 0.45, write: 0.5 }
@@ -91,6 +91,38 @@ t.test('overload: a burst of 200 requests at once → they wait, and all of them
   t.equal(thread.asked.length, 200)
   t.ok(thread.asked.every(succeeded))
 })
+
+t.test('overload: a burst that takes 0.9 s of a timeout of 2 s → all of it is served', async t => {
+  const thread = new BusyThread(costs)
+  thread.load(1_000_000, 100, 101.3)
+  thread.run(3_000)
+  t.ok(Math.max(...thread.asked.map(tookMs)) > 850)
+  t.same([...new Set(thread.asked.map(each => each.answer))].sort(), ['got', 'written'])
+})
+
+for (const from of ['clients', 'other hosts'] as const) {
+  t.test(
+    `cold pages: requests of ${from}, a disk that takes 50 ms → warm keys pass cold ones, and each key keeps its order`,
+    async t => {
+      const thread = new BusyThread({ arrival: 0.001, answer: 0.001, read: 0.005, write: 0.005, disk: 50 })
+      if (from === 'clients') thread.load(5_000, 100, 200)
+      else thread.replicates(5_000, 100, 200)
+      thread.run(3_000)
+      const { asked, written } = thread
+      t.ok(asked.every(succeeded))
+      t.ok(Math.max(...asked.filter(({ key }) => !isOnDisk(key)).map(tookMs)) < 5)
+      t.ok(asked.filter(each => tookMs(each) > 10).length > 64, 'several requests have waited for the same key')
+      t.ok(Math.max(...asked.map(tookMs)) < 55)
+      for (const key of new Set(asked.map(each => each.key))) {
+        const sent = asked.flatMap((each, at) => (each.key === key && each.kind !== 'get' ? [`v${at + 1}`] : []))
+        t.same(
+          written.filter(each => each.key === key).map(each => each.value),
+          sent
+        )
+      }
+    }
+  )
+}
 
 t.test('I24: one of three replicas is frozen → requests succeed with the other two, however many await its answer', async t => {
   const thread = new BusyThread({ arrival: 0.001, answer: 0.001, read: 0.005, write: 0.005 }, 'frozen')

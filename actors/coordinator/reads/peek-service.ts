@@ -1,11 +1,12 @@
 import type { Ref } from '../../../bus/bus.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
+import type { Key } from '../../../model/key.ts'
 import { quorumOf, strength } from '../../../model/quorum.ts'
 import { digestOf } from '../../../model/siblings-codec.ts'
 import { isDataThreadOf } from '../../ring/ring-view.ts'
 import { ReplicaSpan } from '../../vnode/replica-span.ts'
 import type { Peeked, PeekReply } from '../../vnode/peek-protocol.ts'
-import type { PeekListRequest, PeekRequest } from '../coordinator-protocol.ts'
+import type { PeekListRequest, PeekRequest, StoreRequest } from '../coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState, refuse } from '../coordinator-state.ts'
 import { requestFault, routeBy } from '../request-route.ts'
 import { needsOf } from '../request-needs.ts'
@@ -51,6 +52,11 @@ export function servePeekList(state: CoordinatorState, message: PeekListRequest,
   for (const { key, slot, isDigest, number } of asked) {
     const replyToOne = { address: replyTo.address, correlation: number, incarnation: replyTo.incarnation }
     const request: PeekRequest = { kind: 'peek', key, options, slot, isDigest, epoch, replyTo: replyToOne }
+    // A cold key leaves the list, so that the others need not wait for it.
+    if (late === undefined && coldPartitionOf(state, key, context) !== undefined) {
+      context.send(context.self, request, budgetLeft(context))
+      continue
+    }
     const answer = late ?? answerOf(state, request, context)
     if (answer === undefined) continue
     if ('code' in answer) refuse(replyToOne, answer, state, context)
@@ -64,6 +70,27 @@ export function servePeekList(state: CoordinatorState, message: PeekListRequest,
     }
   }
   if (answers.length > 0) context.send(message.replyTo, { kind: 'peeked-list', answers })
+}
+
+/** @returns true if the request comes again once this host's record is prefetched */
+export function waitsForDisk(state: CoordinatorState, request: StoreRequest | PeekRequest, context: CoordinatorContext): boolean {
+  const partition = coldPartitionOf(state, request.key, context)
+  return partition !== undefined && context.resources.shared.cold.holds(partition, request.key, request, context)
+}
+
+/** @returns undefined unless this thread owns the key, and its record is cold */
+function coldPartitionOf(state: CoordinatorState, key: Key, context: CoordinatorContext): number | undefined {
+  const { cold } = context.resources.shared
+  if (!cold.isOn || state.ring === undefined) return undefined
+  const { partition, set } = routeBy(state.ring, state, key)
+  const self = set.replicas[set.selfSlot]
+  return self !== undefined && isDataThreadOf(self.host, partition, context.thread) && cold.isCold(partition, key)
+    ? partition
+    : undefined
+}
+
+function budgetLeft(context: CoordinatorContext): number {
+  return context.deadlineMs === Number.POSITIVE_INFINITY ? 0 : Math.max(1, context.deadlineMs - context.now())
 }
 
 /** @returns undefined if the vnode answers */
@@ -104,8 +131,7 @@ function answerOf(state: CoordinatorState, request: PeekRequest, context: Coordi
   const record = state.reader.read(partition, key)
   if (record === 'ask-vnode') {
     state.limits.peeked(replyTo, 0)
-    const budgetMs = context.deadlineMs === Number.POSITIVE_INFINITY ? 0 : Math.max(1, context.deadlineMs - context.now())
-    context.send(self.vnode, { kind: 'peek', key, slot, isDigest, needed, strength: grade, replyTo }, budgetMs)
+    context.send(self.vnode, { kind: 'peek', key, slot, isDigest, needed, strength: grade, replyTo }, budgetLeft(context))
     return undefined
   }
   const digest = isDigest && record !== undefined ? digestOf(record) : 0

@@ -1,0 +1,244 @@
+import { type FileHandle, open } from 'node:fs/promises'
+import { totalmem } from 'node:os'
+import { join } from 'node:path'
+import { performance } from 'node:perf_hooks'
+import type { Key } from '../model/key.ts'
+import { endOfPairs } from './fence.ts'
+import type { Prefetcher } from './record-store.ts'
+import { type Meta, newestMeta } from './table-check.ts'
+import { type Table, tableDirectory, type TableKey, tablePrefix } from './table.ts'
+
+export interface PrefetcherParts {
+  readonly directory: string
+  /** Number of the host's data threads. */
+  readonly threads: number
+  /** False if the table is mapped in pieces: a prefetch would map them, and then drop them. */
+  readonly isEnabled: boolean
+  readonly table: () => Table
+  readonly isInMemory: (partition: number, key: Key) => boolean
+  /** Number of times that the process has waited for a mapped page. */
+  readonly faults?: () => number
+}
+
+/** Keys that are fetched one after another, by one thread of the pool. */
+interface Batch {
+  readonly keys: TableKey[]
+  readonly done: (() => void)[]
+}
+
+/** A prefetch costs about as much as a wait of this length, so a quicker disk is read directly. */
+const stallMsMin = 0.25
+/** After a read has waited for the disk, this many are prefetched for each millisecond. The next one tests the disk again. */
+const prefetchesPerMs = 256
+const prefetchesMax = 1_024
+const requestKeysMax = 4
+const scanKeysMax = 16
+/** Batches that may wait before scans are no longer fetched ahead. */
+const scanBatchesMax = 256
+/** Scans are prefetched for this long after a page fault. */
+const scansColdMs = 2_000
+/** Node's thread pool also writes the logs and the table, so prefetches leave two of its threads alone. */
+const poolThreads = (Number(process.env['UV_THREADPOOL_SIZE']) || 4) - 2
+/** How much of the file is read in order for each page that a scan had to wait for, and in which pieces. */
+const sweepBytesPerFault = 32 * 1024
+const sweepPieceBytes = 256 * 1024
+
+/**
+ * Reads pages of the table on Node's thread pool, so that the data thread then finds them in the page cache. Node cannot ask the
+ * kernel whether a page is cached. So reads are direct until one has to wait, and then they are prefetched for a while.
+ * @see docs/storage.md#cold-pages
+ */
+export class TablePrefetcher implements Prefetcher {
+  readonly #parts: PrefetcherParts
+  readonly #faults: () => number
+  readonly #lanes: number
+  readonly #requests: Batch[] = []
+  readonly #scans: Batch[] = []
+  readonly #inFlight = new Set<Promise<unknown>>()
+  #busyLanes = 0
+  #scanLanes = 0
+  #left = 0
+  #faultsAtStall: number
+  #faultsAtScan = -1
+  #scansColdUntilMs = 0
+  #sweptTo: number | undefined
+  #isSweeping = false
+  #isClosed = false
+  prefetches = 0
+  stalls = 0
+
+  constructor(parts: PrefetcherParts) {
+    this.#parts = parts
+    this.#faults = parts.faults ?? (() => process.resourceUsage().majorPageFault)
+    this.#faultsAtStall = this.#faults()
+    this.#lanes = Math.max(1, Math.floor(poolThreads / parts.threads))
+  }
+
+  /** The data thread has read a record from the table. A slow read without a page fault was only interrupted. */
+  read(tookMs: number): void {
+    if (tookMs < stallMsMin) return
+    const faults = this.#faults()
+    if (faults === this.#faultsAtStall) return
+    this.#faultsAtStall = faults
+    this.stalls++
+    if (this.#parts.isEnabled && !this.#isClosed) this.#left = Math.min(prefetchesMax, this.#left + tookMs * prefetchesPerMs)
+  }
+
+  get isOn(): boolean {
+    return this.#left > 0
+  }
+
+  isCold(partition: number, key: Key): boolean {
+    return this.#left > 0 && !this.#parts.isInMemory(partition, key)
+  }
+
+  fetch(partition: number, key: Key, done: () => void): void {
+    this.#left--
+    this.prefetches++
+    const last = this.#requests.at(-1)
+    if (last === undefined || last.keys.length >= requestKeysMax) this.#requests.push({ keys: [], done: [] })
+    const batch = this.#requests.at(-1)!
+    batch.keys.push(tablePrefix(partition) + key)
+    batch.done.push(done)
+    this.#advance()
+  }
+
+  areScansCold(): boolean {
+    if (!this.#parts.isEnabled || this.#isClosed || this.#scans.length >= scanBatchesMax) return false
+    const faults = this.#faults()
+    if (faults !== this.#faultsAtScan) this.#scansColdUntilMs = performance.now() + scansColdMs
+    this.#faultsAtScan = faults
+    return performance.now() < this.#scansColdUntilMs
+  }
+
+  fetchScan(partition: number, after: Key | undefined, pairsMax: number, fetched: () => void): void {
+    const start = tablePrefix(partition) + (after === undefined ? '' : `${after}\0`)
+    void this.#track(this.#fetchRange(start, endOfPairs(partition), pairsMax)).then(fetched)
+  }
+
+  /** A scan has read a page, and will probably continue after `next`. */
+  scanned(partition: number, next: Key, pairs: number): void {
+    if (pairs >= scanKeysMax && this.areScansCold()) this.fetchScan(partition, next, pairs, () => {})
+  }
+
+  /** Resolves when nothing that has started so far uses the table any more. */
+  async settled(): Promise<void> {
+    await Promise.all(this.#inFlight)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#left = 0
+    while (this.#inFlight.size > 0) await this.settled()
+  }
+
+  /** A failure is ignored: the read that follows meets it too, and reports it. */
+  #track(work: Promise<unknown>): Promise<unknown> {
+    const ended = (): boolean => this.#inFlight.delete(tracked)
+    const tracked: Promise<unknown> = work.then(ended, ended)
+    this.#inFlight.add(tracked)
+    return tracked
+  }
+
+  /** Requests go first, and scans leave a lane free for them if there are several. */
+  #advance(): void {
+    while (this.#busyLanes < this.#lanes) {
+      const isScan = this.#requests.length === 0
+      if (isScan && this.#scanLanes >= Math.max(1, this.#lanes - 1)) return
+      const batch = (isScan ? this.#scans : this.#requests).shift()
+      if (batch === undefined) return
+      this.#busyLanes++
+      if (isScan) this.#scanLanes++
+      void this.#track(this.#prefetch(batch.keys)).then(() => {
+        this.#busyLanes--
+        if (isScan) this.#scanLanes--
+        for (const fetched of batch.done) fetched()
+        this.#advance()
+      })
+    }
+  }
+
+  async #prefetch(keys: TableKey[]): Promise<void> {
+    if (!this.#isClosed) await this.#parts.table().prefetch(keys)
+  }
+
+  async #fetchKeys(keys: readonly TableKey[]): Promise<void> {
+    const batches: Promise<void>[] = []
+    for (let at = 0; at < keys.length; at += scanKeysMax)
+      batches.push(new Promise(done => this.#scans.push({ keys: keys.slice(at, at + scanKeysMax), done: [done] })))
+    this.#advance()
+    await Promise.all(batches)
+  }
+
+  async #fetchRange(start: TableKey, end: TableKey, pairsMax: number): Promise<void> {
+    const faults = this.#faults()
+    const { meta, keys } = await this.#withFile(async file => {
+      const meta = await newestMeta(file)
+      return { meta, keys: await leafKeys(file, meta, start, end, Math.ceil((1.25 * pairsMax * meta.leaves) / meta.entries) + 1) }
+    })
+    await this.#fetchKeys(keys)
+    // Large values have pages of their own. Their keys can be listed now without a wait.
+    if (meta.overflowPages > meta.leaves / 8 && !this.#isClosed)
+      await this.#fetchKeys([...this.#parts.table().getKeys({ start, end, limit: pairsMax })])
+    const bytes = Math.min(this.#faults() - faults, keys.length) * sweepBytesPerFault
+    if (bytes >= sweepPieceBytes && !this.#isSweeping) void this.#track(this.#sweep(meta, bytes))
+  }
+
+  /**
+   * The pages of a range are scattered over the file, and a disk reads in order many times faster. So if the whole table fits
+   * the page cache, cold scans also read it from end to end.
+   */
+  async #sweep({ lastPage, pageBytes }: Meta, bytes: number): Promise<void> {
+    const pieces = Math.ceil((lastPage * pageBytes) / sweepPieceBytes)
+    if (pieces * sweepPieceBytes > Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY) / 2) return
+    this.#isSweeping = true
+    const piece = Buffer.allocUnsafeSlow(sweepPieceBytes)
+    await this.#withFile(async file => {
+      for (let read = 0; read < bytes && !this.#isClosed; read += sweepPieceBytes) {
+        // Each data thread starts at a place of its own.
+        this.#sweptTo = ((this.#sweptTo ?? Math.floor(Math.random() * pieces)) + 1) % pieces
+        await file.read(piece, 0, sweepPieceBytes, this.#sweptTo * sweepPieceBytes)
+      }
+    }).finally(() => (this.#isSweeping = false))
+  }
+
+  async #withFile<T>(use: (file: FileHandle) => Promise<T>): Promise<T> {
+    const file = await open(join(tableDirectory(this.#parts.directory), 'data.mdb'), 'r')
+    try {
+      return await use(file)
+    } finally {
+      await file.close()
+    }
+  }
+}
+
+const pageHeaderBytes = 24
+const branchFlag = 1
+
+/**
+ * One key in each of the first `count` leaves of a range, from the branch pages in the file: LMDB can prefetch only keys that are
+ * known. No transaction protects the pages. If the writer reuses one meanwhile, the keys are merely useless.
+ * @see LMDB, mdb.c: MDB_page_header, MDB_node
+ */
+export async function leafKeys(file: FileHandle, meta: Meta, start: TableKey, end: TableKey, count: number): Promise<TableKey[]> {
+  const keys = [start]
+  const visit = async (number: number, depth: number): Promise<void> => {
+    const page = Buffer.alloc(meta.pageBytes)
+    await file.read(page, 0, page.length, number * page.length)
+    if ((page.readUInt16LE(18) & branchFlag) === 0) return
+    const nodes = page.readUInt16LE(20) >> 1
+    const nodeAt = (index: number): number => pageHeaderBytes + page.readUInt16LE(pageHeaderBytes + 2 * index)
+    const keyOf = (node: number): TableKey => page.latin1Slice(node + 8, node + 8 + page.readUInt16LE(node + 6))
+    // The first node has no key: its child begins where this page does.
+    let first = 0
+    while (first + 1 < nodes && keyOf(nodeAt(first + 1)) <= start) first++
+    for (let index = first; index < nodes && keys.length < count; index++) {
+      const key = keyOf(nodeAt(index))
+      if (index > first && key >= end) return
+      if (index > first) keys.push(key)
+      if (depth > 2) await visit(page.readUIntLE(nodeAt(index), 6), depth - 1)
+    }
+  }
+  if (meta.depth > 1) await visit(meta.root, meta.depth)
+  return keys
+}

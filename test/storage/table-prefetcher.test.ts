@@ -1,0 +1,78 @@
+import { open } from 'node:fs/promises'
+import { join } from 'node:path'
+import t from 'tap'
+import { type Key, keyOfText } from '../../model/key.ts'
+import { endOfPairs } from '../../storage/fence.ts'
+import { newestMeta } from '../../storage/table-check.ts'
+import { leafKeys, TablePrefetcher } from '../../storage/table-prefetcher.ts'
+import { openTableForWriting, tableDirectory, tablePrefix } from '../../storage/table.ts'
+
+const directory = t.testdir()
+const table = openTableForWriting(directory)
+t.teardown(() => table.close())
+const keys = Array.from({ length: 2_000 }, (_, index) => keyOfText('b', String(index).padStart(40, '0')))
+await Promise.all([1, 2, 3].flatMap(partition => keys.map(key => table.put(tablePrefix(partition) + key, Buffer.alloc(900)))))
+
+/** A prefetcher whose page faults the test decides, and which notes the keys that it passes to LMDB. */
+function rig() {
+  const disk = { faults: 0, fetched: [] as string[] }
+  const noting = Object.create(table) as typeof table
+  noting.prefetch = ids => {
+    disk.fetched.push(...ids)
+    return table.prefetch(ids)
+  }
+  const isInMemory = (_partition: number, key: Key): boolean => key === keys[0]
+  const parts = { directory, threads: 1, isEnabled: true, table: () => noting, isInMemory, faults: () => disk.faults }
+  return { disk, prefetcher: new TablePrefetcher(parts) }
+}
+
+t.test('prefetch: only a slow read with a page fault starts it, and it ends by itself', async t => {
+  const { disk, prefetcher } = rig()
+  prefetcher.read(50)
+  t.notOk(prefetcher.isCold(1, keys[1]!), 'the thread was only interrupted')
+  disk.faults++
+  prefetcher.read(0.05)
+  t.notOk(prefetcher.isCold(1, keys[1]!), 'the disk is quick')
+  prefetcher.read(1)
+  t.notOk(prefetcher.isCold(1, keys[0]!), 'this key is in memory')
+  const fetches: Promise<void>[] = []
+  while (prefetcher.isCold(1, keys[1]!)) fetches.push(new Promise(done => prefetcher.fetch(1, keys[fetches.length]!, done)))
+  await Promise.all(fetches)
+  t.same(
+    disk.fetched,
+    keys.slice(0, 256).map(key => tablePrefix(1) + key)
+  )
+})
+
+t.test('prefetch: a key that LMDB refuses, and a close with fetches in flight → every caller continues', async t => {
+  const { prefetcher } = rig()
+  let ended = 0
+  for (const key of ['k'.repeat(5_000) as Key, ...keys.slice(0, 99)]) prefetcher.fetch(1, key, () => ended++)
+  prefetcher.fetchScan(2, undefined, 100, () => ended++)
+  await prefetcher.close()
+  await new Promise(setImmediate)
+  t.equal(ended, 101)
+})
+
+t.test('prefetch of a scan: one key in each leaf of the page, and little beyond it', async t => {
+  const { disk, prefetcher } = rig()
+  await new Promise<void>(done => prefetcher.fetchScan(2, keys[499], 1_000, done))
+  const places = disk.fetched.slice(1).map(key => keys.indexOf(key.slice(2) as Key))
+  t.ok(disk.fetched.every(key => key.startsWith(tablePrefix(2))))
+  const pairsOfLeaf = Math.floor((table.getStats() as { pageSize: number }).pageSize / 900)
+  t.same(
+    places.filter((place, at) => place - (places[at - 1] ?? 499) > pairsOfLeaf || place <= (places[at - 1] ?? 499)),
+    []
+  )
+  t.ok(places.at(-1)! >= 1_500 - pairsOfLeaf && places.at(-1)! < 1_800)
+})
+
+t.test('leaf keys: one for each leaf, and they end with the partition', async t => {
+  const file = await open(join(tableDirectory(directory), 'data.mdb'))
+  t.teardown(() => file.close())
+  const meta = await newestMeta(file)
+  const stats = table.getStats() as { treeDepth: number; treeLeafPageCount: number; entryCount: number }
+  t.same([meta.depth, meta.leaves, meta.entries], [stats.treeDepth, stats.treeLeafPageCount, stats.entryCount])
+  t.equal((await leafKeys(file, meta, '\0', '\xff', 1e6)).length, meta.leaves)
+  t.ok(Math.abs((await leafKeys(file, meta, tablePrefix(2), endOfPairs(2), 1e6)).length - meta.leaves / 3) <= 2)
+})
