@@ -56,8 +56,10 @@ export interface AdmissionTerms {
   readonly targetMs: number
   /** In a burst, requests may wait longer than the target for up to this long. */
   readonly burstMs: number
-  /** Requests that waited this long are always refused. */
+  /** Requests that waited this long are refused. */
   readonly waitMsMax: number
+  /** A request that has more time left extends both limits to that time, up to this. */
+  readonly patienceMsMax: number
   /** After a refusal, waits over the target are refused for this long without another burst allowance. */
   readonly alertMs: number
 }
@@ -67,6 +69,7 @@ export const admissionTerms: AdmissionTerms = Object.freeze({
   targetMs: limits.admissionTargetMs,
   burstMs: limits.admissionBurstMs,
   waitMsMax: limits.admissionWaitMsMax,
+  patienceMsMax: limits.admissionPatienceMsMax,
   alertMs: limits.admissionAlertMs
 })
 
@@ -91,9 +94,10 @@ export class Admission {
   /**
    * @param waitedMs how long the request has waited
    * @param nowMs monotonic
+   * @param leftMs time until the request's deadline
    */
-  takes(waitedMs: number, nowMs: number): boolean {
-    const { targetMs, burstMs, waitMsMax, alertMs } = this.#terms
+  takes(waitedMs: number, nowMs: number, leftMs = 0): boolean {
+    const { targetMs, burstMs, waitMsMax, patienceMsMax, alertMs } = this.#terms
     // No request arrived for this long, so there was no standing queue.
     if (nowMs - this.#lastMs > burstMs) this.#standingSinceMs = Number.POSITIVE_INFINITY
     this.#lastMs = nowMs
@@ -102,7 +106,11 @@ export class Admission {
       return true
     }
     if (this.#standingSinceMs > nowMs) this.#standingSinceMs = nowMs
-    const isBurst = waitedMs < waitMsMax && nowMs >= this.#alertUntilMs && nowMs - this.#standingSinceMs < burstMs
+    const patienceMs = Math.min(leftMs, patienceMsMax)
+    const isBurst =
+      nowMs >= this.#alertUntilMs &&
+      waitedMs < Math.max(waitMsMax, patienceMs) &&
+      nowMs - this.#standingSinceMs < Math.max(burstMs, patienceMs)
     if (!isBurst) this.#alertUntilMs = nowMs + alertMs
     return isBurst
   }

@@ -2,7 +2,7 @@ import t from 'tap'
 import { Admission } from '../../model/admission.ts'
 import fc from '../properties.ts'
 
-const terms = { targetMs: 100, burstMs: 250, waitMsMax: 500, alertMs: 2_000 }
+const terms = { targetMs: 100, burstMs: 250, waitMsMax: 500, patienceMsMax: 5_000, alertMs: 2_000 }
 
 /** A request arrives every `everyMs`, each after a wait of `waitedMs`. @returns the times at which one was refused */
 function refused(admission: Admission, from: number, to: number, waitedMs: number, everyMs = 10): number[] {
@@ -30,6 +30,14 @@ t.test('admission: one wait below the target in between → the burst starts ove
 
 t.test('admission: a wait of waitMsMax → refused at once', async t => {
   t.notOk(new Admission(terms).takes(500, 0))
+})
+
+t.test('admission: requests with time left → a burst may last that long, up to patienceMsMax', async t => {
+  const admission = new Admission(terms)
+  for (let nowMs = 100; nowMs < 1_000; nowMs += 100) t.ok(admission.takes(nowMs, nowMs, 2_000 - nowMs))
+  t.notOk(admission.takes(1_000, 1_000, 1_000))
+  t.notOk(admission.takes(100, 1_001, 60_000), 'an overload is shed whatever the deadline')
+  t.notOk(new Admission(terms).takes(5_000, 0, 60_000))
 })
 
 t.test('admission: after a refusal → waits above the target are refused at once until the alert ends', async t => {

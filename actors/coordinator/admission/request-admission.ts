@@ -86,7 +86,8 @@ export class RequestAdmission {
     const nowMs = context.now()
     const waitedMs = this.#wait.waitedMs(nowMs)
     this.queuedMs = Math.round(waitedMs)
-    return this.#admission.takes(waitedMs, nowMs) ? undefined : waitedTooLong
+    const leftMs = context.deadlineMs === Number.POSITIVE_INFINITY ? 0 : context.deadlineMs - nowMs
+    return this.#admission.takes(waitedMs, nowMs, leftMs) ? undefined : waitedTooLong
   }
 
   /**
