@@ -1,6 +1,7 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
 import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
+import { untilNextMs } from '../../runtime/clock.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { type Counter, durationBounds, type Metrics } from '../../runtime/metrics.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
@@ -245,7 +246,7 @@ function tick(state: CoordinatorState, context: CoordinatorContext): void {
 
 function subscribe(state: CoordinatorState, context: CoordinatorContext): void {
   subscribeToRing(context, state.ring?.view.revision)
-  context.after(state.ring === undefined ? renewMs / 8 : renewMs, { kind: 'renew' })
+  context.after(state.ring === undefined ? renewMs / 8 : untilNextMs(context.now(), renewMs), { kind: 'renew' })
 }
 
 function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorContext): void {

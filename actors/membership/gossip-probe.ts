@@ -114,7 +114,8 @@ function probe(
   ask(state, sequence, uid, member.name, context)
   const { periodMs, probeTimeoutMs } = context.resources.gossip
   // If the probe is for another host, it must report in time, whatever this host's own health.
-  if (origin === undefined && !isKnock) timers.push(context.after(state.health.scale(probeTimeoutMs), { kind: 'probe-late', sequence }))
+  if (origin === undefined && !isKnock)
+    timers.push(context.after(state.health.scale(probeTimeoutMs), { kind: 'probe-late', sequence }))
   const overMs = origin === undefined ? state.health.scale(periodMs) * 0.95 : probeTimeoutMs
   timers.push(context.after(overMs, { kind: 'probe-over', sequence }))
 }

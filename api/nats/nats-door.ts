@@ -7,6 +7,7 @@ import { isGuestInbox, replySubject } from '../../bus/user-subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
+import { untilNextMs } from '../../runtime/clock.ts'
 import { serveBatch } from './batch-requests.ts'
 import { headersOf, type Incoming } from './connection.ts'
 import { pullMissed, pullReplied, takePull } from './change-requests.ts'
@@ -210,5 +211,5 @@ function leave(state: State): void {
 /** Asks the ring keeper repeatedly, since either side may have been restarted. */
 function renew(state: State, context: DoorContext): void {
   subscribeToRing(context, state.routes?.view.revision)
-  context.after(state.routes === undefined ? renewFirstMs : renewMs, { kind: 'renew' })
+  context.after(state.routes === undefined ? renewFirstMs : untilNextMs(context.now(), renewMs), { kind: 'renew' })
 }

@@ -12,6 +12,7 @@ import {
 import { replySubject } from '../../bus/user-subject.ts'
 import { isFault } from '../../model/fault.ts'
 import type { Log } from '../../runtime/log.ts'
+import { untilNextMs } from '../../runtime/clock.ts'
 import type { Counter, Metrics } from '../../runtime/metrics.ts'
 import { headersOf } from './connection.ts'
 import { faultReply, sendReply } from './kv-reply.ts'
@@ -97,7 +98,8 @@ export class RequestRelay {
   }
 
   async #watch(): Promise<void> {
-    while (this.#state !== 'closed') await this.#pause((await this.#check()) ? checkMs : checkAgainMs)
+    while (this.#state !== 'closed')
+      await this.#pause((await this.#check()) ? untilNextMs(performance.now(), checkMs) : checkAgainMs)
   }
 
   /** @returns whether threads of this host accept requests */

@@ -4,6 +4,7 @@ import { CommandFailure, departed, type Terminal } from '../terminal.ts'
 import type { FaultMessage } from '../../deploy/threads/fault-injection.ts'
 import { addHostOptions, configurationOf, type HostFlags } from './configuration.ts'
 import { letHeapsDouble } from '../../deploy/threads/heap-growth.ts'
+import type * as MainThread from '../../deploy/host.ts'
 import type { HostStartError } from '../../deploy/host-start-error.ts'
 import { moduleOf } from '../../deploy/threads/thread-settings.ts'
 import { watchLauncher } from '../../deploy/machine/launcher-watch.ts'
@@ -44,7 +45,7 @@ export function define(command: Command, terminal: Terminal): void {
 }
 
 /** The host's main thread has a bundle like the others. It holds its own copy of each class. */
-function hostModule(): Promise<typeof import('../../deploy/host.ts')> {
+function hostModule(): Promise<typeof MainThread> {
   return import(moduleOf('host').href)
 }
 

@@ -1,5 +1,5 @@
 import { type DataRoom, HighWater, keptFreeBytes } from '../../model/high-water.ts'
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
+import { type Cancellable, type Clock, untilNextMs } from '../../runtime/clock.ts'
 import { errorOf, errorText } from '../../runtime/crash.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics.ts'
@@ -80,7 +80,7 @@ export class DiskWatch {
         }
       }
     }
-    if (!this.#isClosed) this.#timer = clock.after(intervalMs, () => void this.#check())
+    if (!this.#isClosed) this.#timer = clock.after(untilNextMs(clock.now(), intervalMs), () => void this.#check())
   }
 }
 

@@ -4,7 +4,7 @@ import { coordinatorAddressOf, hostNamed, type HostView, type RingView } from '.
 import type { Ref } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
 import { probeKeyOf } from '../../model/probe-key.ts'
-import type { Cancellable, Clock } from '../../runtime/clock.ts'
+import { type Cancellable, type Clock, untilNextMs } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Counter, durationBounds, type Histogram, type Metrics } from '../../runtime/metrics.ts'
 import { StoreError } from '../../api/client/errors.ts'
@@ -172,7 +172,8 @@ export class HostProbe {
   #pauseOf({ operation, wellMs, failures }: Series): number {
     const { firstEveryMs, getEveryMs, putEveryMs, startMsMax } = probeTerms
     if (wellMs === undefined && this.#clock.now() - this.#startedMs < startMsMax) return firstEveryMs
-    return operation === 'put' && failures === 0 ? putEveryMs : getEveryMs
+    if (failures > 0) return getEveryMs
+    return untilNextMs(this.#clock.now(), operation === 'put' ? putEveryMs : getEveryMs)
   }
 
   /** @param couldAnswer whether enough owners of the key are up, so that the fault must lie with this host */
