@@ -30,6 +30,7 @@ function readDotsFrom(reader: Reader): readonly number[] {
 const replicate: MessageCodec<Extract<VnodeMessage, { kind: 'replicate' }>> = {
   tag: 6,
   kind: 'replicate',
+  lacks: ({ work }) => work !== undefined,
   write(message, writer) {
     writer.latin1(message.key)
     writer.u8(resolvers.indexOf(message.resolver) | (durabilities.indexOf(message.durability) << 4))
@@ -149,6 +150,7 @@ const compareList: MessageCodec<CompareList> = {
 const replicateList: MessageCodec<ReplicateList> = {
   tag: 31,
   kind: 'replicate-list',
+  lacks: ({ work }) => work !== undefined,
   write({ items, resolver, durability }, writer) {
     writer.u8(resolvers.indexOf(resolver))
     writer.u8(durabilities.indexOf(durability))

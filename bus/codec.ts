@@ -14,6 +14,8 @@ export interface MessageCodec<M extends Message = Message> {
   /** 1 to 254, and never changed. 0 is for kinds without a codec. */
   readonly tag: number
   readonly kind: M['kind']
+  /** Whether the message has a member that this format lacks. It is then sent as msgpack. */
+  lacks?(message: M): boolean
   write(message: M, writer: Writer): void
   /** @throws {MalformedFrame} if the payload is not such a message; errors of the reader count as well */
   read(reader: Reader): M
@@ -48,7 +50,7 @@ export function codecRegistry(list: readonly MessageCodec[] = [], { plain = true
   return {
     write(message, writer) {
       const codec = byKind.get(message.kind)
-      if (codec !== undefined) {
+      if (codec !== undefined && codec.lacks?.(message) !== true) {
         writer.u8(codec.tag)
         codec.write(message, writer)
         return

@@ -138,7 +138,10 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     stop: close,
     async command(name, argument) {
       if (name === 'fault' && faulty !== undefined && faultyBus !== undefined) return inject(argument as Fault, faulty, faultyBus)
-      if (name === 'keys') return encryption?.use(argument as readonly Uint8Array[], opened, settings.threads)
+      if (name === 'keys')
+        return encryption?.use(argument as readonly Uint8Array[], opened, settings.threads, slice =>
+          system.background('renewal', slice)
+        )
       if (applyHostChange(name, argument, { settings, users, http, room: resources.shared.room })) return undefined
       if (operations.knows(name)) return operations.command(name, argument)
       if (name !== 'close') return answerOf(name, { bus, door, endpoint, http, loads: resources.shared.loads })

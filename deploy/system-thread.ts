@@ -2,13 +2,7 @@ import { gossipAgentOf, type GossipMessage } from '../actors/membership/gossip-p
 import type { HostMessage } from '../actors/membership/host-protocol.ts'
 import { autoscaler } from '../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
-import {
-  exchangeDefaults,
-  gossipDefaults,
-  type RunPort,
-  type SystemResources,
-  type UsersFile
-} from '../actors/ring/system-resources.ts'
+import { gossipDefaults, type RunPort, type SystemResources, type UsersFile } from '../actors/ring/system-resources.ts'
 import { systemTree, userKeeperSpec, workBehaviours } from '../actors/tree.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../bus/bus.ts'
 import type { TlsMaterial } from '../bus/nats-tls.ts'
@@ -170,7 +164,7 @@ function resourcesOf(settings: SystemThreadSettings, left: () => void, run: RunP
     run,
     users,
     left,
-    exchange: { ...exchangeDefaults, bytesPerSecondMax: host.repairBytesPerSecond },
+    exchange: { bytesPerSecondMax: host.repairBytesPerSecond },
     gossip: gossipDefaults,
     autoscale: scaleSettingsOf(host)
   }

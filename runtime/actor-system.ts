@@ -18,7 +18,7 @@ import { actor, type ActorOptions, checkSpecification, supervisor } from './supe
 import { emptyTree, Supervisor, type SupervisorHost } from './supervisor.ts'
 import { systemClock } from './system-clock.ts'
 import { type Arrived, type Tap, Taps } from './taps.ts'
-import { Timers } from './timers.ts'
+import { type Timer, Timers } from './timers.ts'
 
 /** A route for messages that does not use the bus: to clients, a broker or a test. */
 export interface Gateway {
@@ -207,6 +207,21 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   /** Sends a control message from outside the actors. */
   signal<T extends Message>(to: Ref<T>, message: T): void {
     this.tell(undefined, to, message, 'control', 0, undefined)
+  }
+
+  /** Runs a slice of background work from outside the actors, when the budget allows. Never settles if the system stops first. */
+  background<T>(work: string, slice: () => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const due = (timer: Timer): void => {
+        this.timers.release(timer)
+        try {
+          resolve(slice())
+        } catch (thrown) {
+          reject(errorOf(thrown))
+        }
+      }
+      this.timers.add({ timers: undefined, timersHeld: 0, due }, 0, { kind: work }, { work })
+    })
   }
 
   /** Observes the messages of one actor, or of all. @returns a function that stops it */

@@ -18,7 +18,9 @@ const lateMsMax = 2
 /** How much unused time can be saved up. */
 const creditMsMax = 4
 /** The least that a slice costs. On virtual time every slice costs this, so endless work lets time pass. */
-const sliceMsMin = 0.05
+const sliceMsMin = 0.02
+/** Short slices of one kind share a turn for this long, so that their writes and their output are batched. */
+const turnMs = 0.5
 /** The most that a slice costs, so that one that was held up, as in a paused process, does not stop all work for long. */
 const sliceMsMax = 50
 
@@ -35,7 +37,7 @@ interface Work {
 }
 
 /**
- * The time that a thread gives to background work. Slices run one at a time, each in a turn of its own, after the messages that
+ * The time that a thread gives to background work. Slices run in turns of their own, after the messages that
  * wait. The kind of work that has used the least time goes next. When the credit is used up, the budget rests, and learns from
  * its rests whether the thread and the machine have time to spare.
  * @see Jacobson, Congestion Avoidance and Control (SIGCOMM 1988): additive increase, multiplicative decrease
@@ -101,11 +103,18 @@ export class Budget {
     this.#creditMs = Math.min(creditMsMax, this.#creditMs + (startMs - this.#creditedAtMs) * this.#share)
     this.#creditedAtMs = startMs
     if (this.#creditMs < 0) return this.#restFor(Math.ceil(-this.#creditMs / this.#share), startMs)
-    const timer = work.waiting.shift()!
     this.#fairMs = work.usedMs
-    // The whole turn is charged, since the slice has caused its messages and its output.
-    this.#queue.runNow(() => timer.owner?.due(timer))
-    const tookMs = Math.max(sliceMsMin, this.#clock.now() - startMs)
+    let slices = 0
+    const usedMs = (): number => Math.max(slices * sliceMsMin, this.#clock.now() - startMs)
+    // The whole turn is charged, since the slices have caused its messages and its output.
+    this.#queue.runNow(() => {
+      const timer = slices === 0 || usedMs() < turnMs ? work.waiting.shift() : undefined
+      if (timer === undefined) return false
+      slices += 1
+      timer.owner?.due(timer)
+      return true
+    })
+    const tookMs = usedMs()
     work.usedMs += Math.min(tookMs, sliceMsMax)
     work.seconds.add(tookMs / 1_000)
     this.#window.usedMs += tookMs

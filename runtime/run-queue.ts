@@ -102,13 +102,16 @@ export class RunQueue {
     return this.#first !== undefined || this.#soon.length > 0
   }
 
-  /** Runs a turn at once, which begins with `job`. Not for use within a turn. */
-  runNow(job?: () => void): void {
-    if (job !== undefined) this.#soon.push(job)
-    this.#run()
+  /**
+   * Runs a turn at once. Not for use within a turn.
+   * @param feed called first, and whenever no actor has mail, until it returns false
+   */
+  runNow(feed?: () => boolean): void {
+    if (feed !== undefined) this.#soon.push(feed)
+    this.#run(feed)
   }
 
-  #run(): void {
+  #run(feed?: () => boolean): void {
     this.#inTurn = true
     this.turnNow = this.#clock.now()
     this.#turnEnds = this.turnNow + limits.schedulerTurnMsMax
@@ -118,7 +121,7 @@ export class RunQueue {
         if (this.#soon.length > 0) this.#runSoon()
         const cell = this.#first
         if (cell === undefined) {
-          if (this.#soon.length === 0) break
+          if (this.#soon.length === 0 && feed?.() !== true) break
           this.turnNow = this.#clock.now()
           continue
         }

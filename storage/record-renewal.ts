@@ -11,9 +11,10 @@ export interface RenewableStore extends Pick<RecordStore, 'read' | 'write'> {
   hasMoved(segment: number): boolean
 }
 
+/** Runs a slice of background work when the thread has time for it. */
+export type Background = <T>(slice: () => T) => Promise<T>
+
 const pageKeysMax = 100
-/** Pause between two pages, so that at most a few thousand records are rewritten per second. */
-const pauseMs = 20
 /** How often to check whether the log has been moved to the table. */
 const pollMs = 500
 
@@ -26,11 +27,13 @@ const ignored: Completion = { settled: () => {} }
 export class RecordRenewal {
   readonly #store: RenewableStore
   readonly #threads: number
+  readonly #background: Background
   #run = 0
   #isDone = false
 
   /** @param threads number of the host's data threads */
-  constructor(store: RenewableStore, threads: number) {
+  constructor(store: RenewableStore, threads: number, background: Background) {
+    this.#background = background
     this.#store = store
     this.#threads = threads
   }
@@ -54,10 +57,11 @@ export class RecordRenewal {
       for (const partition of this.#store.partitions(this.#threads)) {
         let after: Key | undefined
         do {
-          const page = this.#store.outdated(partition, after, pageKeysMax)
-          for (const key of page.keys) if (this.#rewrite(partition, key)) found++
+          const from = after
+          const page = await this.#background(() => (this.#isOver(run) ? undefined : this.#renewPage(partition, from)))
+          if (page === undefined || this.#isOver(run)) return
+          found += page.rewritten
           after = page.next
-          if (!(await this.#pause(page.keys.length > 0 ? pauseMs : 0, run))) return
         } while (after !== undefined)
       }
       // The table's copy of a rewritten record stays outdated until the log has been moved there.
@@ -69,8 +73,16 @@ export class RecordRenewal {
   /** Waits until everything that is currently in the log has reached the table. @returns whether to continue */
   async #awaitLogMoved(run: number): Promise<boolean> {
     const { segment } = this.#store
-    while (!this.#store.hasMoved(segment)) if (!(await this.#pause(pollMs, run))) return false
+    while (!this.#store.hasMoved(segment)) {
+      await new Promise(resolve => setTimeout(resolve, pollMs).unref())
+      if (this.#isOver(run)) return false
+    }
     return true
+  }
+
+  #renewPage(partition: number, after: Key | undefined): { readonly rewritten: number; readonly next: Key | undefined } {
+    const { keys, next } = this.#store.outdated(partition, after, pageKeysMax)
+    return { rewritten: keys.filter(key => this.#rewrite(partition, key)).length, next }
   }
 
   /** @returns false if the record is damaged, in which case repair will replace it */
@@ -85,9 +97,7 @@ export class RecordRenewal {
     }
   }
 
-  /** Lets requests be served. @returns whether to continue */
-  async #pause(ms: number, run: number): Promise<boolean> {
-    await new Promise(resolve => setTimeout(resolve, ms).unref())
-    return run === this.#run && !this.#store.isClosed
+  #isOver(run: number): boolean {
+    return run !== this.#run || this.#store.isClosed
   }
 }

@@ -173,6 +173,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
           requests: state.slow.list(message)
         })
       case 'adopt':
+        if (message.work !== undefined && context.postpone(message.work, message)) return
         return adopt(state, message, context)
       case 'adopted':
       case 'not-adopted':

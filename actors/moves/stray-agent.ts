@@ -85,7 +85,7 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
     partitions: [],
     clearing: undefined,
     question: undefined,
-    deliveries: new Deliveries(toVnodes),
+    deliveries: new Deliveries(toVnodes('strays')),
     partitionsCleared: 0,
     records: 0,
     failed: 0
@@ -217,7 +217,7 @@ function ask(
 
 function askScan(state: StrayState, kind: 'look' | 'page', pairsMax: number, context: StrayContext): void {
   const { after, buckets } = state.clearing ?? {}
-  ask(state, kind, replyTo => ({ kind: 'scan', after, pairsMax, keysOnly: false, buckets, replyTo }), context)
+  ask(state, kind, replyTo => ({ kind: 'scan', after, pairsMax, keysOnly: false, buckets, work: 'strays', replyTo }), context)
 }
 
 function askPage(state: StrayState, clearing: Clearing, context: StrayContext): void {

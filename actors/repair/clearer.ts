@@ -24,8 +24,8 @@ import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
 import { type Deletion, listCorrelations, TombstoneList } from './tombstone-list.ts'
 
 type Reply = PutReply | VnodeReply | ListReply
-/** The orders, the replies, and for the job with this id: continue its scan; stop waiting for replies; forget it. */
-type ClearerMessage = ClearOrder | Reply | { readonly kind: 'scan-on' | 'late' | 'forget'; readonly id: number }
+/** The orders, the replies, and for the job with this id: continue its deletes or its scan; stop waiting for replies; forget it. */
+type ClearerMessage = ClearOrder | Reply | { readonly kind: 'delete-on' | 'scan-on' | 'late' | 'forget'; readonly id: number }
 type ClearerContext = Context<ClearerMessage, StoreResources>
 
 /** A record that a scan has found, and what to do with it. */
@@ -64,6 +64,8 @@ interface Job {
   /** Of the step in progress. */
   startedMs: number
   inFlight: number
+  /** Whether a `delete-on` waits for the budget. */
+  isWaiting: boolean
   deleted: number
   fault: Fault | undefined
   timer: TimerId | undefined
@@ -72,11 +74,12 @@ interface Job {
 const jobsMax = 256
 /** A job that gets no order for this long is forgotten. A later order begins the pass again. */
 const idleMs = 30_000
-/** Limit on keys for all jobs together, so that requests of clients wait behind few. Each job may always have one list. */
+/** Limit on keys for all jobs together, so that their replies come in small batches. Each job may always have one list. */
 const inFlightMax = 256
 const foundMax = 4_096
-/** Records that are read in one turn. */
+/** Records that are read, and keys that are deleted, in one slice. */
 const scannedMax = 256
+const deletedMax = 16
 /** After this time a step begins no further deletes or scans. */
 const stepMs = 500
 const askMs = 2_000
@@ -126,11 +129,12 @@ class Clearer {
 
   receive(message: ClearerMessage, context: ClearerContext): void {
     if (message.kind === 'clear-step') return this.#take(message, context)
-    if (message.kind !== 'scan-on' && message.kind !== 'late' && message.kind !== 'forget')
+    if (message.kind !== 'delete-on' && message.kind !== 'scan-on' && message.kind !== 'late' && message.kind !== 'forget')
       return this.replied(message as Reply, context)
     const job = this.#jobs.get(message.id)
     if (job === undefined) return
-    if (message.kind === 'scan-on') this.#scan(job, context)
+    if (message.kind === 'delete-on') this.#delete(job, context)
+    else if (message.kind === 'scan-on') this.#scan(job, context)
     else if (message.kind === 'forget') this.#jobs.delete(job.id)
     else for (const [id, asked] of [...this.#asked]) if (asked.job === job) this.replied(undefined, context, id)
   }
@@ -154,7 +158,7 @@ class Clearer {
       job.fault ??= outcome
       job.found.push(...found)
     }
-    this.#delete(job, context)
+    this.#deleteSoon(job, context)
   }
 
   #take(order: ClearOrder, context: ClearerContext): void {
@@ -185,6 +189,7 @@ class Clearer {
       reply: undefined,
       startedMs: context.now(),
       inFlight: 0,
+      isWaiting: false,
       deleted: 0,
       fault: undefined
     }
@@ -199,8 +204,11 @@ class Clearer {
 
   /** Sends more of what earlier steps have found. When all of it is answered, the scan continues. */
   #delete(job: Job, context: ClearerContext): void {
+    job.isWaiting = false
+    const inFlightBefore = this.#inFlight
     while (job.found.length > 0 && (this.#inFlight < inFlightMax || job.inFlight === 0)) {
       if (job.fault !== undefined || context.recently() >= job.startedMs + stepMs) break
+      if (this.#inFlight - inFlightBefore >= deletedMax) return this.#deleteSoon(job, context)
       const id = ++this.#lastId
       const asked = this.#send(job, id * listCorrelations, context)
       this.#asked.set(id, asked)
@@ -210,6 +218,11 @@ class Clearer {
     if (job.inFlight === 0) this.#scan(job, context)
   }
 
+  #deleteSoon(job: Job, context: ClearerContext): void {
+    if (!job.isWaiting) context.background('clear', { kind: 'delete-on', id: job.id })
+    job.isWaiting = true
+  }
+
   #send(job: Job, correlation: number, context: ClearerContext): Asked {
     const found = job.found.pop()!
     const { key, partition } = found
@@ -217,7 +230,7 @@ class Clearer {
     const replyTo = context.replyRef<Message>(correlation)
     if ('owner' in found) {
       const to = refTo<VnodeMessage>(vnodeAddressOf(found.owner, partition))
-      context.send(to, { kind: 'replicate', key, siblings: found.siblings, resolver, durability, replyTo }, askMs)
+      context.send(to, { kind: 'replicate', key, siblings: found.siblings, resolver, durability, work: 'clear', replyTo }, askMs)
       return { job, found: [found] }
     }
     const others = listedOwners(job, partition, context.host)
@@ -235,12 +248,12 @@ class Clearer {
     return { job, found: listed, list: new TombstoneList(listed, terms, context) }
   }
 
-  /** Reads for one turn, and replies if the step is over. */
+  /** Reads for one slice, and replies if the step is over. */
   #scan(job: Job, context: ClearerContext): void {
     for (let scanned = 0; job.ranges.length > 0 && job.found.length < foundMax && job.fault === undefined; ) {
       if (scanned >= scannedMax) {
         if (context.now() >= job.startedMs + stepMs) break
-        return context.send(context.self, { kind: 'scan-on', id: job.id })
+        return void context.background('clear', { kind: 'scan-on', id: job.id })
       }
       scanned += scanPage(job, context)
     }

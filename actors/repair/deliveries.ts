@@ -25,8 +25,8 @@ export interface VnodeDelivery extends Delivery {
 
 export interface DeliveryTerms<D> {
   readonly inFlightMax: number
-  /** `stepped` is told how long each delivery took. */
-  readonly pace: { readonly bytesPerSecond: number; stepped?(bytes: number, tookMs: number): unknown }
+  /** An upper limit. Below it, the receiver's budget sets the pace. */
+  readonly bytesPerSecond: number
   /** Sends a record to one of its hosts. The reply must have this correlation id. */
   send(delivery: D, host: HostView, correlation: number, context: DeliveryContext): void
 }
@@ -50,15 +50,17 @@ const hostsMax = 64
 export const deliveriesFrom = 16 * hostsMax
 
 /** Terms for handing records to the vnodes of other hosts. */
-export const toVnodes: DeliveryTerms<VnodeDelivery> = Object.freeze({
-  inFlightMax: limits.handoffInFlightMax,
-  pace: { bytesPerSecond: limits.handoffBytesPerSecond },
-  send({ partition, key, siblings, resolver }: VnodeDelivery, host: HostView, correlation: number, context: DeliveryContext) {
-    const replyTo = context.replyRef<VnodeReply>(correlation)
-    const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(host, partition))
-    context.send<VnodeMessage>(to, { kind: 'replicate', key, siblings, resolver, durability: 'flushed', replyTo }, attemptMs)
+export function toVnodes(work: string): DeliveryTerms<VnodeDelivery> {
+  return {
+    inFlightMax: limits.handoffInFlightMax,
+    bytesPerSecond: limits.handoffBytesPerSecond,
+    send({ partition, key, siblings, resolver }, host, correlation, context) {
+      const replyTo = context.replyRef<VnodeReply>(correlation)
+      const to: Ref<VnodeMessage> = refTo(vnodeAddressOf(host, partition))
+      context.send(to, { kind: 'replicate', key, siblings, resolver, durability: 'flushed', work, replyTo }, attemptMs)
+    }
   }
-})
+}
 
 /**
  * The records that a worker hands to other hosts, waiting and in flight. Limits their number and pace, and pauses when a
@@ -119,14 +121,13 @@ export class Deliveries<D extends Delivery> {
     const id = idOf(context)
     const attempt = this.#inFlight.get(id)
     if (attempt === undefined) return undefined
-    const { delivery, sentMs } = attempt
+    const { delivery } = attempt
     this.#pauses = 0
     this.#failuresInRow = 0
     delivery.left[context.correlation % hostsMax] = undefined
     if (delivery.left.some(host => host !== undefined)) return undefined
     this.#inFlight.delete(id)
     this.figures.delivered++
-    this.#terms.pace.stepped?.(0, context.now() - sentMs)
     return delivery
   }
 
@@ -177,7 +178,7 @@ export class Deliveries<D extends Delivery> {
       this.#terms.send(delivery, host, id * hostsMax + slot, context)
       const bytes = delivery.siblings.length
       this.figures.bytes += bytes
-      const restMs = (bytes * 1_000) / this.#terms.pace.bytesPerSecond
+      const restMs = (bytes * 1_000) / this.#terms.bytesPerSecond
       this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs - burstMs) + restMs
     }
   }

@@ -1,6 +1,5 @@
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { fault, type Fault } from '../../model/fault.ts'
-import { Pace } from '../../model/pace.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import type { HostView } from '../ring/ring-view.ts'
@@ -56,7 +55,6 @@ export class ExchangeMessenger {
   /** Ends the run. */
   readonly ended: (again: boolean, why: Fault | undefined) => void
   readonly #vnodes = new VnodeRequests<MessengerTimer, SystemResources>()
-  readonly #pace: Pace
   readonly #bytesIn: Counter
   readonly #bytesOut: Counter
   #question: Question | undefined
@@ -75,7 +73,6 @@ export class ExchangeMessenger {
     this.resources = context.resources
     this.#peer = refTo(addressOf(threadAddressOf(peer.name, 'system'), exchangeResponderName))
     this.ended = ended
-    this.#pace = new Pace(context.resources.exchange ?? exchangeDefaults)
     const help = 'Bytes of exchanges between hosts'
     this.#bytesIn = context.metrics.counter('exchange_bytes_total', help, { direction: 'in' })
     this.#bytesOut = context.metrics.counter('exchange_bytes_total', help, { direction: 'out' })
@@ -92,9 +89,10 @@ export class ExchangeMessenger {
     this.#ask(this.#question)
   }
 
-  /** Continues once the pace allows for this many bytes. */
+  /** Continues once the limit allows for this many bytes. Below it, the budgets of the data threads set the pace. */
   pause(bytes: number, done: () => void): void {
-    this.wait(this.#pace.stepped(bytes, this.#tookMs), done)
+    const { bytesPerSecondMax } = this.resources.exchange ?? exchangeDefaults
+    this.wait(Math.max(0, (bytes * 1_000) / bytesPerSecondMax - this.#tookMs), done)
   }
 
   wait(delayMs: number, done: () => void): void {

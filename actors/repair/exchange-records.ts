@@ -31,7 +31,16 @@ export function mergeAsks(
       return {
         host,
         partition,
-        message: replyTo => ({ kind: 'replicate', key, siblings, resolver, durability: 'flushed', floor, replyTo })
+        message: replyTo => ({
+          kind: 'replicate',
+          key,
+          siblings,
+          resolver,
+          durability: 'flushed',
+          floor,
+          work: 'exchange',
+          replyTo
+        })
       }
     })
   )

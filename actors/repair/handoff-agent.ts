@@ -30,7 +30,7 @@ const pagePairs = 256
 export const handoffAgent = workerBehaviour<HandoffState, HandoffMessage>({
   kind: 'handoff-agent',
 
-  begin: state => ({ ...state, target: -1, kept: new KeptWrites(toVnodes, state.startedMs) }),
+  begin: state => ({ ...state, target: -1, kept: new KeptWrites(toVnodes('handoff'), state.startedMs) }),
 
   figures,
 
@@ -95,7 +95,7 @@ function proceed(state: HandoffState, context: HandoffContext, outcome?: Outcome
   const ended =
     outcome ??
     kept.proceed<VnodeReply>(
-      (after, replyTo) => ({ kind: 'hints-page', target, after, pairsMax: pagePairs, replyTo }),
+      (after, replyTo) => ({ kind: 'hints-page', target, after, pairsMax: pagePairs, work: 'handoff', replyTo }),
       selfIn(state, context),
       context
     )

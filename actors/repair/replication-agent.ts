@@ -1,11 +1,9 @@
 import { refTo } from '../../bus/bus.ts'
 import { limits } from '../../model/limits.ts'
 import { owedTagOf } from '../../model/owed.ts'
-import { Pace } from '../../model/pace.ts'
 import type { CoordinatorMessage } from '../coordinator/coordinator-protocol.ts'
 import type { AdoptReply, OwedListed } from '../coordinator/datacenters/adopt-protocol.ts'
 import { coordinatorAddressOf, type DatacenterView, type HostView, isReachableDirectly } from '../ring/ring-view.ts'
-import { exchangeDefaults } from '../ring/system-resources.ts'
 import type { OwedFailed, OwedPair, OwedReply } from '../vnode/owed-protocol.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 import { attemptMs, type Delivery, type DeliveryTerms } from './deliveries.ts'
@@ -27,6 +25,7 @@ interface AgentState extends WorkerState {
   turn: number
 }
 
+const work = 'replication'
 const pagePairs = 128
 /** Writes younger than this are skipped: the coordinator has just sent them. */
 const youngMs = 1_000
@@ -46,12 +45,11 @@ export const replicationAgent = workerBehaviour<AgentState, AgentMessage>({
   kind: 'replication-agent',
 
   begin(state) {
-    const pace = new Pace({ ...exchangeDefaults, bytesPerSecondMax: limits.replicationBytesPerSecond })
     return {
       ...state,
       tag: owedTagOf(state.args.subject),
       isDropping: false,
-      kept: new KeptWrites(toDatacenter(pace), state.startedMs),
+      kept: new KeptWrites(toDatacenter(), state.startedMs),
       damaged: 0,
       dropped: 0,
       turn: 0
@@ -106,15 +104,15 @@ export const replicationAgent = workerBehaviour<AgentState, AgentMessage>({
 })
 
 /** Hands records to the coordinators of another datacenter, which store them on a quorum of the owners there. */
-function toDatacenter(pace: Pace): DeliveryTerms<Delivery> {
+function toDatacenter(): DeliveryTerms<Delivery> {
   return {
     inFlightMax: limits.replicationInFlightMax,
-    pace,
+    bytesPerSecond: limits.replicationBytesPerSecond,
     send({ partition, key, siblings }, host, correlation, context) {
       const replyTo = context.replyRef<AdoptReply>(correlation)
       context.send(
         refTo<CoordinatorMessage>(coordinatorAddressOf(host, partition)),
-        { kind: 'adopt', key, siblings, replyTo },
+        { kind: 'adopt', key, siblings, work, replyTo },
         attemptMs
       )
     }
@@ -144,7 +142,7 @@ function proceed(state: AgentState, context: AgentContext, outcome?: Outcome): v
   const ended =
     outcome ??
     kept.proceed<OwedReply | OwedFailed>(
-      (after, replyTo) => ({ kind: 'owed-page', tag, after, pairsMax: pagePairs, keysOnly: isDropping, replyTo }),
+      (after, replyTo) => ({ kind: 'owed-page', tag, after, pairsMax: pagePairs, keysOnly: isDropping, work, replyTo }),
       selfIn(state, context),
       context
     )

@@ -89,7 +89,7 @@ export class TombstoneList {
     for (const [at, host] of others.entries()) {
       const to = refTo<ReplicateList>(addressOf(threadAddressOf(host.name, dataThreadOf(host, partition)), listServerName))
       const replyTo = context.replyRef<ListReply>(correlation + firstPeerSlot + at)
-      context.send(to, { kind: 'replicate-list', items: this.#minted, resolver, durability, replyTo }, budgetMs)
+      context.send(to, { kind: 'replicate-list', items: this.#minted, resolver, durability, work: 'clear', replyTo }, budgetMs)
     }
   }
 }

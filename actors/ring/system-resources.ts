@@ -67,16 +67,9 @@ export const floorDefaults: FloorSettings = Object.freeze({ roundMs: 15_000, pau
 /** Settings for the pace of exchanges, in bytes per second. */
 export interface ExchangeSettings {
   readonly bytesPerSecondMax: number
-  readonly bytesPerSecondMin: number
-  /** If a reply takes longer than this, the pace is halved, because requests will be waiting too. */
-  readonly slowMs: number
 }
 
-export const exchangeDefaults: ExchangeSettings = Object.freeze({
-  bytesPerSecondMax: 16 * 1024 * 1024,
-  bytesPerSecondMin: 128 * 1024,
-  slowMs: 250
-})
+export const exchangeDefaults: ExchangeSettings = Object.freeze({ bytesPerSecondMax: 16 * 1024 * 1024 })
 
 export interface ClusterFile {
   load(): ClusterState | undefined

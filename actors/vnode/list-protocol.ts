@@ -34,6 +34,8 @@ export interface ReplicateList {
   readonly items: readonly Replicated[]
   readonly resolver: Resolver
   readonly durability: Durability
+  /** As in `replicate`. */
+  readonly work?: string
   readonly replyTo: Ref<ListReply>
 }
 

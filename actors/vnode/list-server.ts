@@ -50,6 +50,7 @@ export const listServer: Behaviour<State, ListServerMessage, undefined, StoreRes
       case 'compare-list':
         return compare(message, context)
       case 'replicate-list':
+        if (message.work !== undefined && context.postpone(message.work, message)) return
         return replicate(state, message, context)
       case 'tick':
         return flushLate(state, context)

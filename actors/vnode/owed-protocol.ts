@@ -20,6 +20,8 @@ export type OwedMessage =
   /** Asks for a page of owed writes, in key order. The reply is `owed`. */
   | {
       readonly kind: 'owed-page'
+      /** As in `replicate`. */
+      readonly work?: string
       readonly tag: number
       /** The last key of the previous page. */
       readonly after: Key | undefined

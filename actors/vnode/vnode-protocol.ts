@@ -84,6 +84,8 @@ export type VnodeMessage =
       readonly durability: Durability
       /** Set by an exchange: the floor that the sending vnode keeps for the key's class. */
       readonly floor?: VersionVector | undefined
+      /** Set by background work: the message waits for the thread's budget. Earlier releases ignore it. */
+      readonly work?: string
       readonly replyTo: Ref<VnodeReply>
     }
   /** Asks for the record of a key. The reply is `record`. */
@@ -109,6 +111,8 @@ export type VnodeMessage =
        * page may then be empty although more follow.
        */
       readonly below?: readonly number[] | undefined
+      /** As in `replicate`. */
+      readonly work?: string
       readonly replyTo: Ref<VnodeReply>
     }
   /** Asks how many keys each bucket has among the next records. The reply is `counted`. Handled by hosts of wire version 5. */
@@ -205,6 +209,8 @@ export type HintMessage =
       /** The last key of the previous page. */
       readonly after: Key | undefined
       readonly pairsMax: number
+      /** As in `replicate`. */
+      readonly work?: string
       readonly replyTo: Ref<VnodeReply>
     }
 

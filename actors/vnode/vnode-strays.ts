@@ -79,7 +79,7 @@ export class VnodeStrays {
 
   receive(message: StrayMessage, context: VnodeContext): void {
     if (message.kind === 'begin-clearing') this.#begin(message.buckets, message.replyTo, context)
-    else this.#forget(message.token, message.strays, message.replyTo, context)
+    else if (!context.postpone('strays', message)) this.#forget(message.token, message.strays, message.replyTo, context)
   }
 
   #begin(buckets: BucketChoice, replyTo: StrayRef, context: VnodeContext): void {

@@ -119,6 +119,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
         case 'write':
           return mint(state, message, context)
         case 'replicate':
+          if (message.work !== undefined && context.postpone(message.work, message)) return
           return replicate(state, message, context)
         case 'read':
           return answer(state, message, context)
@@ -130,6 +131,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
         case 'confirm':
           return state.voter.receive(message, context)
         case 'scan':
+          if (message.work !== undefined && context.postpone(message.work, message)) return
           return scan(state, message, context)
         case 'count':
           return count(state, message, context)
@@ -137,7 +139,9 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
           return inspect(state, message, context)
         case 'hint':
         case 'hint-delivered':
+          return state.hints.receive(message, context)
         case 'hints-page':
+          if (message.work !== undefined && context.postpone(message.work, message)) return
           return state.hints.receive(message, context)
         default:
           return maintain(state, message, context)
@@ -209,6 +213,8 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'close-restore':
       return markRestore(state.partition, message, context)
     case 'owed-page':
+      if (message.work !== undefined && context.postpone(message.work, message)) return
+      return state.owed.receive(message, context)
     case 'owed-delivered':
     case 'owed-recount':
       return state.owed.receive(message, context)

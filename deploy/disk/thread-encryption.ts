@@ -1,6 +1,6 @@
 import type { LmdbStore } from '../../storage/lmdb-store.ts'
 import { RecordCipher } from '../../storage/record-cipher.ts'
-import { RecordRenewal } from '../../storage/record-renewal.ts'
+import { type Background, RecordRenewal } from '../../storage/record-renewal.ts'
 
 /** Encrypts the records of a data thread. */
 export class ThreadEncryption {
@@ -23,7 +23,7 @@ export class ThreadEncryption {
    * @param threads number of the host's data threads
    * @returns whether all records are encrypted under the first key
    */
-  use(keys: readonly Uint8Array[], store: LmdbStore, threads: number): boolean {
+  use(keys: readonly Uint8Array[], store: LmdbStore, threads: number, background: Background): boolean {
     const text = textOf(keys)
     if (text !== this.#keys) {
       this.cipher.renew(keys)
@@ -31,7 +31,7 @@ export class ThreadEncryption {
       this.#renewal?.begin()
     }
     if (this.#renewal === undefined) {
-      this.#renewal = new RecordRenewal(store, threads)
+      this.#renewal = new RecordRenewal(store, threads, background)
       this.#renewal.begin()
     }
     return this.#renewal.isDone

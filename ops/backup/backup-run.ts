@@ -1,5 +1,4 @@
 import { classesHash } from '../../actors/ring/key-classes.ts'
-import { Pace } from '../../model/pace.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { CutBegun } from './backup.ts'
 import { WorkFailure } from '../work-failure.ts'
@@ -33,10 +32,6 @@ export interface BackupFigures {
   read: number
   readBytes: number
 }
-
-/** If a page takes longer than this, the backup slows down, because it is delaying other requests to the cluster. */
-const slowMs = 400
-const slowestShare = 64
 
 /** One cut of a cluster, with figures that can be read while it runs. */
 export class BackupRun {
@@ -150,7 +145,6 @@ export class BackupRun {
 
   #terms(begun: CutBegun, parent: Manifest | undefined, signal: AbortSignal): PartTerms {
     const { bucket, isPartial, inFlightMax, bytesPerSecond, patienceMs } = this.#options
-    const bytesPerSecondMax = Math.max(1, bytesPerSecond / inFlightMax)
     return {
       requests: this.#requests,
       directory: this.#directory,
@@ -160,7 +154,7 @@ export class BackupRun {
       parent,
       bucket,
       isPartial,
-      pace: new Pace({ bytesPerSecondMax, bytesPerSecondMin: bytesPerSecondMax / slowestShare, slowMs }),
+      bytesPerSecond: Math.max(1, bytesPerSecond / inFlightMax),
       patienceMs,
       signal,
       counted: (records, bytes) => {

@@ -49,6 +49,7 @@ interface Source {
   readonly floors: readonly LookedUpFloor[]
 }
 
+const work = 'backup'
 const sourceMs = 10_000
 const pairsMax = 512
 /** Size limit of the records before base64, so that they fit into a NATS message along with one more record. */
@@ -102,14 +103,16 @@ export async function cutPage(core: StoreCore, described: RingKeeperReply, query
 
 async function hintsPage(core: StoreCore, host: HostView, partition: number, target: number, after: Key): Promise<Source> {
   const from = after === systemKeysEnd ? undefined : after
-  const reply = await answered(askVnode(core, host, partition, { kind: 'hints-page', target, after: from, pairsMax }, sourceMs))
+  const reply = await answered(
+    askVnode(core, host, partition, { kind: 'hints-page', target, after: from, pairsMax, work }, sourceMs)
+  )
   if (reply?.kind !== 'hints') throw errorOf(silent(host, partition))
   return sourceOf(-1, reply.pairs, reply.next, [])
 }
 
 async function ownerPage(core: StoreCore, host: HostView, partition: number, after: Key, below: readonly number[] | undefined) {
   if (!isReadable(host)) throw errorOf(silent(host, partition))
-  const message = { kind: 'scan', after, pairsMax, keysOnly: false, below } as const
+  const message = { kind: 'scan', after, pairsMax, keysOnly: false, below, work } as const
   const reply = await answered(askVnode(core, host, partition, message, sourceMs))
   if (reply?.kind !== 'page') throw errorOf(silent(host, partition))
   return reply

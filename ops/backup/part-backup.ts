@@ -5,7 +5,6 @@ import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { levelOf, type MerkleTree } from '../../model/merkle-tree.ts'
 import { NodeSet } from '../../model/node-set.ts'
-import type { Pace } from '../../model/pace.ts'
 import { differingChildren, encodeChildren } from '../../model/tree-codec.ts'
 import { type Clock, pause } from '../../runtime/clock.ts'
 import { WorkFailure } from '../work-failure.ts'
@@ -59,7 +58,8 @@ export interface PartTerms {
   readonly bucket: string | undefined
   /** Whether hosts may stay unread even if they could hold the only copy of a write. */
   readonly isPartial: boolean
-  readonly pace: Pace
+  /** Upper limit for one partition. Below it, the budgets of the hosts set the pace. */
+  readonly bytesPerSecond: number
   /** Milliseconds after which an unreadable partition is given up. */
   readonly patienceMs: number
   readonly signal: AbortSignal
@@ -168,7 +168,7 @@ async function readPart(
       terms.counted(page.pairs.length, bytes)
       after = page.next
       const tookMs = terms.clock.now() - startMs
-      const pauseMs = terms.pace.stepped(bytes, tookMs)
+      const pauseMs = (bytes * 1_000) / terms.bytesPerSecond - tookMs
       if (pauseMs > 0) await pause(terms.clock, pauseMs)
     } while (after !== undefined)
     const figures = await writer.finish()

@@ -2,7 +2,6 @@ import { BadRequest } from '../../api/client/errors.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { BucketType } from '../../model/mergeable/bucket-type.ts'
-import { Pace } from '../../model/pace.ts'
 import { type Clock, pause } from '../../runtime/clock.ts'
 import { settableProperties } from '../buckets/consistent-bucket.ts'
 import type { UsersRestored } from '../users/users.ts'
@@ -43,8 +42,6 @@ export interface NotRestored {
 
 const batchBytesMax = 256 * 1024
 const attemptsMax = 6
-const slowMs = 1_000
-const slowestShare = 64
 
 /**
  * One restore, with figures that can be read while it runs. It can be run again to continue: records that are already present
@@ -73,7 +70,8 @@ export class RestoreRun {
   readonly #clock: Clock
   readonly #options: RestoreOptions
   readonly #onRefusal: (refusal: NotRestored) => void
-  readonly #pace: Pace
+  /** Upper limit for one partition. */
+  readonly #bytesPerSecond: number
 
   constructor(
     requests: CutRequests,
@@ -87,8 +85,7 @@ export class RestoreRun {
     this.#clock = clock
     this.#options = options
     this.#onRefusal = onRefusal
-    const bytesPerSecondMax = Math.max(1, options.bytesPerSecond / options.inFlightMax)
-    this.#pace = new Pace({ bytesPerSecondMax, bytesPerSecondMin: bytesPerSecondMax / slowestShare, slowMs })
+    this.#bytesPerSecond = Math.max(1, options.bytesPerSecond / options.inFlightMax)
   }
 
   /** @throws {StoreError} the cluster does not answer, or refuses; restored records are kept, and the restore stays open */
@@ -219,7 +216,7 @@ export class RestoreRun {
         else this.#count(pair, restored)
       }
       const bytes = asked.reduce((sum, { key, record }) => sum + key.length + record.length, 0)
-      const pauseMs = this.#pace.stepped(bytes, this.#clock.now() - startMs)
+      const pauseMs = (bytes * 1_000) / this.#bytesPerSecond - (this.#clock.now() - startMs)
       if (pauseMs > 0) await pause(this.#clock, pauseMs)
       if (again.length > 0) await pauseBetween(this.#clock, attempt)
       left = again

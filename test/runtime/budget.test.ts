@@ -140,10 +140,16 @@ t.test('budget: endless work on virtual time → time passes, and a stop ends it
     context.background('scrub', { kind: 'do', work })
   }
   tell(r, 'a', { kind: 'do', work }, 100)
-  t.ok(slices > 100 && slices < 2_000, `${slices}`)
+  t.ok(slices > 100 && slices < 5_000, `${slices}`)
   await r.clock.until(r.system.stop())
   r.clock.advance(0)
   t.equal(r.clock.step(), false)
+})
+
+t.test('budget: slices from outside the actors → their results and errors are returned', async t => {
+  const { clock, system } = rig()
+  t.equal(await clock.until(system.background('sums', () => 1 + 1)), 2)
+  await t.rejects(clock.until(system.background('sums', () => JSON.parse('{'))), SyntaxError)
 })
 
 type Export = { kind: 'export' | 'break'; replyTo: Ref<Message> } | { kind: 'get' | 'crash' }
@@ -185,7 +191,7 @@ t.test('postpone: a request arrives behind it → the request goes first; correl
 t.test('postpone: too many, too late, a crash before or in the slice → each caller is told, as without the budget', async t => {
   const { r, ref, handled, ask } = exporter()
   const many = Array.from({ length: limits.postponedPerActorMax - 1 }, () => ask('export'))
-  const replies = await r.clock.until(Promise.all([...many, ask('export', 5), ask('export')]))
+  const replies = await r.clock.until(Promise.all([...many, ask('export', 2), ask('export')]))
   t.same(replies, [...many.map(() => 'exported'), 'timeout', 'overloaded'])
   r.clock.advance(100)
   t.equal(handled.length, many.length)

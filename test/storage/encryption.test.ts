@@ -5,6 +5,7 @@ import t from 'tap'
 import { readConfiguration } from '../../deploy/configuration/configuration.ts'
 import { NeededKeys, readRecordKeys } from '../../deploy/disk/host-encryption.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
+import { ActorSystem } from '../../runtime/actor-system.ts'
 import { keyIdOf, RecordCipher, UnknownKey } from '../../storage/record-cipher.ts'
 import { plainFrames } from '../../storage/record.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
@@ -79,7 +80,8 @@ t.test(
     const harness = new LmdbHarness({ sealAfterMs: 5, frames: cipher }, directory, { frames: cipher, compression: 'deflate' })
     t.teardown(() => harness.end())
     const store = await harness.open()
-    const renewal = new RecordRenewal(store, 1)
+    const system = new ActorSystem()
+    const renewal = new RecordRenewal(store, 1, slice => system.background('renewal', slice))
     const all = (): unknown => [...scanAll(store, 0, 50), ...scanAll(store, 1, 50)].sort()
     for (const present of [first, second]) {
       cipher.renew([present, first])

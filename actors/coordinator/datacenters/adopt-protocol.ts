@@ -10,7 +10,14 @@ export type AdoptMessage =
    * Handled by the coordinator: gives a record from another datacenter to the owners here. The reply is `adopted` once a quorum
    * of them has flushed it, otherwise `not-adopted`; the sender may then retry.
    */
-  | { readonly kind: 'adopt'; readonly key: Key; readonly siblings: Uint8Array; readonly replyTo: Ref<AdoptReply> }
+  | {
+      readonly kind: 'adopt'
+      readonly key: Key
+      readonly siblings: Uint8Array
+      /** Set for a write from the backlog: it waits for the thread's budget. */
+      readonly work?: string
+      readonly replyTo: Ref<AdoptReply>
+    }
   /**
    * Handled by the coordinator: lists the writes that this thread still owes to other datacenters. The reply is `owed-listed`.
    */
