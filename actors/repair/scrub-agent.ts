@@ -4,7 +4,9 @@ import { limits } from '../../model/limits.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { vnodeNameOf } from '../ring/ring-view.ts'
 import { scrubDefaults } from '../ring/system-resources.ts'
+import type { ScrubMark } from '../vnode/damage-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
+import { drawn, rhythms } from './work-item.ts'
 import { endWork, selfIn, workerBehaviour, type WorkerContext, type WorkerState } from './worker.ts'
 
 type ScrubMessage = VnodeReply | { readonly kind: 'next' } | { readonly kind: 'late'; readonly page: number }
@@ -14,6 +16,10 @@ interface ScrubState extends WorkerState {
   /** Partitions still to be read, in reverse order; undefined until the ring is known. */
   partitions: number[] | undefined
   after: Key | undefined
+  /** Set after a start, until the stored mark has been read. */
+  isResuming: boolean
+  /** When the mark was last stored, on the monotonic clock. */
+  markedMs: number
   /** Number of the page that was requested. */
   page: number
   attempts: number
@@ -24,12 +30,15 @@ interface ScrubState extends WorkerState {
 const firstPage = 1
 const pageMs = 5_000
 const attemptsMax = 3
+/** How often a pass stores its place. */
+const markMs = 5_000
 /** Added to the size of each record, because many small records take time too. */
 const keyBytes = 64
 
 /**
  * Worker for `scrub/THREAD`: reads every record of a data thread at a limited pace. Disk errors are thus found while other
- * replicas still have the data. The thread's vnodes verify the checksums and have damaged records repaired.
+ * replicas still have the data. The thread's vnodes verify the checksums and have damaged records repaired. After a start,
+ * the stored mark says whether a pass was interrupted, or when the next one is due.
  * @see Schroeder, Damouras, Gill: Understanding latent sector errors and how to protect against them (FAST 2010)
  */
 export const scrubAgent = workerBehaviour<ScrubState, ScrubMessage>({
@@ -39,6 +48,8 @@ export const scrubAgent = workerBehaviour<ScrubState, ScrubMessage>({
     ...state,
     partitions: undefined,
     after: undefined,
+    isResuming: state.args.afterReturn === true,
+    markedMs: Number.NEGATIVE_INFINITY,
     page: firstPage,
     attempts: 0,
     figures: { partitions: 0, keys: 0, bytes: 0, corrupt: 0, skipped: 0 },
@@ -50,11 +61,10 @@ export const scrubAgent = workerBehaviour<ScrubState, ScrubMessage>({
   takeCluster(state, { view }, _before, context) {
     const self = selfIn(state, context)
     if (state.partitions !== undefined || self === undefined) return
-    const index = Number(state.args.subject.slice('data-'.length))
     state.partitions = []
     // Read every partition, owned or not: hints and strays are in the others.
     for (let partition = view.partitions - 1; partition >= 0; partition--) {
-      if (partition % self.threads === index) state.partitions.push(partition)
+      if (partition % self.threads === indexOf(state)) state.partitions.push(partition)
     }
     ask(state, context)
   },
@@ -67,6 +77,8 @@ export const scrubAgent = workerBehaviour<ScrubState, ScrubMessage>({
         return message.page === state.page ? retryOrSkip(state, context) : undefined
       case 'scrubbed':
         return context.correlation === state.page ? takePage(state, message, context) : undefined
+      case 'scrub-mark':
+        return context.correlation === state.page ? resume(state, message.mark, context) : undefined
       default:
     }
   },
@@ -79,23 +91,62 @@ export const scrubAgent = workerBehaviour<ScrubState, ScrubMessage>({
   summary: state => ({ job: state.args.job, left: state.partitions?.length ?? null, ...state.figures })
 })
 
+/** The number of the thread, which is also that of its first partition. */
+function indexOf({ args }: ScrubState): number {
+  return Number(args.subject.slice('data-'.length))
+}
+
+function vnodeOf({ args }: ScrubState, partition: number, { host }: ScrubContext): Ref<VnodeMessage> {
+  return refTo(addressOf(threadAddressOf(host, args.subject), vnodeNameOf(partition)))
+}
+
 function ask(state: ScrubState, context: ScrubContext): void {
   const partition = state.partitions?.at(-1)
   if (partition === undefined) {
     // If there are more damaged records than vnodes can track, another pass finds the rest.
-    return endWork(state, state.figures, state.figures.corrupt > limits.quarantineMax ? 'again' : 'done', context)
+    const { againMs, periodMs } = rhythms.scrub
+    const restMs = drawn(state.figures.corrupt > limits.quarantineMax ? againMs : periodMs, context.random())
+    return rest(state, restMs, false, context)
   }
   const page = ++state.page
-  const address = addressOf(threadAddressOf(context.host, state.args.subject), vnodeNameOf(partition))
-  const to: Ref<VnodeMessage> = refTo(address)
-  context.send(to, { kind: 'scrub', after: state.after, replyTo: context.replyRef<VnodeReply>(page) }, pageMs)
+  const { after } = state
+  const replyTo = context.replyRef<VnodeReply>(page)
+  if (!state.isResuming && context.now() >= state.markedMs + markMs) store(state, { dueMs: 0, partition, after }, context)
+  const message: VnodeMessage = state.isResuming ? { kind: 'read-scrub-mark', replyTo } : { kind: 'scrub', after, replyTo }
+  context.send(vnodeOf(state, partition, context), message, pageMs)
   context.after(pageMs, { kind: 'late', page })
+}
+
+function store(state: ScrubState, mark: ScrubMark, context: ScrubContext): void {
+  state.markedMs = context.now()
+  context.signal(vnodeOf(state, indexOf(state), context), { kind: 'mark-scrub', mark })
+}
+
+/** Ends this run. @param isPart it has read nothing */
+function rest(state: ScrubState, restMs: number, isPart: boolean, context: ScrubContext): void {
+  store(state, { dueMs: context.wallMs() + restMs, partition: 0 }, context)
+  endWork(state, state.figures, 'done', context, isPart, restMs)
+}
+
+function resume(state: ScrubState, mark: ScrubMark | undefined, context: ScrubContext): void {
+  const { periodMs } = rhythms.scrub
+  state.isResuming = false
+  state.attempts = 0
+  // Hosts that started together do not scrub together.
+  if (mark === undefined) return rest(state, periodMs * context.random(), true, context)
+  // A mark from a clock that was ahead must not stop the scrub for long.
+  const restMs = Math.min(mark.dueMs - context.wallMs(), drawn(periodMs, 1))
+  if (restMs > 0) return rest(state, restMs, true, context)
+  state.partitions = state.partitions!.filter(partition => partition >= mark.partition)
+  if (state.partitions.at(-1) === mark.partition) state.after = mark.after
+  ask(state, context)
 }
 
 function retryOrSkip(state: ScrubState, context: ScrubContext): void {
   if (++state.attempts < attemptsMax) return ask(state, context)
   const partition = state.partitions?.pop()
   state.after = undefined
+  state.isResuming = false
   state.attempts = 0
   state.figures.skipped++
   context.log.warn({ job: state.args.job, partition }, 'skipping a partition that does not answer until the next pass')

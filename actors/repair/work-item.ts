@@ -29,7 +29,7 @@ interface Rhythm {
   readonly periodMs: number
   /** Delay after a run that left something to do. */
   readonly againMs: number
-  /** Longest delay before the first run. */
+  /** Longest delay before the first run. For the scrub it is the mean, since a host that has just started has more urgent work. */
   readonly firstMs: number
   /** Delay after the item's host came back, or the ring changed. */
   readonly backMs: number
@@ -38,7 +38,8 @@ interface Rhythm {
 export const rhythms: Readonly<Record<WorkKind, Rhythm>> = {
   handoff: { yieldMs: 0, periodMs: 60_000, againMs: 1_000, firstMs: 1_000, backMs: 200 },
   exchange: { yieldMs: 30_000, periodMs: 20_000, againMs: 2_000, firstMs: 10_000, backMs: 4_000 },
-  scrub: { yieldMs: 600_000, periodMs: 86_400_000, againMs: 5_000, firstMs: 86_400_000, backMs: 86_400_000 },
+  // The first run reads the stored schedule.
+  scrub: { yieldMs: 600_000, periodMs: 86_400_000, againMs: 5_000, firstMs: 600_000, backMs: 86_400_000 },
   // A run does not end by itself: it lasts as long as this host is the leader.
   scale: { yieldMs: 0, periodMs: 1_000, againMs: 1_000, firstMs: 1_000, backMs: 1_000 },
   replicate: { yieldMs: 0, periodMs: 8_000, againMs: 1_000, firstMs: 4_000, backMs: 300 },
@@ -76,7 +77,7 @@ export function drawn(ms: number, chance: number): number {
 export function itemOf({ job, kind, subject, isReady, incarnation }: WorkWanted, nowMs: number, chance: number): KeptItem {
   const { yieldMs, firstMs } = rhythms[kind]
   return {
-    ...leasable(yieldMs, nowMs + firstMs * chance, isReady),
+    ...leasable(yieldMs, nowMs + (kind === 'scrub' ? drawn(firstMs, chance) : firstMs * chance), isReady),
     job,
     kind,
     subject,

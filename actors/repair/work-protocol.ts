@@ -56,6 +56,8 @@ export type WorkMessage =
       readonly again: boolean
       /** Whether the run covered only some partitions, as it does after a host has come back. A full run follows soon. */
       readonly isPart?: boolean
+      /** Time until the next run, if the worker keeps its own schedule. */
+      readonly restMs?: number
     }
   /**
    * Sent by the coordinators of this host, which have hints for the hosts with these uids. Their handoffs run soon, and are

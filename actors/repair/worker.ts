@@ -116,16 +116,26 @@ export function tellOwn<M extends Message>(
 /**
  * Reports the outcome to the work keeper, and exits.
  * @param isPart the run covered only some partitions, as it does after a host has come back
+ * @param restMs time until the next run; by default the rhythm of the kind decides
  */
 export function endWork<M extends Message, R>(
   { args: { job, fence } }: Pick<WorkerState, 'args'>,
   figures: WorkFigures,
   outcome: Outcome,
   context: Context<M, R>,
-  isPart = false
+  isPart = false,
+  restMs?: number
 ): void {
   const again = outcome === 'again'
-  context.signal(keeperOf(context), { kind: 'done', job, fence, figures: { ...figures }, again, ...(isPart && { isPart }) })
+  context.signal(keeperOf(context), {
+    kind: 'done',
+    job,
+    fence,
+    figures: { ...figures },
+    again,
+    ...(isPart && { isPart }),
+    ...(restMs !== undefined && { restMs })
+  })
   context.exit('normal')
 }
 

@@ -9,13 +9,15 @@ import type { Counter } from '../../runtime/metrics.ts'
 import { type Completion, CorruptRecord, readIfSound } from '../../storage/record-store.ts'
 import type { RepairWanted } from '../repair/record-repairer-protocol.ts'
 import { acknowledge, SettledWrites } from './acknowledgement.ts'
-import type { NoteRepair, RepairMessage, RepairReply } from './damage-protocol.ts'
+import type { NoteRepair, RepairMessage, RepairReply, ScrubMark } from './damage-protocol.ts'
 import type { Settlement } from './floor-protocol.ts'
 import { noteExpiry, type VnodeContext } from './store-resources.ts'
 import type { Failed, VnodeMessage } from './vnode-protocol.ts'
 import type { VnodeTree } from './vnode-tree.ts'
 
-const scrubPairs = 64
+const scrubPairs = 128
+const scrubMarkKey = '\0c' as Key
+const ignored: Completion = Object.freeze({ settled() {} })
 /** How often to remind the repairer, which forgets its queue when it restarts. */
 const remindMs = 10_000
 
@@ -52,7 +54,14 @@ export class VnodeRepair {
   receive(message: RepairMessage, context: VnodeContext): void {
     switch (message.kind) {
       case 'scrub':
-        return this.#scrub(message.after, message.replyTo, context)
+        return context.postpone('scrub', message) ? undefined : this.#scrub(message.after, message.replyTo, context)
+      case 'mark-scrub':
+        return this.#mark(message.mark, context)
+      case 'read-scrub-mark': {
+        const record = readIfSound(context.resources.store, this.#partition, scrubMarkKey)
+        const mark = record && (JSON.parse(Buffer.from(record).toString()) as ScrubMark)
+        return context.send(message.replyTo, { kind: 'scrub-mark', mark })
+      }
       case 'repair-record':
         return this.#write(message.key, message.siblings, message.replyTo, context)
       case 'remind':
@@ -94,7 +103,8 @@ export class VnodeRepair {
 
   #repairIfNote(key: Key, message: string, context: VnodeContext): boolean {
     if (key > systemKeysEnd) return false
-    const outcome = this.#repairNote(key)
+    if (key === scrubMarkKey) this.#mark({ dueMs: 0, partition: 0 }, context)
+    const outcome = key === scrubMarkKey ? 'repaired' : this.#repairNote(key)
     if (outcome === 'no-note') return false
     this.#corrupt.add()
     if (outcome === 'repaired') this.#repaired.add()
@@ -113,6 +123,10 @@ export class VnodeRepair {
     for (const key of this.#quarantine) tellRepairer(this.#partition, key, context)
     this.#isReminding = this.#quarantine.size > 0
     if (this.#isReminding) context.after(remindMs, { kind: 'remind' })
+  }
+
+  #mark(mark: ScrubMark, { resources }: VnodeContext): void {
+    resources.store.write(this.#partition, scrubMarkKey, Buffer.from(JSON.stringify(mark)), 'committed', ignored)
   }
 
   #scrub(after: Key | undefined, replyTo: Ref<RepairReply | Settlement>, context: VnodeContext): void {

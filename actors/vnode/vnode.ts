@@ -190,6 +190,8 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'forget-listed':
       return state.tree.receive(message, key => state.floors.vectorFor(key), context)
     case 'scrub':
+    case 'mark-scrub':
+    case 'read-scrub-mark':
     case 'repair-record':
     case 'remind':
       return state.repair.receive(message, context)

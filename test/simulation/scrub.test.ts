@@ -2,6 +2,7 @@ import t from 'tap'
 import { scrubAgent } from '../../actors/repair/scrub-agent.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import type { WorkKeeperArguments } from '../../actors/repair/work-keeper.ts'
+import { recordOf } from '../actors/records.ts'
 import { servingCluster } from './serving-cluster.ts'
 import { areEqual, sumOf } from './exchange-cluster.ts'
 
@@ -27,3 +28,31 @@ t.test('I4: scrub: damaged records that are never read → all are found, and ea
   t.equal(scrubs.length, cluster.threads)
   t.same(cluster.crashes, [])
 })
+
+t.test(
+  'scrub: a host restarts during a pass, after it, and two days later → it continues, waits, and begins the next',
+  async t => {
+    const { cluster, client } = servingCluster({ seed: 32, hosts: 1, threads: 1, partitions, workBehaviours: behaviours })
+    const record = recordOf(2 ** 20 + 1, 1, { value: Buffer.alloc(10_000) })
+    const keys = Array.from({ length: 8_000 }, (_, index) => keyOfText('b', `k${index}`))
+    const { disk } = cluster.machine('h1')
+    disk.write(keys.map(key => ({ partition: partitionOf(positionOf(key), partitions), key, record })))
+    disk.flush()
+    const total = keys.length * record.length
+    const shareRead = (): number => sumOf(cluster, 'scrub_bytes_total') / total
+    const shareAfterRestart = (skewMs: number): number => {
+      cluster.kill('h1', true)
+      cluster.host('h1').skew(skewMs)
+      cluster.start('h1')
+      cluster.clock.run(cluster.clock.now() + 770_000)
+      return shareRead()
+    }
+    client.work('h1', replyTo => ({ kind: 'run', kinds: ['scrub'], replyTo }))
+    t.ok(cluster.simulation.runUntil(() => shareRead() > 0.8, 60_000))
+    const rest = shareAfterRestart(0)
+    t.ok(rest > 0.15 && rest < 0.6, `it read ${rest} of the records`)
+    t.equal(shareAfterRestart(0), 0)
+    t.ok(shareAfterRestart(2 * 86_400_000) >= 1)
+    t.same(cluster.crashes, [])
+  }
+)
