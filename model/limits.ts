@@ -210,6 +210,8 @@ export const limits = Object.freeze({
   logBatchBytesMax: 4 * 1024 * 1024,
   /** Bytes in the memory table above which writes are refused until the table writer has caught up. */
   memoryTableBytesMax: 128 * 1024 * 1024,
+  /** Share of that which transfers may fill. */
+  bulkMemoryShare: 3 / 16,
   listPageMax: 1_000,
   batchOperationsMax: 1_000,
   /** Size of the reply to a batch over HTTP, in bytes. */

@@ -198,11 +198,12 @@ export class CommitLog {
 
   #armSeal(): void {
     clearTimeout(this.#sealTimer)
-    this.#sealTimer = setTimeout(this.#sealPlanned, this.#options.sealAfterMs)
+    this.#sealTimer = setTimeout(this.sealPlanned, this.#options.sealAfterMs)
     this.#sealTimer.unref()
   }
 
-  readonly #sealPlanned = (): void => {
+  /** Ends the current segment, unless an earlier one is still being written. */
+  readonly sealPlanned = (): void => {
     if (this.#segment === undefined || this.#segment !== this.#planned) return
     this.#nextSegment()
     this.#wake()

@@ -258,9 +258,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     }
   }
 
-  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key): StorePage {
+  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key, bytesMax = scanPageBytesMax): StorePage {
     const newer = this.#memory.after(partition, after, end)
-    const page = mergedPage(this.#table, newer, partition, after, end, pairsMax, this.#frames)
+    const page = mergedPage(this.#table, newer, partition, after, end, pairsMax, bytesMax, this.#frames)
     this.#corruptRecords += page.corrupt.length
     if (page.next !== undefined) this.prefetcher.scanned(partition, page.next, page.pairs.length)
     return page
@@ -290,6 +290,13 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   /** Whether all writes of a log segment and of earlier ones are in the table. */
   hasMoved(segment: number): boolean {
     return this.#memory.hasMoved(segment)
+  }
+
+  makeRoom(): boolean {
+    const bytesMax = this.#memoryBytesMax * limits.bulkMemoryShare
+    // One segment gathers while two are on their way to the table.
+    if (this.#memory.newestBytes >= bytesMax / 3) this.#log.sealPlanned()
+    return this.#memory.bytes < bytesMax
   }
 
   figures(): StoreFigures {
@@ -363,6 +370,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   }
 }
 
+const withoutCopies = { decoder: { value: { decode: (bytes: Buffer) => bytes } }, decoderCopies: { value: true } }
+
 /**
  * Reads one page of a partition, in which entries of the memory table override those of the table.
  * @param newer the memory table's entries after `after`, sorted by key
@@ -374,10 +383,12 @@ function mergedPage(
   after: Key | undefined,
   end: Key | undefined,
   pairsMax: number,
+  bytesMax: number,
   frames: RecordFrames
 ): StorePage {
   const prefix = tablePrefix(partition)
-  const range = table.getRange({
+  // Each record is verified and copied before the next is read, so the library need not copy it too.
+  const range = (Object.create(table, withoutCopies) as Table).getRange({
     start: after === undefined ? prefix : `${prefix}${after}\0`,
     end: end === undefined ? endOfPairs(partition) : prefix + end
   })
@@ -393,7 +404,7 @@ function mergedPage(
       const newest = newer[at]
       const storedKey = stored.done === true ? undefined : (stored.value.key.slice(tablePrefixCharacters) as Key)
       if (newest === undefined && storedKey === undefined) return { pairs, corrupt, next: undefined }
-      if (pairs.length + corrupt.length >= pairsMax || bytes >= scanPageBytesMax) return { pairs, corrupt, next: last }
+      if (pairs.length + corrupt.length >= pairsMax || bytes >= bytesMax) return { pairs, corrupt, next: last }
       const fromMemory = newest !== undefined && (storedKey === undefined || newest.key <= storedKey)
       if (fromMemory) {
         at++

@@ -191,7 +191,7 @@ export class MemoryStore implements RecordStore {
     if (this.#closing !== undefined && !this.#isWriting) this.#closing()
   }
 
-  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key): StorePage {
+  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key, bytesMax = scanPageBytesMax): StorePage {
     const stored = this.#disk.pairs(partition)
     const newer = this.#memory.after(partition, after, end)
     const records = new Map<Key, Uint8Array | undefined>()
@@ -205,7 +205,7 @@ export class MemoryStore implements RecordStore {
     for (const key of [...records.keys()].sort()) {
       const record = records.get(key)
       if (record === undefined) continue
-      if (pairs.length + corrupt.length >= pairsMax || bytes >= scanPageBytesMax) return { pairs, corrupt, next: last }
+      if (pairs.length + corrupt.length >= pairsMax || bytes >= bytesMax) return { pairs, corrupt, next: last }
       last = key
       bytes += record.length
       if (!fromMemory.has(key) && this.#disk.isCorrupt(partition, key)) corrupt.push(key)
@@ -213,6 +213,10 @@ export class MemoryStore implements RecordStore {
     }
     this.#corruptRecords += corrupt.length
     return { pairs, corrupt, next: undefined }
+  }
+
+  makeRoom(): boolean {
+    return this.#memory.bytes < (this.#options.memoryTableBytesMax ?? limits.memoryTableBytesMax) * limits.bulkMemoryShare
   }
 
   figures(): StoreFigures {

@@ -87,6 +87,10 @@ export class MemoryTable {
     return this.#generations[0]?.number ?? 0
   }
 
+  get newestBytes(): number {
+    return this.#generations[0]?.bytes ?? 0
+  }
+
   /** Whether LMDB has all writes of segment `number` and older ones. */
   hasMoved(number: number): boolean {
     return this.#generations.every(generation => generation.number > number || generation.pairs === 0)

@@ -31,7 +31,7 @@ export interface StorePage {
   readonly next: Key | undefined
 }
 
-/** A page of a scan ends early once its records reach this size. */
+/** A page of a scan ends early once its records reach this size, unless it sets `bytesMax`. */
 export const scanPageBytesMax = 4 * 1024 * 1024
 
 export interface StoreFigures {
@@ -85,7 +85,12 @@ export interface RecordStore {
    */
   readonly failures: number
   /** Pairs of one partition in key order, starting after `after`. Keys from `end` on are not read. */
-  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key): StorePage
+  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key, bytesMax?: number): StorePage
+  /**
+   * Call it before each page of bulk writes. It sends what has gathered to the table early, so that it leaves memory.
+   * @returns false while the table lags behind; the caller should wait, and leave the rest of the memory table to requests
+   */
+  makeRoom(): boolean
   figures(): StoreFigures
   /** Settles everything, flushes and closes the store. */
   close(): Promise<void>

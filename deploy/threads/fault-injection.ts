@@ -57,8 +57,12 @@ export class FaultyStore implements RecordStore {
     return this.#store.failures
   }
 
-  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key): StorePage {
-    return this.#store.scan(partition, after, pairsMax, end)
+  scan(...range: Parameters<RecordStore['scan']>): StorePage {
+    return this.#store.scan(...range)
+  }
+
+  makeRoom(): boolean {
+    return this.#store.makeRoom()
   }
 
   figures(): StoreFigures {

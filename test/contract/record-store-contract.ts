@@ -109,6 +109,15 @@ export function storeContract(t: Test, newHarness: () => Promise<StoreHarness>):
     t.equal(await drop(store, 1, keyOfText('b', 'never there')), undefined, 'erasing an absent key succeeds')
   })
 
+  withStore('a scan with a limit of bytes → ends with the record that reaches it', async (t, store, harness) => {
+    const keys = ['a', 'b', 'c', 'd'].map(name => keyOfText('b', name))
+    for (const key of keys) await put(store, 1, key, Buffer.alloc(100_000, key))
+    await harness.settled(store)
+    const { pairs, next } = store.scan(1, undefined, 10, undefined, 150_000)
+    t.equal(next, keys[1])
+    t.ok(pairs.length === 2 && pairs.every(({ key, record }) => Buffer.alloc(100_000, key).equals(record)))
+  })
+
   withStore(
     'a scan over old and new records → all of this partition, in key order, with any page size',
     async (t, store, harness) => {
