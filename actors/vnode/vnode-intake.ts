@@ -3,21 +3,22 @@ import { admitted, keptBeside } from '../../model/floor.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import type { Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
+import { limits } from '../../model/limits.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import { noteExpiry, type VnodeContext } from './store-resources.ts'
 import { mergedBytes } from './merged-bytes.ts'
+import { damagedFrame, decodeFrame, type FramedPair, scanFrame } from './record-frame.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
-import { SettledWrites } from './acknowledgement.ts'
+import { refuse, SettledWrites } from './acknowledgement.ts'
 import {
   type Failed,
   type IntakeMessage,
   type IntakeReply,
-  type KnownRecord,
   type Page,
   type PulledPage,
   type PullMessage,
   pullMs,
-  type TakenPair,
+  type Resolver,
   type VnodeReply
 } from './vnode-protocol.ts'
 import type { VnodeTree } from './vnode-tree.ts'
@@ -28,16 +29,18 @@ interface TakenPage {
   readonly writes: SettledWrites
   /** False if the store refused one of the writes at once. */
   isTaken: boolean
+  hasWritten: boolean
 }
 
-/** Records per page. A vnode reads or stores a whole page in one turn, and serves no requests meanwhile. */
-const pairsPerPage = 256
 /** Limit on this vnode's own keys that are compared in one turn. */
-const ownKeysMax = 256
+const ownKeysMax = 2 * limits.framePairsMax
+/** How often to check whether the store has room for the next page, and how long at most, so that a transfer never starves. */
+const roomCheckMs = 10
+const roomWaitMsMax = 2_000
 
 /**
- * Takes a partition over from an owner, page by page in key order. Each page is merged with the records here. If the owner's
- * floor covers a local version that the owner does not hold, that version was deleted, and is dropped. The floor therefore holds
+ * Takes a partition over from an owner, page by page in key order. A record is decoded only if its key is already here, or
+ * may have been purged here. If the owner's floor covers a local version that the owner does not hold, that version was deleted, and is dropped. The floor therefore holds
  * here too, for the keys compared so far. After the last page it holds for the whole partition, and is stored.
  * @see docs/decisions/0009-tombstones-by-floors.md
  */
@@ -49,6 +52,8 @@ export class VnodeIntake {
   #order: PullMessage | undefined
   /** Correlation id of the current request. Late replies to earlier requests have other ids. */
   #correlation = 0
+  /** Whether many keys of the last page were here already. If not, it is not worth telling the owner which are. */
+  #hasMany = false
 
   constructor(partition: number, tree: VnodeTree, floors: VnodeFloors) {
     this.#partition = partition
@@ -58,37 +63,37 @@ export class VnodeIntake {
 
   receive(message: IntakeMessage, context: VnodeContext): void {
     if (message.kind === 'take') this.#take(message, context)
-    else if (message.kind === 'pull-page') this.#ask(message, context)
+    else if (message.kind === 'pull-page') this.#ask((this.#order = message), 0, context)
+    else if (message.kind === 'pull-again') this.#ask(message.order, message.waitedMs, context)
     else this.#answered(message, context)
   }
 
   /** Pages travel from vnode to vnode, over the link between their threads. */
-  #ask(order: PullMessage, context: VnodeContext): void {
-    this.#order = order
-    const { after, source, isWhole } = order
-    const known = isWhole ? undefined : this.#known(order, context)
+  #ask(order: PullMessage, waitedMs: number, context: VnodeContext): void {
+    if (order !== this.#order) return
+    const { store } = context.resources
     const replyTo = context.replyRef<VnodeReply>(++this.#correlation)
-    context.send(source, { kind: 'scan', after, pairsMax: pairsPerPage, keysOnly: false, known, replyTo }, pullMs)
+    if (!store.makeRoom() && waitedMs < roomWaitMsMax)
+      return void context.after(roomCheckMs, { kind: 'pull-again', order, waitedMs: waitedMs + roomCheckMs })
+    const { after, source, isWhole } = order
+    const own = !isWhole && (after === undefined || this.#hasMany) ? scanFrame(store, this.#partition, after).pairs : []
+    const framed = { known: own.map(({ record }) => digestOf(record)) }
+    context.send(source, { kind: 'scan', after, pairsMax: limits.framePairsMax, keysOnly: false, framed, replyTo }, pullMs)
   }
 
   #answered(answer: Page | Failed, context: VnodeContext): void {
     const order = this.#order
-    if (order === undefined || context.correlation !== this.#correlation) return
+    if (order === undefined || context.correlation !== this.#correlation || context.postpone('transfer', answer)) return
     this.#order = undefined
     if (answer.kind === 'failed') return context.send(order.replyTo, answer)
-    context.send(order.replyTo, summaryOf(answer))
-    if ((answer.corrupt ?? 0) > 0 && !order.isWithoutFloors) return
-    const resolvers = new Map(order.resolvers)
-    const defaultResolver = context.resources.settings.defaults.resolver
-    const pairs: TakenPair[] = answer.pairs.map(({ key, siblings, digest }) => ({
-      key,
-      siblings,
-      digest,
-      resolver: resolvers.get(bucketOf(key)) ?? defaultResolver
-    }))
-    const { intake, after, replyTo } = order
+    const { intake, after, resolvers, replyTo } = order
+    const { frame, corrupt = 0, next: upTo } = answer
+    const pairs = frame === undefined ? answer.pairs : decodeFrame(frame)
+    if (pairs === undefined) return refuse(replyTo, damagedFrame, context)
+    context.send(replyTo, summaryOf(pairs, corrupt))
+    if (corrupt > 0 && !order.isWithoutFloors) return
     const floors = order.isWithoutFloors ? [] : (answer.floors ?? [])
-    context.send(context.self, { kind: 'take', intake, after, upTo: answer.next, pairs, floors, replyTo })
+    context.send(context.self, { kind: 'take', intake, after, upTo, pairs, resolvers, floors, replyTo })
   }
 
   /** The request did not reach the owner. */
@@ -97,12 +102,6 @@ export class VnodeIntake {
     if (order === undefined || context.correlation !== this.#correlation) return
     this.#order = undefined
     context.send(order.replyTo, { kind: 'pull-missed' })
-  }
-
-  /** Records that are already here, from an earlier attempt or ownership. The owner sends only their digests. */
-  #known({ after }: PullMessage, { resources }: VnodeContext): readonly KnownRecord[] | undefined {
-    const { pairs } = resources.store.scan(this.#partition, after ?? systemKeysEnd, pairsPerPage)
-    return pairs.length === 0 ? undefined : pairs.map(({ key, record }) => [key, digestOf(record)])
   }
 
   #take(message: Take, context: VnodeContext): void {
@@ -121,10 +120,14 @@ export class VnodeIntake {
       if (this.#floors.intake !== current) context.send(replyTo, lost)
       else this.#settled(message, own.upTo, why, context)
     }
-    const page: TakenPage = { writes: new SettledWrites(this.#partition, context, settle), isTaken: true }
-    for (const pair of pairs) {
-      this.#merge(pair, own.records.get(pair.key), page, context)
-      own.records.delete(pair.key)
+    const page: TakenPage = { writes: new SettledWrites(this.#partition, context, settle), isTaken: true, hasWritten: false }
+    this.#hasMany = own.records.size * 8 > pairs.length
+    for (const { key, siblings, digest } of pairs) {
+      const before = own.records.size === 0 ? undefined : own.records.get(key)
+      if (before !== undefined) own.records.delete(key)
+      if (digest !== undefined) this.#keep(key, before, before, page, context)
+      else if (before === undefined && this.#floors.vectorFor(key) === undefined) this.#keep(key, undefined, siblings, page, context)
+      else this.#merge(key, before, siblings, resolverOf(key, message, context), page, context)
     }
     for (const [key, record] of own.records) this.#compare(key, record, page, context)
     if (page.isTaken) current.cameTo(own.upTo)
@@ -137,25 +140,19 @@ export class VnodeIntake {
     upTo: Key | undefined,
     { resources }: VnodeContext
   ): { readonly records: Map<Key, Uint8Array>; readonly upTo: Key | undefined } {
-    const { pairs, corrupt, next } = resources.store.scan(this.#partition, after, ownKeysMax)
-    const isBehind = next === undefined || (upTo !== undefined && upTo < next)
-    const end = isBehind ? upTo : next
-    for (const key of corrupt) if (end === undefined || key <= end) throw new CorruptRecord(key, 'a scan found it')
-    const records = new Map<Key, Uint8Array>()
-    for (const { key, record } of pairs) if (end === undefined || key <= end) records.set(key, record)
-    return { records, upTo: end }
+    const end = upTo === undefined ? undefined : (`${upTo}\0` as Key)
+    const { pairs, corrupt, next } = resources.store.scan(this.#partition, after, ownKeysMax, end)
+    if (corrupt[0] !== undefined) throw new CorruptRecord(corrupt[0], 'a scan found it')
+    return { records: new Map(pairs.map(({ key, record }) => [key, record])), upTo: next ?? upTo }
   }
 
-  #merge(pair: TakenPair, before: Uint8Array | undefined, page: TakenPage, context: VnodeContext): void {
-    const { key, resolver } = pair
-    const siblings = pair.digest === undefined ? pair.siblings : before!
+  #merge(key: Key, before: Uint8Array | undefined, siblings: Uint8Array, resolver: Resolver, page: TakenPage, context: VnodeContext): void {
     const theirs = decodeSiblings(siblings)
     const floor = this.#floors.intake?.theirsFor(key)
     const own = before === undefined ? undefined : decodeSiblings(before)
     const kept = own === undefined || floor === undefined ? own : keptBeside(own, floor, theirs)
     const ownFloor = this.#floors.vectorFor(key)
     const taken = ownFloor === undefined ? theirs : admitted(ownFloor, kept, theirs, floor)
-    if (taken?.versions.some(({ tombstone }) => tombstone)) this.#floors.tombstoneCame(key)
     const ours = kept === own ? before : bytesOf(kept)
     if (taken === undefined) return this.#keep(key, before, ours, page, context)
     this.#keep(key, before, mergedBytes(ours, taken === theirs ? siblings : encodeSiblings(taken), resolver), page, context)
@@ -173,10 +170,15 @@ export class VnodeIntake {
   #keep(key: Key, before: Uint8Array | undefined, record: Uint8Array | undefined, page: TakenPage, context: VnodeContext): void {
     const { store } = context.resources
     if (record !== undefined) {
-      // An identical record is written again, because the one here may not be flushed yet.
+      // An identical record may not be flushed yet. One flushed write is enough for a page: it makes all earlier ones durable.
+      if (record === before && page.hasWritten) return
+      page.hasWritten = true
+      const { hasTombstone, expiresMs } = outlineOf(record)
       if (!store.write(this.#partition, key, record, 'flushed', page.writes.expect())) page.isTaken = false
       else this.#tree.changed(key, before, record)
-      noteExpiry(context.resources.shared, this.#partition, key, outlineOf(record).expiresMs)
+      if (record === before) return
+      if (hasTombstone) this.#floors.tombstoneCame(key)
+      noteExpiry(context.resources.shared, this.#partition, key, expiresMs)
     } else if (before !== undefined) {
       if (!store.erase(this.#partition, key, page.writes.expect())) page.isTaken = false
       else this.#tree.changed(key, before, undefined)
@@ -198,7 +200,7 @@ const lost: IntakeReply = Object.freeze({ kind: 'intake-lost' })
 const changed: IntakeReply = Object.freeze({ kind: 'intake-changed' })
 
 /** The owner leaves out records that this vnode already has. Checks that such a record is still here, unchanged. */
-function isAsKnown({ key, digest }: TakenPair, records: ReadonlyMap<Key, Uint8Array>): boolean {
+function isAsKnown({ key, digest }: FramedPair, records: ReadonlyMap<Key, Uint8Array>): boolean {
   if (digest === undefined) return true
   const record = records.get(key)
   return record !== undefined && digestOf(record) === digest
@@ -208,7 +210,12 @@ function bytesOf(siblings: Siblings | undefined): Uint8Array | undefined {
   return siblings === undefined ? undefined : encodeSiblings(siblings)
 }
 
-function summaryOf({ pairs, corrupt = 0 }: Page): PulledPage {
+function resolverOf(key: Key, { resolvers }: Take, { resources }: VnodeContext): Resolver {
+  const bucket = bucketOf(key)
+  return resolvers.find(([name]) => name === bucket)?.[1] ?? resources.settings.defaults.resolver
+}
+
+function summaryOf(pairs: readonly FramedPair[], corrupt: number): PulledPage {
   let whole = 0
   let bytes = 0
   for (const { key, siblings } of pairs) {

@@ -14,6 +14,7 @@ import type { FloorMessage, FloorReply, RestoreMessage } from './floor-protocol.
 import type { TreeMessage, TreeReply } from './merkle-protocol.ts'
 import type { OwedMessage, OwedReply } from './owed-protocol.ts'
 import type { PeekMessage } from './peek-protocol.ts'
+import type { FramedPair } from './record-frame.ts'
 import type { StrayMessage, StrayReply } from './stray-protocol.ts'
 import type { VoteMessage, VoteReply } from './vote-protocol.ts'
 import type { WriteCondition } from './write-condition.ts'
@@ -104,8 +105,8 @@ export type VnodeMessage =
       readonly keysOnly: boolean
       /** Limits the page to these buckets. Only for a vnode of the same host: earlier releases ignore it. */
       readonly buckets?: BucketChoice | undefined
-      /** Digests of records that the caller has. If a record here is the same, only its digest is returned. */
-      readonly known?: readonly KnownRecord[] | undefined
+      /** Set by a transfer: the page is wanted as a frame. Earlier releases ignore this, and reply with `pairs`. */
+      readonly framed?: FrameWanted | undefined
       /**
        * Limits the page to keys below these nodes of the Merkle tree, numbered as in `model/merkle-tree`; undefined: all keys. A
        * page may then be empty although more follow.
@@ -179,8 +180,9 @@ export interface Counted {
 /** A page of a partition, in key order. */
 export interface Page {
   readonly kind: 'page'
-  /** If `digest` is set, `siblings` is empty, because the caller already has them. */
-  readonly pairs: readonly { readonly key: Key; readonly siblings: Uint8Array; readonly digest?: number | undefined }[]
+  readonly pairs: readonly { readonly key: Key; readonly siblings: Uint8Array }[]
+  /** If set, it has the records and `pairs` is empty; see `encodeFrame`. */
+  readonly frame?: Uint8Array | undefined
   readonly next: Key | undefined
   /** Number of damaged records in this page. They are not in `pairs`. */
   readonly corrupt?: number | undefined
@@ -228,16 +230,10 @@ export interface HintInspected {
   readonly ageMs: number
 }
 
-/** A key, and the digest of the caller's record for it. */
-export type KnownRecord = readonly [key: Key, digest: number]
-
-/** A record of a partition that this host is taking over. */
-export interface TakenPair {
-  readonly key: Key
-  /** Empty if `digest` is set, which means that this host already has the record. */
-  readonly siblings: Uint8Array
-  readonly digest?: number | undefined
-  readonly resolver: Resolver
+/** What a vnode that takes a partition over has already, so that the owner need not send it. */
+export interface FrameWanted {
+  /** Digests of its next records. */
+  readonly known: readonly number[]
 }
 
 /**
@@ -276,6 +272,8 @@ export interface PulledPage {
 /** Messages for taking a partition over, handled by the vnode. */
 export type IntakeMessage =
   | PullMessage
+  /** Timer of the vnode: the store may have room for the page now. */
+  | { readonly kind: 'pull-again'; readonly order: PullMessage; readonly waitedMs: number }
   /** The owner's reply to `scan`. */
   | Page
   | Failed
@@ -292,7 +290,8 @@ export type IntakeMessage =
       /** Last key of this page; undefined if it is the last page. */
       readonly upTo: Key | undefined
       /** In key order. */
-      readonly pairs: readonly TakenPair[]
+      readonly pairs: readonly FramedPair[]
+      readonly resolvers: PullMessage['resolvers']
       /** The owner's floors when the page was read; for the first page, before any of its records was read. */
       readonly floors: readonly KeptFloor[]
       readonly replyTo: Ref<VnodeReply>

@@ -5,9 +5,10 @@ import { NodeSet } from '../../model/node-set.ts'
 import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
 import { scanChosen } from './chosen-keys.ts'
+import { encodeFrame, type FramedPair, scanFrame } from './record-frame.ts'
 import type { VnodeContext } from './store-resources.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
-import type { VnodeMessage } from './vnode-protocol.ts'
+import type { FrameWanted, VnodeMessage } from './vnode-protocol.ts'
 import type { VnodeRepair } from './vnode-repair.ts'
 
 interface Scanned {
@@ -16,13 +17,16 @@ interface Scanned {
   readonly floors: VnodeFloors
 }
 
+type Scan = Extract<VnodeMessage, { kind: 'scan' }>
+
 const nothing = new Uint8Array(0)
 const pageBytesMax = 256 * 1024
 /** Limit on the records counted in one turn. */
 const countedMax = 1_000
 
-/** Returns one page of the partition in key order, filtered by `buckets`, `known` and `below`. */
-export function scan(state: Scanned, message: Extract<VnodeMessage, { kind: 'scan' }>, context: VnodeContext): void {
+/** Returns one page of the partition in key order, filtered by `buckets` and `below`. */
+export function scan(state: Scanned, message: Scan, context: VnodeContext): void {
+  if (message.framed !== undefined) return sendFrame(state, message, message.framed, context)
   // A listing asks for one key more than fits on its page, to see whether more follow.
   const pairsMax = Math.min(message.pairsMax, limits.listPageMax + 1)
   const { store } = context.resources
@@ -33,27 +37,38 @@ export function scan(state: Scanned, message: Extract<VnodeMessage, { kind: 'sca
       ? store.scan(state.partition, after, pairsMax)
       : scanChosen(store, state.partition, after, pairsMax, buckets)
   if (page.corrupt.length > 0) state.repair.foundAll(page.corrupt, context)
-  const known = message.known === undefined ? undefined : new Map(message.known)
-  const pairs: { key: Key; siblings: Uint8Array; digest?: number }[] = []
+  const pairs: { key: Key; siblings: Uint8Array }[] = []
   let { next } = page
   let bytes = 0
   const wanted = message.below === undefined ? undefined : new NodeSet(message.below)
   for (const { key, record } of page.pairs) {
     if (wanted?.has(key) === false) continue
-    const own = known?.has(key) === true ? digestOf(record) : undefined
-    const digest = own === known?.get(key) ? own : undefined
-    bytes += key.length + (message.keysOnly || digest !== undefined ? 0 : record.length)
+    bytes += key.length + (message.keysOnly ? 0 : record.length)
     // A page is a single bus message, so it ends early if the records are large.
     if (bytes > pageBytesMax && pairs.length > 0) {
       next = pairs.at(-1)?.key
       break
     }
-    if (digest !== undefined) pairs.push({ key, siblings: nothing, digest })
-    else if (!message.keysOnly) pairs.push({ key, siblings: record })
+    if (!message.keysOnly) pairs.push({ key, siblings: record })
     else if (hasValue(decodeSiblings(record), context.wallMs())) pairs.push({ key, siblings: nothing })
   }
   const floors = !message.keysOnly && state.floors.isAny ? state.floors.kept : undefined
   context.send(message.replyTo, { kind: 'page', pairs, next, corrupt: page.corrupt.length, floors })
+}
+
+/** Sends the next records to a host that takes the partition over. Of those that it has already, only the digest is sent. */
+function sendFrame({ partition, repair, floors }: Scanned, message: Scan, wanted: FrameWanted, context: VnodeContext): void {
+  if (context.postpone('transfer', message)) return
+  const { pairs, corrupt, next } = scanFrame(context.resources.store, partition, message.after)
+  repair.foundAll(corrupt, context)
+  const known = new Set(wanted.known)
+  const frame = encodeFrame(
+    pairs.map(({ key, record }): FramedPair => {
+      const digest = known.size > 0 ? digestOf(record) : -1
+      return known.has(digest) ? { key, siblings: nothing, digest } : { key, siblings: record, digest: undefined }
+    })
+  )
+  context.send(message.replyTo, { kind: 'page', pairs: [], frame, next, corrupt: corrupt.length, floors: floors.kept })
 }
 
 /** Counts the live keys of the next records by bucket. */

@@ -204,6 +204,7 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'sweep-slice':
       return state.floors.receive(message, context)
     case 'pull-page':
+    case 'pull-again':
     case 'page':
     case 'failed':
     case 'take':

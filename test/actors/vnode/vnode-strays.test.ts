@@ -24,7 +24,7 @@ const replicate =
   (siblings: Uint8Array): Request =>
   replyTo => ({ kind: 'replicate', key, siblings, resolver: 'siblings', durability: 'flushed', replyTo })
 const take = (more: Partial<Extract<VnodeMessage, { kind: 'take' }>> = {}): Request => {
-  const page = { intake: 'i', after: undefined, upTo: undefined, pairs: [], floors: [] }
+  const page = { intake: 'i', after: undefined, upTo: undefined, pairs: [], resolvers: [], floors: [] }
   return replyTo => ({ kind: 'take', ...page, ...more, replyTo })
 }
 const write: Request = replyTo => ({
@@ -168,7 +168,7 @@ t.test('strays: reads and hints → the token stays valid; a crash of the vnode 
 
 t.test('I18: clearing begins while a partition is taken over → the intake is lost, including its last page', async t => {
   const rig = rigWithRecord()
-  rig.sendToVnode(take({ pairs: [{ key, siblings: recordBy('h2', 4), resolver: 'siblings' }] }))
+  rig.sendToVnode(take({ pairs: [{ key, siblings: recordBy('h2', 4) }] }))
   rig.sendToVnode(begin)
   rig.run(10)
   const kinds = (rig.replies.splice(0) as unknown as VnodeReply[]).map(({ kind }) => kind)
@@ -179,7 +179,7 @@ t.test(
   'I12: clearing begins while a floor that was taken over is being written → refused, and the floor stays valid',
   async t => {
     const rig = rigWithRecord()
-    rig.sendToVnode(take({ floors: [floor], pairs: [{ key, siblings: record, resolver: 'siblings' }] }))
+    rig.sendToVnode(take({ floors: [floor], pairs: [{ key, siblings: record }] }))
     rig.run(1.5)
     rig.sendToVnode(begin)
     rig.run(10)
@@ -191,9 +191,9 @@ t.test(
 
 t.test('I12: the source of a takeover drops its floors between two pages → the intake starts over', async t => {
   const rig = rigWithRecord()
-  t.match(ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record, resolver: 'siblings' }], floors: [floor] })), {})
+  t.match(ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), {})
   t.match(ask(rig, 'intake-lost', take({ after: key, floors: [] })), {})
-  t.match(ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record, resolver: 'siblings' }], floors: [floor] })), {})
+  t.match(ask(rig, 'taken', take({ upTo: key, pairs: [{ key, siblings: record }], floors: [floor] })), {})
   const raised = { ...floor, vector: [floor.vector[0]!, 60] }
   t.match(ask(rig, 'taken', take({ after: key, floors: [raised] })), {}, 'a raised floor is accepted')
 })

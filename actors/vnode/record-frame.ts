@@ -1,0 +1,62 @@
+import { crc32 } from 'node:zlib'
+import { MalformedFrame, Reader, Writer } from '../../bus/codec.ts'
+import { fault } from '../../model/fault.ts'
+import { type Key, systemKeysEnd } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import type { RecordStore, StorePage } from '../../storage/record-store.ts'
+
+/** A record as a store holds it, after its checksum was verified and without encryption. */
+export interface FramedPair {
+  readonly key: Key
+  /** Empty if `digest` is set, which means that the receiver already has the record. */
+  readonly siblings: Uint8Array
+  readonly digest?: number | undefined
+}
+
+export const damagedFrame = fault('unavailable', 'a frame of records fails its checksum: send it again', { outcome: 'refused' })
+
+const checksumBytes = 4
+/** Two lengths and a digest. */
+const overheadBytesMax = 16
+
+/** The users' records after `after` that fill one frame. */
+export function scanFrame(store: RecordStore, partition: number, after: Key | undefined): StorePage {
+  return store.scan(partition, after ?? systemKeysEnd, limits.framePairsMax, undefined, limits.frameBytes)
+}
+
+/**
+ * Packs records into one message, without decoding them: a CRC-32 of the rest, then each key and record with its length. An empty
+ * record is followed by its digest.
+ */
+export function encodeFrame(pairs: readonly FramedPair[]): Uint8Array {
+  let bytes = checksumBytes
+  for (const { key, siblings } of pairs) bytes += overheadBytesMax + key.length + siblings.length
+  const writer = new Writer(bytes)
+  writer.reserve(checksumBytes)
+  for (const { key, siblings, digest = 0 } of pairs) {
+    writer.latin1(key)
+    writer.bytes(siblings)
+    if (siblings.length === 0) writer.f64(digest)
+  }
+  const frame = writer.view()
+  frame.writeUInt32LE(crc32(frame.subarray(checksumBytes)))
+  return frame
+}
+
+/** @returns records that are views of `frame`; undefined if it is damaged */
+export function decodeFrame(frame: Uint8Array): FramedPair[] | undefined {
+  const reader = new Reader().open(frame)
+  const pairs: FramedPair[] = []
+  try {
+    if (reader.u32() !== crc32(frame.subarray(checksumBytes))) return undefined
+    while (reader.remaining > 0) {
+      const key = reader.latin1() as Key
+      const siblings = reader.bytes()
+      pairs.push({ key, siblings, digest: siblings.length === 0 ? reader.f64() : undefined })
+    }
+  } catch (error) {
+    if (error instanceof MalformedFrame) return undefined
+    throw error
+  }
+  return pairs
+}
