@@ -89,6 +89,18 @@ export type VnodeMessage =
       readonly work?: string
       readonly replyTo: Ref<VnodeReply>
     }
+  /**
+   * Offers many records of a backup or of a former owner at once; see `encodeFrame`. The reply is `offer-taken`, once they are
+   * flushed. Handled by hosts of wire version 11.
+   */
+  | {
+      readonly kind: 'offer'
+      readonly frame: Uint8Array
+      /** Whether to report the outcomes only, and write nothing. */
+      readonly isDry: boolean
+      readonly work: 'backup' | 'strays'
+      readonly replyTo: Ref<VnodeReply>
+    }
   /** Asks for the record of a key. The reply is `record`. */
   | { readonly kind: 'read'; readonly key: Key; readonly replyTo: Ref<VnodeReply> }
   /**
@@ -147,6 +159,8 @@ export type VnodeReply =
   /** Empty siblings: there is no record. `floor` covers what was purged here in the key's class. */
   | { readonly kind: 'record'; readonly siblings: Uint8Array; readonly floor?: VersionVector | undefined }
   | { readonly kind: 'same' }
+  /** In the order of the frame. */
+  | { readonly kind: 'offer-taken'; readonly outcomes: readonly OfferOutcome[] }
   | Page
   | Counted
   | {
@@ -161,6 +175,9 @@ export type VnodeReply =
       /** Hints kept here for the key. */
       readonly hints: readonly HintInspected[]
     }
+
+/** `new`: the key was unknown. `same`: the record was here already. `other`: nothing was done, so the record needs `replicate`. */
+export type OfferOutcome = 'new' | 'same' | 'other'
 
 /** Reply to any request that a vnode could not carry out. */
 export interface Failed {
@@ -316,6 +333,7 @@ export type IntakeReply =
 export const futureDigest = -2
 
 export type Write = Extract<VnodeMessage, { kind: 'write' }>
+export type Offer = Extract<VnodeMessage, { kind: 'offer' }>
 export type Replicate = Extract<VnodeMessage, { kind: 'replicate' }>
 
 /** How long a vnode waits for a page of a partition that it takes over. */

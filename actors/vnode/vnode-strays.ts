@@ -26,6 +26,7 @@ type StrayRef = Ref<StrayReply | Settlement>
 const ownerOnlyKinds: ReadonlySet<VnodeMessage['kind']> = new Set([
   'write',
   'replicate',
+  'offer',
   'vote',
   'take',
   'prepare-floor',

@@ -31,6 +31,7 @@ import { updateFault } from './value-update.ts'
 import { VnodeFloors } from './vnode-floor.ts'
 import { VnodeHints } from './vnode-hints.ts'
 import { VnodeIntake } from './vnode-intake.ts'
+import { takeOffer } from './vnode-offer.ts'
 import { VnodeOwed } from './vnode-owed.ts'
 import {
   futureDigest,
@@ -133,6 +134,8 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
         case 'scan':
           if (message.work !== undefined && context.postpone(message.work, message)) return
           return scan(state, message, context)
+        case 'offer':
+          return message.isDry && !context.resources.shared.ring.hasAllData ? refusePartial(message, context) : takeOffer(state, message, context)
         case 'count':
           return count(state, message, context)
         case 'inspect':
@@ -225,7 +228,7 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
 }
 
 /** The caller does not know yet that this host is still joining, or takes it for the host that it replaces. */
-function refusePartial(message: Extract<VnodeMessage, { kind: 'read' | 'compare' }>, context: VnodeContext): void {
+function refusePartial(message: Extract<VnodeMessage, { kind: 'read' | 'compare' | 'offer' }>, context: VnodeContext): void {
   context.send<VnodeReply>(message.replyTo, { kind: 'failed', fault: partial(context) })
 }
 

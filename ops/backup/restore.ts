@@ -2,7 +2,8 @@ import { chosenProperties, entryOf, highestN, propertiesOf } from '../../actors/
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type Replica, type ReplicaSet, RingIndex } from '../../actors/ring/ring-index.ts'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
+import { encodeFrame } from '../../actors/vnode/record-frame.ts'
+import type { OfferOutcome, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { fault } from '../../model/fault.ts'
 import { admitted } from '../../model/floor.ts'
@@ -11,6 +12,7 @@ import { quorumOf } from '../../model/quorum.ts'
 import { emptySiblings, isDeleted, merge, relation, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import { uidOf } from '../../model/version-vector.ts'
+import { wireOfAll, wireOfCalm } from '../../model/wire-version.ts'
 import { askVnode, tryVnode } from './backup.ts'
 import { answered } from '../host-questions.ts'
 import { fitsType, restoreAsNew, restoreByValue } from './restore-as-new.ts'
@@ -37,6 +39,8 @@ export interface RestoreTerms {
 }
 
 const askMs = 10_000
+/** Two offers and two requests for a single record must fit into the time that the caller waits. */
+const offerMs = 4_000
 const asksAtOnce = 4_096
 
 /**
@@ -58,7 +62,66 @@ export async function restoreRecords(
     throw errorOf(fault('unavailable', `bucket ${bucket} has n = ${here} here, not ${n}: try again in a moment`))
   }
   if (terms.isForeign) for (const record of records) checkForeign(view, record)
-  return Promise.all(records.map(record => restoreRecord(core, described, record, terms)))
+  const framed = new Map<RestoreRecord, RestoredRecord>()
+  if (wireOfAll(view.hosts) >= wireOfCalm)
+    await Promise.all(framesOf(described, records, terms).map(frame => restoreFrame(core, frame, terms.isDry, framed)))
+  return Promise.all(records.map(async record => framed.get(record) ?? restoreRecord(core, described, record, terms)))
+}
+
+/** Records of one partition and bucket, which therefore have the same owners. */
+interface Frame extends Pick<Storing, 'partition' | 'properties' | 'set'> {
+  readonly records: RestoreRecord[]
+}
+
+/** Leaves out records that are restored by their values. */
+function framesOf({ view, table, defaults }: RingKeeperReply, records: readonly RestoreRecord[], terms: RestoreTerms): Frame[] {
+  const ring = new RingIndex(view, '')
+  const frames = new Map<string, Frame>()
+  for (const record of records) {
+    const [partition, bucket] = [partitionOf(positionOf(record.key), view.partitions), bucketOf(record.key)]
+    let frame = frames.get(`${partition}/${bucket}`)
+    if (frame === undefined) {
+      const properties = propertiesOf(table, bucket, defaults)
+      frame = { partition, properties, set: ring.replicasOf(partition, properties), records: [] }
+      frames.set(`${partition}/${bucket}`, frame)
+    }
+    const { type } = frame.properties
+    if (!(terms.isForeign && type === 'consistent') && fitsType(record.siblings, type)) frame.records.push(record)
+  }
+  return [...frames.values()].filter(frame => frame.records.length > 0)
+}
+
+/**
+ * Restores the records whose keys no owner knows, and skips those that all owners have. The owners are asked first, because one
+ * that missed a delete must not receive the old value alone.
+ * @param restored receives the outcomes; records without one have to be merged one by one
+ */
+async function restoreFrame(core: StoreCore, frame: Frame, isDry: boolean, restored: Map<RestoreRecord, RestoredRecord>): Promise<void> {
+  const looks = await offer(core, frame, frame.records, true)
+  const fresh = frame.records.filter((_, at) => looks?.every(outcomes => outcomes[at] === 'new'))
+  for (const [at, record] of frame.records.entries())
+    if (looks?.every(outcomes => outcomes[at] === 'same') === true) restored.set(record, done('known'))
+  const taken = isDry || fresh.length === 0 ? [] : await offer(core, frame, fresh, false)
+  await Promise.all(
+    fresh.map(async (record, at) => {
+      if (taken?.every(outcomes => outcomes[at] !== 'other') === true) restored.set(record, done('new'))
+      else restored.set(record, await store(core, { ...frame, looks: [], compared: record.siblings, record, outcome: 'new' }))
+    })
+  )
+}
+
+/** @returns the outcomes at each owner that answered; undefined if these are not a quorum */
+async function offer(
+  core: StoreCore,
+  { partition, set }: Frame,
+  records: readonly RestoreRecord[],
+  isDry: boolean
+): Promise<(readonly OfferOutcome[])[] | undefined> {
+  const frame = encodeFrame(records.map(({ key, bytes }) => ({ key, siblings: bytes })))
+  const message = { kind: 'offer', frame, isDry, work: 'backup' } as const
+  const replies = await Promise.all(set.replicas.map(({ host }) => tryVnode(core, host, partition, message, offerMs)))
+  if (!isQuorum(set, index => replies[index]?.kind === 'offer-taken')) return undefined
+  return replies.flatMap(reply => (reply?.kind === 'offer-taken' ? [reply.outcomes] : []))
 }
 
 /** Uids are random. If two clusters shared one, two values could have the same dot. */
