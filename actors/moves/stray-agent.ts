@@ -1,10 +1,12 @@
-import type { Ref } from '../../bus/bus.ts'
+import { type Ref, refTo } from '../../bus/bus.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
+import { wireOfAll, wireOfCalm } from '../../model/wire-version.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
+import { type HostView, vnodeAddressOf } from '../ring/ring-view.ts'
 import { isSettled, type Placement, reachedOwnersOf, straysIn } from '../ring/stray-partitions.ts'
-import { attemptMs, Deliveries, deliveriesFrom, toVnodes, type VnodeDelivery } from '../repair/deliveries.ts'
+import { attemptMs, Deliveries, deliveriesFrom, type DeliveryContext, toVnodes, type VnodeDelivery } from '../repair/deliveries.ts'
 import type { WorkFigures } from '../repair/work-protocol.ts'
 import {
   describeCluster,
@@ -15,8 +17,9 @@ import {
   type WorkerContext,
   type WorkerState
 } from '../repair/worker.ts'
+import { encodeFrame } from '../vnode/record-frame.ts'
 import type { Stray } from '../vnode/stray-protocol.ts'
-import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
+import type { Page, VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
 type StrayContext = WorkerContext<VnodeReply>
 
@@ -33,7 +36,12 @@ interface Clearing {
   isLast: boolean
   /** Records of the current page that all owners have flushed. */
   readonly settled: Stray[]
+  /** Records of the current page whose digests were offered to the owners, and the indices of those that an owner lacks. */
+  offered: { readonly pairs: Page['pairs']; readonly lacking: Set<number> }
 }
+
+/** If `isOffer`, `siblings` is a frame of digests. */
+type StrayDelivery = VnodeDelivery & { readonly isOffer?: true }
 
 /**
  * The request to this host's vnode or ring keeper that is in flight. Each has its own correlation id, so that a late or
@@ -52,12 +60,14 @@ interface StrayState extends WorkerState {
   partitions: number[]
   clearing: Clearing | undefined
   question: Question | undefined
-  readonly deliveries: Deliveries<VnodeDelivery>
+  readonly deliveries: Deliveries<StrayDelivery>
   partitionsCleared: number
   records: number
   failed: number
 }
 
+const nothing = new Uint8Array(0)
+const singly = toVnodes('strays')
 const pagePairs = 128
 /** After this many failures in a run, the rest is left to a later one. */
 const failuresMax = 128
@@ -70,7 +80,7 @@ const failuresMax = 128
  *     look     ask this host's vnode whether it has any such record in the partition
  *     begin    the vnode gives up its floors and returns a token, which any message meant for an owner invalidates
  *     check    ask the ring keeper whether the ring is still the same
- *     page     read some records and send them to all owners
+ *     page     read some records, offer their digests to all owners, and send those that an owner lacks
  *     forget   erase those that all owners have flushed; then read the next page
  *
  * It runs only while no host is joining or leaving, and all members are up and write to this ring (`isSettled`).
@@ -85,7 +95,7 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
     partitions: [],
     clearing: undefined,
     question: undefined,
-    deliveries: new Deliveries(toVnodes('strays')),
+    deliveries: new Deliveries({ ...singly, send }),
     partitionsCleared: 0,
     records: 0,
     failed: 0
@@ -117,6 +127,9 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
         return begun(state, message.token, context)
       case 'strays-forgotten':
         return forgotten(state, message, context)
+      case 'offer-taken':
+        for (const [at, outcome] of message.outcomes.entries()) if (outcome !== 'same') state.clearing?.offered.lacking.add(at)
+        return arrived(state, context)
       // `obsolete`: all owners have purged the record, so it is not missing anywhere.
       case 'stored':
       case 'obsolete':
@@ -199,7 +212,7 @@ function proceed(state: StrayState, context: StrayContext): void {
   if (partition === undefined) return end(state, failures > 0 ? 'again' : 'done', context)
   const buckets = straysIn(cluster, partition, state.self)
   if (buckets === undefined) return proceed(state, context)
-  state.clearing = { partition, buckets, token: '', after: undefined, isLast: false, settled: [] }
+  state.clearing = { partition, buckets, token: '', after: undefined, isLast: false, settled: [], offered: { pairs: [], lacking: new Set() } }
   askScan(state, 'look', 1, context)
 }
 
@@ -225,7 +238,7 @@ function askPage(state: StrayState, clearing: Clearing, context: StrayContext): 
   askScan(state, 'page', pagePairs, context)
 }
 
-function takePage(state: StrayState, page: Extract<VnodeReply, { kind: 'page' }>, context: StrayContext): void {
+function takePage(state: StrayState, page: Page, context: StrayContext): void {
   const kind = state.question?.kind
   const { clearing, cluster } = state
   if (!isAnswer(state, context) || clearing === undefined || cluster === undefined) return
@@ -238,8 +251,28 @@ function takePage(state: StrayState, page: Extract<VnodeReply, { kind: 'page' }>
   }
   clearing.after = page.next
   clearing.isLast = page.next === undefined
-  for (const { key, siblings } of page.pairs) deliver(state, cluster, clearing.partition, key, siblings)
+  const { partition } = clearing
+  const nOf = (key: Key): number => propertiesOf(cluster.table, bucketOf(key), cluster.defaults).n
+  const [first] = page.pairs
+  const left = first === undefined || wireOfAll(cluster.view.hosts) < wireOfCalm ? [] : reachedOwnersOf(cluster, partition, first.key)
+  const pairs: Page['pairs'][number][] = []
+  for (const pair of page.pairs) {
+    if (left.length > 0 && nOf(pair.key) === nOf(first!.key)) pairs.push(pair)
+    else deliver(state, cluster, partition, pair.key, pair.siblings)
+  }
+  clearing.offered = { pairs, lacking: new Set() }
+  if (pairs.length > 0) {
+    const frame = encodeFrame(pairs.map(({ key, siblings }) => ({ key, siblings: nothing, digest: digestOf(siblings) })))
+    state.deliveries.add({ partition, key: first!.key, siblings: frame, digest: 0, resolver: 'siblings', left, isOffer: true })
+  }
   proceed(state, context)
+}
+
+function send(delivery: StrayDelivery, host: HostView, correlation: number, context: DeliveryContext): void {
+  if (delivery.isOffer !== true) return singly.send(delivery, host, correlation, context)
+  const replyTo = context.replyRef<VnodeReply>(correlation)
+  const offer: VnodeMessage = { kind: 'offer', frame: delivery.siblings, isDry: false, work: 'strays', replyTo }
+  context.send(refTo<VnodeMessage>(vnodeAddressOf(host, delivery.partition)), offer, attemptMs)
 }
 
 function deliver(state: StrayState, placement: Placement, partition: number, key: Key, siblings: Uint8Array): void {
@@ -264,7 +297,15 @@ function arrived(state: StrayState, context: StrayContext): void {
   const delivery = state.deliveries.arrived(context)
   if (delivery === undefined) return
   const { key, digest, partition } = delivery
-  if (state.clearing?.partition === partition) state.clearing.settled.push({ key, digest })
+  const { clearing, cluster } = state
+  if (clearing?.partition !== partition || cluster === undefined) return proceed(state, context)
+  if (delivery.isOffer !== true) clearing.settled.push({ key, digest })
+  else if (clearing.offered.pairs[0]?.key === key) {
+    for (const [at, pair] of clearing.offered.pairs.entries()) {
+      if (clearing.offered.lacking.has(at)) deliver(state, cluster, partition, pair.key, pair.siblings)
+      else clearing.settled.push({ key: pair.key, digest: digestOf(pair.siblings) })
+    }
+  }
   proceed(state, context)
 }
 

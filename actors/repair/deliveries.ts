@@ -5,7 +5,7 @@ import type { Context } from '../../runtime/actor.ts'
 import { type HostView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { Resolver, VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
-type DeliveryContext = Pick<Context, 'now' | 'random' | 'send' | 'replyRef' | 'correlation'>
+export type DeliveryContext = Pick<Context, 'now' | 'random' | 'send' | 'replyRef' | 'correlation'>
 
 /** A record that one or more hosts must store. */
 export interface Delivery {
