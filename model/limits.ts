@@ -50,10 +50,13 @@ export const limits = Object.freeze({
   replicationInFlightMax: 64,
   /** Rate limit of one replication agent. */
   replicationBytesPerSecond: 8 * 1024 * 1024,
-  /** Partitions that a host fetches at once. Each has one page in flight or in the log: 256 KB, or a single larger record. */
+  /** Partitions that a host fetches at once. Each has one frame in flight or in the log. */
   transferRunsMax: 8,
-  /** Pages that a host requests from one data thread at once. Client requests there never wait behind more than these. */
-  transferReadsMax: 1,
+  /** Frames that a host requests from one data thread at once. */
+  transferReadsMax: 2,
+  /** A frame ends with the record that reaches either limit. It usually fits into one piece of a bus message. */
+  framePairsMax: 512,
+  frameBytes: 224 * 1024,
   replicasMax: 16,
   partitionsMin: 8,
   partitionsMax: 65_536,

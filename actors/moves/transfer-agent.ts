@@ -1,5 +1,6 @@
 import { type Ref, refTo, threadOf, type ThreadAddress } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
+import { mix32 } from '../../model/hash.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { arrivalOf } from '../../model/ring-change.ts'
@@ -86,10 +87,15 @@ interface TransferState {
   readonly budget: TransferBudget
   /** Whether a timer is set for when the budget allows the next page. */
   isHeld: boolean
+  /** Number of small pages in a row. */
+  smallPages: number
 }
 
 /** Number of attempts to read a damaged record while the source repairs it. After that it is skipped. */
 const damagedAttemptsMax = 8
+/** While pages are this small, up to `widthMax` times as many are in flight. Their messages then travel in batches. */
+const smallPageBytes = 1_024
+const widthMax = 8
 
 /**
  * While the ring is changing, fetches the partitions that this host will own from their present owners. Usually these are the
@@ -115,7 +121,8 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
       pairs: 0,
       hasArrived: false,
       budget: new TransferBudget(),
-      isHeld: false
+      isHeld: false,
+      smallPages: 0
     }
   },
 
@@ -188,14 +195,31 @@ function plan(state: TransferState, context: TransferContext): void {
   state.arrival = arrival
   state.hasArrived = false
   state.pairs = 0
+  state.smallPages = 0
   for (const run of state.active.values()) rest(run, context)
   state.active.clear()
   state.isChecking = false
   state.checks.drop(context)
   state.budget.begin(context.now())
-  state.waiting = gainsOf(view, state.table, self).map(({ partition, source }) => runOf(partition, source))
+  const runs = gainsOf(view, state.table, self).map(({ partition, source }) => runOf(partition, source))
+  state.waiting = inTurns(runs)
   state.sources = new Set(state.waiting.map(run => run.source))
   proceed(state, context)
+}
+
+/**
+ * Each partition is first fetched from one of its sources, chosen by a hash. The others come later, when the partition is in
+ * the table and cheap to compare. The last run starts first.
+ */
+function inTurns(runs: readonly Run[]): Run[] {
+  const firsts = new Map<number, Run>()
+  const rankOf = ({ partition, source }: Run): number => mix32(partition, source)
+  for (const run of runs) if (rankOf(run) <= rankOf(firsts.get(run.partition) ?? run)) firsts.set(run.partition, run)
+  return [...runs.filter(run => firsts.get(run.partition) !== run), ...firsts.values()]
+}
+
+function widthOf({ smallPages }: TransferState): number {
+  return Math.min(widthMax, Math.max(1, smallPages >> 1))
 }
 
 /** Excludes hosts that own nothing: those that wait to join later, are drained, or are dead and being replaced or removed. */
@@ -205,7 +229,7 @@ function takesPart(host: HostView, view: RingView): boolean {
 }
 
 function proceed(state: TransferState, context: TransferContext): void {
-  while (state.active.size < limits.transferRunsMax) {
+  while (state.active.size < limits.transferRunsMax * widthOf(state)) {
     // Fetch a partition from one source at a time, because records from the first are compared with those of the second.
     const busy = new Set([...state.active.values()].map(run => run.partition))
     const at = state.waiting.findLastIndex(run => !busy.has(run.partition))
@@ -292,7 +316,7 @@ function read(state: TransferState, context: TransferContext): void {
     if (source === undefined) continue
     const thread = threadOf(vnodeAddressOf(source, run.partition))
     const reads = asked.get(thread) ?? 0
-    if (reads >= limits.transferReadsMax) continue
+    if (reads >= limits.transferReadsMax * widthOf(state)) continue
     asked.set(thread, reads + 1)
     run.step = 'reading'
     run.thread = thread
@@ -335,6 +359,7 @@ function replied(state: TransferState, run: Run, reply: VnodeReply, context: Tra
       if (reply.corrupt > 0 && !run.isWithoutFloors) return damaged(run, context)
       countRecords(reply, context.metrics)
       state.pairs += reply.whole
+      state.smallPages = reply.bytes < smallPageBytes ? state.smallPages + 1 : 0
       state.budget.moved(reply.bytes, context.now())
       run.step = undefined
       return watch(run, context)

@@ -9,6 +9,7 @@ import type { SystemResources } from '../ring/system-resources.ts'
 
 /** The supervisor of the checks. */
 const supervisor = 'work'
+const checksAtOnce = 4
 const silenceMs = 10_000
 const againMinMs = 200
 const againMaxMs = 5_000
@@ -21,76 +22,85 @@ export interface CheckDue {
 
 type ChecksContext = Pick<Context<CheckDue>, 'now' | 'after' | 'log' | 'incarnation' | 'startChild' | 'stopChild'>
 
-/** Compares the transferred partitions with each source, one after the other, until every source has agreed once. */
+interface SourceCheck {
+  running: { readonly id: string; heardMs: number } | undefined
+  attempt: number
+  dueMs: number
+}
+
+/** Compares the transferred partitions with their sources, until every source has agreed once. */
 export class TransferChecks {
-  #left: number[] = []
+  /** By the uid of the source. */
+  readonly #left = new Map<number, SourceCheck>()
   #arrival = ''
-  #running: { readonly id: string; readonly name: string; heardMs: number } | undefined
   #nextId = 1
-  #attempt = 0
 
   /** Number of sources still to be compared. */
   get left(): number {
-    return this.#left.length
+    return this.#left.size
   }
 
-  /** Stops the current check and forgets the rest. */
+  /** Stops the current checks and forgets the rest. */
   drop(context: ChecksContext): void {
-    this.#stop(context)
-    this.#left = []
-    this.#attempt = 0
+    for (const check of this.#left.values()) stop(check, context)
+    this.#left.clear()
   }
 
-  /** @param sources uids, without duplicates */
+  /** @param sources uids */
   begin(sources: readonly number[], arrival: string, context: ChecksContext): void {
     this.drop(context)
-    this.#left = [...sources]
+    for (const source of sources) this.#left.set(source, { running: undefined, attempt: 0, dueMs: 0 })
     this.#arrival = arrival
   }
 
-  /** Starts the next check, with the ring and the buckets known now. Restarts a check that has fallen silent. */
+  /** Starts the next checks, with the ring and the buckets known now. Restarts those that have fallen silent. */
   look(view: RingView | undefined, table: BucketTable, context: ChecksContext): void {
-    const [source] = this.#left
-    if (source === undefined || view === undefined) return
-    if (this.#running !== undefined) {
-      if (context.now() - this.#running.heardMs < silenceMs) return
-      context.log.warn({ source, arrival: this.#arrival }, 'the check of a transfer has fallen silent: restarting it')
-      this.#stop(context)
+    if (view === undefined) return
+    const arrival = this.#arrival
+    for (const [source, check] of [...this.#left].slice(0, checksAtOnce)) {
+      if (check.running !== undefined) {
+        if (context.now() - check.running.heardMs < silenceMs) continue
+        context.log.warn({ source, arrival }, 'the check of a transfer has fallen silent: restarting it')
+        stop(check, context)
+      }
+      if (context.now() < check.dueMs) continue
+      const id = `${context.incarnation}-${this.#nextId++}`
+      const args: TransferCheckArguments = { id, arrival, view, table, source }
+      const behaviour = transferCheck as AnyBehaviour
+      const spec = { type: 'actor', name: nameOf(id), behaviour, args, restart: 'transient', shutdownMs: checkShutdownMs } as const
+      if (context.startChild(supervisor, spec) === undefined) later(check, context)
+      else check.running = { id, heardMs: context.now() }
     }
-    const id = `${context.incarnation}-${this.#nextId++}`
-    const name = `transfer-check-${id}`
-    const args: TransferCheckArguments = { id, arrival: this.#arrival, view, table, source }
-    const behaviour = transferCheck as AnyBehaviour
-    const spec = { type: 'actor', name, behaviour, args, restart: 'transient', shutdownMs: checkShutdownMs } as const
-    if (context.startChild(supervisor, spec) === undefined) return this.#later(context)
-    this.#running = { id, name, heardMs: context.now() }
   }
 
   /** @returns whether a check has completed; the caller then starts the next one, if any are left */
   heard(message: TransferCheckReply, context: ChecksContext): boolean {
-    const running = this.#running
-    if (running === undefined || message.id !== running.id) return false
-    running.heardMs = context.now()
-    if (message.kind === 'checking') return false
-    this.#running = undefined
-    if (message.again) {
-      this.#attempt++
-      this.#later(context)
-      return false
+    for (const [source, check] of this.#left) {
+      if (check.running?.id !== message.id) continue
+      check.running.heardMs = context.now()
+      if (message.kind === 'checking') return false
+      if (!message.again) return this.#left.delete(source)
+      check.running = undefined
+      later(check, context)
     }
-    this.#attempt = 0
-    this.#left.shift()
-    return true
+    return false
   }
+}
 
-  #later(context: ChecksContext): void {
-    context.after(Math.min(againMinMs * 2 ** Math.min(this.#attempt, 16), againMaxMs), { kind: 'check' })
-  }
+function nameOf(id: string): string {
+  return `transfer-check-${id}`
+}
 
-  #stop(context: ChecksContext): void {
-    if (this.#running !== undefined) context.stopChild(supervisor, this.#running.name)
-    this.#running = undefined
-  }
+function later(check: SourceCheck, context: ChecksContext): void {
+  const restMs = Math.min(againMinMs * 2 ** Math.min(++check.attempt, 16), againMaxMs)
+  // Half of it is enough for `look`, so a timer that fires a little early still counts.
+  check.dueMs = context.now() + restMs / 2
+  context.after(restMs, { kind: 'check' })
+}
+
+function stop(check: SourceCheck, context: ChecksContext): void {
+  if (check.running !== undefined) context.stopChild(supervisor, nameOf(check.running.id))
+  check.running = undefined
 }
 
 export interface TransferCheckArguments {

@@ -83,7 +83,9 @@ export class VnodeIntake {
 
   #answered(answer: Page | Failed, context: VnodeContext): void {
     const order = this.#order
-    if (order === undefined || context.correlation !== this.#correlation || context.postpone('transfer', answer)) return
+    if (order === undefined || context.correlation !== this.#correlation) return
+    const isEmpty = answer.kind === 'failed' || (answer.pairs.length === 0 && answer.frame === undefined)
+    if (!isEmpty && context.postpone('transfer', answer)) return
     this.#order = undefined
     if (answer.kind === 'failed') return context.send(order.replyTo, answer)
     const { intake, after, resolvers, replyTo } = order

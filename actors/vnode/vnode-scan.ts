@@ -62,12 +62,11 @@ function sendFrame({ partition, repair, floors }: Scanned, message: Scan, wanted
   const { pairs, corrupt, next } = scanFrame(context.resources.store, partition, message.after)
   repair.foundAll(corrupt, context)
   const known = new Set(wanted.known)
-  const frame = encodeFrame(
-    pairs.map(({ key, record }): FramedPair => {
-      const digest = known.size > 0 ? digestOf(record) : -1
-      return known.has(digest) ? { key, siblings: nothing, digest } : { key, siblings: record, digest: undefined }
-    })
-  )
+  const framed = pairs.map(({ key, record }): FramedPair => {
+    const digest = known.size > 0 ? digestOf(record) : -1
+    return known.has(digest) ? { key, siblings: nothing, digest } : { key, siblings: record, digest: undefined }
+  })
+  const frame = framed.length === 0 ? undefined : encodeFrame(framed)
   context.send(message.replyTo, { kind: 'page', pairs: [], frame, next, corrupt: corrupt.length, floors: floors.kept })
 }
 

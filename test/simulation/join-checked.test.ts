@@ -1,4 +1,5 @@
 import t from 'tap'
+import { decodeFrame, encodeFrame } from '../../actors/vnode/record-frame.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
 import type { Key } from '../../model/key.ts'
 import type { Machine, SimulatedCluster } from '../../simulation/simulated-cluster.ts'
@@ -11,7 +12,7 @@ const keys = Array.from({ length: 4_800 }, (_, index) => keyAt(index))
 
 interface PageMessage {
   readonly kind: string
-  readonly pairs?: { readonly key: Key; readonly siblings: Uint8Array }[]
+  frame?: Uint8Array
 }
 
 /** Three hosts that hold all keys, and an empty fourth one that will join. Only the join compares replicas. */
@@ -43,10 +44,10 @@ t.test('I5, I18: join: pages arrive without some of their records → the final 
   cluster.simulation.watch(({ to, message, isArrival }) => {
     const page = message as PageMessage
     if (isArrival || page.kind !== 'page' || !to.address.startsWith(`${newcomer.name}.data-`)) return
-    const [first] = page.pairs ?? []
+    const [first, ...others] = decodeFrame(page.frame ?? encodeFrame([]))!
     if (first === undefined || first.siblings.length === 0 || missing.includes(first.key)) return
     missing.push(first.key)
-    page.pairs?.shift()
+    page.frame = encodeFrame(others)
   })
   for (const { name } of cluster.machines) cluster.start(name)
   t.ok(

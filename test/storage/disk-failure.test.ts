@@ -197,6 +197,6 @@ void t.test('bulk writes fill their share of the memory table → no room until 
   t.ok(store.makeRoom())
   t.equal(await put(store, 0, keyOfText('b', 'large'), Buffer.alloc(40_000)), undefined)
   t.notOk(store.makeRoom())
-  await until(() => store.makeRoom(), 'room')
+  await until('room', () => store.makeRoom())
   t.equal(store.figures().memoryTableBytes, 0)
 })
