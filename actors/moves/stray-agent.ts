@@ -6,7 +6,14 @@ import { propertiesOf } from '../ring/bucket-table.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
 import { type HostView, vnodeAddressOf } from '../ring/ring-view.ts'
 import { isSettled, type Placement, reachedOwnersOf, straysIn } from '../ring/stray-partitions.ts'
-import { attemptMs, Deliveries, deliveriesFrom, type DeliveryContext, toVnodes, type VnodeDelivery } from '../repair/deliveries.ts'
+import {
+  attemptMs,
+  Deliveries,
+  deliveriesFrom,
+  type DeliveryContext,
+  toVnodes,
+  type VnodeDelivery
+} from '../repair/deliveries.ts'
 import type { WorkFigures } from '../repair/work-protocol.ts'
 import {
   describeCluster,
@@ -212,7 +219,15 @@ function proceed(state: StrayState, context: StrayContext): void {
   if (partition === undefined) return end(state, failures > 0 ? 'again' : 'done', context)
   const buckets = straysIn(cluster, partition, state.self)
   if (buckets === undefined) return proceed(state, context)
-  state.clearing = { partition, buckets, token: '', after: undefined, isLast: false, settled: [], offered: { pairs: [], lacking: new Set() } }
+  state.clearing = {
+    partition,
+    buckets,
+    token: '',
+    after: undefined,
+    isLast: false,
+    settled: [],
+    offered: { pairs: [], lacking: new Set() }
+  }
   askScan(state, 'look', 1, context)
 }
 
@@ -254,7 +269,8 @@ function takePage(state: StrayState, page: Page, context: StrayContext): void {
   const { partition } = clearing
   const nOf = (key: Key): number => propertiesOf(cluster.table, bucketOf(key), cluster.defaults).n
   const [first] = page.pairs
-  const left = first === undefined || wireOfAll(cluster.view.hosts) < wireOfCalm ? [] : reachedOwnersOf(cluster, partition, first.key)
+  const left =
+    first === undefined || wireOfAll(cluster.view.hosts) < wireOfCalm ? [] : reachedOwnersOf(cluster, partition, first.key)
   const pairs: Page['pairs'][number][] = []
   for (const pair of page.pairs) {
     if (left.length > 0 && nOf(pair.key) === nOf(first!.key)) pairs.push(pair)

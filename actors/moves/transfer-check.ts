@@ -67,7 +67,14 @@ export class TransferChecks {
       const id = `${context.incarnation}-${this.#nextId++}`
       const args: TransferCheckArguments = { id, arrival, view, table, source }
       const behaviour = transferCheck as AnyBehaviour
-      const spec = { type: 'actor', name: nameOf(id), behaviour, args, restart: 'transient', shutdownMs: checkShutdownMs } as const
+      const spec = {
+        type: 'actor',
+        name: nameOf(id),
+        behaviour,
+        args,
+        restart: 'transient',
+        shutdownMs: checkShutdownMs
+      } as const
       if (context.startChild(supervisor, spec) === undefined) later(check, context)
       else check.running = { id, heardMs: context.now() }
     }

@@ -128,7 +128,8 @@ export class VnodeIntake {
       const before = own.records.size === 0 ? undefined : own.records.get(key)
       if (before !== undefined) own.records.delete(key)
       if (digest !== undefined) this.#keep(key, before, before, page, context)
-      else if (before === undefined && this.#floors.vectorFor(key) === undefined) this.#keep(key, undefined, siblings, page, context)
+      else if (before === undefined && this.#floors.vectorFor(key) === undefined)
+        this.#keep(key, undefined, siblings, page, context)
       else this.#merge(key, before, siblings, resolverOf(key, message, context), page, context)
     }
     for (const [key, record] of own.records) this.#compare(key, record, page, context)
@@ -148,7 +149,14 @@ export class VnodeIntake {
     return { records: new Map(pairs.map(({ key, record }) => [key, record])), upTo: next ?? upTo }
   }
 
-  #merge(key: Key, before: Uint8Array | undefined, siblings: Uint8Array, resolver: Resolver, page: TakenPage, context: VnodeContext): void {
+  #merge(
+    key: Key,
+    before: Uint8Array | undefined,
+    siblings: Uint8Array,
+    resolver: Resolver,
+    page: TakenPage,
+    context: VnodeContext
+  ): void {
     const theirs = decodeSiblings(siblings)
     const floor = this.#floors.intake?.theirsFor(key)
     const own = before === undefined ? undefined : decodeSiblings(before)

@@ -1,4 +1,5 @@
 import type { Fault } from '../../model/fault.ts'
+import type { Key } from '../../model/key.ts'
 import { digestOf, outlineOf } from '../../model/siblings-codec.ts'
 import { refuse, SettledWrites } from './acknowledgement.ts'
 import type { ListedChange } from './change-list.ts'
@@ -26,6 +27,7 @@ export function takeOffer({ partition, floors, tree, hints }: Offered, offer: Of
   const writes = new SettledWrites(partition, context, why => {
     context.send(replyTo, why === undefined ? { kind: 'offer-taken', outcomes } : { kind: 'failed', fault: why })
   })
+  const listed = new Map<Key, ListedChange | undefined>()
   let hasWritten = false
   const outcomes = pairs.map(({ key, siblings, digest }): OfferOutcome => {
     const before = store.read(partition, key, true)
@@ -41,9 +43,8 @@ export function takeOffer({ partition, floors, tree, hints }: Offered, offer: Of
     const { dots, hasTombstone, expiresMs } = outlineOf(siblings)
     if (dots.length === 0 || !floors.admitsAll(key, dots)) return 'other'
     if (isDry) return 'new'
-    let change: ListedChange | undefined
     const settled = (why: Fault | undefined): void => {
-      change?.settled(why === undefined)
+      listed.get(key)?.settled(why === undefined)
       writes.settled(why)
     }
     writes.expect()
@@ -52,7 +53,8 @@ export function takeOffer({ partition, floors, tree, hints }: Offered, offer: Of
     tree.changed(key, undefined, siblings)
     if (hasTombstone) floors.tombstoneCame(key)
     noteExpiry(shared, partition, key, expiresMs)
-    change = shared.changes.merged(key, dots, context)
+    const change = shared.changes.merged(key, dots, context)
+    listed.set(key, change)
     if (change !== undefined) change.expires = expiresMs !== 0
     return 'new'
   })

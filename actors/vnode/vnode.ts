@@ -135,7 +135,9 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
           if (message.work !== undefined && context.postpone(message.work, message)) return
           return scan(state, message, context)
         case 'offer':
-          return message.isDry && !context.resources.shared.ring.hasAllData ? refusePartial(message, context) : takeOffer(state, message, context)
+          return message.isDry && !context.resources.shared.ring.hasAllData
+            ? refusePartial(message, context)
+            : takeOffer(state, message, context)
         case 'count':
           return count(state, message, context)
         case 'inspect':

@@ -96,7 +96,12 @@ function framesOf({ view, table, defaults }: RingKeeperReply, records: readonly 
  * that missed a delete must not receive the old value alone.
  * @param restored receives the outcomes; records without one have to be merged one by one
  */
-async function restoreFrame(core: StoreCore, frame: Frame, isDry: boolean, restored: Map<RestoreRecord, RestoredRecord>): Promise<void> {
+async function restoreFrame(
+  core: StoreCore,
+  frame: Frame,
+  isDry: boolean,
+  restored: Map<RestoreRecord, RestoredRecord>
+): Promise<void> {
   const looks = await offer(core, frame, frame.records, true)
   const fresh = frame.records.filter((_, at) => looks?.every(outcomes => outcomes[at] === 'new'))
   for (const [at, record] of frame.records.entries())

@@ -190,13 +190,16 @@ void t.test(
   }
 )
 
-void t.test('bulk writes fill their share of the memory table → no room until the table has them, which needs no timer', async t => {
-  const harness = new LmdbHarness({ ...slow, memoryTableBytesMax: 160_000 })
-  t.teardown(() => harness.end())
-  const store = await harness.open()
-  t.ok(store.makeRoom())
-  t.equal(await put(store, 0, keyOfText('b', 'large'), Buffer.alloc(40_000)), undefined)
-  t.notOk(store.makeRoom())
-  await until('room', () => store.makeRoom())
-  t.equal(store.figures().memoryTableBytes, 0)
-})
+void t.test(
+  'bulk writes fill their share of the memory table → no room until the table has them, which needs no timer',
+  async t => {
+    const harness = new LmdbHarness({ ...slow, memoryTableBytesMax: 160_000 })
+    t.teardown(() => harness.end())
+    const store = await harness.open()
+    t.ok(store.makeRoom())
+    t.equal(await put(store, 0, keyOfText('b', 'large'), Buffer.alloc(40_000)), undefined)
+    t.notOk(store.makeRoom())
+    await until('room', () => store.makeRoom())
+    t.equal(store.figures().memoryTableBytes, 0)
+  }
+)
