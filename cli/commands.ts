@@ -175,6 +175,12 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
     load: () => import('./commands/repair.ts')
   },
   {
+    name: 'compact',
+    needs: 'admin.compact',
+    summary: 'shrink the files of a host while it serves',
+    load: () => import('./commands/compact.ts')
+  },
+  {
     name: 'profile',
     needs: 'admin.profile-begin',
     summary: 'show where a thread of a host spends its time',

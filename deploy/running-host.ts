@@ -371,6 +371,7 @@ export class RunningHost implements Host {
     this.#reports = new HostReports({
       settings: this.#settings,
       threads,
+      space: this.#table!.space,
       actuator: actuatorOf(this.#common(), this.#log),
       audit: this.#audit,
       log: this.#log,

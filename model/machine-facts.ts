@@ -12,7 +12,15 @@ export interface MachineFacts {
   readonly kernel: KernelFacts
 }
 
-export interface DiskFacts {
+/** What a host's own files take. */
+export interface DataBytes {
+  readonly data_bytes: number
+  /** The part that deleted records have left free inside the files. */
+  readonly data_free_bytes: number
+}
+
+/** Earlier releases leave out the `DataBytes`. */
+export interface DiskFacts extends Partial<DataBytes> {
   readonly bytes: number
   readonly used_bytes: number
   /** Seconds until the disk is full at the pace of the last hour; null if it is not filling, or not known yet. */

@@ -1,4 +1,5 @@
 import type { ChangeOrder, ChangeReply, DatacenterReply, GossipMessage } from '../actors/membership/gossip-protocol.ts'
+import type { CompactionState } from '../actors/membership/host-protocol.ts'
 import type { RingKeeperMessage, RingKeeperReply } from '../actors/membership/ring-keeper-protocol.ts'
 import { propertiesOf } from '../actors/ring/bucket-table.ts'
 import { hostsOfAll, type HostView, type RingView } from '../actors/ring/ring-view.ts'
@@ -9,6 +10,7 @@ import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
 import { fault } from '../model/fault.ts'
 import { bucketFault, keyFault, keyOf } from '../model/key.ts'
 import { isGone } from '../model/membership.ts'
+import { wireOfCalm, wireRangeOf } from '../model/wire-version.ts'
 import { ActorAdmin } from './actors/actors.ts'
 import { RecordingAdmin } from './actors/recording.ts'
 import { AuditAdmin } from './audit/audit.ts'
@@ -50,6 +52,8 @@ export interface ChangeShown {
   /** What the change waits for, as sentences; empty if no change is in progress. */
   readonly waits_for: readonly string[]
 }
+
+export type CompactionShown = CompactionState & { readonly host: string }
 
 const timeoutMsDefault = 2_000
 /**
@@ -209,6 +213,13 @@ export class Admin {
   /** Progress of the repair. */
   async repairProgress(): Promise<WorkShown> {
     return onlyRepair(await this.work())
+  }
+
+  async compaction(host: string, question: 'begin-compaction' | 'describe-compaction'): Promise<CompactionShown> {
+    if (host !== this.#host && this.#hostsNamed(host).every(({ version }) => wireRangeOf(version).most < wireOfCalm))
+      throw badRequest(`${host} runs a release that cannot compact: upgrade it first`)
+    const { kind: _, ...shown } = await askHost(this.#core, host, { kind: question }, 'compaction-state', this.#timeoutMs)
+    return shown
   }
 
   /** Metrics of this host, in the Prometheus text format, without the series of buckets that the caller may not see. */

@@ -30,12 +30,13 @@ export function replaceFile(path: string, content: string | Uint8Array, mode = 0
 export async function replaceFileLater(path: string, content: string): Promise<void> {
   const temporary = `${path}.new`
   await writeFile(temporary, content)
-  await flush(temporary)
+  await flushPath(temporary)
   await rename(temporary, path)
-  await flush(dirname(path))
+  await flushPath(dirname(path))
 }
 
-async function flush(path: string): Promise<void> {
+/** Makes a file, or the names in a folder, durable. */
+export async function flushPath(path: string): Promise<void> {
   const file = await open(path, 'r')
   try {
     await file.sync()

@@ -1,4 +1,4 @@
-import { tablePrefix, type Table, type TableKey } from './table.ts'
+import { tablePrefix, tablePrefixCharacters, type Table, type TableKey } from './table.ts'
 
 /**
  * The byte after the partition in every fence's key. It cannot clash with a pair, whose key begins with a bucket's name or a zero
@@ -41,7 +41,7 @@ export class Fences {
     this.#checked.add(partition)
     const prefix = tablePrefix(partition)
     for (const _ of this.#table.getKeys({ start: prefix, end: `${prefix}${fenceMark}${fenceMark}`, limit: 1 })) return []
-    const keys = fencesOfPartition.map(name => `${prefix}${fenceMark}${name}`)
+    const keys = fencesOf(prefix)
     if (!this.#hasBase && !this.#table.doesExist(base)) keys.unshift(base)
     this.#hasBase = true
     return keys.map(key => this.#table.put(key, Buffer.alloc(fenceBytes)))
@@ -57,4 +57,14 @@ export class Fences {
 /** Key after the last pair of a partition in the table. */
 export function endOfPairs(partition: number): TableKey {
   return `${tablePrefix(partition)}${fenceMark}`
+}
+
+function fencesOf(prefix: TableKey): TableKey[] {
+  return fencesOfPartition.map(name => `${prefix}${fenceMark}${name}`)
+}
+
+/** If `key` is the first of its partition, the keys of that partition's fences. @param previous the key before it */
+export function fencesBetween(previous: TableKey, key: TableKey): readonly TableKey[] {
+  const prefix = key.slice(0, tablePrefixCharacters)
+  return key === base || previous.startsWith(prefix) ? [] : fencesOf(prefix)
 }

@@ -92,7 +92,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly #cache: HotCache | undefined
   readonly #allocate: ((bytes: number) => Buffer) | undefined
   readonly #refused = new RefusedWrites(setImmediate)
-  readonly #table: Table
+  #table: Table
   readonly #frames: RecordFrames
   readonly #thread: number
   readonly #log: CommitLog
@@ -142,6 +142,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#frames = options.frames ?? plainFrames
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
+    options.tableWriter.onReplaced?.(() => this.#reopen(options))
     const cache =
       options.hotCacheBytes === undefined || options.hotCacheBytes === 0 ? undefined : new HotCache(options.hotCacheBytes)
     this.#cache = cache
@@ -205,6 +206,16 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     clearTimeout(this.#view?.timer)
     this.#view?.transaction.done()
     this.#view = undefined
+  }
+
+  /** The new file holds the same as the old one. A failure is thrown at once and ends the thread, which would read stale records. */
+  #reopen({ directory, tableSync }: LmdbStoreOptions): Promise<void> {
+    if (this.#released) return Promise.resolve()
+    const old = this.#table
+    this.#endView()
+    this.#table = openTableForReading(directory, tableSync)
+    this.#log.dropSpares(0)
+    return this.prefetcher.settled().then(() => old.close())
   }
 
   write(partition: number, key: Key, record: Uint8Array, durability: Durability, completion: Completion): boolean {

@@ -78,7 +78,7 @@ interface TreePages {
   readonly overflowPages: number
 }
 
-/** Bytes that are free inside the table's file. The file never shrinks, but new records go there first. */
+/** Bytes that are free inside the table's file. New records go there first; only a compaction returns them to the disk. */
 export function reusableBytes(figures: TableFigures & TreePages & { readonly free: TreePages }): number {
   const pagesOf = (tree: TreePages): number => tree.treeBranchPageCount + tree.treeLeafPageCount + tree.overflowPages
   const free = figures.lastPageNumber + 1 - metaPages - pagesOf(figures) - pagesOf(figures.free)

@@ -15,6 +15,9 @@ export type TableWriterReply =
   | { readonly kind: 'stalled'; readonly id: number; readonly fault: Fault }
   | { readonly kind: 'recovered'; readonly id: number; readonly report: RecoveryReport }
 
+/** A compaction has replaced the table's file. The thread opens it again, and then sends the same message back. */
+export const tableReplaced = 'table-replaced'
+
 /** What recovery found in the remaining segments. */
 export interface RecoveryReport {
   readonly segments: number
@@ -30,6 +33,8 @@ export interface RecoveryReport {
 export interface TableWriterPort {
   /** @param onResult called with a fault after each failed attempt, and without one once the segment is in the table */
   seal(segment: SealedSegment, recycle: boolean, onResult: (fault: Fault | undefined, spare: string | undefined) => void): void
+  /** @param reopen called when the table's file was replaced, before any later `onResult`; resolves once the old one is closed */
+  onReplaced?(reopen: () => Promise<void>): void
 }
 
 /** Connection to the table writer for the supervisor of the data threads. */
@@ -52,7 +57,12 @@ export interface MessageTransport {
 export function connectTableWriter(port: MessageTransport): TableWriterClient {
   const waiting = new Map<number, (reply: TableWriterReply) => void>()
   let ids = 0
-  port.on('message', (reply: TableWriterReply) => {
+  let reopenTable = (): Promise<void> => Promise.resolve()
+  port.on('message', (reply: TableWriterReply | typeof tableReplaced) => {
+    if (reply === tableReplaced) {
+      void reopenTable().then(() => port.postMessage(tableReplaced))
+      return
+    }
     const onResult = waiting.get(reply.id)
     if (reply.kind !== 'stalled') waiting.delete(reply.id)
     onResult?.(reply)
@@ -66,6 +76,9 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
       })
       const request: TableWriterRequest = { kind: 'seal', id, path: segment.path, bytes: segment.bytes, recycle }
       port.postMessage(request)
+    },
+    onReplaced(reopen) {
+      reopenTable = reopen
     },
     recover(thread, stalled) {
       const id = ++ids

@@ -3,6 +3,7 @@ import { open, rename, rm, statfs, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { limits } from '../model/limits.ts'
 import type { Compression } from '../model/value-coding.ts'
+import { clearCompaction, Compaction, type CompactionOptions } from './compaction.ts'
 import { Fences } from './fence.ts'
 import { directFlag } from './file-operations.ts'
 import { bySegment, logExtension, segmentNameOf, spareExtension, type SegmentName } from './log-segment.ts'
@@ -67,8 +68,9 @@ export class TableWriter {
   readonly #retryMs: number
   readonly #sync: TableSync
   readonly #commitBytesMax: number
-  readonly #table: Table
-  readonly #fences: Fences
+  #table: Table
+  #fences: Fences
+  #compaction: Compaction | undefined
   readonly #compression: TableCompression | undefined
   #tail: Promise<unknown> = Promise.resolve()
   #closed = false
@@ -112,6 +114,30 @@ export class TableWriter {
     return { segments: this.#segments, pairs: this.#pairs, failures: this.#failures, queued: this.#queued }
   }
 
+  /** Starts a compaction, unless one is running. @returns the one that runs */
+  compact(options: CompactionOptions): Compaction {
+    if (this.#compaction !== undefined) return this.#compaction
+    const compaction = new Compaction(
+      {
+        directory: this.#directory,
+        sync: this.#sync,
+        table: this.#table,
+        inOrder: work => this.#inOrder(work),
+        retry: (work, stalled) => this.#retryUntilDone(0, reply => reply.kind === 'stalled' && stalled(reply.fault), work),
+        track: (commit, commits) => this.#track(commit, commits),
+        awaitCommits: commits => this.#awaitCommits(commits),
+        replace: table => {
+          this.#table = table
+          this.#fences = new Fences(table)
+        }
+      },
+      options
+    )
+    const forget = (): undefined => (this.#compaction = undefined)
+    compaction.done.then(forget, forget)
+    return (this.#compaction = compaction)
+  }
+
   /** See `reusableBytes`. */
   get reusableBytes(): number {
     return this.#closed ? 0 : reusableBytes(this.#table.getStats() as unknown as Parameters<typeof reusableBytes>[0])
@@ -125,6 +151,8 @@ export class TableWriter {
   async close(): Promise<void> {
     this.#closed = true
     this.#wakeRetry?.()
+    this.#compaction?.abandon('the host stops')
+    await this.#compaction?.done.catch(() => {})
     await this.#tail
     await this.#table.close()
   }
@@ -146,6 +174,7 @@ export class TableWriter {
         return await work()
       } catch (error) {
         this.#failures++
+        this.#compaction?.abandon('a write to the table failed: see the log of the host')
         reply({
           kind: 'stalled',
           id,
@@ -359,6 +388,7 @@ export interface StartedTableWriter {
 
 /** Opens the table and recovers remaining segments. Run it on the main thread before any data thread opens its store. */
 export async function startTableWriter(options: TableWriterOptions): Promise<StartedTableWriter> {
+  await clearCompaction(options.directory)
   await checkTable(options.directory)
   const writer = new TableWriter(options)
   return { writer, report: await writer.recover() }

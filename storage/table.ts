@@ -15,6 +15,12 @@ export function logDirectory(directory: string): string {
   return join(directory, 'log')
 }
 
+/** LMDB's two files, and those of the copy that a compaction writes. */
+export function tableFiles(directory: string): Readonly<Record<'data' | 'lock' | 'copy' | 'copyLock', string>> {
+  const path = (name: string): string => join(tableDirectory(directory), name)
+  return { data: path('data.mdb'), lock: path('lock.mdb'), copy: path('copy.mdb'), copyLock: path('copy.mdb-lock') }
+}
+
 /** A key of the table: two characters of partition, big endian, then the key. So the table is sorted by partition, then key. */
 export type TableKey = string
 
@@ -62,6 +68,11 @@ export function openTableForWriting(directory: string, sync: TableSync = 'commit
   return openTable(directory, false, sync)
 }
 
+/** Creates the file that will replace the table. */
+export function openTableCopy(directory: string, sync: TableSync): Table {
+  return openTable(directory, false, sync, tableFiles(directory).copy)
+}
+
 /** Opens the table for threads that read. It uses no write transaction, so a thread that dies leaves no lock behind. */
 export function openTableForReading(directory: string, sync: TableSync = 'commit'): Table {
   if (!existsSync(join(tableDirectory(directory), 'data.mdb'))) {
@@ -76,14 +87,14 @@ export function tableMapOf(directory: string): TableMap {
   return tableMapFor(left, left === Number.POSITIVE_INFINITY ? 0 : bytesIn([tableDirectory(directory), logDirectory(directory)]))
 }
 
-function openTable(directory: string, readOnly: boolean, sync: TableSync): Table {
+function openTable(directory: string, readOnly: boolean, sync: TableSync, file?: string): Table {
   const map = tableMapOf(directory)
   const options = {
-    path: tableDirectory(directory),
+    path: file ?? tableDirectory(directory),
     encoding: 'binary' as const,
     keyEncoder,
     readOnly,
-    noSubdir: false,
+    noSubdir: file !== undefined,
     overlappingSync: sync === 'overlapping',
     ...(sync === 'data' ? { noMetaSync: true } : {}),
     // Threads of one process share the map of the first one, whatever the others request.

@@ -5,7 +5,7 @@ import type { BusyNames } from '../../model/busiest/load-history.ts'
 import type { HistoryShown } from '../../model/history/figure-history.ts'
 import type { LinesFound, LogQuery } from '../../model/log/log-line.ts'
 import type { LogLevelsChange, PartLevel } from '../../model/log/part-levels.ts'
-import type { MachineFacts } from '../../model/machine-facts.ts'
+import type { DataBytes, MachineFacts } from '../../model/machine-facts.ts'
 import type { PeerConnection } from '../../model/peer-connection.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import type { ActorAnswer, ActorOrder } from '../../runtime/actor-order.ts'
@@ -72,6 +72,11 @@ export type HostMessage =
   | { readonly kind: 'read-recording'; readonly id: string; readonly offset: number; readonly replyTo: Ref<HostReply> }
   /** Describes the machine: disk, memory, limits. The reply is `host-machine`. Earlier releases do not answer. */
   | { readonly kind: 'describe-machine'; readonly replyTo: Ref<HostReply> }
+  /**
+   * Starts a compaction unless one is running, or describes the last one. The reply is `compaction-state`, or `refused`. Releases
+   * before wire version 11 do not answer.
+   */
+  | { readonly kind: 'begin-compaction' | 'describe-compaction'; readonly replyTo: Ref<HostReply> }
   /** Returns load figures of this host. The reply is `host-load`. */
   | { readonly kind: 'measure-load'; readonly replyTo: Ref<HostReply> }
   /** From the autoscaler of this host: a request to start or stop hosts. The reply is `scaled` or `refused`. */
@@ -87,6 +92,7 @@ export type HostReply =
       readonly tree: ActorDescription
       /** Only set if requested; earlier releases leave it out. */
       readonly readiness?: HostReadiness | undefined
+      readonly data?: DataBytes | undefined
     }
   | { readonly kind: 'host-metrics'; readonly host: string; readonly text: string }
   | ({ readonly kind: 'host-history'; readonly host: string } & HistoryShown)
@@ -102,6 +108,7 @@ export type HostReply =
   | ({ readonly kind: 'recording-state'; readonly host: string } & RecordingState)
   | ({ readonly kind: 'recording-piece' } & ProfilePiece)
   | { readonly kind: 'host-machine'; readonly machine: MachineFacts }
+  | ({ readonly kind: 'compaction-state'; readonly host: string } & CompactionState)
   | { readonly kind: 'host-load'; readonly sample: LoadSample }
   | { readonly kind: 'scaled' }
   | Refused
@@ -149,6 +156,21 @@ export interface ProfileState {
   readonly file_bytes: number
   /** null until it is done. */
   readonly table: ProfileTable | null
+}
+
+/** A host's last compaction. */
+export interface CompactionState {
+  readonly state: 'running' | 'done' | 'failed'
+  /** Wall-clock time of its beginning, which also identifies it. */
+  readonly began_ms: number
+  /** From 0 to 1. */
+  readonly done_share: number
+  /** Size of all files of the host. */
+  readonly bytes_before: number
+  /** null until it is done. */
+  readonly bytes_after: number | null
+  /** Why it failed; otherwise ''. */
+  readonly error: string
 }
 
 export interface RecordingRequest {

@@ -45,7 +45,7 @@ function rangeText({ least, most }: HostShown['wire']): string {
   return least === most ? `${least}` : `${least} to ${most}`
 }
 
-type Column = readonly [heading: string, cell: (host: HostShown) => string | number]
+export type Column = readonly [heading: string, cell: (host: HostShown) => string | number]
 
 /** What the table of `carillon status` shows. */
 export const placeColumns: readonly Column[] = [

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { printable, counted } from '../../api/wording.ts'
+import { bytesText, printable, counted } from '../../api/wording.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
@@ -9,7 +9,7 @@ import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { labelled } from '../text/wrapping.ts'
-import { hostTable, placeColumns } from './hosts.ts'
+import { type Column, hostTable, placeColumns } from './hosts.ts'
 
 export const notes = `
 The cluster is healthy if every partition has a quorum, every host is up and answers, and clocks agree within 500 ms. The exit
@@ -17,7 +17,15 @@ status is 1 if a partition has no quorum of its owners.
 
 --json prints {cluster, epoch, healthy, reasons: [{code, host, detail}], partitions, replicas, fewest_reachable_replicas,
 partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, hosts}. Each host has clock_offset_ms (positive: ahead of
-the others) and clock_error_ms.`
+the others) and clock_error_ms; if it answers, also data_bytes and data_free_bytes. DATA is the size of a host's files, FREE the
+part of it that carillon compact returns to the disk.`
+
+const sizeCell = (bytes: number | undefined): string => (bytes === undefined ? '-' : bytesText(bytes))
+const statusColumns: readonly Column[] = [
+  ...placeColumns,
+  ['DATA', host => sizeCell(host.data_bytes)],
+  ['FREE', host => sizeCell(host.data_free_bytes)]
+]
 
 /** One screen with the cluster's health and its hosts. Exits with status 1 if a partition lacks a quorum. */
 export function define(command: Command, terminal: Terminal): void {
@@ -58,7 +66,7 @@ export function define(command: Command, terminal: Terminal): void {
             labelled(terminal.output, index === 0 ? 'look at     ' : '            ', printable(detail))
           )
         ]
-        await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about.hosts, placeColumns)}`)
+        await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about.hosts, statusColumns)}`)
       }
       if (margin.belowQuorum > 0)
         throw new CommandFailure(`${margin.belowQuorum} of ${ring.partitions} partitions have no quorum`)

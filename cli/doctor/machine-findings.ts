@@ -17,6 +17,8 @@ const certificateSeconds = { warning: 21 * 86_400, problem: 14 * 86_400 }
 const openFilesMin = 4_096
 /** Listen backlog that a host needs when all of its clients reconnect at once. */
 const waitingConnectionsMin = 512
+/** A compaction is suggested if this much is free inside a host's files, and that is over half of them. */
+const freeInsideBytesMin = 2 ** 30
 const swappedBytesMin = 64 * 2 ** 20
 /** Address space and memory that a host needs to restart a thread. */
 const threadBytes = 2 ** 30
@@ -27,6 +29,7 @@ export type MachineFinding = Omit<Finding, 'hosts'>
 export function machineFindings(machine: MachineFacts, nowMs: number): readonly MachineFinding[] {
   return [
     ...diskFindings(machine),
+    ...spaceFindings(machine),
     ...certificateFindings(machine, nowMs),
     ...memoryFindings(machine),
     ...limitFindings(machine),
@@ -59,6 +62,19 @@ function diskFindings({ disk }: MachineFacts): MachineFinding[] {
       remedy
     })
   return found
+}
+
+function spaceFindings({ disk: { data_bytes: bytes = 0, data_free_bytes: free = 0 } }: MachineFacts): MachineFinding[] {
+  if (free < Math.max(freeInsideBytesMin, bytes / 2)) return []
+  const detail = `${bytesText(free)} of the ${bytesText(bytes)} in the host’s files are free`
+  return [
+    {
+      severity: 'warning',
+      code: 'free_in_files',
+      detail,
+      remedy: 'run carillon compact --host NAME, unless new data will fill them'
+    }
+  ]
 }
 
 function certificateFindings({ certificate_expires_ms: expiresMs }: MachineFacts, nowMs: number): MachineFinding[] {

@@ -99,7 +99,7 @@ export async function watchDisk(
     metrics,
     measure: () => {
       const { bytes, used } = diskOf(data)
-      return { bytes, freeBytes: bytes - used + table.reusableBytes }
+      return { bytes, freeBytes: bytes - used + table.space.reclaimableBytes }
     },
     tell: fullShare => threads.tellRoom(fullShare)
   })

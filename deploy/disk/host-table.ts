@@ -6,9 +6,10 @@ import type { Metrics } from '../../runtime/metrics.ts'
 import { addressSpaceLeft, spareAddressSpace } from '../../storage/address-space.ts'
 import type { RecordCipher } from '../../storage/record-cipher.ts'
 import { tableMapOf } from '../../storage/table.ts'
-import type { RecoveryReport, TableWriterRequest } from '../../storage/table-writer-protocol.ts'
+import { type RecoveryReport, tableReplaced, type TableWriterRequest } from '../../storage/table-writer-protocol.ts'
 import { startTableWriter, type TableWriter } from '../../storage/table-writer.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
+import { TableSpace } from './table-space.ts'
 
 /**
  * The host's table and its only writer. It runs on the main thread, because a terminated writer would leave LMDB locked, and only
@@ -17,11 +18,14 @@ import { logOf } from '../../ops/log/log-parts.ts'
 export class HostTable {
   readonly #writer: TableWriter
   readonly #log: Log
-  readonly #ports = new Set<MessagePort>()
+  /** The data threads, each with what to call when it no longer uses a replaced table. */
+  readonly #ports = new Map<MessagePort, (() => void) | undefined>()
+  readonly space: TableSpace
 
-  private constructor(writer: TableWriter, log: Log) {
+  private constructor(directory: string, writer: TableWriter, log: Log, metrics: Metrics) {
     this.#writer = writer
     this.#log = log
+    this.space = new TableSpace({ directory, writer, log, metrics, reopenStores: () => this.#reopenStores() })
   }
 
   /**
@@ -49,14 +53,29 @@ export class HostTable {
     if (report.segments > 0) log.info({ ...report }, 'the commit log of the last run was moved to the table')
     for (const damage of report.damage) log.error({ damage }, 'a part of the commit log is damaged')
     reportCompression(writer, metrics)
-    return new HostTable(writer, log)
+    return new HostTable(directory, writer, log, metrics)
   }
 
   /** @param port its other end belongs to a data thread */
   connect(port: MessagePort): void {
-    this.#ports.add(port)
-    port.on('close', () => this.#ports.delete(port))
-    port.on('message', (request: TableWriterRequest) => this.#writer.handle(request, reply => port.postMessage(reply)))
+    this.#ports.set(port, undefined)
+    port.on('close', () => {
+      this.#ports.get(port)?.()
+      this.#ports.delete(port)
+    })
+    port.on('message', (request: TableWriterRequest | typeof tableReplaced) => {
+      if (request === tableReplaced) this.#ports.get(port)?.()
+      else this.#writer.handle(request, reply => port.postMessage(reply))
+    })
+  }
+
+  #reopenStores(): Promise<unknown> {
+    const reopen = (port: MessagePort): Promise<void> =>
+      new Promise(resolve => {
+        this.#ports.set(port, resolve)
+        port.postMessage(tableReplaced)
+      })
+    return Promise.all([...this.#ports.keys()].map(reopen))
   }
 
   /** Moves the log of a data thread that has ended into the table. Call it before its replacement opens its store. */
@@ -70,13 +89,8 @@ export class HostTable {
     })
   }
 
-  /** Bytes that deleted records have left free in the table's file. */
-  get reusableBytes(): number {
-    return this.#writer.reusableBytes
-  }
-
   async close(): Promise<void> {
-    for (const port of this.#ports) port.close()
+    for (const port of this.#ports.keys()) port.close()
     await this.#writer.close()
   }
 

@@ -17,6 +17,7 @@ import type { LinesFound, LogQuery } from '../../model/log/log-line.ts'
 import type { LogLevelsChange, PartLevel } from '../../model/log/part-levels.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { HostAudit } from '../../ops/audit/host-audit.ts'
+import type { TableSpace } from '../disk/table-space.ts'
 import type { HostActors } from './host-actors.ts'
 import type { HostRecorder } from './host-recorder.ts'
 import type { Ref } from '../../bus/bus.ts'
@@ -48,6 +49,7 @@ export interface HostInspection {
   scale(order: ScaleOrder, report: (why: string | undefined) => void): void
   /** The host has left its cluster or was removed, so it stops cleanly. */
   left(): void
+  readonly space: Pick<TableSpace, 'bytes' | 'compact' | 'state'>
   readonly profiles: HostProfiles
   readonly actors: HostActors
   readonly recorder: HostRecorder
@@ -78,12 +80,7 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
     const { host } = context
     switch (message.kind) {
       case 'describe-host':
-        if (message.brief === true) {
-          const tree: ActorDescription = { ...leafFields, name: host, thread: context.thread, incarnation: context.incarnation }
-          return context.resources.readiness(readiness =>
-            context.send(message.replyTo, { kind: 'host-description', host, tree, readiness })
-          )
-        }
+        if (message.brief === true) return describeBriefly(context, message.replyTo)
         return context.resources.describe(tree => context.send(message.replyTo, { kind: 'host-description', host, tree }))
       case 'collect-metrics':
         return context.resources.metrics(text => context.send(message.replyTo, { kind: 'host-metrics', host, text }))
@@ -128,6 +125,9 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
         return void recordingReply(host, message, context.resources.recorder).then(reply => context.send(message.replyTo, reply))
       case 'describe-machine':
         return context.send(message.replyTo, { kind: 'host-machine', machine: context.resources.machine() })
+      case 'begin-compaction':
+      case 'describe-compaction':
+        return context.send(message.replyTo, compactionReply(host, message.kind === 'begin-compaction', context.resources.space))
       case 'measure-load':
         return context.resources.load(sample => context.send(message.replyTo, { kind: 'host-load', sample }))
       case 'scale':
@@ -144,6 +144,13 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
   }
 }
 
+function describeBriefly(context: Context<HostMessage, HostInspection>, replyTo: Ref<HostReply>): void {
+  const { host, resources } = context
+  const tree: ActorDescription = { ...leafFields, name: host, thread: context.thread, incarnation: context.incarnation }
+  const data = resources.space.bytes()
+  resources.readiness(readiness => context.send(replyTo, { kind: 'host-description', host, tree, readiness, data }))
+}
+
 function answerLater<T>(
   context: Context<HostMessage, HostInspection>,
   { replyTo }: { readonly replyTo: Ref<HostReply> },
@@ -154,6 +161,11 @@ function answerLater<T>(
     found => context.send(replyTo, replyOf(found)),
     (error: Error) => context.send(replyTo, refused(fault('internal', `the audit cannot be read: ${error.message}`)))
   )
+}
+
+function compactionReply(host: string, begins: boolean, space: HostInspection['space']): HostReply {
+  const state = begins ? space.compact() : space.state()
+  return isFault(state) ? refused(state) : { kind: 'compaction-state', host, ...state }
 }
 
 function profileReply(

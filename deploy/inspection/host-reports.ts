@@ -17,6 +17,7 @@ import { prometheusText } from '../../runtime/prometheus.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import type { DiskWatch } from '../disk/disk-watch.ts'
+import type { TableSpace } from '../disk/table-space.ts'
 import type { HostThreads } from '../host-threads.ts'
 import { machineFacts } from '../machine/machine-facts.ts'
 import type { HostRoutes } from '../nats/host-routes.ts'
@@ -71,6 +72,7 @@ export class HostOperations {
 export interface ReportedParts {
   readonly settings: HostSettings
   readonly threads: HostThreads
+  readonly space: TableSpace
   readonly actuator: Actuator
   readonly audit: HostAudit
   readonly log: HostLog
@@ -124,11 +126,13 @@ export class HostReports {
   }
 
   #inspection(): HostInspection {
-    const { settings, threads, actuator, audit, log, describeMain, routes, disk, certificateExpiresMs, leave } = this.#parts
+    const { settings, threads, space, actuator, audit, log, describeMain, routes, disk, certificateExpiresMs, leave } =
+      this.#parts
     const { data } = settings
     const history = this.#history
     return {
       profiles: this.#profiles,
+      space,
       audit,
       log: query => log.find(query),
       logLevels: ({ levels, forMs }) => log.changeLevels({ levels, forMs }),
@@ -140,7 +144,7 @@ export class HostReports {
       busiest: () => this.#busiest.shown(),
       connections: (includesAll, reply) => void connectionsOf(threads, routes(), includesAll).then(reply),
       readiness: reply => void threads.readiness().then(reply),
-      machine: () => machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver),
+      machine: () => machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver, space.bytes()),
       load: reply => void threads.metrics().then(snapshots => reply(loadSampleOf(snapshots, data, systemClock.now()))),
       scale: (order, reply) => void scaled(actuator, order).then(reply),
       left: leave

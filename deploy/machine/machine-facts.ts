@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { freemem, totalmem } from 'node:os'
-import type { KernelFacts, MachineFacts, MemoryFacts } from '../../model/machine-facts.ts'
+import type { DataBytes, KernelFacts, MachineFacts, MemoryFacts } from '../../model/machine-facts.ts'
 import { addressSpaceLeft } from '../../storage/address-space.ts'
 import { diskOf } from '../scale/load-sample.ts'
 
@@ -15,7 +15,8 @@ export function machineFacts(
   data: string,
   diskFullSeconds = Number.POSITIVE_INFINITY,
   certificateExpiresMs: number | null = null,
-  refusesWrites = false
+  refusesWrites = false,
+  own?: DataBytes
 ): MachineFacts {
   const disk = diskOf(data)
   const addresses = addressSpaceLeft()
@@ -24,7 +25,8 @@ export function machineFacts(
       bytes: disk.bytes,
       used_bytes: disk.used,
       full_in_seconds: Number.isFinite(diskFullSeconds) ? Math.round(diskFullSeconds) : null,
-      ...(refusesWrites ? { refuses_writes: true as const } : {})
+      ...(refusesWrites ? { refuses_writes: true as const } : {}),
+      ...own
     },
     memory: memoryFacts(),
     open_files: {

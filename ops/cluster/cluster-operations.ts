@@ -2,7 +2,17 @@ import { httpOperation, operation } from '../operation.ts'
 import { parameter } from '../parameter.ts'
 import { json, schema } from '../schema.ts'
 
-const { any, text, texts, whole, flag, list, object, objects, orNull } = schema
+const { any, text, texts, whole, number, choice, flag, list, object, objects, orNull } = schema
+
+const compaction = json('The compaction', {
+  host: text(),
+  state: choice(['running', 'done', 'failed']),
+  began_ms: whole('Milliseconds since 1970'),
+  done_share: number(),
+  bytes_before: whole('Size of all files of the host'),
+  bytes_after: orNull(whole()),
+  error: text('Reason if the compaction failed')
+})
 
 export const clusterOperations = {
   alive: httpOperation({
@@ -70,6 +80,26 @@ export const clusterOperations = {
     right: 'reader',
     effect: 'reads',
     handle: (admin, _, { sender }) => admin.checkup(sender)
+  }),
+  compact: operation({
+    summary: 'Start shrinking the files of a host, unless that is in progress',
+    route: 'POST /api/v1/compact',
+    right: 'operator',
+    effect: 'changes',
+    parameters: { host: parameter.host() },
+    reply: { ...compaction, status: 202 },
+    errors: [400, 404, 507],
+    handle: (admin, { host }) => admin.compaction(host, 'begin-compaction')
+  }),
+  compaction: operation({
+    summary: 'Progress or outcome of the last compaction of a host',
+    route: 'GET /api/v1/compact',
+    right: 'reader',
+    effect: 'reads',
+    parameters: { host: parameter.host() },
+    reply: compaction,
+    errors: [400, 404],
+    handle: (admin, { host }) => admin.compaction(host, 'describe-compaction')
   }),
   replication: operation({
     summary: 'Writes that each datacenter still owes the others: the number of keys, and the age of the oldest',

@@ -2,6 +2,7 @@ import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
+import type { DataBytes } from '../../model/machine-facts.ts'
 import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
 import { answered, askHost } from '../host-questions.ts'
 import type { PlanBrief } from '../plans/plan.ts'
@@ -28,6 +29,9 @@ export interface HostShown extends ClockShown {
   readonly wire: WireRange
   /** Whether the host reports itself ready, as in its `/readyz`; null if it did not answer or is not up. */
   readonly ready: boolean | null
+  /** Bytes of the host's own files, and how many are free inside them; absent if the host did not report them. */
+  readonly data_bytes?: number
+  readonly data_free_bytes?: number
 }
 
 export interface ClusterShown {
@@ -95,6 +99,7 @@ export async function clusterShown(
       version: releaseOf(version),
       wire: wireRangeOf(version),
       ready: readiness.get(name)?.ready ?? null,
+      ...readiness.get(name)?.data,
       ...(clocks.get(uid) ?? unknownClock)
     })),
     plan,
@@ -103,7 +108,8 @@ export async function clusterShown(
 }
 
 /** Readiness that each host reports, by name. Hosts of an earlier release do not report it, and are omitted. */
-type ReadinessOfHosts = ReadonlyMap<string, HostReadiness>
+type ReadinessOfHosts = ReadonlyMap<string, HostReport>
+type HostReport = HostReadiness & { readonly data?: DataBytes | undefined }
 
 const silent: HostReadiness = Object.freeze({
   ready: false,
@@ -117,10 +123,11 @@ async function readinessOfHosts(core: StoreCore, view: RingView, timeoutMs: numb
   return new Map(reports.flatMap(([name, readiness]) => (readiness === undefined ? [] : [[name, readiness] as const])))
 }
 
-async function readinessOf(core: StoreCore, host: string, timeoutMs: number): Promise<HostReadiness | undefined> {
-  const asked = askHost(core, host, { kind: 'describe-host', brief: true }, 'host-description', timeoutMs)
+async function readinessOf(core: StoreCore, host: string, timeoutMs: number): Promise<HostReport | undefined> {
+  const reply = await answered(askHost(core, host, { kind: 'describe-host', brief: true }, 'host-description', timeoutMs))
+  if (reply === undefined) return silent
   // A host of an earlier release sends its full description, which lacks the readiness.
-  return ((await answered(asked)) ?? { readiness: silent }).readiness
+  return reply.readiness && { ...reply.readiness, data: reply.data }
 }
 
 /**

@@ -55,6 +55,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   'actors resume': ['ring-keeper', '--host', 'a'],
   replication: [],
   repair: [],
+  compact: [],
   profile: [],
   explain: ['eu-1', ...inBucket],
   'bucket get': ['mine'],

@@ -124,6 +124,11 @@ const cases: readonly (readonly [string, Changes, readonly string[]])[] = [
   ...(
     [
       ['a disk 90 % full', { disk: { ...machine.disk, used_bytes: 90 * gb } }, 'warning disk_full'],
+      [
+        'files that are mostly free',
+        { disk: { ...machine.disk, data_bytes: 5 * gb, data_free_bytes: 3 * gb } },
+        'warning free_in_files'
+      ],
       ['a disk 97 % full', { disk: { ...machine.disk, used_bytes: 97 * gb } }, 'problem disk_full'],
       [
         'a disk above its high-water mark',

@@ -60,6 +60,9 @@ t.test(
     t.match(JSON.stringify(await store.admin('audit')), /"door":"program".*"act":"bucket-set"/)
     t.match(await store.admin('metrics'), /carillon_store_writes_total/)
 
+    await store.admin('compact')
+    await until('the compaction is done', async () => (await store.admin('compaction')).state === 'done')
+
     const lock = await store.lock('job')
     await t.rejects(store.lock('job', { waitMs: 0 }))
     await lock.release()

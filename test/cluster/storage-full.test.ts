@@ -79,6 +79,8 @@ t.test(
       t.equal(answer.status, 200)
       t.equal(answer.problem.value, value)
     }
+    const compaction = await fetch(`http://127.0.0.1:${first!.httpPort}/api/v1/compact`, { method: 'POST' })
+    t.match([compaction.status, await compaction.json()], [507, { detail: /needs .* for a copy .* has only .* free: free / }])
     for (const path of ballast) rmSync(path)
     await until('writes resume', async () => (await request(first!.httpPort, 'PUT', 'after', value)).status === 201, 30_000)
     t.same(

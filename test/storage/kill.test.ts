@@ -1,5 +1,5 @@
 // test: slow, own process
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { MessageChannel, Worker } from 'node:worker_threads'
@@ -19,7 +19,7 @@ import { tableWriterOf } from './lmdb-harness.ts'
 const rounds = Number(process.env.CARILLON_KILL_ROUNDS ?? 20)
 
 void t.test(
-  `I2: killed with SIGKILL at ${rounds} random moments → a host's storage keeps every acknowledged write`,
+  `I2: killed with SIGKILL at ${rounds} random moments, also at each point of a compaction → every acknowledged write is kept`,
   { timeout: rounds * 5_000 },
   async t => {
     const directory = mkdtempSync(join(tmpdir(), 'carillon-kill-'))
@@ -31,6 +31,7 @@ void t.test(
       t.equal(tableDamage(directory), undefined)
       const { writer, report } = await startTableWriter({ directory })
       recovered += report.segments
+      t.same(readdirSync(join(directory, 'table')).sort(), ['data.mdb', 'lock.mdb'])
       if (report.damage.length > 0) t.fail(`round ${round}: ${report.damage.join('; ')}`)
       const store = LmdbStore.open({ directory, thread: 0, generation: round, tableWriter: tableWriterOf(writer) })
       verifyWrites(store, acknowledged.any)

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -27,7 +27,7 @@ function unsupported(): string | undefined {
 
 const skip = unsupported()
 void t.test(
-  `I1: the power fails under load, ${rounds} times → every write that was acknowledged as flushed is on the disk`,
+  `I1: the power fails under load, ${rounds} times, also at each point of a compaction → every write that was acknowledged as flushed is on the disk`,
   { timeout: rounds * 20_000, ...(skip === undefined ? {} : { skip }) },
   async t => {
     const base = mkdtempSync(join(tmpdir(), 'carillon-power-'))
@@ -54,6 +54,7 @@ void t.test(
       mountImage()
       const { writer, report } = await startTableWriter({ directory })
       recovered += report.segments
+      t.same(readdirSync(join(directory, 'table')).sort(), ['data.mdb', 'lock.mdb'])
       t.same(report.damage, [], 'only torn tails')
       const store = LmdbStore.open({ directory, thread: 0, generation: round, tableWriter: tableWriterOf(writer) })
       const pairs = verifyWrites(store, acknowledged.flushed)

@@ -1,13 +1,25 @@
+import { once } from 'node:events'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
+import type { CompactionOptions } from '../../storage/compaction.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
-import { connectTableWriter, type TableWriterRequest } from '../../storage/table-writer-protocol.ts'
+import { connectTableWriter, tableReplaced, type TableWriterRequest } from '../../storage/table-writer-protocol.ts'
 import { startTableWriter } from '../../storage/table-writer.ts'
 import { ContinuousWriter } from './continuous-writer.ts'
 
-/** A host's storage as a process that tests kill: `node store-process.js DIRECTORY GENERATION FIRST`. It prints acknowledged numbers. */
+/**
+ * What a process does besides writing, by its generation: nothing, compact until it reaches a point and stay there, or compact
+ * again and again.
+ */
+const courses = ['none', 'round', 'copied', 'renamed', 'replaced', 'again'] as const
+
+/**
+ * A host's storage as a process that tests kill: `node store-process.js DIRECTORY GENERATION FIRST`. It prints acknowledged
+ * numbers, but not before it is where it should be killed.
+ */
 if (isMainThread) {
   const [directory, generation, first] = [process.argv[2]!, Number(process.argv[3]), Number(process.argv[4])]
-  const worker = new Worker(new URL(import.meta.url), { workerData: directory })
+  const course = courses[generation % courses.length]
+  const worker = new Worker(new URL(import.meta.url), { workerData: { directory, course } })
   await new Promise(resolve => worker.once('message', resolve))
   const store = LmdbStore.open({
     directory,
@@ -18,7 +30,14 @@ if (isMainThread) {
     sealAfterMs: 30
   })
   let acknowledged = ''
+  let isThere = course === 'none' || course === 'again'
+  worker.on('message', message => {
+    if (message !== 'there') return
+    isThere = true
+    print()
+  })
   const print = (): void => {
+    if (!isThere) return
     // Waits if the test is too slow to read, where `writeSync` would throw.
     process.stdout.write(acknowledged)
     acknowledged = ''
@@ -28,7 +47,20 @@ if (isMainThread) {
     acknowledged += `${number}\n`
   })
 } else {
-  const { writer } = await startTableWriter({ directory: workerData as string })
-  parentPort!.on('message', (request: TableWriterRequest) => writer.handle(request, reply => parentPort!.postMessage(reply)))
-  parentPort!.postMessage('ready')
+  const { directory, course } = workerData as { directory: string; course: (typeof courses)[number] }
+  const port = parentPort!
+  const { writer } = await startTableWriter({ directory })
+  let reopened: (value?: unknown) => void = () => {}
+  port.on('message', (request: TableWriterRequest | typeof tableReplaced) =>
+    request === tableReplaced ? reopened() : writer.handle(request, reply => port.postMessage(reply))
+  )
+  port.postMessage('ready')
+  const options: CompactionOptions = {
+    roundBytes: 100_000,
+    stalled: why => console.error(why),
+    reopenStores: () => new Promise(resolve => ((reopened = resolve), port.postMessage(tableReplaced))),
+    reached: point => point === course && new Promise(() => port.postMessage('there'))
+  }
+  await once(port, 'message')
+  if (course !== 'none') for (;;) await writer.compact(options).done
 }

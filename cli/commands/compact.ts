@@ -1,0 +1,77 @@
+import type { Command } from 'commander'
+import { StoreError } from '../../api/client/errors.ts'
+import { bytesText, printable } from '../../api/wording.ts'
+import type { CompactionShown } from '../../ops/admin.ts'
+import { pause } from '../../runtime/clock.ts'
+import type { Cluster } from '../connection/cluster.ts'
+import { askAdmin } from '../connection/cluster-shapes.ts'
+import { addAdminOptions, type AdminFlags, withCluster } from '../options.ts'
+import { CommandFailure, type Terminal } from '../terminal.ts'
+import { startProgress } from '../text/progress.ts'
+import { jsonLine } from '../text/silent-host.ts'
+
+interface Flags extends AdminFlags {
+  readonly host?: string
+}
+
+const pollMs = 250
+/** Consecutive questions that the host may leave unanswered. */
+const missesMax = 5
+
+export const notes = `
+The host copies its table, so its disk needs room for the bytes in use; otherwise it refuses. It continues if you interrupt the
+command. If it is already compacting, the command waits for that.
+
+--json prints {host, state, began_ms, done_share, bytes_before, bytes_after, error}.`
+
+export function define(command: Command, terminal: Terminal): void {
+  command
+    .description('Return the space that deleted values have left in the files of one host, while it serves.')
+    .option('--host <NAME>', 'the host to compact (default: the first that answers)')
+  addAdminOptions(command).action((flags: Flags) =>
+    withCluster(terminal, flags, async cluster => {
+      const begun = await askAdmin(
+        cluster,
+        'compact',
+        flags.host === undefined ? {} : { host: flags.host },
+        flags.timeout,
+        'state'
+      )
+      const ended = await awaitEnd(terminal, cluster, begun, flags.timeout)
+      const { host, bytes_before: before, bytes_after: after, error } = ended
+      if (flags.json === true) await terminal.output.write(jsonLine(cluster, ended))
+      if (after === null) throw new CommandFailure(`the compaction of ${host} failed: ${printable(error)}`)
+      if (flags.json !== true) await terminal.output.write(`${host}: ${bytesText(before)} before, ${bytesText(after)} after\n`)
+    })
+  )
+}
+
+async function awaitEnd(
+  terminal: Terminal,
+  cluster: Cluster,
+  begun: CompactionShown,
+  timeoutMs: number
+): Promise<CompactionShown> {
+  const { host } = begun
+  let shown = begun
+  const progress = await startProgress(terminal, `compacting ${host}`, 1_000, () => ({
+    doneUnits: 1_000 * shown.done_share,
+    text: `${Math.floor(100 * shown.done_share)} % of ${bytesText(begun.bytes_before)}`
+  }))
+  try {
+    for (let misses = 0; shown.state === 'running'; ) {
+      await pause(terminal.clock, pollMs)
+      try {
+        shown = await askAdmin(cluster, 'compaction', { host }, timeoutMs, 'state')
+        misses = 0
+      } catch (error) {
+        if (!(error instanceof StoreError)) throw error
+        if (error.code === 'not_found') throw new CommandFailure(`${host} has restarted, which ends a compaction: try again`)
+        if (++misses === missesMax) throw error
+      }
+    }
+  } finally {
+    await progress.end()
+  }
+  return shown
+}

@@ -1,0 +1,111 @@
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
+import type { CompactionState } from '../../actors/membership/host-protocol.ts'
+import { bytesText } from '../../api/wording.ts'
+import { type Fault, fault } from '../../model/fault.ts'
+import type { DataBytes } from '../../model/machine-facts.ts'
+import { errorOf } from '../../runtime/crash.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { Counter, Metrics } from '../../runtime/metrics.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
+import { type Compaction, roomForCopy } from '../../storage/compaction.ts'
+import { bytesIn } from '../../storage/table-map.ts'
+import type { TableWriter } from '../../storage/table-writer.ts'
+import { logDirectory, tableDirectory, tableFiles, tableMapOf } from '../../storage/table.ts'
+
+export interface TableSpaceParts {
+  readonly directory: string
+  readonly writer: TableWriter
+  readonly log: Log
+  readonly metrics: Metrics
+  reopenStores(this: void): Promise<unknown>
+}
+
+/** The disk space that a host's files take, and the compactions that give some of it back. */
+export class TableSpace {
+  readonly #parts: TableSpaceParts
+  readonly #ended: Readonly<Record<'done' | 'failed', Counter>>
+  #running: Compaction | undefined
+  #last: CompactionState | undefined
+
+  constructor(parts: TableSpaceParts) {
+    this.#parts = parts
+    const { metrics } = parts
+    metrics.observe('data_bytes', 'Bytes of the host’s own files', () => this.bytes().data_bytes)
+    metrics.observe('data_free_bytes', 'Bytes that are free inside those files', () => parts.writer.reusableBytes)
+    const ended = (outcome: string): Counter => metrics.counter('compactions_total', 'Compactions that have ended', { outcome })
+    this.#ended = { done: ended('done'), failed: ended('failed') }
+  }
+
+  /** Reads only the sizes of a few files, and LMDB's counts of pages. */
+  bytes(): DataBytes {
+    const { directory, writer } = this.#parts
+    const folders = [directory, tableDirectory(directory), logDirectory(directory), join(directory, 'audit')]
+    return { data_bytes: bytesIn(folders), data_free_bytes: writer.reusableBytes }
+  }
+
+  /** Bytes that count as free for the high-water mark. A compaction gives up its copy before the disk is full. */
+  get reclaimableBytes(): number {
+    return this.#parts.writer.reusableBytes + (this.#running?.spareBytes ?? 0)
+  }
+
+  /** Starts a compaction, or joins the one that is running. */
+  compact(): CompactionState | Fault {
+    if (this.#running !== undefined) return this.state()
+    const refusal = this.#refusal()
+    if (refusal !== undefined) return refusal
+    const { writer, log, reopenStores } = this.#parts
+    const before = this.bytes()
+    const stalled = ({ code, detail }: Fault): void => log.error({ code }, `the end of the compaction is delayed: ${detail}`)
+    const compaction = (this.#running = writer.compact({ reopenStores, stalled }))
+    const begun: CompactionState = {
+      state: 'running',
+      began_ms: systemClock.wallMs(),
+      done_share: 0,
+      bytes_before: before.data_bytes,
+      bytes_after: null,
+      error: ''
+    }
+    this.#last = begun
+    log.info({ ...before }, 'a compaction begins')
+    compaction.done.then(
+      () => this.#end({ ...begun, state: 'done', done_share: 1, bytes_after: this.bytes().data_bytes }),
+      (error: unknown) => this.#end({ ...begun, state: 'failed', error: errorOf(error).message })
+    )
+    return begun
+  }
+
+  /** The compaction that is running, or the last one. */
+  state(): CompactionState | Fault {
+    if (this.#last === undefined) return fault('not_found', 'there was no compaction since this host started')
+    if (this.#running === undefined) return this.#last
+    // The table may have grown meanwhile.
+    return { ...this.#last, done_share: Math.min(0.99, this.#running.copied / Math.max(1, this.#running.entries)) }
+  }
+
+  #end(last: CompactionState & { readonly state: 'done' | 'failed' }): void {
+    this.#running = undefined
+    this.#last = last
+    this.#ended[last.state].add()
+    const { log } = this.#parts
+    if (last.state === 'done') log.info({ before: last.bytes_before, after: last.bytes_after }, 'the compaction is done')
+    else log.warn({ error: last.error }, 'the compaction failed, and its copy was deleted')
+  }
+
+  #refusal(): Fault | undefined {
+    const { directory, writer } = this.#parts
+    const { freeBytes, keptBytes } = roomForCopy(directory)
+    const copyBytes = Math.max(0, statSync(tableFiles(directory).data).size - writer.reusableBytes)
+    const size = copyBytes + keptBytes
+    if (size > freeBytes) {
+      const needs = `a compaction needs ${bytesText(copyBytes)} for a copy of the table and ${bytesText(keptBytes)} for writes meanwhile`
+      const remedy = `free ${bytesText(size - freeBytes)}, enlarge the disk, or delete keys first`
+      const detail = `${needs}, but the disk has only ${bytesText(freeBytes)} free: ${remedy}`
+      return fault('storage_full', detail, { size, limit: freeBytes, outcome: 'refused' })
+    }
+    if (!tableMapOf(directory).inPieces) return undefined
+    const detail =
+      'too little address space is left to map a copy of the table: raise the limit (ulimit -v), and restart the host'
+    return fault('storage_full', detail, { outcome: 'refused' })
+  }
+}
