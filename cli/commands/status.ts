@@ -1,9 +1,11 @@
 import type { Command } from 'commander'
 import { bytesText, printable, counted } from '../../api/wording.ts'
+import type { Background } from '../../model/history/host-totals.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
+import type { Cluster } from '../connection/cluster.ts'
 import { describeCluster, describeRing, marginOf, type Margin, askAdmin } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
@@ -16,9 +18,12 @@ The cluster is healthy if every partition has a quorum, every host is up and ans
 status is 1 if a partition has no quorum of its owners.
 
 --json prints {cluster, epoch, healthy, reasons: [{code, host, detail}], partitions, replicas, fewest_reachable_replicas,
-partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, hosts}. Each host has clock_offset_ms (positive: ahead of
-the others) and clock_error_ms; if it answers, also data_bytes and data_free_bytes. DATA is the size of a host's files, FREE the
-part of it that carillon compact returns to the disk.`
+partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Each host has clock_offset_ms (positive:
+ahead of the others) and clock_error_ms; if it answers, also data_bytes and data_free_bytes. DATA is the size of a host's files,
+FREE the part of it that carillon compact returns to the disk.
+
+background lists the hosts that did background work in the last seconds: [{host, work: {KIND: N}, held_back: {requests, cpu}}].
+N is a part of one thread's time, 1 for all of it.`
 
 const sizeCell = (bytes: number | undefined): string => (bytes === undefined ? '-' : bytesText(bytes))
 const statusColumns: readonly Column[] = [
@@ -37,6 +42,7 @@ export function define(command: Command, terminal: Terminal): void {
         // If a host is slow to answer or of an earlier release, the repair line is omitted.
         askAdmin(cluster, 'work', {}, flags.timeout, 'hosts').catch(() => undefined)
       ])
+      const background = await backgroundOf(cluster, work, flags.timeout)
       const isFounding = about.health?.reasons.some(({ code }) => code === 'founding')
       const margin = marginOf(ring, about.hosts, isFounding)
       const { healthy, reasons } = healthOf(about, margin)
@@ -52,6 +58,7 @@ export function define(command: Command, terminal: Terminal): void {
           fewest_reachable_replicas: margin.fewest,
           partitions_below_quorum: margin.belowQuorum,
           ...(work === undefined ? {} : { repair: repairOf(work) }),
+          background,
           hosts: about.hosts
         }
         await terminal.output.write(jsonLine(cluster, shown))
@@ -61,6 +68,9 @@ export function define(command: Command, terminal: Terminal): void {
           ...headlines(terminal, about, ring, margin, healthy),
           ...clockLines(terminal, about.hosts),
           ...repair,
+          ...background
+            .flatMap(backgroundText)
+            .map((text, index) => labelled(terminal.output, index === 0 ? 'background  ' : '            ', text)),
           `epoch       ${ring.epoch}`,
           ...reasons.map(({ detail }, index) =>
             labelled(terminal.output, index === 0 ? 'look at     ' : '            ', printable(detail))
@@ -143,4 +153,27 @@ function repairText({ running, waiting_for_hosts: waiting, lost }: RepairShown):
   if (waiting > 0) parts.push(`${waiting} waiting for hosts that are down`)
   if (lost > 0) parts.push(`${lost} restarted after a failure`)
   return parts.join(', ')
+}
+
+type HostBackground = Background & { readonly host: string }
+
+/** How long to wait for a host that has just answered. One of its threads may be blocked. */
+const backgroundMsMax = 1_000
+
+async function backgroundOf(cluster: Cluster, work: WorkShown | undefined, timeoutMs: number): Promise<HostBackground[]> {
+  const ask = async (host: string): Promise<HostBackground[]> => {
+    const asked = askAdmin(cluster, 'history', { host, live: true }, Math.min(timeoutMs, backgroundMsMax), 'background')
+    const background = (await asked.catch(() => undefined))?.background
+    return background === undefined || Object.keys(background.work).length === 0 ? [] : [{ host, ...background }]
+  }
+  return (await Promise.all((work?.hosts ?? []).filter(({ reached }) => reached).map(({ host }) => ask(host)))).flat()
+}
+
+/** Leaves out what takes less than 1 % of a thread. */
+function backgroundText({ host, work, held_back: held }: HostBackground): string[] {
+  const notable = (rates: Background['work']) => Object.entries(rates).filter(([, rate]) => rate >= 0.01)
+  const kinds = notable(work).map(([kind, rate]) => `${kind} ${Math.round(100 * rate)} %`)
+  const causes = notable(held).map(([cause]) => (cause === 'cpu' ? 'a lack of CPU' : cause))
+  const why = causes.length === 0 ? '' : `; held back by ${causes.join(' and ')}`
+  return kinds.length === 0 ? [] : [printable(`${host}: ${kinds.join(', ')} of a thread${why}`)]
 }

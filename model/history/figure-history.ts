@@ -1,4 +1,4 @@
-import { type HistoryFigure, historyFigures, type IntervalFigures } from './host-totals.ts'
+import { type Background, type HistoryFigure, historyFigures, type IntervalFigures } from './host-totals.ts'
 
 /** Minimum length of the history. In a shorter one, a file that is written once would look like steady growth. */
 const secondsMin = 600
@@ -35,6 +35,8 @@ export interface HistoryShown {
   readonly disk_full_seconds: number | null
   /** Set while the disk is above its high-water mark, and clients may only delete. */
   readonly disk_refuses_writes?: true
+  /** Only for the latest seconds: see `backgroundBetween`. Earlier releases leave it out. */
+  readonly background?: Background
 }
 
 /** Keeps a fixed number of intervals; a new one replaces the oldest. Its memory is allocated once. */

@@ -20,6 +20,16 @@ export interface HostTotals {
   readonly diskUsedBytes: number
   readonly diskBytes: number
   readonly hintsPending: number
+  /** In seconds. */
+  readonly background: Background
+}
+
+/** The time of background work on all threads of a host. */
+export interface Background {
+  /** Time spent, by kind of work. */
+  readonly work: Readonly<Record<string, number>>
+  /** Time waited with a reduced share, by cause: `requests` or `cpu`. */
+  readonly held_back: Readonly<Record<string, number>>
 }
 
 /** A histogram: upper bounds in seconds, and one more count than bounds. */
@@ -60,7 +70,7 @@ export function noTotals(atMs: number): HostTotals {
   const none: Buckets = { bounds: [], counts: [] }
   const counters = { deletes: 0, directReads: 0, failed: 0, refused: 0, limited: 0, crashes: 0, cpuSeconds: 0 }
   const gauges = { inFlight: 0, memoryBytes: 0, diskUsedBytes: 0, diskBytes: 0, hintsPending: 0 }
-  return { atMs, gets: none, writes: none, loopDelays: none, ...counters, ...gauges }
+  return { atMs, gets: none, writes: none, loopDelays: none, background: { work: {}, held_back: {} }, ...counters, ...gauges }
 }
 
 /** @param after must be later than `before` */
@@ -92,6 +102,18 @@ export function figuresBetween(before: HostTotals, after: HostTotals): IntervalF
     hints_pending: after.hintsPending,
     actor_restarts: Math.max(0, after.crashes - before.crashes)
   }
+}
+
+/** In seconds per second, largest first. What took less than 0.1 % is left out. */
+export function backgroundBetween(before: HostTotals, after: HostTotals): Background {
+  const ratesOf = (member: keyof Background): Record<string, number> => {
+    const rates = Object.entries(after.background[member]).map(([name, seconds]) => {
+      const rate = ((seconds - (before.background[member][name] ?? 0)) * 1_000) / (after.atMs - before.atMs)
+      return [name, Math.floor(rate * 1_000) / 1_000] as const
+    })
+    return Object.fromEntries(rates.filter(([, rate]) => rate > 0).sort(([, one], [, other]) => other - one))
+  }
+  return { work: ratesOf('work'), held_back: ratesOf('held_back') }
 }
 
 function increase(before: Buckets, { bounds, counts }: Buckets): Buckets {

@@ -33,7 +33,11 @@ export const historyOperations = {
         'One array for each figure; null: there was no request to measure'
       ),
       disk_full_seconds: orNull(number('Time until the disk is full at the rate of the last hour; null: it does not fill')),
-      disk_refuses_writes: flag('true: above its high-water mark; otherwise not set')
+      disk_refuses_writes: flag('true: above its high-water mark; otherwise not set'),
+      background: object(
+        { work: object(undefined, 'By kind of work'), held_back: object(undefined, 'By cause: requests or cpu') },
+        'With live: time of background work, and time that it was held back, in seconds per second on all threads'
+      )
     }),
     errors: [400, 404, 504],
     handle: (admin, { host, samples, live }) => admin.history(host, { samplesMax: samples, isLive: live })

@@ -1,5 +1,5 @@
 import { FigureHistory, type HistoryShown } from '../../model/history/figure-history.ts'
-import { figuresBetween, type HostTotals, noTotals } from '../../model/history/host-totals.ts'
+import { backgroundBetween, figuresBetween, type HostTotals, noTotals } from '../../model/history/host-totals.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cancellable, Clock } from '../../runtime/clock.ts'
 import { type Metrics, silentMetrics } from '../../runtime/metrics.ts'
@@ -44,7 +44,8 @@ export class HostHistory {
     const lengthMs = Math.round(totals.atMs - from.atMs)
     const interval = new FigureHistory(1, historyIntervalMs)
     if (lengthMs > 0) interval.add(this.#clock.wallMs(), lengthMs, figuresBetween(from, totals))
-    return { ...interval.shown(1), disk_full_seconds: this.#history.shown(0).disk_full_seconds }
+    const background = backgroundBetween(from, lengthMs > 0 ? totals : from)
+    return { ...interval.shown(1), background, disk_full_seconds: this.#history.shown(0).disk_full_seconds }
   }
 
   /** @param refusesWrites whether the disk is above its high-water mark */

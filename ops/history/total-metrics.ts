@@ -20,6 +20,8 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
       if (counts(series.labels)) for (const [at, count] of (series.buckets ?? []).entries()) all[at] = (all[at] ?? 0) + count
     return { bounds, counts: all }
   }
+  const byLabel = (name: string, label: string): Record<string, number> =>
+    Object.fromEntries(seriesOf(name).map(({ labels, value }) => [labels[label] ?? '', value]))
   // Hosts also probe each other while a cluster is founded. Refused probes are subtracted: no client waits for them.
   const refusals = (counts: (code: string | undefined) => boolean): number =>
     sum('requests_refused_total', ({ code }) => counts(code)) - sum('probes_refused_total', ({ code }) => counts(code))
@@ -44,7 +46,8 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
     memoryBytes: sum('memory_bytes'),
     diskUsedBytes: sum('disk_used_bytes'),
     diskBytes: sum('disk_bytes'),
-    hintsPending: sum('hints_pending')
+    hintsPending: sum('hints_pending'),
+    background: { work: byLabel('background_seconds_total', 'work'), held_back: byLabel('background_held_seconds_total', 'by') }
   }
 }
 

@@ -277,6 +277,7 @@ t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t =
   t.equal(await run(status, 'status'), 0)
   t.match(status.out, /carillon: every partition has a quorum\nhosts +1 of 2 up\n[^]*HOST +STATE[^]*\na +up[^]*\nb +down/)
   t.match(status.out, /\nrepair +1 running, 1 waiting for hosts that are down, 2 restarted after a\n +failure\n/)
+  t.match(status.out, /\nbackground +a: backup 25 % of a thread; held back by requests\n/)
   t.notMatch(status.out, /\u001b/, 'no colours if the output is not a screen')
   const json = new TestTerminal(cluster)
   await run(json, 'status', '--json')
@@ -287,6 +288,7 @@ t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t =
     partitions: 8,
     partitions_below_quorum: 0,
     repair: { running: 1, waiting_for_hosts: 1, lost: 2 },
+    background: [{ host: 'a', work: { backup: 0.25, scrub: 0.002 }, held_back: { requests: 0.5 } }],
     hosts: [{ name: 'a' }, { name: 'b' }]
   })
   const hosts = new TestTerminal(cluster)

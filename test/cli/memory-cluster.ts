@@ -216,6 +216,8 @@ export class MemoryCluster implements Cluster {
             { host: 'b', reached: false, items: [] }
           ]
         }
+      case 'history':
+        return { background: { work: { backup: 0.25, scrub: 0.002 }, held_back: { requests: 0.5 } } }
       case 'buckets':
         return { buckets: ['orders'] }
       case 'bucket-remove':

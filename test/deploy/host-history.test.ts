@@ -98,6 +98,18 @@ t.test('history: a host is frozen for a minute → one longer interval, and no c
   t.equal(Math.round(countOf(shown, 'gets_per_second')), 140)
 })
 
+t.test('history: live, background work before and within the last 4 s → only the latter, as parts of a thread', async t => {
+  const { history, metrics, pass } = rig()
+  const spent = (work: string) => metrics.counter('background_seconds_total', 'Help', { work })
+  for (const work of ['scrub', 'backup']) spent(work).add(5)
+  await pass(intervalMs + 4_000)
+  spent('backup').add(1)
+  spent('transfer').add(2)
+  metrics.counter('background_held_seconds_total', 'Help', { by: 'cpu' }).add(3)
+  const { background } = await history.live()
+  t.equal(JSON.stringify(background), '{"work":{"transfer":0.5,"backup":0.25},"held_back":{"cpu":0.75}}')
+})
+
 t.test('history: live, 1 s and 4 s after an interval has ended → the last 11 s, then the last 4 s', async t => {
   const { history, gets, pass } = rig()
   await pass(intervalMs)
