@@ -3,7 +3,7 @@ import type { OutdatedPage } from './outdated-records.ts'
 import { type Completion, CorruptRecord, type RecordStore } from './record-store.ts'
 
 /** The part of a data thread's store that finds records to rewrite. */
-export interface RenewableStore extends Pick<RecordStore, 'read' | 'write'> {
+export interface RenewableStore extends Pick<RecordStore, 'read' | 'write' | 'makeRoom'> {
   partitions(threads: number): readonly number[]
   outdated(partition: number, after: Key | undefined, keysMax: number): OutdatedPage
   readonly isClosed: boolean
@@ -16,7 +16,7 @@ export type Background = <T>(slice: () => T) => Promise<T>
 
 const pageKeysMax = 100
 /** How often to check whether the log has been moved to the table. */
-const pollMs = 500
+const pollMs = 100
 
 const ignored: Completion = { settled: () => {} }
 
@@ -57,6 +57,7 @@ export class RecordRenewal {
       for (const partition of this.#store.partitions(this.#threads)) {
         let after: Key | undefined
         do {
+          if (!(await this.#until(() => this.#store.makeRoom(), run))) return
           const from = after
           const page = await this.#background(() => (this.#isOver(run) ? undefined : this.#renewPage(partition, from)))
           if (page === undefined || this.#isOver(run)) return
@@ -71,9 +72,13 @@ export class RecordRenewal {
   }
 
   /** Waits until everything that is currently in the log has reached the table. @returns whether to continue */
-  async #awaitLogMoved(run: number): Promise<boolean> {
+  #awaitLogMoved(run: number): Promise<boolean> {
     const { segment } = this.#store
-    while (!this.#store.hasMoved(segment)) {
+    return this.#until(() => this.#store.hasMoved(segment), run)
+  }
+
+  async #until(holds: () => boolean, run: number): Promise<boolean> {
+    while (!holds()) {
       await new Promise(resolve => setTimeout(resolve, pollMs).unref())
       if (this.#isOver(run)) return false
     }
