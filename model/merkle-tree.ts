@@ -40,6 +40,27 @@ export class MerkleTree {
     this.#words = new Uint32Array(2 * levelStarts[depth + 1]!)
   }
 
+  /** A tree of depth 1. @param leaves as `leaves` returns them */
+  static ofLeaves(leaves: readonly number[], keys: number): MerkleTree {
+    const tree = new MerkleTree(1)
+    tree.#keys = keys
+    tree.#words.set(leaves, 2)
+    for (const [at, word] of leaves.entries()) tree.#words[at % 2]! ^= word
+    return tree
+  }
+
+  /** The two halves of each leaf. */
+  get leaves(): number[] {
+    return [...this.#words.subarray(2 * levelStarts[this.depth]!)]
+  }
+
+  /** Adds the keys of a tree that is at least as deep, and has none of this tree's keys. */
+  join(other: MerkleTree): void {
+    for (let at = 0; at < this.#words.length; at++) this.#words[at]! ^= other.#words[at]!
+    this.#keys += other.#keys
+    this.see(other.#seen)
+  }
+
   get keys(): number {
     return this.#keys
   }

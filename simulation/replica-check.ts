@@ -93,3 +93,14 @@ function plainRecord(bytes: Uint8Array): Uint8Array {
   const { context, versions } = decodeSiblings(bytes)
   return encodeSiblings({ context, versions: plainVersions(versions) })
 }
+
+/** Compares each stored summary with the records on its disk. Partitions with damaged records are left out. */
+export function wrongSummaries({ machines }: SimulatedCluster): string[] {
+  return machines.flatMap(({ name, disk }) =>
+    disk.partitions().flatMap(partition => {
+      const counted = disk.counted(partition)
+      const isWrong = counted.damaged === 0 && disk.summary(partition)?.agreesWith(counted) === false
+      return isWrong ? `the summary of partition ${partition} at ${name} does not match its records` : []
+    })
+  )
+}

@@ -15,7 +15,7 @@ import { checkHints, hintsOnDisk } from './hint-check.ts'
 import { LockCrew } from './lock-crew.ts'
 import { checkOwed, owedOnDisk } from './owed-check.ts'
 import { ReadCheck } from './read-check.ts'
-import { type Disagreement, disagreements, resizingBuckets, straysAt } from './replica-check.ts'
+import { type Disagreement, disagreements, resizingBuckets, straysAt, wrongSummaries } from './replica-check.ts'
 import { checkRings } from './ring-check.ts'
 import { ringObserver, type RingViews } from './ring-observer.ts'
 import { type CourseOutcome, newcomersOfResize, ResizeOperator } from './resize-course.ts'
@@ -316,6 +316,7 @@ class Run {
       const isNothingKept = (name: string): boolean => hintsOnDisk(cluster, name) === 0 && owedOnDisk(cluster, name) === 0
       return rings.length === 0 && differing.length === 0 && this.#names().every(isNothingKept)
     }
+    for (const text of wrongSummaries(cluster)) this.#check.report('I15', undefined, text)
     if (cluster.simulation.runUntil(isQuiet, this.#scenario.healMsMax, pollMs)) return true
     for (const text of rings) this.#check.report('I16', undefined, text)
     for (const { key, text } of differing) this.#check.report('I9', key, text)

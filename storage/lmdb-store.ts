@@ -3,8 +3,9 @@ import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import type { Transaction } from 'lmdb'
 import { fault, type Fault } from '../model/fault.ts'
-import type { Key } from '../model/key.ts'
+import { type Key, systemKeysEnd } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
+import type { Summary } from '../model/summary.ts'
 import { CommitLog } from './commit-log.ts'
 import type { CommitLogOwner, SealedSegment } from './commit-log-owner.ts'
 import { endOfPairs } from './fence.ts'
@@ -18,6 +19,7 @@ import {
   type Completion,
   type Durability,
   type RecordStore,
+  type Recount,
   type StoreFigures,
   type StorePage,
   CorruptRecord,
@@ -36,6 +38,7 @@ import {
   tablePrefixCharacters
 } from './table.ts'
 import { TablePrefetcher } from './table-prefetcher.ts'
+import { stampOf, TableSummaries } from './table-summaries.ts'
 import type { TableWriterPort } from './table-writer-protocol.ts'
 
 export interface LmdbStoreOptions {
@@ -94,6 +97,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly #refused = new RefusedWrites(setImmediate)
   #table: Table
   readonly #frames: RecordFrames
+  readonly #summaries: TableSummaries
   readonly #thread: number
   readonly #log: CommitLog
   readonly #tableWriter: TableWriterPort
@@ -140,6 +144,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#table = table
     this.#keepsViews = !tableMapOf(options.directory).inPieces
     this.#frames = options.frames ?? plainFrames
+    this.#summaries = new TableSummaries(stampOf(options.directory), this.#frames)
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
     options.tableWriter.onReplaced?.(() => this.#reopen(options))
@@ -275,6 +280,23 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#corruptRecords += page.corrupt.length
     if (page.next !== undefined) this.prefetcher.scanned(partition, page.next, page.pairs.length)
     return page
+  }
+
+  /** The table may already have some entries of the memory table. They then replace themselves, which changes nothing. */
+  summary(partition: number): Summary | undefined {
+    const summary = this.#summaries.read(this.#table, partition)
+    if (summary === undefined) return undefined
+    for (const { key, record } of this.#memory.after(partition, systemKeysEnd))
+      if (!this.#summaries.change(this.#table, summary, partition, key, record)) return undefined
+    return summary
+  }
+
+  recount(partition: number, done: (outcome: Recount) => void): void {
+    this.#tableWriter.recount(partition, outcome => {
+      if (this.#released) return
+      if (outcome !== 'more') this.#table.resetReadTxn()
+      done(outcome)
+    })
   }
 
   /** Partitions of this thread that have records in the table. @param threads number of the host's data threads */

@@ -1,6 +1,7 @@
 import { fault, type Fault } from '../model/fault.ts'
-import type { Key } from '../model/key.ts'
+import { type Key, systemKeysEnd } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
+import type { Summary } from '../model/summary.ts'
 import { Entry, isBetween, MemoryTable } from './memory-table.ts'
 import { RefusedWrites } from './refused-writes.ts'
 import {
@@ -10,6 +11,7 @@ import {
   type Durability,
   type Prefetcher,
   type RecordStore,
+  type Recount,
   type StoreFigures,
   type StoredPair,
   type StorePage
@@ -217,6 +219,21 @@ export class MemoryStore implements RecordStore {
 
   makeRoom(): boolean {
     return this.#memory.bytes < (this.#options.memoryTableBytesMax ?? limits.memoryTableBytesMax) * limits.bulkMemoryShare
+  }
+
+  summary(partition: number): Summary | undefined {
+    const summary = this.#disk.summary(partition)?.copy()
+    for (const { key, record } of this.#memory.after(partition, systemKeysEnd)) {
+      const before = this.#disk.pairs(partition)?.get(key)
+      if (this.#disk.isCorrupt(partition, key) || summary?.change(key, before, record) !== true) return undefined
+    }
+    return summary
+  }
+
+  recount(partition: number, done: (outcome: Recount) => void): void {
+    this.#options.schedule(this.#options.commitMs, () => {
+      if (!this.#isCutOff) done(this.#disk.full || this.#disk.failing ? 'failed' : this.#disk.recount(partition))
+    })
   }
 
   figures(): StoreFigures {

@@ -2,6 +2,7 @@ import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import { endOfPairs } from './fence.ts'
 import type { RecordFrames } from './record.ts'
+import { summariesStart } from './table-summaries.ts'
 import { tablePrefix, tablePrefixCharacters, type Table } from './table.ts'
 
 export interface OutdatedPage {
@@ -16,7 +17,7 @@ const recordsMax = 500
 /** Partitions that have records, ascending. */
 export function* partitionsIn(table: Table): Generator<number> {
   for (let from = 0; from < limits.partitionsMax; ) {
-    const [key] = table.getKeys({ start: tablePrefix(from), limit: 1 })
+    const [key] = table.getKeys({ start: tablePrefix(from), end: summariesStart, limit: 1 })
     if (key === undefined) return
     const partition = key.charCodeAt(0) * 256 + key.charCodeAt(1)
     yield partition

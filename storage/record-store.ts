@@ -1,6 +1,7 @@
 import type { Fault } from '../model/fault.ts'
 import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
+import type { Summary } from '../model/summary.ts'
 
 /** `committed` survives the death of the process, `flushed` survives power loss. */
 export type Durability = 'committed' | 'flushed'
@@ -34,6 +35,9 @@ export interface StorePage {
 /** A page of a scan ends early once its records reach this size, unless it sets `bytesMax`. */
 export const scanPageBytesMax = 4 * 1024 * 1024
 
+/** The outcome of one step of a recount: `more` steps are needed, it `failed` for now, or what the stored summary was like. */
+export type Recount = 'more' | 'failed' | 'missing' | 'wrong' | 'right'
+
 export interface StoreFigures {
   readonly memoryTableBytes: number
   readonly memoryTablePairs: number
@@ -56,7 +60,7 @@ export interface Prefetcher {
 }
 
 /**
- * One data thread's access to the host's storage. Records are opaque to it. Checksums are added on writes and verified on reads.
+ * One data thread's access to the host's storage. Checksums are added on writes and verified on reads.
  *
  * Reads immediately see all writes made through the same store, durable or not. They are synchronous: first the memory table,
  * then the memory-mapped file.
@@ -91,6 +95,14 @@ export interface RecordStore {
    * @returns false while the table lags behind; the caller should wait, and leave the rest of the memory table to requests
    */
   makeRoom(): boolean
+  /**
+   * What a scan of the partition's users' keys would find now. It costs no scan, only a lookup for each of the partition's writes
+   * in the memory table. The result belongs to the caller.
+   * @returns undefined if the stored summary is missing or damaged, until a recount completes
+   */
+  summary(partition: number): Summary | undefined
+  /** Takes one short step of counting the partition's records. The last step replaces the stored summary. */
+  recount(partition: number, done: (outcome: Recount) => void): void
   figures(): StoreFigures
   /** Settles everything, flushes and closes the store. */
   close(): Promise<void>

@@ -1,5 +1,6 @@
 import type { Fault } from '../model/fault.ts'
 import type { SealedSegment } from './commit-log-owner.ts'
+import type { Recount } from './record-store.ts'
 
 /** Requests to the table writer. The sender chooses the `id`, which is returned in each reply. */
 export type TableWriterRequest =
@@ -7,6 +8,8 @@ export type TableWriterRequest =
   | { readonly kind: 'seal'; readonly id: number; readonly path: string; readonly bytes: number; readonly recycle: boolean }
   /** Moves the segments of a dead thread to the table, and deletes them. */
   | { readonly kind: 'recover'; readonly id: number; readonly thread: number }
+  /** See `RecordStore.recount`. */
+  | { readonly kind: 'recount'; readonly id: number; readonly partition: number }
 
 export type TableWriterReply =
   /** The segment is durably in the table. `spare`: the file that may be reused. */
@@ -14,6 +17,7 @@ export type TableWriterReply =
   /** The attempt failed. It is retried until it succeeds. */
   | { readonly kind: 'stalled'; readonly id: number; readonly fault: Fault }
   | { readonly kind: 'recovered'; readonly id: number; readonly report: RecoveryReport }
+  | { readonly kind: 'recounted'; readonly id: number; readonly outcome: Recount }
 
 /** A compaction has replaced the table's file. The thread opens it again, and then sends the same message back. */
 export const tableReplaced = 'table-replaced'
@@ -35,6 +39,7 @@ export interface TableWriterPort {
   seal(segment: SealedSegment, recycle: boolean, onResult: (fault: Fault | undefined, spare: string | undefined) => void): void
   /** @param reopen called when the table's file was replaced, before any later `onResult`; resolves once the old one is closed */
   onReplaced?(reopen: () => Promise<void>): void
+  recount(partition: number, done: (outcome: Recount) => void): void
 }
 
 /** Connection to the table writer for the supervisor of the data threads. */
@@ -79,6 +84,11 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
     },
     onReplaced(reopen) {
       reopenTable = reopen
+    },
+    recount(partition, done) {
+      const id = ++ids
+      waiting.set(id, reply => reply.kind === 'recounted' && done(reply.outcome))
+      port.postMessage({ kind: 'recount', id, partition } satisfies TableWriterRequest)
     },
     recover(thread, stalled) {
       const id = ++ids

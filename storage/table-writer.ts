@@ -1,18 +1,21 @@
 import { mkdirSync, readdirSync } from 'node:fs'
 import { open, rename, rm, statfs, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import type { Compression } from '../model/value-coding.ts'
 import { clearCompaction, Compaction, type CompactionOptions } from './compaction.ts'
 import { Fences } from './fence.ts'
 import { directFlag } from './file-operations.ts'
 import { bySegment, logExtension, segmentNameOf, spareExtension, type SegmentName } from './log-segment.ts'
-import type { RecordFrames } from './record.ts'
+import { plainFrames, type RecordFrames } from './record.ts'
+import type { Recount } from './record-store.ts'
 import { placeLength, placeStart, readSegment, type SegmentContent } from './segment-reader.ts'
 import { storageFault } from './storage-fault.ts'
 import { checkTable } from './table-check.ts'
 import { TableCompression, type TableCompressionFigures } from './table-compression.ts'
 import { mapProblem, reusableBytes, type TableFigures } from './table-map.ts'
+import { ensureStamp, isStamp, SummaryWriter, type TableChange } from './table-summaries.ts'
 import type { RecoveryReport, TableWriterReply, TableWriterRequest } from './table-writer-protocol.ts'
 import { logDirectory, openTableForWriting, tableDirectory, tablePrefix, type Table, type TableSync } from './table.ts'
 import { Turn } from './turn.ts'
@@ -52,6 +55,8 @@ const uncompressed: TableCompressionFigures = Object.freeze({
 })
 
 const retryMsDefault = 1_000
+/** Records of one partition that are passed to LMDB in one turn. */
+const turnRecordsMax = 8_192
 const commitBytesMaxDefault = 32 * 1024 * 1024
 
 /** If a write fails with less free space than this, the disk is considered full. */
@@ -71,6 +76,7 @@ export class TableWriter {
   #table: Table
   #fences: Fences
   #compaction: Compaction | undefined
+  readonly #summaries: SummaryWriter
   readonly #compression: TableCompression | undefined
   #tail: Promise<unknown> = Promise.resolve()
   #closed = false
@@ -92,6 +98,7 @@ export class TableWriter {
     expectCommitFailures()
     this.#table = openTableForWriting(options.directory, this.#sync)
     this.#fences = new Fences(this.#table)
+    this.#summaries = new SummaryWriter(ensureStamp(options.directory), options.frames ?? plainFrames)
     this.#compression = options.compression === 'deflate' ? new TableCompression(options.now, options.frames) : undefined
   }
 
@@ -100,6 +107,8 @@ export class TableWriter {
     void this.#inOrder(() =>
       this.#retryUntilDone(request.id, reply, async () => {
         if (request.kind === 'seal') reply({ kind: 'applied', id: request.id, spare: await this.#seal(request) })
+        else if (request.kind === 'recount')
+          reply({ kind: 'recounted', id: request.id, outcome: await this.#recount(request.partition) })
         else reply({ kind: 'recovered', id: request.id, report: await this.#recover(request.thread) })
       })
     )
@@ -175,6 +184,7 @@ export class TableWriter {
       } catch (error) {
         this.#failures++
         this.#compaction?.abandon('a write to the table failed: see the log of the host')
+        this.#summaries.forget()
         reply({
           kind: 'stalled',
           id,
@@ -222,7 +232,7 @@ export class TableWriter {
     const names = new Map<string, SegmentName>()
     for (const file of readdirSync(logDirectory(this.#directory))) {
       const name = segmentNameOf(file)
-      if (name === undefined || (thread !== undefined && name.thread !== thread)) continue
+      if (name === undefined || isStamp(file) || (thread !== undefined && name.thread !== thread)) continue
       if (file.endsWith(spareExtension)) await rm(join(logDirectory(this.#directory), file), { force: true })
       else names.set(file, name)
     }
@@ -254,27 +264,61 @@ export class TableWriter {
     const commits = new Set<Promise<unknown>>()
     let bytes = 0
     for (const partition of [...content.partitions.keys()].sort((a, b) => a - b)) {
-      const prefix = tablePrefix(partition)
       const pairs = content.partitions.get(partition)!
-      for (const commit of this.#fences.raise(partition)) this.#track(commit, commits)
-      for (const key of [...pairs.keys()].sort()) {
+      const recordOf = (key: Key): Buffer => {
         const place = pairs.get(key)!
         const framed = content.bytes.subarray(placeStart(place), placeStart(place) + placeLength(place))
-        const record = compression?.toStore(framed, partition, key) ?? framed
-        this.#track(record.length === 0 ? this.#table.remove(prefix + key) : this.#table.put(prefix + key, record), commits)
-        bytes += placeLength(place)
-        this.#pairs++
-        if (bytes > this.#commitBytesMax) {
-          bytes = 0
-          await this.#awaitCommits(commits)
-        } else if ((placeLength(place) >= limits.deflatedBytesMin || (this.#pairs & 0x3f) === 0) && turn.isOver) {
-          await turn.next()
-        }
+        bytes += framed.length
+        return compression?.toStore(framed, partition, key) ?? framed
+      }
+      for (const commit of this.#fences.raise(partition)) this.#track(commit, commits)
+      const keys = [...pairs.keys()].sort()
+      for (let from = 0; from < keys.length; from += turnRecordsMax) {
+        this.#commit(await this.#changesOf(partition, keys.slice(from, from + turnRecordsMax), recordOf, turn), commits)
+        // The rest of the partition builds on the summary of this part, so this part must not fail after it.
+        if (bytes <= this.#commitBytesMax && from + turnRecordsMax >= keys.length) continue
+        bytes = 0
+        await this.#awaitCommits(commits)
       }
     }
     await this.#awaitCommits(commits)
     await this.#awaitFlush()
     this.#segments++
+  }
+
+  /** The writes of some keys of a partition, and of its summary. @param recordOf returns no bytes for an erasure */
+  async #changesOf(partition: number, keys: readonly Key[], recordOf: (key: Key) => Buffer, turn: Turn): Promise<TableChange[]> {
+    const prefix = tablePrefix(partition)
+    const summary = this.#summaries.begin(this.#table, partition, keys)
+    const changes: TableChange[] = []
+    for (const key of keys) {
+      const record = recordOf(key)
+      summary.count(key, record)
+      changes.push([prefix + key, record.length === 0 ? undefined : record])
+      const isDue = (++this.#pairs & 0x3f) === 0 || record.length >= limits.deflatedBytesMin
+      if (isDue && turn.isOver) await turn.next()
+    }
+    return changes.concat(summary.changes())
+  }
+
+  /** LMDB gets the writes of one turn in one transaction, so these are committed together or not at all. */
+  #commit(changes: readonly TableChange[], commits: Set<Promise<unknown>>): void {
+    for (const [key, bytes] of changes)
+      this.#track(bytes === undefined ? this.#table.remove(key) : this.#table.put(key, bytes), commits)
+  }
+
+  /** A failure is not retried here, because segments would wait behind it. */
+  async #recount(partition: number): Promise<Recount> {
+    try {
+      const [outcome, changes] = this.#summaries.recount(this.#table, partition)
+      const commits = new Set<Promise<unknown>>()
+      this.#commit(changes, commits)
+      await this.#awaitCommits(commits)
+      return outcome
+    } catch {
+      this.#failures++
+      return 'failed'
+    }
   }
 
   #track(commit: Promise<unknown>, commits: Set<Promise<unknown>>): void {

@@ -1,4 +1,6 @@
-import type { Key } from '../model/key.ts'
+import { type Key, systemKeysEnd } from '../model/key.ts'
+import { Summary } from '../model/summary.ts'
+import type { Recount } from './record-store.ts'
 
 /** A change written to the disk; `record` undefined: an erase. */
 interface Change {
@@ -25,6 +27,8 @@ export class VirtualDisk {
   /** Written but not flushed, in order. */
   #cached: Change[] = []
   #corrupt = new Map<number, Set<Key>>()
+  /** Summaries of the visible pairs. A partition that has pairs but is not in here needs a recount. */
+  readonly #summaries = new Map<number, Summary>()
   /** Simulates a full disk: writes and erasures fail, reads work. */
   full = false
   /** Simulates a failing disk: writes fail. */
@@ -43,9 +47,42 @@ export class VirtualDisk {
       const { partition, key, record } = given
       const change = { partition, key, record: record === undefined ? undefined : this.#storedForm(key, record) }
       this.#cached.push(change)
+      this.#count(change)
       apply(this.#visible, change)
       this.#corrupt.get(change.partition)?.delete(change.key)
     }
+  }
+
+  /** Call before the change is applied. */
+  #count({ partition, key, record }: Change): void {
+    const summary = key > systemKeysEnd ? this.summary(partition) : undefined
+    if (summary === undefined) return
+    if (!this.isCorrupt(partition, key) && summary.change(key, this.pairs(partition)?.get(key), record))
+      this.#summaries.set(partition, summary)
+    else this.#summaries.delete(partition)
+  }
+
+  /** The stored summary, not a copy. @returns undefined if it needs a recount */
+  summary(partition: number): Summary | undefined {
+    const summary = this.#summaries.get(partition)
+    if (summary !== undefined) return summary
+    for (const key of this.pairs(partition)?.keys() ?? []) if (key > systemKeysEnd) return undefined
+    return new Summary()
+  }
+
+  /** The summary that a scan gives. */
+  counted(partition: number): Summary {
+    const summary = new Summary()
+    for (const [key, record] of this.pairs(partition) ?? [])
+      if (key > systemKeysEnd && (this.isCorrupt(partition, key) || !summary.change(key, undefined, record))) summary.damaged++
+    return summary
+  }
+
+  recount(partition: number): Recount {
+    const stored = this.summary(partition)
+    const counted = this.counted(partition)
+    this.#summaries.set(partition, counted)
+    return stored === undefined ? 'missing' : stored.agreesWith(counted) ? 'right' : 'wrong'
   }
 
   /** @param count number of changes to flush, oldest first */
@@ -69,7 +106,11 @@ export class VirtualDisk {
 
   /** Simulates a power failure: unflushed data is lost. */
   losePower(): void {
-    this.#cached = []
+    for (const { partition, key } of this.#cached.splice(0)) {
+      const undone = { partition, key, record: this.#flushed.get(partition)?.get(key) }
+      this.#count(undone)
+      apply(this.#visible, undone)
+    }
     this.#visible = copyOf(this.#flushed)
     this.incarnation++
   }
@@ -85,6 +126,7 @@ export class VirtualDisk {
     this.#visible = new Map()
     this.#cached = []
     this.#corrupt = new Map()
+    this.#summaries.clear()
     this.incarnation++
   }
 
@@ -97,12 +139,13 @@ export class VirtualDisk {
     return { pairs: copyOf(this.#visible) }
   }
 
-  /** Reverts the disk to a snapshot. Stores that are open on it are cut off. */
+  /** Reverts the disk to a snapshot. Stores that are open on it are cut off. Summaries are lost, as after an earlier release. */
   restore(snapshot: DiskSnapshot): void {
     this.#flushed = copyOf(snapshot.pairs)
     this.#visible = copyOf(snapshot.pairs)
     this.#cached = []
     this.#corrupt = new Map()
+    this.#summaries.clear()
     this.incarnation++
   }
 

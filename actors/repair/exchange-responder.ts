@@ -33,7 +33,7 @@ interface ResponderState {
 const rootsMs = 20_000
 const treeMs = 8_000
 const recordsMs = 5_000
-const asksAtOnce = 16
+const asksAtOnce = 64
 const writesAtOnce = 64
 
 /** Serves exchanges that other hosts lead, from the vnodes of this host. Keeps no state between requests. */

@@ -47,7 +47,7 @@ interface OpenTree {
 
 const rootsMs = 30_000
 const treeMs = 12_000
-const asksAtOnce = 16
+const asksAtOnce = 64
 /** Limits on the nodes in one message: nodes to read (at most 66 bytes each), and nodes to list. */
 const readMax = 2_048
 const listMax = 2_048

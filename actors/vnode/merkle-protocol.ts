@@ -64,7 +64,7 @@ export type TreeMessage =
       readonly keys: readonly Key[]
       readonly replyTo: Ref<TreeReply | TreeFailure>
     }
-  /** Timers of the vnode: reply to `snapshot`; continue a scan; forget the listed keys. */
+  /** Timers of the vnode: reply to `snapshot`; continue a scan; forget the listed keys and deep levels. */
   | { readonly kind: 'tell-changed'; readonly to: Ref<TreeReply | TreeFailure> }
   | { readonly kind: 'slice' }
   | { readonly kind: 'forget-listed' }

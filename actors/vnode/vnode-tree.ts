@@ -2,31 +2,46 @@ import type { Ref } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { depthFor, levelOf, MerkleTree, nodeAt, treeHashOf } from '../../model/merkle-tree.ts'
+import { depthFor, levelOf, MerkleTree, nodeAt, treeDepthMax, treeHashOf } from '../../model/merkle-tree.ts'
 import { contextOfBytes, decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
+import type { Summary } from '../../model/summary.ts'
 import { encodeChildren, encodeListed, type ListedKey } from '../../model/tree-codec.ts'
 import type { VersionVector } from '../../model/version-vector.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { readIfSound, type StoredPair } from '../../storage/record-store.ts'
 import { ClassLookup, classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
 import { refuse } from './acknowledgement.ts'
+import { recount, summaryOf } from './recounter.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
 import type { FetchedPair, TreeFailure, TreeMessage, TreeReply, TreeRoot } from './merkle-protocol.ts'
 
 type TreeContext = Context<VnodeMessage, StoreResources>
+type TreeQuestion = Extract<TreeMessage, { kind: 'roots' | 'nodes' }>
+type Trees = Map<number, MerkleTree>
 type ListMessage = Extract<TreeMessage, { kind: 'list' }>
 type FetchMessage = Extract<TreeMessage, { kind: 'fetch' }>
 type PageMessage = Extract<TreeMessage, { kind: 'fetch-page' }>
 type SnapshotRead = Extract<TreeMessage, { kind: 'read-snapshot' }>
 type FloorOf = (key: Key) => VersionVector | undefined
 
+/** A request that waits for a scan. */
 interface Waiter {
-  readonly to: Ref<TreeReply | TreeFailure>
+  readonly message: TreeQuestion
   readonly deadlineMs: number
 }
 
-interface Listing extends Waiter {
+/** Trees that a scan is building. */
+interface Scan {
+  readonly trees: Trees
+  /** The scan has passed all keys up to this one. */
+  position: Key
+  corrupt: number
+}
+
+interface Listing {
+  readonly to: Ref<TreeReply | TreeFailure>
+  readonly deadlineMs: number
   readonly n: number
   readonly nodes: ReadonlySet<number>
   readonly levels: readonly number[]
@@ -40,19 +55,18 @@ interface Snapshot {
   readonly before: Map<Key, Uint8Array>
 }
 
-/** Pairs read in one slice. Requests are served between slices. */
+/** Pairs read in one slice. */
 const slicePairs = 256
-const slicePauseMs = 1
-/** Number of levels while a tree is built. The finished tree is cut to suit its number of keys. */
-const buildDepth = 3
 /**
- * How long a tree is trusted, shortened at random by up to a quarter. Then it is rebuilt, because a record may have vanished from
- * disk without a write.
+ * How long a tree is trusted, shortened at random by up to a quarter. Then it is checked by a scan, because a record may have
+ * vanished from disk without a write.
  */
 const trustMs = 6 * 3_600_000
+/** The first check after a start comes at any time between this and `trustMs`, so that restarts do not put it off for ever. */
+const trustMsMin = 600_000
 const waitersMax = 16
-/** How long to remember listed keys. They are fetched soon, or not at all. */
-const listedMs = 30_000
+/** How long to keep listed keys and deep levels after their last use. */
+const keptMs = 30_000
 const listingsMax = 16
 /** How long a snapshot waits for the writes that were in flight when it was taken. */
 const inFlightMs = 200
@@ -60,30 +74,33 @@ const inFlightMs = 200
 const snapshotKeysMax = 4_096
 const noBytes = new Uint8Array(0)
 const noSnapshot = fault('unavailable', `over ${snapshotKeysMax} keys were written meanwhile, or a write was lost: start over`)
+const tooManyWaiters = fault('overloaded', 'too many requests are waiting for this tree: try again later', { limit: waitersMax })
 const nothingBuilt = fault('unavailable', 'the tree is not built: ask for its roots first')
 
 /**
- * The Merkle trees of one vnode, one per class. They are built by a scan when first requested, one slice at a time, and updated
- * by every write. A write to a key that the scan has not reached is left to the scan. If there is no tree, a write costs one
- * extra branch. Trees do not outlive their vnode: after a crash they are rebuilt from the store.
+ * The Merkle trees of one vnode, one per class. Their roots and first level come from the store's summary, and every write updates
+ * them. Deeper levels are built by a scan when an exchange asks for them, one slice at a time, and dropped afterwards. A scan also
+ * stands in for a summary that is missing or in doubt, and has a wrong one counted again.
  */
 export class VnodeTree {
   readonly #partition: number
-  #trees: Map<number, MerkleTree> | undefined
+  /** Complete trees; undefined until they are requested. */
+  #trees: Trees | undefined
+  #scan: Scan | undefined
   #classes: KeyClasses = { replicas: 0, others: [] }
   #classesHash = 0
   #lookup = new ClassLookup(this.#classes)
-  /** The scan has passed all keys up to this one; undefined: all keys. */
-  #position: Key | undefined
   #faults = 0
-  #trustedUntilMs = 0
+  /** Undefined before the first request. */
+  #trustedUntilMs: number | undefined
+  /** Whether the stored summary may be wrong. */
+  #isDoubted = false
   #corrupt = 0
-  #depth = buildDepth
   #waiters: Waiter[] = []
   readonly #listings: Listing[] = []
   /** Recently listed keys, by hash. */
   readonly #listed = new Map<number, Key[]>()
-  #listedUntilMs = 0
+  #keptUntilMs = 0
   #isScheduled = false
   #snapshot: Snapshot | undefined
 
@@ -93,40 +110,42 @@ export class VnodeTree {
 
   /** A record has been replaced. Must be called for each write of a user's key, in the same turn. */
   changed(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
-    if (this.#trees === undefined || before === after) return
-    if (key <= systemKeysEnd || (this.#position !== undefined && key > this.#position)) return
-    this.#put(key, before, after)
+    if (before === after || key <= systemKeysEnd) return
+    if (this.#scan !== undefined && key <= this.#scan.position) this.#put(this.#scan.trees, key, before, after)
+    if (this.#trees === undefined) return
+    this.#put(this.#trees, key, before, after)
     const snapshot = this.#snapshot
     if (snapshot === undefined || snapshot.before.has(key) || this.#lookup.nOf(key) !== snapshot.root.n) return
     if (snapshot.before.size < snapshotKeysMax) snapshot.before.set(key, withoutValues(before))
     else this.#snapshot = undefined
   }
 
-  /**
-   * Discards the trees, because a record has changed in an unknown way, for example if it was damaged. They are rebuilt on the
-   * next request.
-   */
-  forget(): void {
+  /** Records were written without `changed`. The next request reads the trees from the summary again. */
+  reload(): void {
     this.#trees = undefined
+    this.#scan = undefined
+    this.#snapshot = undefined
+  }
+
+  /** A record has changed in a way that the summary may have missed, for example by damage. The next request starts a scan. */
+  forget(): void {
+    this.reload()
+    this.#isDoubted = true
   }
 
   /** @param floorOf what is known to be purged in the key's class */
   receive(message: TreeMessage, floorOf: FloorOf, context: TreeContext): void {
     switch (message.kind) {
       case 'roots':
-        return this.#roots(message.classes, { to: message.replyTo, deadlineMs: context.deadlineMs }, context)
-      case 'nodes': {
-        const tree = this.#built(message.n, context)
-        if (tree === undefined || message.nodes.some(node => levelOf(node) >= tree.depth))
-          return refuse(message.replyTo, nothingBuilt, context)
-        const children = encodeChildren(tree, message.nodes)
-        return context.send(message.replyTo, { kind: 'nodes', partition: this.#partition, n: message.n, children })
-      }
+      case 'nodes':
+        return this.#serve({ message, deadlineMs: context.deadlineMs }, context)
       case 'list':
         return this.#list(message, context)
       case 'fetch':
+        if (context.postpone('exchange', message)) return
         return this.#handOut(message, floorOf, context)
       case 'fetch-page':
+        if (context.postpone('exchange', message)) return
         return this.#handOutPage(message, floorOf, context)
       case 'snapshot': {
         const tree = this.#built(message.n, context)
@@ -151,7 +170,7 @@ export class VnodeTree {
   #readSnapshot({ n, keys, replyTo }: SnapshotRead, context: TreeContext): void {
     const snapshot = this.#snapshot
     this.#snapshot = undefined
-    if (snapshot?.root.n !== n || !this.#isTrusted(context)) return refuse(replyTo, noSnapshot, context)
+    if (snapshot?.root.n !== n || this.#built(n, context) === undefined) return refuse(replyTo, noSnapshot, context)
     const { store } = context.resources
     const records = keys.map(key => snapshot.before.get(key) ?? withoutValues(readIfSound(store, this.#partition, key)))
     context.send(replyTo, { kind: 'snapshot-read', root: snapshot.root, records })
@@ -159,105 +178,112 @@ export class VnodeTree {
 
   /** @returns the tree of a class, if it is complete and can be trusted */
   #built(n: number, context: TreeContext): MerkleTree | undefined {
-    return this.#isTrusted(context) && this.#position === undefined ? this.#trees?.get(n) : undefined
+    this.#checkFaults(context)
+    return this.#trees?.get(n)
   }
 
-  #isTrusted(context: TreeContext): boolean {
-    return this.#trees !== undefined && this.#faults === context.resources.shared.writeFaults.countIn(this.#partition)
+  /** A failed write is no longer in the store, so trees that include it are wrong. */
+  #checkFaults(context: TreeContext): void {
+    const faults = context.resources.shared.writeFaults.countIn(this.#partition)
+    if (faults !== this.#faults) this.reload()
+    this.#faults = faults
   }
 
-  #roots(classes: KeyClasses, waiter: Waiter, context: TreeContext): void {
+  /** Replies at once, or lets the request wait for a scan. */
+  #serve(waiter: Waiter, context: TreeContext): void {
+    const { message } = waiter
+    const partition = this.#partition
+    this.#checkFaults(context)
+    if (message.kind === 'roots') {
+      this.#load(message.classes, context)
+      if (this.#trees === undefined) return this.#wait(waiter, 1, context)
+      const trees = [...this.#trees].map(([n, tree]) => rootOf(n, tree))
+      return context.send(message.replyTo, {
+        kind: 'roots',
+        partition,
+        classes: this.#classesHash,
+        trees,
+        corrupt: this.#corrupt
+      })
+    }
+    const tree = this.#trees?.get(message.n)
+    const depth = 1 + message.nodes.reduce((most, node) => Math.max(most, levelOf(node)), 0)
+    if (tree === undefined || depth > treeDepthMax) return refuse(message.replyTo, nothingBuilt, context)
+    if (depth > tree.depth) return this.#wait(waiter, depth, context)
+    if (depth > 1) this.#keep(context)
+    context.send(message.replyTo, { kind: 'nodes', partition, n: message.n, children: encodeChildren(tree, message.nodes) })
+  }
+
+  /** Makes the trees fit the classes, from the summary if it can be used. */
+  #load(classes: KeyClasses, context: TreeContext): void {
     const hash = classesHash(classes)
-    const isFresh = this.#position !== undefined || context.now() < this.#trustedUntilMs
-    const isRight = isFresh && this.#isTrusted(context) && this.#classesHash === hash
-    if (isRight && this.#position === undefined && !this.#hasOutgrown()) return this.#answer(waiter, context)
-    if (this.#waiters.length >= waitersMax)
-      return refuse(
-        waiter.to,
-        fault('overloaded', 'too many requests are waiting for this tree: try again later', { limit: waitersMax }),
-        context
-      )
+    if (hash !== this.#classesHash) {
+      this.reload()
+      this.#classes = classes
+      this.#classesHash = hash
+      this.#lookup = new ClassLookup(classes)
+    }
+    this.#trustedUntilMs ??= context.now() + trustMsMin + (trustMs - trustMsMin) * context.random()
+    if (!this.#isDoubted && context.now() >= this.#trustedUntilMs) this.forget()
+    if (this.#trees !== undefined || this.#scan !== undefined || this.#isDoubted) return
+    const summary = summaryOf(this.#partition, context)
+    this.#trees = summary && this.#treesOf(summary)
+    this.#corrupt = summary?.damaged ?? 0
+  }
+
+  #treesOf({ buckets }: Summary): Trees {
+    const trees = new Map(classesIn(this.#classes).map(n => [n, new MerkleTree(1)]))
+    for (const [bucket, { tree }] of buckets) trees.get(this.#lookup.nOf(`${bucket}\0` as Key))!.join(tree)
+    return trees
+  }
+
+  /** @param depth levels that the request needs */
+  #wait(waiter: Waiter, depth: number, context: TreeContext): void {
+    if (this.#waiters.length >= waitersMax) return refuse(waiter.message.replyTo, tooManyWaiters, context)
     this.#waiters.push(waiter)
-    if (isRight && this.#position !== undefined) return
-    this.#classes = classes
-    this.#classesHash = hash
-    this.#lookup = new ClassLookup(classes)
-    this.#begin(context)
-  }
-
-  /**
-   * Whether the leaves hold so many keys that a deeper tree would be cheaper to compare. This is rare: a tree is rebuilt once
-   * for each 16-fold growth.
-   */
-  #hasOutgrown(): boolean {
-    for (const tree of this.#trees?.values() ?? []) if (depthFor(tree.keys) > tree.depth) return true
-    return false
-  }
-
-  #begin(context: TreeContext): void {
-    this.#snapshot = undefined
-    let most = 0
-    for (const tree of this.#trees?.values() ?? []) most = Math.max(most, tree.keys)
-    this.#depth = Math.max(buildDepth, depthFor(most))
-    this.#trees = new Map(classesIn(this.#classes).map(n => [n, new MerkleTree(this.#depth)]))
-    this.#position = systemKeysEnd
-    this.#faults = context.resources.shared.writeFaults.countIn(this.#partition)
-    this.#corrupt = 0
+    const depthOf = (n: number): number => (depth === 1 ? 1 : Math.max(depth, depthFor(this.#trees!.get(n)!.keys)))
+    this.#scan ??= {
+      trees: new Map(classesIn(this.#classes).map(n => [n, new MerkleTree(depthOf(n))])),
+      position: systemKeysEnd,
+      corrupt: 0
+    }
     this.#schedule(context)
   }
 
   #schedule(context: TreeContext): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    context.after(slicePauseMs, { kind: 'slice' })
+    context.background('trees', { kind: 'slice' })
   }
 
   #slice(context: TreeContext): void {
-    const nowMs = context.now()
-    this.#waiters = this.#waiters.filter(waiter => waiter.deadlineMs > nowMs)
-    if (this.#position !== undefined || this.#waiters.length > 0) this.#build(context)
+    this.#checkFaults(context)
+    if (this.#scan !== undefined) this.#build(this.#scan, context)
     else this.#continueListing(context)
-    if ((this.#trees !== undefined && this.#position !== undefined) || this.#listings.length > 0) this.#schedule(context)
+    const waiters = this.#waiters.splice(0).filter(waiter => waiter.deadlineMs > context.now())
+    if (this.#scan !== undefined) this.#waiters = waiters
+    else for (const waiter of waiters) this.#serve(waiter, context)
+    if (this.#scan !== undefined || this.#listings.length > 0) this.#schedule(context)
   }
 
-  #build(context: TreeContext): void {
-    if (!this.#isTrusted(context)) {
-      // The failed write is no longer in the store, so the tree is wrong. If no request is waiting, the next one rebuilds it.
-      if (this.#waiters.length > 0) return this.#begin(context)
-      this.#trees = undefined
-      this.#position = undefined
-      return
-    }
-    const page = context.resources.store.scan(this.#partition, this.#position, slicePairs)
-    for (const { key, record } of page.pairs) this.#put(key, undefined, record)
-    this.#corrupt += page.corrupt.length
-    this.#position = page.next
-    if (page.next === undefined) this.#finish(context)
-  }
-
-  #finish(context: TreeContext): void {
-    const trees = this.#trees!
-    if (this.#hasOutgrown()) return this.#begin(context)
+  #build(scan: Scan, context: TreeContext): void {
+    const page = context.resources.store.scan(this.#partition, scan.position, slicePairs)
+    for (const { key, record } of page.pairs) this.#put(scan.trees, key, undefined, record)
+    scan.corrupt += page.corrupt.length
+    if (page.next !== undefined) return void (scan.position = page.next)
+    this.reload()
+    this.#trees = scan.trees
+    this.#corrupt = scan.corrupt
+    this.#isDoubted = false
     this.#trustedUntilMs = context.now() + trustMs * (0.75 + 0.25 * context.random())
-    for (const [n, tree] of trees) trees.set(n, tree.cut(depthFor(tree.keys)))
-    const waiters = this.#waiters
-    this.#waiters = []
-    for (const waiter of waiters) this.#answer(waiter, context)
+    this.#keep(context)
+    const summary = summaryOf(this.#partition, context)
+    const isRight = ([n, tree]: [number, MerkleTree]): boolean => tree.leaves.join() === scan.trees.get(n)!.cut(1).leaves.join()
+    if (summary !== undefined && ![...this.#treesOf(summary)].every(isRight)) recount(this.#partition, context)
   }
 
-  #answer(waiter: Waiter, context: TreeContext): void {
-    const trees = [...this.#trees!].map(([n, tree]) => rootOf(n, tree))
-    context.send(waiter.to, {
-      kind: 'roots',
-      partition: this.#partition,
-      classes: this.#classesHash,
-      trees,
-      corrupt: this.#corrupt
-    })
-  }
-
-  #put(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
-    const tree = this.#trees!.get(this.#lookup.nOf(key))!
+  #put(trees: Trees, key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
+    const tree = trees.get(this.#lookup.nOf(key))!
     if (after === undefined) {
       if (before !== undefined) tree.remove(key, digestOf(before))
       return
@@ -306,8 +332,7 @@ export class VnodeTree {
     }
     if (page.next !== undefined) return
     this.#listings.shift()
-    if (this.#listedUntilMs === 0) context.after(listedMs, { kind: 'forget-listed' })
-    this.#listedUntilMs = context.now() + listedMs
+    this.#keep(context)
     const entries = encodeListed(listing.found)
     context.send(listing.to, { kind: 'listed', partition: this.#partition, n: listing.n, entries })
   }
@@ -323,11 +348,17 @@ export class VnodeTree {
     else if (!keys.includes(key)) keys.push(key)
   }
 
+  #keep(context: TreeContext): void {
+    if (this.#keptUntilMs === 0) context.after(keptMs, { kind: 'forget-listed' })
+    this.#keptUntilMs = context.now() + keptMs
+  }
+
   #forgetListed(context: TreeContext): void {
-    const leftMs = this.#listedUntilMs - context.now()
+    const leftMs = this.#keptUntilMs - context.now()
     if (leftMs > 0) return void context.after(leftMs, { kind: 'forget-listed' })
     this.#listed.clear()
-    this.#listedUntilMs = 0
+    this.#keptUntilMs = 0
+    for (const [n, tree] of this.#trees ?? []) this.#trees!.set(n, tree.cut(1))
   }
 
   #handOut({ n, hashes, bytesMax, replyTo }: FetchMessage, floorOf: FloorOf, context: TreeContext): void {
@@ -378,8 +409,8 @@ export class VnodeTree {
 }
 
 function rootOf(n: number, tree: MerkleTree): TreeRoot {
-  const { depth, keys, seen } = tree
-  return { n, depth, keys, high: tree.high(0), low: tree.low(0), seen }
+  const { keys, seen } = tree
+  return { n, depth: depthFor(keys), keys, high: tree.high(0), low: tree.low(0), seen }
 }
 
 /** A copy of the record that has the same digest, but empty values. */

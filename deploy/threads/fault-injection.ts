@@ -1,7 +1,8 @@
 import type { Envelope } from '../../bus/bus.ts'
 import { WrappedBus } from '../../bus/wrapped-bus.ts'
 import type { Key } from '../../model/key.ts'
-import type { Completion, Durability, RecordStore, StoreFigures, StorePage } from '../../storage/record-store.ts'
+import type { Summary } from '../../model/summary.ts'
+import type { Completion, Durability, RecordStore, Recount, StoreFigures, StorePage } from '../../storage/record-store.ts'
 
 /**
  * Faults that a test may inject into a thread of a running host. Only a host started with CARILLON_FAULTS=on accepts them, and
@@ -63,6 +64,14 @@ export class FaultyStore implements RecordStore {
 
   makeRoom(): boolean {
     return this.#store.makeRoom()
+  }
+
+  summary(partition: number): Summary | undefined {
+    return this.#store.summary(partition)
+  }
+
+  recount(partition: number, done: (outcome: Recount) => void): void {
+    this.#store.recount(partition, done)
   }
 
   figures(): StoreFigures {

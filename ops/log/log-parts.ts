@@ -14,6 +14,7 @@ const partOfActors: Readonly<Record<string, LogPart>> = Object.freeze({
   'record-repairer': 'repair',
   eraser: 'repair',
   clearer: 'repair',
+  recounter: 'repair',
   'work-keeper': 'repair',
   'handoff-agent': 'repair',
   'exchange-agent': 'repair',

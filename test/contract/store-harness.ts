@@ -1,6 +1,7 @@
 import type { Fault } from '../../model/fault.ts'
-import type { Key } from '../../model/key.ts'
-import type { Completion, Durability, RecordStore } from '../../storage/record-store.ts'
+import { type Key, systemKeysEnd } from '../../model/key.ts'
+import { Summary } from '../../model/summary.ts'
+import type { Completion, Durability, RecordStore, Recount } from '../../storage/record-store.ts'
 
 /** What the contract suite needs of a store adapter: one disk, on which it opens one store after another. */
 export interface StoreHarness {
@@ -64,5 +65,25 @@ export function scanAll(store: RecordStore, partition: number, pairsMax: number)
     for (const pair of page.pairs) pairs.push([pair.key, Buffer.from(pair.record).toString('latin1')])
     if (page.next === undefined) return pairs
     after = page.next
+  }
+}
+
+/** Whether the store has a summary of the partition, and a scan agrees with it. */
+export function isSummaryRight(store: RecordStore, partition: number): boolean {
+  const counted = new Summary()
+  for (let after: Key | undefined = systemKeysEnd; after !== undefined; ) {
+    const page = store.scan(partition, after, 10_000)
+    for (const { key, record } of page.pairs) counted.change(key, undefined, record)
+    counted.damaged += page.corrupt.length
+    after = page.next
+  }
+  return store.summary(partition)?.agreesWith(counted) === true
+}
+
+/** Takes all steps of a recount. @returns the outcome of the last */
+export async function recounted(store: RecordStore, partition: number): Promise<Recount> {
+  for (;;) {
+    const outcome = await new Promise<Recount>(resolve => store.recount(partition, resolve))
+    if (outcome !== 'more') return outcome
   }
 }

@@ -81,7 +81,7 @@ t.test('I15: 2 hosts, killed repeatedly during an exchange → both are equal in
   }
 })
 
-t.test('I4: 2 hosts, a record is damaged on one → repaired from the other, whose record stays the same', async t => {
+t.test('I4: 2 hosts, a record is damaged on one, and its partition differs → repaired from the other, whose record stays the same', async t => {
   const partitions = 16
   const cluster = stoppedCluster({ seed: 5, hosts: 2, partitions, weather, defaults: { n: 2 } })
   const { machines } = cluster
@@ -90,6 +90,7 @@ t.test('I4: 2 hosts, a record is damaged on one → repaired from the other, who
     for (const machine of machines) place(machine, keyAt(index), recordOf(1, index + 1), partitions)
   const key = keyAt(7)
   const partition = partitionOf(positionOf(key), partitions)
+  place(sound!, key, recordOf(1, 301), partitions)
   const before = contentsOf(sound!)
   damaged!.disk.corrupt(partition, key)
   startAll(cluster)

@@ -1,6 +1,9 @@
 import { keyOfText, type Key } from '../../model/key.ts'
 import type { Fault } from '../../model/fault.ts'
+import { decodeSiblings } from '../../model/siblings-codec.ts'
 import type { Completion, RecordStore } from '../../storage/record-store.ts'
+import { recordOf } from '../actors/records.ts'
+import { isSummaryRight } from '../contract/store-harness.ts'
 
 export const writerPartitions = 8
 export const writerKeys = 500
@@ -13,14 +16,15 @@ export function writerPartition(number: number): number {
   return (number % writerKeys) % writerPartitions
 }
 
-/** The number, followed by padding of varying length. */
+/** A version with this counter and a value of varying length. Some are tombstones, and some expire. */
 export function writerRecord(number: number): Buffer {
-  return Buffer.from(`${number}:`.padEnd(20 + ((number * 37) % 1500), String.fromCharCode(97 + (number % 26))))
+  const value = Buffer.alloc(20 + ((number * 37) % 1500), 97 + (number % 26))
+  return Buffer.from(recordOf(1, number + 1, { value, tombstone: number % 7 === 0, expiresMs: number % 11 === 0 ? number : 0 }))
 }
 
 /** @returns the number from which `writerRecord` made this record */
 export function numberOf(record: Uint8Array): number {
-  const number = Number.parseInt(Buffer.from(record).toString('latin1'), 10)
+  const number = decodeSiblings(record).versions[0]!.counter - 1
   if (!writerRecord(number).equals(record)) throw new Error(`the record of number ${number} differs from what was written`)
   return number
 }
@@ -58,7 +62,7 @@ export class ContinuousWriter {
 }
 
 /**
- * Checks that a store holds all acknowledged writes.
+ * Checks that a store holds all acknowledged writes, and that its summaries match its records without a recount.
  * @param acknowledged the highest acknowledged number of each key
  * @returns how many pairs the store holds
  */
@@ -72,6 +76,7 @@ export function verifyWrites(store: RecordStore, acknowledged: ReadonlyMap<Key, 
       for (const pair of page.pairs) held.set(pair.key, numberOf(pair.record))
       after = page.next
     } while (after !== undefined)
+    if (!isSummaryRight(store, partition)) throw new Error(`the summary of partition ${partition} is missing or wrong`)
   }
   for (const [key, number] of acknowledged) {
     const kept = held.get(key)

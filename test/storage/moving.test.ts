@@ -6,6 +6,7 @@ import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { frameRecord, recordHeaderBytes } from '../../storage/record.ts'
 import type { TableWriterPort } from '../../storage/table-writer-protocol.ts'
 import { openTableForWriting, tablePrefix } from '../../storage/table.ts'
+import { isStamp } from '../../storage/table-summaries.ts'
 import { Outcome, put, scanAll } from '../contract/store-harness.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
 
@@ -57,7 +58,7 @@ void t.test(
     type SealCallback = Parameters<TableWriterPort['seal']>[2]
     let sealed: (callback: SealCallback) => void = () => {}
     const isSealed = new Promise<SealCallback>(resolve => (sealed = resolve))
-    const tableWriter: TableWriterPort = { seal: (_segment, _recycle, callback) => sealed(callback) }
+    const tableWriter: TableWriterPort = { seal: (_segment, _recycle, callback) => sealed(callback), recount: () => {} }
     const store = LmdbStore.open({ directory: harness.directory, thread: 1, generation: 1, tableWriter, sealAfterMs: 5 })
     const key = keyOfText('b', 'moving')
     const record = Buffer.from('record')
@@ -83,7 +84,7 @@ void t.test('log files: writes continue → several are kept for reuse; everythi
   const harness = new LmdbHarness({ segmentBytes: 2_000, sealAfterMs: 10 })
   t.teardown(() => harness.end())
   const store = await harness.open()
-  const files = (): string[] => readdirSync(join(harness.directory, 'log'))
+  const files = (): string[] => readdirSync(join(harness.directory, 'log')).filter(file => !isStamp(file))
   const key = keyOfText('b', 'again')
   const put = (round: number): Promise<Outcome> => {
     const outcome = new Outcome()

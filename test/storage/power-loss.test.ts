@@ -27,7 +27,7 @@ function unsupported(): string | undefined {
 
 const skip = unsupported()
 void t.test(
-  `I1: the power fails under load, ${rounds} times, also at each point of a compaction → every write that was acknowledged as flushed is on the disk`,
+  `I1: the power fails under load, ${rounds} times, also at each point of a compaction → every write that was acknowledged as flushed is on the disk, and counted`,
   { timeout: rounds * 20_000, ...(skip === undefined ? {} : { skip }) },
   async t => {
     const base = mkdtempSync(join(tmpdir(), 'carillon-power-'))

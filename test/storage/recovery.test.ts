@@ -34,6 +34,7 @@ import {
 } from '../../storage/log-segment.ts'
 import { tableDamage, walkTable } from '../../storage/table-check.ts'
 import { startTableWriter } from '../../storage/table-writer.ts'
+import { isStamp } from '../../storage/table-summaries.ts'
 import { put, scanAll } from '../contract/store-harness.ts'
 import fc from '../properties.ts'
 import { LmdbHarness, tableWriterOf } from './lmdb-harness.ts'
@@ -81,7 +82,7 @@ async function recover(
   const contents = Object.fromEntries(scanAll(store, 1, 100).map(([name, value]) => [name.slice(2), value]))
   await store.close()
   await writer.close()
-  return { contents, report, left: readdirSync(join(directory, 'log')) }
+  return { contents, report, left: readdirSync(join(directory, 'log')).filter(file => !isStamp(file)) }
 }
 
 const first = { generation: 1, thread: 0, number: 1 }
@@ -272,7 +273,7 @@ void t.test('store: some segments were not recovered → it does not open', asyn
   const store = await harness.open()
   await put(store, 1, key('a'), Buffer.from('1'))
   await harness.kill()
-  const options = { directory: harness.directory, thread: 0, generation: 5, tableWriter: { seal: () => {} } }
+  const options = { directory: harness.directory, thread: 0, generation: 5, tableWriter: { seal() {}, recount() {} } }
   t.throws(() => LmdbStore.open(options), /left over from an earlier run/)
   t.throws(() => LmdbStore.open({ ...options, directory: join(harness.directory, 'missing') }), /there is no table/)
 })

@@ -238,10 +238,13 @@ t.test('I15: a record vanishes from the disk without a write → the tree is reb
   t.same(rig.wrong, [])
 })
 
-t.test('vnode tree: 20 requests while it is built → 16 are answered, the others are refused', async t => {
+t.test('vnode tree: no summary, 20 requests during the scan → 16 are answered, the others are refused', async t => {
   const rig = rigOf()
   for (const key of keys) rig.tell({ kind: 'set', key, counter: 1 })
   rig.clock.run(10)
+  // A write over a damaged record discards the summary.
+  rig.disk.corrupt(partition, keys[0]!)
+  rig.disk.write([{ partition, key: keys[0]!, record: recordOf(vnodeId, 1) }])
   for (let request = 0; request < 20; request++) rig.ask(0)
   rig.clock.run(100)
   t.equal(rig.replies.filter(({ kind }) => kind === 'roots').length, 16)
