@@ -140,6 +140,11 @@ export function isServing(host: HostView): boolean {
   return isReachable(host) && host.isAside !== true
 }
 
+/** Whether every read should include the host, in order to repair it. Not while it is still starting. */
+export function wantsRepair({ isBack, isAside }: HostView): boolean {
+  return isBack && isAside !== true
+}
+
 export function hostNamed(view: Pick<RingView, 'hosts'> | undefined, name: string): HostView | undefined {
   return view?.hosts.find(host => host.name === name)
 }

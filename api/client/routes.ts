@@ -6,7 +6,8 @@ import {
   dataThreadOf,
   isReachable,
   type HostView,
-  type RingView
+  type RingView,
+  wantsRepair
 } from '../../actors/ring/ring-view.ts'
 import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../bus/bus.ts'
 import { bucketOf, lockBucket, partitionOf } from '../../model/key.ts'
@@ -79,7 +80,7 @@ export class Coordinator {
     this.to = Object.freeze(refTo(coordinatorAddressOf(host, partition)))
     this.reachable = isReachable(host)
     this.isDown = isDown(host)
-    this.isSettled = !host.isBack && !host.isReplaced
+    this.isSettled = !wantsRepair(host) && !host.isReplaced
     this.isAside = host.isAside === true
   }
 

@@ -1,4 +1,5 @@
 import { digestOf } from '../../../model/siblings-codec.ts'
+import { wantsRepair } from '../../ring/ring-view.ts'
 import type { Compared, ListReply } from '../../vnode/list-protocol.ts'
 import { ClientRead, gotOf, startRead } from './client-read.ts'
 import type { GetRequest } from '../coordinator-protocol.ts'
@@ -44,7 +45,7 @@ const discard: GetConsumer = { got() {}, refused() {} }
 export function listGet(taken: Taken<GetRequest>, isHot: boolean, state: CoordinatorState, context: CoordinatorContext): boolean {
   const { set, partition } = taken.route
   if (!mayBeListed(taken, state) || countOf(reachableOf(set)) < taken.needs.needed) return false
-  for (const { host } of set.replicas) if (host.isBack) return false
+  for (const { host } of set.replicas) if (wantsRepair(host)) return false
   const record = state.reader.read(partition, taken.request.key)
   if (record === 'ask-vnode') return false
   const [open] = state.lists

@@ -19,6 +19,7 @@ import {
 import type { ReplicaSlots } from '../replica-slots.ts'
 import type { LateThreads } from '../reply-times.ts'
 import { fallbackAtOf, slotsOf } from '../request-needs.ts'
+import { wantsRepair } from '../../ring/ring-view.ts'
 import { futureDigest, type VnodeMessage, type VnodeReply } from '../../vnode/vnode-protocol.ts'
 
 /** Receives the result of a quorum read: a client's reply, or a write that depends on it. */
@@ -85,7 +86,9 @@ export class GetOperation implements RequestInFlight {
     this.#consumer = consumer
     this.#isUrgent = isUrgent
     this.#asksAll =
-      isUrgent || context.random() < context.resources.settings.readRepairChance || set.replicas.some(({ host }) => host.isBack)
+      isUrgent ||
+      context.random() < context.resources.settings.readRepairChance ||
+      set.replicas.some(({ host }) => wantsRepair(host))
     this.#fallbackAtMs = fallbackAtOf(isUrgent ? taken.startedMs : nowMs, taken.deadlineMs)
     this.#slots = slotsOf(id, taken, 'read', nowMs)
     if (this.#slots.verdict !== 'unmet') return

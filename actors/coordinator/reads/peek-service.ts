@@ -3,7 +3,7 @@ import { type Fault, fault } from '../../../model/fault.ts'
 import type { Key } from '../../../model/key.ts'
 import { quorumOf, strength } from '../../../model/quorum.ts'
 import { digestOf } from '../../../model/siblings-codec.ts'
-import { isDataThreadOf } from '../../ring/ring-view.ts'
+import { isDataThreadOf, wantsRepair } from '../../ring/ring-view.ts'
 import { ReplicaSpan } from '../../vnode/replica-span.ts'
 import type { Peeked, PeekReply } from '../../vnode/peek-protocol.ts'
 import type { PeekListRequest, PeekRequest, StoreRequest } from '../coordinator-protocol.ts'
@@ -108,7 +108,7 @@ function answerOf(state: CoordinatorState, request: PeekRequest, context: Coordi
   const self = set.replicas[set.selfSlot]
   if (self?.isPresent !== true || !isDataThreadOf(self.host, partition, context.thread)) return ringChanged
   if (set.groups.length > 0) return isMoving
-  for (const replica of set.replicas) if (replica.host.isBack) return needsRepair
+  for (const replica of set.replicas) if (wantsRepair(replica.host)) return needsRepair
   // Only one of the replicas asked counts the get towards the bucket's rate.
   const excess = isDigest
     ? undefined

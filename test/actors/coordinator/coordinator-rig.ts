@@ -180,9 +180,9 @@ export class CoordinatorRig {
     this.#tellRing()
   }
 
-  /** These hosts start or stop. */
+  /** These hosts are back, and still start. */
   setAside(...hosts: readonly string[]): void {
-    const view = withHostChanges(this.#view, Object.fromEntries(hosts.map(host => [host, { isAside: true }])))
+    const view = withHostChanges(this.#view, Object.fromEntries(hosts.map(host => [host, { isAside: true, isBack: true }])))
     this.#view = { ...view, revision: String(++this.#revision) }
     this.#tellRing()
     this.run()

@@ -223,7 +223,7 @@ function askedByGets(rig: CoordinatorRig): string[] {
 
 for (const hasNoLists of [false, true]) {
   const course = hasNoLists ? 'operations' : 'lists'
-  t.test(`${course}: an owner starts or stops → it gets writes, and only the reads that need it`, async t => {
+  t.test(`${course}: an owner starts → it gets writes, and only the reads that need it`, async t => {
     const rig = new CoordinatorRig({ hasNoLists })
     rig.setAside('h3')
     t.same(askedByGets(rig), ['h2'])
