@@ -229,6 +229,8 @@ export const limits = Object.freeze({
   quarantineMax: 1_024,
   /** Keys in one listing of tree nodes; also the number that a vnode remembers by hash. */
   treeListMax: 8_192,
+  /** Writes whose keys a data thread remembers, so that an exchange need not scan for them. */
+  recentKeys: 32_768,
   /** Bytes of records in one message of an exchange. The last record may exceed it. */
   exchangeBatchBytes: 128 * 1024,
   /** Largest record in a page of a backup or a request of a restore. Encoded as base64, it fits a bus message. */

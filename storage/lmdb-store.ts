@@ -38,7 +38,7 @@ import {
   tablePrefixCharacters
 } from './table.ts'
 import { TablePrefetcher } from './table-prefetcher.ts'
-import { stampOf, TableSummaries } from './table-summaries.ts'
+import { stampOf, stepRecords, TableSummaries } from './table-summaries.ts'
 import type { TableWriterPort } from './table-writer-protocol.ts'
 
 export interface LmdbStoreOptions {
@@ -292,10 +292,11 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   }
 
   recount(partition: number, done: (outcome: Recount) => void): void {
-    this.#tableWriter.recount(partition, outcome => {
+    this.#tableWriter.recount(partition, (outcome, after) => {
       if (this.#released) return
       if (outcome !== 'more') this.#table.resetReadTxn()
-      done(outcome)
+      if (after === undefined || !this.prefetcher.areScansCold()) return done(outcome)
+      this.prefetcher.fetchScan(partition, after, stepRecords, () => done(outcome))
     })
   }
 

@@ -19,7 +19,7 @@ import { logDirectory, type Table, type TableKey, tablePrefix, tablePrefixCharac
 export const summariesStart: TableKey = '\xff\xff\xff\xff'
 
 /** Records read in one step of a recount. */
-const stepRecords = 512
+export const stepRecords = 512
 /** The thread in the name of the stamp. No host has that many. */
 const stampThread = 65_535
 
@@ -179,6 +179,11 @@ export class SummaryWriter extends TableSummaries {
     const stored = this.read(table, partition)
     const outcome = stored === undefined ? 'missing' : stored.agreesWith(summary) ? 'right' : 'wrong'
     return [outcome, this.#whole(table, partition, summary)]
+  }
+
+  /** The last key that a recount in progress has read. */
+  positionOf(partition: number): Key | undefined {
+    return this.#recounts.get(partition)?.after
   }
 
   /** A commit failed, so recounts may include writes that the table lacks. */

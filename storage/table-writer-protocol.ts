@@ -1,4 +1,5 @@
 import type { Fault } from '../model/fault.ts'
+import type { Key } from '../model/key.ts'
 import type { SealedSegment } from './commit-log-owner.ts'
 import type { Recount } from './record-store.ts'
 
@@ -17,7 +18,8 @@ export type TableWriterReply =
   /** The attempt failed. It is retried until it succeeds. */
   | { readonly kind: 'stalled'; readonly id: number; readonly fault: Fault }
   | { readonly kind: 'recovered'; readonly id: number; readonly report: RecoveryReport }
-  | { readonly kind: 'recounted'; readonly id: number; readonly outcome: Recount }
+  /** `after`: where the next step continues. */
+  | { readonly kind: 'recounted'; readonly id: number; readonly outcome: Recount; readonly after: Key | undefined }
 
 /** A compaction has replaced the table's file. The thread opens it again, and then sends the same message back. */
 export const tableReplaced = 'table-replaced'
@@ -39,7 +41,7 @@ export interface TableWriterPort {
   seal(segment: SealedSegment, recycle: boolean, onResult: (fault: Fault | undefined, spare: string | undefined) => void): void
   /** @param reopen called when the table's file was replaced, before any later `onResult`; resolves once the old one is closed */
   onReplaced?(reopen: () => Promise<void>): void
-  recount(partition: number, done: (outcome: Recount) => void): void
+  recount(partition: number, done: (outcome: Recount, after: Key | undefined) => void): void
 }
 
 /** Connection to the table writer for the supervisor of the data threads. */
@@ -87,7 +89,7 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
     },
     recount(partition, done) {
       const id = ++ids
-      waiting.set(id, reply => reply.kind === 'recounted' && done(reply.outcome))
+      waiting.set(id, reply => reply.kind === 'recounted' && done(reply.outcome, reply.after))
       port.postMessage({ kind: 'recount', id, partition } satisfies TableWriterRequest)
     },
     recover(thread, stalled) {

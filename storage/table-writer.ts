@@ -9,7 +9,6 @@ import { Fences } from './fence.ts'
 import { directFlag } from './file-operations.ts'
 import { bySegment, logExtension, segmentNameOf, spareExtension, type SegmentName } from './log-segment.ts'
 import { plainFrames, type RecordFrames } from './record.ts'
-import type { Recount } from './record-store.ts'
 import { placeLength, placeStart, readSegment, type SegmentContent } from './segment-reader.ts'
 import { storageFault } from './storage-fault.ts'
 import { checkTable } from './table-check.ts'
@@ -107,8 +106,7 @@ export class TableWriter {
     void this.#inOrder(() =>
       this.#retryUntilDone(request.id, reply, async () => {
         if (request.kind === 'seal') reply({ kind: 'applied', id: request.id, spare: await this.#seal(request) })
-        else if (request.kind === 'recount')
-          reply({ kind: 'recounted', id: request.id, outcome: await this.#recount(request.partition) })
+        else if (request.kind === 'recount') reply(await this.#recount(request.id, request.partition))
         else reply({ kind: 'recovered', id: request.id, report: await this.#recover(request.thread) })
       })
     )
@@ -308,16 +306,16 @@ export class TableWriter {
   }
 
   /** A failure is not retried here, because segments would wait behind it. */
-  async #recount(partition: number): Promise<Recount> {
+  async #recount(id: number, partition: number): Promise<TableWriterReply> {
     try {
       const [outcome, changes] = this.#summaries.recount(this.#table, partition)
       const commits = new Set<Promise<unknown>>()
       this.#commit(changes, commits)
       await this.#awaitCommits(commits)
-      return outcome
+      return { kind: 'recounted', id, outcome, after: this.#summaries.positionOf(partition) }
     } catch {
       this.#failures++
-      return 'failed'
+      return { kind: 'recounted', id, outcome: 'failed', after: undefined }
     }
   }
 

@@ -48,7 +48,13 @@ export type ExchangeMessage =
   /** Reads the children of nodes. The reply is `nodes-read`. */
   | { readonly kind: 'read-nodes'; readonly asks: readonly NodesAsk[]; readonly replyTo: Ref<ExchangeReply> }
   /** Lists the keys below nodes. The reply is `nodes-read`. */
-  | { readonly kind: 'list-nodes'; readonly asks: readonly NodesAsk[]; readonly replyTo: Ref<ExchangeReply> }
+  | {
+      readonly kind: 'list-nodes'
+      readonly asks: readonly NodesAsk[]
+      /** Lists only keys among this many last writes of each thread. From wire version 11 on. */
+      readonly recent?: number | undefined
+      readonly replyTo: Ref<ExchangeReply>
+    }
   /** Fetches records by the hashes of their keys, encoded like nodes. The reply is `records`. */
   | { readonly kind: 'fetch-records'; readonly asks: readonly NodesAsk[]; readonly replyTo: Ref<ExchangeReply> }
   /** Fetches a page of records in key order. The reply is `records`. */

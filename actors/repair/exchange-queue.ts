@@ -20,13 +20,13 @@ export class ExchangeQueue {
     else for (const number of numbers) waiting.numbers.push(number)
   }
 
-  /** Takes up to `max` numbers, grouped by tree. */
-  take(max: number): readonly Portion[] {
+  /** Takes up to `max` numbers, grouped by tree. @param maxOf a lower limit for each tree */
+  take(max: number, maxOf: (share: Share) => number = () => max): readonly Portion[] {
     const portions: Portion[] = []
     let left = max
     for (const [id, waiting] of this.#waiting) {
       if (left === 0) break
-      const numbers = waiting.numbers.slice(0, left)
+      const numbers = waiting.numbers.slice(0, Math.min(left, maxOf(waiting.share)))
       left -= numbers.length
       if (numbers.length === waiting.numbers.length) this.#waiting.delete(id)
       else waiting.numbers = waiting.numbers.slice(numbers.length)

@@ -13,7 +13,7 @@ import { hostNamed, hostsOfAll, type HostView, type RingView } from '../ring/rin
 import type { SystemResources } from '../ring/system-resources.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 import { vnodeRequestCorrelations, type VnodeRequestTimeout, type VnodeRequest, VnodeRequests } from '../vnode/vnode-requests.ts'
-import type { ExchangeMessage, ExchangeReply, NodesAsk } from './exchange-protocol.ts'
+import type { ExchangeMessage, ExchangeReply } from './exchange-protocol.ts'
 import { compareAsks, fetchAsks, mergeAsks, mergedOf, recordsOf, richerOf, sizeOfMessage } from './exchange-records.ts'
 import { gainedShares, rootAsks, rootsOf, sharesAcross, sharesOf, sharesWithin } from './exchange-shares.ts'
 
@@ -30,8 +30,7 @@ interface ResponderState {
 }
 
 /** A large tree takes time to build. Trees that are not ready by then are left to the next exchange. */
-const rootsMs = 20_000
-const treeMs = 8_000
+const treeMs = 20_000
 const recordsMs = 5_000
 const asksAtOnce = 64
 const writesAtOnce = 64
@@ -99,9 +98,9 @@ function serve(state: ResponderState, message: ExchangeMessage, context: Respond
     case 'compare-roots':
       return compareRoots(state, state.view, self, message, reply, context)
     case 'read-nodes':
-      return readNodes(state, self, 'nodes', message.asks, reply, context)
+      return readNodes(state, self, 'nodes', message, reply, context)
     case 'list-nodes':
-      return readNodes(state, self, 'list', message.asks, reply, context)
+      return readNodes(state, self, 'list', message, reply, context)
     case 'fetch-records':
       return fetchRecords(state, self, message, reply, context)
     case 'fetch-records-page':
@@ -139,7 +138,7 @@ function compareRoots(
       ? sharesOf(view, classes, self, peer)
       : gainedShares(view, classes, peer, self)
   const shares = requested === undefined ? all : sharesWithin(all, requested)
-  state.vnodes.ask(rootAsks(self, shares, classes), { inFlightMax: asksAtOnce, timeoutMs: rootsMs }, context, replies => {
+  state.vnodes.ask(rootAsks(self, shares, classes), { inFlightMax: asksAtOnce, timeoutMs: treeMs }, context, replies => {
     const roots = rootsOf(shares, replies, classes)
     if (digestOfRoots(roots) === digest) reply({ kind: 'roots-same' })
     else reply({ kind: 'roots-differ', roots: encodeRoots(roots) })
@@ -150,7 +149,7 @@ function readNodes(
   state: ResponderState,
   self: HostView,
   kind: 'nodes' | 'list',
-  asks: readonly NodesAsk[],
+  { asks, recent }: Pick<Asked<'list-nodes'>, 'asks' | 'recent'>,
   reply: Reply,
   context: ResponderContext
 ): void {
@@ -158,7 +157,7 @@ function readNodes(
     ([partition, n, nodes]): VnodeRequest => ({
       host: self,
       partition,
-      message: replyTo => ({ kind, n, nodes: decodeWords(nodes), replyTo })
+      message: replyTo => ({ kind, n, nodes: decodeWords(nodes), recent, replyTo })
     })
   )
   state.vnodes.ask(questions, { inFlightMax: asksAtOnce, timeoutMs: treeMs }, context, replies =>

@@ -83,14 +83,17 @@ export function rootAsks(host: HostView, shares: readonly Share[], classes: KeyC
   }))
 }
 
+/** A root of this host, with the number of its keys. */
+export type OwnRoot = RootEntry & { readonly keys: number }
+
 /** Roots of the trees that are built for these classes. */
-export function rootsOf(shares: readonly Share[], replies: VnodeReplies, classes: KeyClasses): readonly RootEntry[] {
+export function rootsOf(shares: readonly Share[], replies: VnodeReplies, classes: KeyClasses): readonly OwnRoot[] {
   const hash = classesHash(classes)
-  const known = new Map<string, RootEntry>()
+  const known = new Map<string, OwnRoot>()
   for (const reply of replies) {
     if (reply?.kind !== 'roots' || reply.classes !== hash) continue
     const { partition } = reply
-    for (const { n, depth, high, low } of reply.trees) known.set(`${partition}/${n}`, { partition, n, depth, high, low })
+    for (const root of reply.trees) known.set(`${partition}/${root.n}`, { partition, ...root })
   }
   return shares.flatMap(({ partition, n }) => known.get(`${partition}/${n}`) ?? [])
 }

@@ -28,6 +28,8 @@ export type TreeMessage =
   | {
       readonly kind: 'list'
       readonly n: number
+      /** If set, there is no scan: only keys among this many last writes of the thread are listed. */
+      readonly recent?: number | undefined
       readonly nodes: readonly number[]
       readonly replyTo: Ref<TreeReply | TreeFailure>
     }

@@ -10,6 +10,7 @@ import { ColdReads } from './cold-reads.ts'
 import { ErasureLists } from './expiries.ts'
 import { HintLedger } from './hint-ledger.ts'
 import { OwedLedger } from './owed-ledger.ts'
+import { RecentKeys } from './recent-keys.ts'
 import { ReplicaReader, type ServedRing } from './replica-reader.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
 
@@ -56,6 +57,7 @@ export interface SharedState {
   readonly hints: HintLedger
   readonly owed: OwedLedger
   readonly writeFaults: WriteFaults
+  readonly recentKeys: RecentKeys
   readonly loads: RequestLoads
   readonly changes: ChangeList
   readonly erasable: ErasureLists
@@ -89,6 +91,7 @@ export function storeResources(store: RecordStore, dots: DotClock, settings: Sto
       hints,
       ...ledgers,
       changes: new ChangeList(dots),
+      recentKeys: new RecentKeys(),
       erasable: new ErasureLists(),
       clock: new SteadyClock()
     },

@@ -2,7 +2,8 @@ import type { Ref } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { depthFor, levelOf, MerkleTree, nodeAt, treeDepthMax, treeHashOf } from '../../model/merkle-tree.ts'
+import { depthFor, levelOf, MerkleTree, treeDepthMax, treeHashOf } from '../../model/merkle-tree.ts'
+import { NodeSet } from '../../model/node-set.ts'
 import { contextOfBytes, decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import type { Summary } from '../../model/summary.ts'
 import { encodeChildren, encodeListed, type ListedKey } from '../../model/tree-codec.ts'
@@ -11,6 +12,7 @@ import type { Context } from '../../runtime/actor.ts'
 import { readIfSound, type StoredPair } from '../../storage/record-store.ts'
 import { ClassLookup, classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
 import { refuse } from './acknowledgement.ts'
+import type { RecentKeys } from './recent-keys.ts'
 import { recount, summaryOf } from './recounter.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
@@ -43,8 +45,7 @@ interface Listing {
   readonly to: Ref<TreeReply | TreeFailure>
   readonly deadlineMs: number
   readonly n: number
-  readonly nodes: ReadonlySet<number>
-  readonly levels: readonly number[]
+  readonly nodes: NodeSet
   readonly found: ListedKey[]
   after: Key | undefined
 }
@@ -67,6 +68,8 @@ const trustMsMin = 600_000
 const waitersMax = 16
 /** How long to keep listed keys and deep levels after their last use. */
 const keptMs = 30_000
+/** Recent keys that one request reads. */
+const recentReadsMax = 1_024
 const listingsMax = 16
 /** How long a snapshot waits for the writes that were in flight when it was taken. */
 const inFlightMs = 200
@@ -84,6 +87,7 @@ const nothingBuilt = fault('unavailable', 'the tree is not built: ask for its ro
  */
 export class VnodeTree {
   readonly #partition: number
+  readonly #recentKeys: RecentKeys
   /** Complete trees; undefined until they are requested. */
   #trees: Trees | undefined
   #scan: Scan | undefined
@@ -104,13 +108,15 @@ export class VnodeTree {
   #isScheduled = false
   #snapshot: Snapshot | undefined
 
-  constructor(partition: number) {
+  constructor(partition: number, recentKeys: RecentKeys) {
     this.#partition = partition
+    this.#recentKeys = recentKeys
   }
 
   /** A record has been replaced. Must be called for each write of a user's key, in the same turn. */
   changed(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
     if (before === after || key <= systemKeysEnd) return
+    this.#recentKeys.add(this.#partition, key)
     if (this.#scan !== undefined && key <= this.#scan.position) this.#put(this.#scan.trees, key, before, after)
     if (this.#trees === undefined) return
     this.#put(this.#trees, key, before, after)
@@ -295,23 +301,27 @@ export class VnodeTree {
     if (cloud.length > 0) tree.see(cloud)
   }
 
-  #list({ n, nodes, replyTo }: ListMessage, context: TreeContext): void {
+  #list(message: ListMessage, context: TreeContext): void {
+    const { n, recent, replyTo } = message
+    if (recent !== undefined && context.postpone('exchange', message)) return
     if (this.#built(n, context) === undefined) return refuse(replyTo, nothingBuilt, context)
+    const nodes = new NodeSet(message.nodes)
+    const listing: Listing = { to: replyTo, deadlineMs: context.deadlineMs, n, nodes, found: [], after: systemKeysEnd }
+    if (recent !== undefined) {
+      const keys = [...this.#recentKeys.of(this.#partition, recent)].filter(key => nodes.has(key))
+      for (const key of keys.slice(0, recentReadsMax)) {
+        const record = readIfSound(context.resources.store, this.#partition, key)
+        if (record !== undefined) this.#consider(listing, { key, record })
+      }
+      return this.#sendListed(listing, context)
+    }
     if (this.#listings.length >= listingsMax)
       return refuse(
         replyTo,
         fault('overloaded', 'too many requests are listing this partition: try again later', { limit: listingsMax }),
         context
       )
-    this.#listings.push({
-      to: replyTo,
-      deadlineMs: context.deadlineMs,
-      n,
-      nodes: new Set(nodes),
-      levels: [...new Set(nodes.map(levelOf))],
-      found: [],
-      after: systemKeysEnd
-    })
+    this.#listings.push(listing)
     this.#schedule(context)
   }
 
@@ -332,15 +342,18 @@ export class VnodeTree {
     }
     if (page.next !== undefined) return
     this.#listings.shift()
+    this.#sendListed(listing, context)
+  }
+
+  #sendListed(listing: Listing, context: TreeContext): void {
     this.#keep(context)
     const entries = encodeListed(listing.found)
     context.send(listing.to, { kind: 'listed', partition: this.#partition, n: listing.n, entries })
   }
 
   #consider(listing: Listing, { key, record }: StoredPair): void {
-    if (this.#lookup.nOf(key) !== listing.n) return
+    if (this.#lookup.nOf(key) !== listing.n || !listing.nodes.has(key)) return
     const hash = treeHashOf(key)
-    if (!listing.levels.some(level => listing.nodes.has(nodeAt(level, hash)))) return
     listing.found.push({ hash, digest: digestOf(record) })
     if (this.#listed.size >= limits.treeListMax) this.#listed.clear()
     const keys = this.#listed.get(hash)

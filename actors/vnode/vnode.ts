@@ -89,7 +89,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
 
   start({ partition }, context) {
     context.resources.shared.changes.partitions.add(partition)
-    const tree = new VnodeTree(partition)
+    const tree = new VnodeTree(partition, context.resources.shared.recentKeys)
     const owed = new VnodeOwed(partition, context)
     const floors = new VnodeFloors(partition, tree, context)
     const repairNote = (key: Key): NoteRepair => {

@@ -10,10 +10,10 @@ import { plainPut } from '../../simulation/plain-put.ts'
 interface WriterArguments {
   readonly hosts: readonly string[]
   readonly untilMs: number
+  /** Number of keys to choose from. */
+  readonly keys: number
   readonly counts: { sent: number; written: number }
 }
-
-const keys = 1_000
 
 /** Writes to a random key every four milliseconds, without waiting for the reply. */
 const writer: Behaviour<WriterArguments, StoreReply | { readonly kind: 'next' }, WriterArguments> = {
@@ -22,7 +22,7 @@ const writer: Behaviour<WriterArguments, StoreReply | { readonly kind: 'next' },
     context.after(0, { kind: 'next' })
     return args
   },
-  receive({ hosts, untilMs, counts }, message, context) {
+  receive({ hosts, untilMs, keys, counts }, message, context) {
     if (message.kind === 'written') counts.written++
     if (message.kind !== 'next' || context.now() > untilMs) return
     const index = counts.sent++
@@ -46,6 +46,7 @@ t.test(
   'exchange: 3 hosts under constant writes → writes in flight do not count as missing, and missing records are repaired',
   async t => {
     const partitions = 16
+    const keys = 1_000
     const defaults = { resolver: 'last-write-wins' as const }
     const weather = { delayMinMs: 0.5, delayMaxMs: 5 }
     const cluster = stoppedCluster({ seed: 11, hosts: 3, partitions, weather, defaults })
@@ -55,7 +56,7 @@ t.test(
     startAll(cluster)
     cluster.clock.run(cluster.clock.now() + 4_000)
     const counts = { sent: 0, written: 0 }
-    const args: WriterArguments = { hosts: machines.map(({ name }) => name), untilMs: cluster.clock.now() + 75_000, counts }
+    const args: WriterArguments = { hosts: machines.map(({ name }) => name), untilMs: cluster.clock.now() + 75_000, keys, counts }
     const child = { type: 'actor', name: 'writer', behaviour: writer, args, mailboxMax: 65_536 } as const
     cluster.client('writer', undefined).start(rootTree(child))
     let listed = 0
@@ -85,3 +86,38 @@ t.test(
     t.same(crashesOf(cluster), [])
   }
 )
+
+t.test('exchange: large partitions, constant writes, and a host is away for 5 s → repaired without a scan', async t => {
+  const [partitions, keys] = [8, 12_000]
+  const weather = { delayMinMs: 0.5, delayMaxMs: 5 }
+  const cluster = stoppedCluster({ seed: 12, hosts: 3, partitions, weather, defaults: { resolver: 'last-write-wins' } })
+  const { machines, clock, simulation } = cluster
+  for (let index = 0; index < keys; index++)
+    for (const machine of machines) place(machine, keyAt(index), recordOf(1, index + 1, 1), partitions)
+  let scans = 0
+  simulation.watch(({ message }) => {
+    if (message.kind === 'list' && !('recent' in message && message.recent !== undefined)) scans++
+    if (message.kind === 'nodes' && 'nodes' in message && String(message.nodes) !== '0') scans++
+  })
+  startAll(cluster)
+  clock.run(clock.now() + 4_000)
+  const args: WriterArguments = { hosts: ['h1', 'h2'], untilMs: clock.now() + 35_000, keys, counts: { sent: 0, written: 0 } }
+  cluster.client('writer', undefined).start(rootTree({ type: 'actor', name: 'writer', behaviour: writer, args, mailboxMax: 65_536 }))
+  clock.run(clock.now() + 12_000)
+  t.ok(sumOf(cluster, 'exchange_rounds_total') >= 3)
+  cluster.kill('h3', true)
+  clock.run(clock.now() + 5_000)
+  cluster.start('h3')
+  clock.run(args.untilMs)
+  t.ok(simulation.runUntil(() => areEqual(machines), 60_000, 2_000))
+  t.ok(sumOf(cluster, 'exchange_keys_repaired_total') > 1_000)
+  t.equal(scans, 0, 'no request needed a scan')
+
+  // No host remembers this write.
+  cluster.kill('h3', false)
+  place(machines[2]!, keyAt(keys), recordOf(1, 7), partitions)
+  cluster.start('h3')
+  t.ok(simulation.runUntil(() => areEqual(machines), 60_000, 2_000))
+  t.ok(scans > 0)
+  t.same(crashesOf(cluster), [])
+})

@@ -34,7 +34,7 @@ const vnodeId = vnodeIdOf(7, 1)
 /** Stores and erases records, and keeps the tree up to date as a vnode does. */
 const treeActor: Behaviour<VnodeTree, RigMessage, undefined, StoreResources> = {
   kind: 'tree-actor',
-  start: () => new VnodeTree(partition),
+  start: (_, { resources }) => new VnodeTree(partition, resources.shared.recentKeys),
   receive(tree, message, context) {
     const { store, shared } = context.resources
     const completion = {
