@@ -276,7 +276,7 @@ export class Admin {
     return pageJson(wanted, await listOverNats(this.#core, this.#ordered, { ...query, replicas }), this.#core.wallMs())
   }
 
-  /** The sizes are cached for ten seconds, because counting reads every record. */
+  /** The sizes are cached for ten seconds, because counting asks every partition. */
   bucketSizes(): Promise<BucketSizes> {
     const nowMs = performance.now()
     if (this.#sizes === undefined || nowMs - this.#sizes.atMs > sizesKeptMs) {

@@ -36,9 +36,8 @@ const waitingMax = 4_096
 const waitMsMax = 30_000
 /** How long a restarted thread waits for the other hosts to confirm its directory, before it reports its list as broken. */
 const confirmMsMax = 2_000
-/** How often to look for values that have expired, and the pause between two steps of the scan for them. */
+/** How often to look for values that have expired. */
 const expiriesMs = 500
-const scanPauseMs = 20
 
 /** Reports the changes on its data thread to the feed servers of all hosts. */
 export const changeLister: Behaviour<State, ChangeListerMessage, undefined, StoreResources> = {
@@ -66,6 +65,7 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, Stor
         return
       }
       case 'expiries':
+        if (state.expiries.holds(message, context)) return
         state.isWatching = false
         return watchExpiries(state, context)
     }
@@ -97,7 +97,8 @@ function handleRequest(state: State, request: ListChanges, context: ListerContex
 function watchExpiries(state: State, context: ListerContext): void {
   if (state.isWatching || !context.resources.shared.changes.isOpen) return
   state.isWatching = true
-  context.after(state.expiries.step(context) ? scanPauseMs : expiriesMs, { kind: 'expiries' })
+  if (state.expiries.step(context)) context.background('expiry', { kind: 'expiries' })
+  else context.after(expiriesMs, { kind: 'expiries' })
 }
 
 function answer(state: State, waiting: WaitingRequest, isDue: boolean, context: ListerContext): void {

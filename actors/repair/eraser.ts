@@ -9,13 +9,16 @@ import { hasVersion, live, merge, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import { wireOfAll, wireOfErasure } from '../../model/wire-version.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
+import { untilNextMs } from '../../runtime/clock.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { readIfSound } from '../../storage/record-store.ts'
 import type { CoordinatorMessage, PutReply } from '../coordinator/coordinator-protocol.ts'
 import { defaultsIn, propertiesOf } from '../ring/bucket-table.ts'
 import { epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
+import { allBuckets, type BucketChoice } from '../ring/key-classes.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { type HostView, hostsOfAll, vnodeAddressOf } from '../ring/ring-view.ts'
+import { bucketsWith, scanChosen } from '../vnode/chosen-keys.ts'
 import type { Expiries } from '../vnode/expiries.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
@@ -30,7 +33,7 @@ type EraserContext = Context<EraserMessage, StoreResources>
 interface Led {
   readonly partition: number
   readonly expiries: Expiries
-  /** When the last scan ended, on the monotonic clock; undefined if there has been no complete one. */
+  /** When the last scan ended, on the monotonic clock. -Infinity: none was needed yet. Undefined: the list is unknown. */
   scannedMs: number | undefined
 }
 
@@ -44,6 +47,8 @@ interface Pass {
   batch: readonly Key[]
   /** Set during a scan: the last key that it has read. */
   after: Key | undefined
+  /** The buckets to scan. */
+  readonly buckets: BucketChoice
   /** What all hosts have confirmed; undefined until they were asked. */
   agreed: { readonly byMs: number; readonly hasHints: boolean } | undefined
   isAsked: boolean
@@ -54,8 +59,7 @@ const lookMs = 5_000
 /** How long a value stays after it has expired. Feeds report the expiry meanwhile, and writes in flight arrive. */
 const graceMs = 5_000
 const keysInFlightMax = 128
-const scannedMax = 512
-const scanPauseMs = 5
+const scannedMax = 256
 /** The shortest time between two scans of a partition that has more expiring keys than its list holds. */
 const rescanMs = 30_000
 const askMs = 10_000
@@ -72,7 +76,7 @@ export const eraser: Behaviour<Eraser, EraserMessage, undefined, StoreResources>
 
   receive(state, message, context) {
     if (message.kind === 'look') state.look(context)
-    else if (message.kind === 'step') state.step(context)
+    else if (message.kind === 'step') state.step(message, context)
     else state.replied(message, context)
   },
 
@@ -91,6 +95,7 @@ class Eraser {
   /** What to do with each reply that is awaited, by correlation id. */
   readonly #asked = new Map<number, (reply: Reply) => void>()
   #correlation = 0
+  /** Set while a step is to come. */
   #timer: TimerId | undefined
   #isPostponed = false
 
@@ -99,7 +104,7 @@ class Eraser {
     this.#erased = metrics.counter('expired_erased_total', 'Keys whose expired values were erased')
     this.#postponed = metrics.counter('erasures_postponed_total', 'Times that expired values stayed because a host did not agree')
     resources.shared.clock.read(context.wallMs(), context.now())
-    context.after(lookMs, { kind: 'look' })
+    context.after(untilNextMs(context.now(), lookMs), { kind: 'look' })
   }
 
   summary(): Record<string, number> {
@@ -108,10 +113,10 @@ class Eraser {
 
   look(context: EraserContext): void {
     const { shared } = context.resources
-    context.after(lookMs, { kind: 'look' })
+    context.after(untilNextMs(context.now(), lookMs), { kind: 'look' })
     shared.clock.read(context.wallMs(), context.now())
     const ring = usableRing(context)
-    if (ring === undefined || this.#pass !== undefined || shared.changes.owesExpiries) return
+    if (ring === undefined || this.#timer !== undefined || shared.changes.owesExpiries) return
     const { hosts, owners } = ring.view
     const partitions = [...shared.changes.partitions].filter(
       partition => hosts[owners[partition]?.[0] ?? -1]?.name === context.host
@@ -121,7 +126,7 @@ class Eraser {
       this.#led = partitions.map(partition => ({ partition, expiries: shared.erasable.listOf(partition)!, scannedMs: undefined }))
     }
     this.#turns = this.#led.filter(led => needsScan(led, context) || led.expiries.hasDue(dueByMs(context)))
-    this.step(context)
+    if (this.#turns.length > 0) this.#continue(context)
   }
 
   replied(reply: Reply | undefined, context: EraserContext): void {
@@ -129,38 +134,41 @@ class Eraser {
     if (onReply === undefined) return
     this.#asked.delete(context.correlation)
     if (reply !== undefined) onReply(reply)
-    if (this.#asked.size === 0) this.step(context)
+    if (this.#asked.size === 0) this.#continue(context)
   }
 
-  /** Continues until there is something to wait for. */
-  step(context: EraserContext): void {
+  /** Takes the next step when the budget allows, or when the awaited replies are overdue. */
+  #continue(context: EraserContext): void {
     if (this.#timer !== undefined) context.cancel(this.#timer)
-    this.#timer = undefined
+    this.#timer = this.#asked.size > 0 ? context.after(askMs, { kind: 'step' }) : context.background('expiry', { kind: 'step' })
+  }
+
+  /** Reads one page, erases one batch, or ends a pass. */
+  step(message: EraserMessage, context: EraserContext): void {
     this.#asked.clear()
-    while ((this.#pass ??= this.#nextPass(context)) !== undefined) {
-      const pass = this.#pass
-      for (const key of pass.batch) relist(pass.led, key, context)
-      pass.batch = []
-      if (this.#advance(pass, context)) {
-        this.#timer = context.after(this.#asked.size > 0 ? askMs : scanPauseMs, { kind: 'step' })
-        return
-      }
-      for (const key of pass.keys) relist(pass.led, key, context)
-      this.#pass = undefined
-    }
+    const pass = (this.#pass ??= this.#nextPass(context))
+    const { cold } = context.resources.shared
+    if (pass?.after !== undefined && cold.holdsScan(pass.led.partition, pass.after, scannedMax, message, context)) return
+    if (context.postpone('expiry', message)) return
+    this.#timer = undefined
+    if (pass === undefined) return
+    for (const key of pass.batch) relist(pass.led, key, context)
+    pass.batch = []
+    if (this.#advance(pass, context)) return this.#continue(context)
+    for (const key of pass.keys) relist(pass.led, key, context)
+    pass.led.expiries.isComplete = pass.led.scannedMs !== undefined
+    this.#pass = undefined
+    if (this.#turns.length > 0) this.#continue(context)
   }
 
   #nextPass(context: EraserContext): Pass | undefined {
     const led = this.#turns.shift()
     const ring = led === undefined ? undefined : usableRing(context)
     if (ring === undefined || led === undefined) return undefined
-    const { expiries } = led
-    const isScanned = !needsScan(led, context)
-    if (!isScanned) {
-      led.scannedMs = undefined
-      expiries.clear()
-    }
-    return { led, ring, keys: [], batch: [], after: isScanned ? undefined : systemKeysEnd, agreed: undefined, isAsked: false }
+    led.expiries.isComplete = false
+    const buckets = needsScan(led, context) ? startOver(led, context) : undefined
+    const after = buckets && systemKeysEnd
+    return { led, ring, keys: [], batch: [], after, buckets: buckets ?? allBuckets, agreed: undefined, isAsked: false }
   }
 
   /** @returns false if the pass has ended */
@@ -310,10 +318,21 @@ function needsScan({ expiries, scannedMs }: Led, context: EraserContext): boolea
   return scannedMs === undefined || (expiries.horizonMs <= dueByMs(context) && context.now() >= scannedMs + rescanMs)
 }
 
+/** Empties the list. It stays empty until a value is due, if the summary says when that is. @returns the buckets to scan now */
+function startOver(led: Led, context: EraserContext): BucketChoice | undefined {
+  const summary = context.resources.store.summary(led.partition)
+  let firstMs = summary === undefined ? 0 : Number.POSITIVE_INFINITY
+  for (const { expiresMs } of summary?.buckets.values() ?? []) firstMs = Math.min(firstMs, expiresMs)
+  const buckets = firstMs <= dueByMs(context) ? bucketsWith('expiring', summary) : undefined
+  led.expiries.clear(buckets === undefined ? firstMs : undefined)
+  led.scannedMs = buckets === undefined ? Number.NEGATIVE_INFINITY : undefined
+  return buckets
+}
+
 /** Reads the next page of the partition. Keys that are due join the pass, and those that expire later are listed. */
 function scan(pass: Pass, byMs: number, context: EraserContext): void {
   const { led } = pass
-  const { pairs, next } = context.resources.store.scan(led.partition, pass.after, scannedMax)
+  const { pairs, next } = scanChosen(context.resources.store, led.partition, pass.after!, scannedMax, pass.buckets)
   for (const { key, record } of pairs) {
     if (outlineOf(record).expiresMs === 0) continue
     const expiresMs = nextExpiryOf(decodeSiblings(record))

@@ -51,8 +51,6 @@ const correlations = slots * phases.length
 const wantedCorrelation = 1
 const firstRound = 2
 const roundsMax = 4
-/** Limits the scans that run at once after a start, when vnodes first count their tombstones. */
-const newPerLookMax = 64
 const phaseMs = 15_000
 const sweepMs = 60_000
 
@@ -134,14 +132,12 @@ function look(state: AgentState, context: AgentContext): void {
   const self = view?.hosts.findIndex(host => host.name === context.host) ?? -1
   if (view === undefined || self < 0) return
   const nowMs = context.now()
-  let looks = 0
   for (let partition = 0; partition < view.partitions; partition++) {
     if (!leads(view, partition, self)) {
       state.led.delete(partition)
       continue
     }
     let led = state.led.get(partition)
-    if (led === undefined && ++looks > newPerLookMax) continue
     if (led === undefined)
       state.led.set(partition, (led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, why: '', rounds: 0 }))
     // A partition that is due soon would otherwise wait for almost twice its pause.

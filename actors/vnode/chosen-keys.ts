@@ -1,6 +1,14 @@
 import { bucketOf, type Key } from '../../model/key.ts'
+import type { Summary } from '../../model/summary.ts'
 import type { RecordStore, StorePage } from '../../storage/record-store.ts'
-import { type BucketChoice, isChosen } from '../ring/key-classes.ts'
+import { allBuckets, type BucketChoice, isChosen } from '../ring/key-classes.ts'
+
+/** The buckets that have such records, and are worth a scan: all if there is no summary; undefined if there are none. */
+export function bucketsWith(count: 'expiring' | 'tombstones', summary: Summary | undefined): BucketChoice | undefined {
+  if (summary === undefined) return allBuckets
+  const names = [...summary.buckets].flatMap(([name, bucket]) => (bucket[count] > 0 ? name : [])).sort()
+  return names.length === 0 ? undefined : { names, isListed: true }
+}
 
 /** The first key of the chosen buckets after `after`, damaged or not. Reads one record of each listed bucket at most. */
 export function firstChosen(store: RecordStore, partition: number, after: Key, choice: BucketChoice): Key | undefined {

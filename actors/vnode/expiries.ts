@@ -22,6 +22,8 @@ export class Expiries {
   #size = 0
   /** Keys that are due from this second on are not held. */
   #horizon = Number.POSITIVE_INFINITY
+  /** Set by the eraser while it neither fills this list nor holds keys that it took from it. */
+  isComplete = false
 
   constructor(keysMax: number = limits.expiriesHeld) {
     this.#keysMax = keysMax
@@ -36,11 +38,11 @@ export class Expiries {
     return this.#horizon * second
   }
 
-  /** Forgets everything. The caller must add all keys again. */
-  clear(): void {
+  /** Forgets everything. The caller must add all keys again that expire before `horizonMs`. */
+  clear(horizonMs = Number.POSITIVE_INFINITY): void {
     this.#seconds.clear()
     this.#size = 0
-    this.#horizon = Number.POSITIVE_INFINITY
+    this.#horizon = Math.ceil(horizonMs / second)
   }
 
   /** @param expiresMs milliseconds since 1970; Infinity: never */
@@ -59,14 +61,25 @@ export class Expiries {
     return false
   }
 
+  /** Includes every key with a value that has expired; undefined if the list may lack some. */
+  expiredBy(nowMs: number): Set<Key> | undefined {
+    const last = Math.ceil(nowMs / second)
+    if (!this.isComplete || last >= this.#horizon) return undefined
+    return new Set([...this.#seconds].flatMap(([due, keys]) => (due <= last ? [...keys.keys()] : [])))
+  }
+
   /** Removes and returns the keys that are due. */
-  take(nowMs: number): ExpiringKey[] {
+  take(nowMs: number, keysMax = Number.POSITIVE_INFINITY): ExpiringKey[] {
     const taken: ExpiringKey[] = []
     for (const [due, keys] of this.#seconds) {
       if (due * second > nowMs) continue
+      for (const [key, partition] of keys) {
+        if (taken.length >= keysMax) return taken
+        taken.push([key, partition, due * second])
+        keys.delete(key)
+        this.#size--
+      }
       this.#seconds.delete(due)
-      this.#size -= keys.size
-      for (const [key, partition] of keys) taken.push([key, partition, due * second])
     }
     return taken
   }

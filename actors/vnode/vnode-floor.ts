@@ -23,10 +23,11 @@ import {
   type KeyClasses
 } from '../ring/key-classes.ts'
 import { acknowledge, refuse, SettledWrites } from './acknowledgement.ts'
-import { firstChosen } from './chosen-keys.ts'
+import { bucketsWith, firstChosen, scanChosen } from './chosen-keys.ts'
 import type { NoteRepair } from './damage-protocol.ts'
 import type { FloorMessage, FloorReply, Settlement } from './floor-protocol.ts'
 import { FloorIntake, type LookedUpFloor, vectorIn, withLookup } from './kept-floors.ts'
+import { summaryOf } from './recounter.ts'
 import type { VnodeContext } from './store-resources.ts'
 import { isRestoreOpen } from './vnode-restore.ts'
 import type { VnodeTree } from './vnode-tree.ts'
@@ -54,9 +55,11 @@ interface Prepared {
 
 interface Sweep {
   /** Whether to erase tombstones, because every owner keeps the floor. If false, they are only counted. */
-  readonly purges: boolean
-  /** The keys that are left to check; undefined: the whole partition is scanned, and has been up to `after`. */
-  readonly keys: Key[] | undefined
+  purges: boolean
+  /** The listed keys that are left to check. */
+  readonly keys: Key[]
+  /** Set once the summary has shown that the list lacks tombstones: the buckets that are scanned instead, up to `after`. */
+  buckets: BucketChoice | undefined
   after: Key | undefined
   purged: number
   /** Number of tombstones that remain, by class. */
@@ -65,7 +68,6 @@ interface Sweep {
 }
 
 const slicePairs = 128
-const slicePauseMs = 5
 const floorsMax = 64
 
 /**
@@ -93,14 +95,16 @@ export class VnodeFloors {
   #tombstonesAtSweep = 0
   #classes: KeyClasses | undefined
   #sweep: Sweep | undefined
-  /** Includes every key that has only tombstones, so that a sweep need not scan. Undefined if they are unknown or too many. */
-  #deleted: Set<Key> | undefined
-  #deletedMax = 0
+  /** Keys that may have only tombstones. If the summary counts no others, a sweep need not scan. */
+  readonly #deleted = new Set<Key>()
+  /** Those of this thread, which share `limits.tombstonesHeld`. */
+  readonly #partitions: ReadonlySet<number>
 
   constructor(partition: number, tree: VnodeTree, context: VnodeContext) {
     this.#partition = partition
     this.#tree = tree
     this.#store = context.resources.store
+    this.#partitions = context.resources.shared.changes.partitions
     this.#purged = context.metrics.counter(
       'tombstones_purged_total',
       'Tombstones erased after every owner had proved to know them'
@@ -194,7 +198,7 @@ export class VnodeFloors {
     this.#intake = undefined
     // Counted again when the floor agent next asks.
     this.#left = undefined
-    this.#deleted = undefined
+    this.#deleted.clear()
   }
 
   /** A tombstone has been written here. */
@@ -205,7 +209,7 @@ export class VnodeFloors {
 
   /** The next sweep has to check this key. */
   mayBeDeleted(key: Key): void {
-    if (this.#deleted !== undefined && this.#deleted.add(key).size > this.#deletedMax) this.#deleted = undefined
+    if (this.#deleted.size < limits.tombstonesHeld / this.#partitions.size) this.#deleted.add(key)
   }
 
   /**
@@ -247,7 +251,7 @@ export class VnodeFloors {
       case 'sweep':
         return this.#startSweep(true, message.replyTo, context)
       case 'sweep-slice':
-        return this.#slice(context)
+        return this.#slice(message, context)
     }
   }
 
@@ -368,46 +372,51 @@ export class VnodeFloors {
   }
 
   #startSweep(purges: boolean, replyTo: FloorRef | undefined, context: VnodeContext): void {
-    const isRunning = this.#sweep !== undefined
-    // A sweep in progress may have passed keys that can now be purged, so it starts over.
-    const waiting = this.#sweep?.waiting ?? []
-    const isScanning = isRunning && this.#sweep?.keys === undefined
-    const keys = this.#deleted === undefined || isScanning ? undefined : [...this.#deleted]
-    this.#deleted ??= new Set()
-    this.#deletedMax = limits.tombstonesHeld / context.resources.shared.changes.partitions.size
-    this.#sweep = {
-      purges: purges || this.#sweep?.purges === true,
-      keys,
-      after: systemKeysEnd,
-      purged: 0,
-      left: new Map(),
-      waiting
+    const running = this.#sweep
+    if (running === undefined) context.background('floors', { kind: 'sweep-slice' })
+    // A sweep in progress may have passed keys that can now be purged, so it starts over. A scan does not, or it might never end.
+    if (running?.buckets === undefined) {
+      const { waiting = [] } = running ?? {}
+      const keys = [...this.#deleted]
+      this.#sweep = { purges, keys, buckets: undefined, after: systemKeysEnd, purged: 0, left: new Map(), waiting }
+      this.#tombstonesAtSweep = this.#tombstones
     }
-    if (replyTo !== undefined) this.#sweep.waiting.push(replyTo)
-    this.#tombstonesAtSweep = this.#tombstones
-    if (!isRunning) context.after(slicePauseMs, { kind: 'sweep-slice' })
+    this.#sweep!.purges ||= purges || running?.purges === true
+    if (replyTo !== undefined) this.#sweep!.waiting.push(replyTo)
   }
 
-  #slice(context: VnodeContext): void {
+  #slice(message: FloorMessage, context: VnodeContext): void {
     const sweep = this.#sweep
     if (sweep === undefined) return
     const lookup = new ClassLookup(this.#classes ?? { replicas: context.resources.settings.defaults.n, others: [] })
-    if (sweep.keys === undefined) {
-      const page = this.#store.scan(this.#partition, sweep.after, slicePairs)
+    if (sweep.buckets !== undefined) {
+      if (context.resources.shared.cold.holdsScan(this.#partition, sweep.after, slicePairs, message, context)) return
+      if (context.postpone('floors', message)) return
+      const page = scanChosen(this.#store, this.#partition, sweep.after!, slicePairs, sweep.buckets)
       for (const { key, record } of page.pairs) this.#consider(sweep, key, record, lookup, context)
       sweep.after = page.next
+    } else {
+      for (const key of sweep.keys.splice(-slicePairs)) {
+        const record = readIfSound(this.#store, this.#partition, key)
+        this.#deleted.delete(key)
+        if (record !== undefined) this.#consider(sweep, key, record, lookup, context)
+      }
+      if (sweep.keys.length === 0) this.#scanUnlessListed(sweep, context)
     }
-    for (const key of sweep.keys?.splice(-slicePairs) ?? []) {
-      const record = readIfSound(this.#store, this.#partition, key)
-      this.#deleted?.delete(key)
-      if (record !== undefined) this.#consider(sweep, key, record, lookup, context)
-    }
-    if (sweep.keys === undefined ? sweep.after !== undefined : sweep.keys.length > 0)
-      return void context.after(slicePauseMs, { kind: 'sweep-slice' })
+    if (sweep.after !== undefined) return void context.background('floors', { kind: 'sweep-slice' })
     this.#sweep = undefined
     this.#left = sweep.left
     const left = [...sweep.left.values()].reduce((sum, count) => sum + count, 0)
     for (const to of sweep.waiting) context.send(to, { kind: 'swept', partition: this.#partition, purged: sweep.purged, left })
+  }
+
+  /** The list lacks tombstones from before the start, and those over its limit. */
+  #scanUnlessListed(sweep: Sweep, context: VnodeContext): void {
+    const summary = summaryOf(this.#partition, context)
+    if (summary === undefined || summary.total('tombstones') > this.#deleted.size) {
+      sweep.buckets = bucketsWith('tombstones', summary)
+      sweep.left.clear()
+    } else sweep.after = undefined
   }
 
   #consider(sweep: Sweep, key: Key, record: Uint8Array, lookup: ClassLookup, context: VnodeContext): void {

@@ -129,7 +129,13 @@ export type VnodeMessage =
       readonly replyTo: Ref<VnodeReply>
     }
   /** Asks how many keys each bucket has among the next records. The reply is `counted`. Handled by hosts of wire version 5. */
-  | { readonly kind: 'count'; readonly after: Key | undefined; readonly replyTo: Ref<VnodeReply> }
+  | {
+      readonly kind: 'count'
+      readonly after: Key | undefined
+      /** Asks for `stored` instead. Hosts before wire version 11 ignore it. */
+      readonly isTotal?: boolean
+      readonly replyTo: Ref<VnodeReply>
+    }
   /** Asks for everything known here about a key, for `explain`. */
   | { readonly kind: 'inspect'; readonly key: Key; readonly replyTo: Ref<VnodeReply> }
 
@@ -190,8 +196,10 @@ export interface Counted {
   readonly kind: 'counted'
   /** `bytes`: keys and uncompressed values, with their versions. */
   readonly buckets: readonly { readonly bucket: string; readonly keys: number; readonly bytes: number }[]
-  /** The last key that was counted; undefined at the end. */
+  /** The key to continue after; undefined at the end. */
   readonly next: Key | undefined
+  /** All users' records of the partition, as they are stored. Only on request, and if the partition has a summary. */
+  readonly stored?: { readonly records: number; readonly bytes: number } | undefined
 }
 
 /** A page of a partition, in key order. */

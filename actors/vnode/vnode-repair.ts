@@ -11,6 +11,7 @@ import type { RepairWanted } from '../repair/record-repairer-protocol.ts'
 import { acknowledge, SettledWrites } from './acknowledgement.ts'
 import type { NoteRepair, RepairMessage, RepairReply, ScrubMark } from './damage-protocol.ts'
 import type { Settlement } from './floor-protocol.ts'
+import { recount } from './recounter.ts'
 import { noteExpiry, type VnodeContext } from './store-resources.ts'
 import type { Failed, VnodeMessage } from './vnode-protocol.ts'
 import type { VnodeTree } from './vnode-tree.ts'
@@ -132,6 +133,8 @@ export class VnodeRepair {
   #scrub(after: Key | undefined, replyTo: Ref<RepairReply | Settlement>, context: VnodeContext): void {
     const { pairs, corrupt, next } = context.resources.store.scan(this.#partition, after, scrubPairs)
     this.foundAll(corrupt, context)
+    // The partition is still in the page cache, so it costs little to check its stored summary too.
+    if (next === undefined) recount(this.#partition, context)
     let bytes = 0
     for (const { key, record } of pairs) bytes += key.length + record.length
     const keys = pairs.length + corrupt.length

@@ -4,8 +4,10 @@ import { hasValue } from '../../model/mergeable/folded.ts'
 import { NodeSet } from '../../model/node-set.ts'
 import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
+import { readIfSound } from '../../storage/record-store.ts'
 import { scanChosen } from './chosen-keys.ts'
 import { encodeFrame, type FramedPair, scanFrame } from './record-frame.ts'
+import { summaryOf } from './recounter.ts'
 import type { VnodeContext } from './store-resources.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import type { FrameWanted, VnodeMessage } from './vnode-protocol.ts'
@@ -22,7 +24,7 @@ type Scan = Extract<VnodeMessage, { kind: 'scan' }>
 const nothing = new Uint8Array(0)
 const pageBytesMax = 256 * 1024
 /** Limit on the records counted in one turn. */
-const countedMax = 1_000
+const countedMax = 256
 
 /** Returns one page of the partition in key order, filtered by `buckets` and `below`. */
 export function scan(state: Scanned, message: Scan, context: VnodeContext): void {
@@ -70,23 +72,56 @@ function sendFrame({ partition, repair, floors }: Scanned, message: Scan, wanted
   context.send(message.replyTo, { kind: 'page', pairs: [], frame, next, corrupt: corrupt.length, floors: floors.kept })
 }
 
-/** Counts the live keys of the next records by bucket. */
+/**
+ * Counts the live keys by bucket. The summary still counts values that have expired. They are subtracted if the eraser lists them
+ * all. Otherwise their buckets are read, one page for each request.
+ */
 export function count(
   { partition }: Pick<Scanned, 'partition'>,
-  { after, replyTo }: Extract<VnodeMessage, { kind: 'count' }>,
+  message: Extract<VnodeMessage, { kind: 'count' }>,
   context: VnodeContext
 ): void {
-  const page = context.resources.store.scan(partition, after ?? systemKeysEnd, countedMax)
-  const buckets = new Map<string, { keys: number; bytes: number }>()
-  for (const { key, record } of page.pairs) {
-    const siblings = decodeSiblings(record)
-    if (!hasValue(siblings, context.wallMs())) continue
-    const bucket = bucketOf(key)
-    const sum = buckets.get(bucket) ?? { keys: 0, bytes: 0 }
-    buckets.set(bucket, {
-      keys: sum.keys + 1,
-      bytes: sum.bytes + keyLengthOf(key) + plainRecordLength(siblings.versions, record.length)
-    })
+  if (context.postpone('counts', message)) return
+  const { store, shared } = context.resources
+  const { after = systemKeysEnd, replyTo } = message
+  const summary = summaryOf(partition, context)
+  if (message.isTotal === true) {
+    const stored = summary && { records: summary.total('records'), bytes: summary.total('bytes') }
+    return context.send(replyTo, { kind: 'counted', buckets: [], next: undefined, stored })
   }
-  context.send(replyTo, { kind: 'counted', buckets: [...buckets].map(([bucket, sum]) => ({ bucket, ...sum })), next: page.next })
+  const nowMs = context.wallMs()
+  const sums = new Map<string, { keys: number; bytes: number }>()
+  const add = (bucket: string, keys: number, bytes: number): void => {
+    const sum = sums.get(bucket) ?? { keys: 0, bytes: 0 }
+    sums.set(bucket, { keys: sum.keys + keys, bytes: sum.bytes + bytes })
+  }
+  const addRecord = (key: Key, record: Uint8Array, sign: 1 | -1): void => {
+    const siblings = decodeSiblings(record)
+    if (sign > 0 ? hasValue(siblings, nowMs) : hasValue(siblings, 0) && !hasValue(siblings, nowMs))
+      add(bucketOf(key), sign, sign * (keyLengthOf(key) + plainRecordLength(siblings.versions, record.length)))
+  }
+  const addPage = (from: Key, end?: Key): Key | undefined => {
+    const page = store.scan(partition, from, countedMax, end)
+    for (const { key, record } of page.pairs) addRecord(key, record, 1)
+    return page.next ?? end
+  }
+  let next = summary === undefined ? addPage(after) : undefined
+  const expired = shared.erasable.listOf(partition)?.expiredBy(nowMs)
+  const summed = new Set<string>()
+  for (const [bucket, { live, liveBytes, expiresMs }] of [...(summary?.buckets ?? [])].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    const [start, end] = [`${bucket}\0` as Key, `${bucket}\x01` as Key]
+    if (after >= end) continue
+    if (after > start || (expiresMs <= nowMs && expired === undefined)) {
+      next = addPage(after > start ? after : start, end)
+      break
+    }
+    add(bucket, live, liveBytes)
+    summed.add(bucket)
+  }
+  for (const key of expired ?? []) {
+    const record = summed.has(bucketOf(key)) ? readIfSound(store, partition, key) : undefined
+    if (record !== undefined) addRecord(key, record, -1)
+  }
+  const buckets = [...sums].flatMap(([bucket, sum]) => (sum.keys > 0 ? { bucket, ...sum } : []))
+  context.send(replyTo, { kind: 'counted', buckets, next })
 }

@@ -176,6 +176,8 @@ function waitsForDisk({ partition }: VnodeState, message: VnodeMessage, context:
   const { cold } = context.resources.shared
   if (message.kind !== 'scan' && message.kind !== 'count' && message.kind !== 'scrub')
     return cold.isOn && 'key' in message && cold.holds(partition, message.key, message, context)
+  // The first page of a count comes from the summary.
+  if (message.kind === 'count' && message.after === undefined) return false
   const pairsMax = message.kind === 'scan' ? Math.min(message.pairsMax, limits.listPageMax) : slicePairs
   return cold.holdsScan(partition, message.after, pairsMax, message, context)
 }

@@ -23,12 +23,13 @@ export interface BucketSizes {
   readonly coverage: number
 }
 
-const replicaTimeoutMs = 1_000
+/** Includes the wait for the replica's budget. */
+const replicaTimeoutMs = 2_000
 const partitionsAtOnce = 16
 
 /**
- * Counts the keys of all buckets at one replica of each partition. Reads every record, so it takes a few seconds per million
- * records.
+ * Counts the keys of all buckets at one replica of each partition. Most counts are stored. Hosts of earlier releases read every
+ * record instead, which takes a few seconds per million.
  * @param timeMs time limit; partitions that are not counted within it are left out
  */
 export async function sizesOfBuckets(

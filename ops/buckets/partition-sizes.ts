@@ -21,7 +21,8 @@ const sampleMax = 256
 const asksAtOnce = 16
 
 /**
- * Asks one owner of each partition. The number of records comes from its Merkle tree, and their size from a sample.
+ * Asks one owner of each partition. If it has no stored counts, the number of records comes from its Merkle tree, and their size
+ * from a sample.
  * @param partitions the partitions to measure
  */
 export async function sizesOf(
@@ -68,6 +69,9 @@ async function sizeOf(
       throw error
     }
   }
+  const total = await ask({ kind: 'count', after: undefined, isTotal: true } as never)
+  if (total === undefined) return undefined
+  if (total.kind === 'counted' && total.stored !== undefined) return { ...total.stored, isExact: true }
   const page = await ask({ kind: 'scan', after: undefined, pairsMax: sampleMax, keysOnly: false } as never)
   if (page?.kind !== 'page') return undefined
   const bytes = page.pairs.reduce((sum, { key, siblings }) => sum + key.length + siblings.length, 0)

@@ -1,13 +1,15 @@
 // test: seconds 240
 import t, { type Test } from 'tap'
 import { jumpHeldMs } from '../../model/clock-offset.ts'
-import { type Key, keyOfText, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
+import { erasureOf } from '../../model/erasure.ts'
+import { bucketOf, type Key, keyOfText, partitionOf, positionOf, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { shownVersions } from '../../model/mergeable/folded.ts'
+import { hasValue, shownVersions } from '../../model/mergeable/folded.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty, encodeSiblings } from '../../model/siblings-codec.ts'
 import { versionWithRange } from '../../model/wire-version.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { MemoryStore } from '../../storage/memory-store.ts'
 import { areEqual, sumOf } from './exchange-cluster.ts'
 import { type SimulatedClient, servingCluster } from './serving-cluster.ts'
 
@@ -245,3 +247,85 @@ t.test('erasure: ten minutes of steady writes with a short time to live → the 
   t.ok(Math.max(...counts) <= 60 * perSecond, `at most the writes of a minute: ${Math.max(...counts)} keys`)
   calm(t, cluster)
 })
+
+/** Collects the keys that scans return, until the test ends. */
+function scannedKeys(t: Test): Set<Key> {
+  const keys = new Set<Key>()
+  const scan = Reflect.get(MemoryStore.prototype, 'scan')
+  t.capture(MemoryStore.prototype, 'scan', function (this: MemoryStore, ...given: Parameters<typeof scan>) {
+    const page = scan.apply(this, given)
+    for (const { key } of page.pairs) keys.add(key)
+    return page
+  })
+  return keys
+}
+
+t.test('erasure: all hosts restart → a bucket is read only once it has something to erase or purge, and that goes', async t => {
+  const { cluster, client } = servingCluster({ seed: 41, hosts: 3, partitions: 8, floors: quick.floors })
+  const keysIn = (bucket: string): Key[] => Array.from({ length: 80 }, (_, index) => keyOfText(bucket, `k${index}`))
+  for (const key of [...keysIn('a'), ...keysIn('b'), ...keysIn('c')]) client.put('h1', key, 'x', undefined, all)
+  const [deleted, brief] = [keyOfText('b', 'k1'), keyOfText('c', 'brief')]
+  client.put('h1', brief, 'x', undefined, all, { ttlSeconds: 90 })
+  client.delete('h1', deleted, all)
+  for (const { name } of cluster.machines) cluster.kill(name, false)
+  t.equal(recordsIn(cluster, deleted).length, 3)
+  const scanned = scannedKeys(t)
+  for (const { name } of cluster.machines) cluster.start(name)
+  const readIn = (bucket: string): number => [...scanned].filter(key => bucketOf(key) === bucket).length
+  wait(cluster, 30_000)
+  client.delete('h1', keyOfText('a', 'k1'), all)
+  wait(cluster, 20_000)
+  t.same([recordsIn(cluster, deleted).length, recordsIn(cluster, keyOfText('a', 'k1')).length, scanned.has(brief)], [0, 0, false])
+  t.ok(cluster.simulation.runUntil(() => recordsIn(cluster, brief).length === 0, 90_000, 500))
+  t.ok(readIn('a') <= partitions + 1, `the first record of each partition at most: ${readIn('a')}`)
+  calm(t, cluster)
+})
+
+t.test(
+  'sizes: values expire, are erased and are deleted → each replica counts what a reader sees, mostly without a scan',
+  async t => {
+    const { cluster, client } = servingCluster({ seed: 42, hosts: 3, partitions: 4, floors: quick.floors })
+    client.setBucket('counts', { type: 'counter' })
+    const keys = Array.from({ length: 1_500 }, (_, index) => keyOfText(['a', 'a-b', 'counts', 'z'][index % 4]!, `k${index}`))
+      .filter(key => partitionOf(positionOf(key), 4) === 0)
+      .slice(0, 60)
+    for (const [index, key] of keys.entries()) {
+      client.put('h1', key, '1', undefined, all, { ttlSeconds: bucketOf(key) === 'a' || index % 3 === 0 ? 0 : 8 + (index % 7) })
+      if (index % 5 === 0) client.put('h2', key, '2', undefined, all, { ttlSeconds: bucketOf(key) === 'a' ? 0 : 10 })
+      if (index % 11 === 0) client.delete('h1', key, all)
+    }
+    const counted = (host: string): { sums: Record<string, number>; pages: number } => {
+      const sums: Record<string, number> = {}
+      for (let pages = 1, after: Key | undefined; ; pages++) {
+        const reply = client.vnode(host, keys[0]!, replyTo => ({ kind: 'count', after, replyTo }))
+        if (reply?.kind !== 'counted') throw new Error(`${host} did not count`)
+        for (const each of reply.buckets) sums[each.bucket] = (sums[each.bucket] ?? 0) + each.keys
+        if ((after = reply.next) === undefined) return { sums, pages }
+      }
+    }
+    const seen = (host: string): Record<string, number> => {
+      const sums: Record<string, number> = {}
+      for (const [key, record] of cluster.machine(host).disk.pairs(0) ?? [])
+        if (key > systemKeysEnd && hasValue(decodeSiblings(record), cluster.clock.wallMs()))
+          sums[bucketOf(key)] = (sums[bucketOf(key)] ?? 0) + 1
+      return sums
+    }
+    const ways = new Set<string>()
+    for (let step = 0; step < 30; step++) {
+      for (const { name } of cluster.machines) {
+        const before = seen(name)
+        const { sums, pages } = counted(name)
+        // A value may expire during the count.
+        if (JSON.stringify(before) !== JSON.stringify(seen(name))) continue
+        t.same(sums, before, `${name} after ${step} s`)
+        const hasExpired = recordsIn(cluster).some(
+          record => erasureOf(decodeSiblings(record), cluster.clock.wallMs()) !== undefined
+        )
+        if (hasExpired) ways.add(pages === 1 ? 'subtracted' : 'scanned')
+      }
+      wait(cluster, 1_000)
+    }
+    t.same([...ways].sort(), ['scanned', 'subtracted'])
+    calm(t, cluster)
+  }
+)

@@ -15,6 +15,9 @@ t.test('I4: scrub: damaged records that are never read → all are found, and ea
   for (const key of keys) client.put('h1', key, 'x'.repeat(200), undefined, { level: 'all' })
   const damaged = keys.filter((_, index) => index % 7 === 0)
   for (const key of damaged) cluster.machine('h2').disk.corrupt(partitionOf(positionOf(key), partitions), key)
+  const { disk } = cluster.machine('h3')
+  const miscounted = partitionOf(positionOf(keyOfText('c', 'k')), partitions)
+  disk.summary(miscounted)!.change(keyOfText('c', 'k'), undefined, recordOf(2 ** 20 + 1, 1))
   t.equal(sumOf(cluster, 'corrupt_records_total'), 0)
   const reply = client.work('h2', replyTo => ({ kind: 'run', kinds: ['scrub'], replyTo }))
   t.equal(reply?.kind, 'work')
@@ -23,6 +26,9 @@ t.test('I4: scrub: damaged records that are never read → all are found, and ea
   t.equal(sumOf(cluster, 'corrupt_records_total'), damaged.length)
   t.ok(sumOf(cluster, 'scrub_bytes_total') >= (keys.length - damaged.length) * 200)
   t.ok(areEqual(cluster.machines))
+  client.work('h3', replyTo => ({ kind: 'run', kinds: ['scrub'], replyTo }))
+  const isCounted = () => disk.summary(miscounted)?.buckets.has('c') === false
+  t.ok(cluster.simulation.runUntil(isCounted, 10_000, 100), 'a summary that counts a record too many is replaced')
   const after = client.work('h2', replyTo => ({ kind: 'describe-work', replyTo }))
   const scrubs = after?.kind === 'work' ? after.items.filter(item => item.kind === 'scrub') : []
   t.equal(scrubs.length, cluster.threads)

@@ -19,7 +19,9 @@ t.test('expiries: values expire before the scan reaches them → each expiry is 
   }
   const store = {
     read: (partition: number, key: Key) => records.get(partition)!.get(key),
+    summary: () => undefined,
     scan: (partition: number) => ({
+      corrupt: [],
       pairs: [...records.get(partition)!].map(([key, record]) => ({ key, record })),
       next: undefined
     })
