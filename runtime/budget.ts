@@ -3,18 +3,19 @@ import type { Counter, Metrics } from './metrics.ts'
 import type { RunQueue } from './run-queue.ts'
 import type { Timer } from './timers.ts'
 
-/** The part of a thread's time that background work may take: at least, at first, and at most. */
-const shareMin = 1 / 8
-const shareFirst = 1 / 4
+/** The least part of a thread's time that background work gets while the thread is busy with requests. */
+const shareMinIfBusy = 1 / 8
+/** The least and the most otherwise. A slice that has to wait for the CPU is charged for that too, so it gets less than this. */
+const shareMin = 1 / 3
 const shareMax = 4 / 5
 /** The share is adjusted at most this often: up by a step, or down by a factor. */
 const windowMs = 20
 const shareStep = 0.05
 const shareFactor = 0.75
 /** Requests are likely to wait if other messages take more than this part of the time that background work leaves. */
-const busyMax = 0.5
+const busyMax = 0.75
 /** If timers are later than this on average, other threads or processes are waiting for the CPU too. */
-const lateMsMax = 2
+const lateMsMax = 5
 /** How much unused time can be saved up. */
 const creditMsMax = 4
 /** The least that a slice costs. On virtual time every slice costs this, so endless work lets time pass. */
@@ -47,7 +48,7 @@ export class Budget {
   readonly #queue: RunQueue
   readonly #metrics: Metrics
   readonly #works = new Map<string, Work>()
-  #share = shareFirst
+  #share = shareMin
   /** Of the last window. */
   #pressure: Pressure | undefined = undefined
   #creditMs = creditMsMax
@@ -152,7 +153,7 @@ export class Budget {
     const pressure = isBusy ? 'requests' : lateMs > rests * lateMsMax ? 'cpu' : undefined
     // A share that was not used up shrinks too, since only rests show whether timers are late.
     const share = pressure === undefined && rests > 0 ? this.#share + shareStep : this.#share * shareFactor
-    this.#share = Math.max(shareMin, Math.min(shareMax, share))
+    this.#share = Math.max(isBusy ? shareMinIfBusy : shareMin, Math.min(shareMax, share))
     this.#pressure = pressure
     this.#window = { startMs: nowMs, idleMs, usedMs: 0, lateMs: 0, rests: 0 }
   }

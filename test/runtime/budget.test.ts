@@ -89,10 +89,10 @@ t.test('budget: few requests → each waits for at most one slice, and work goes
   t.end()
 })
 
-t.test('budget: an idle thread whose timers are late → 1/8 of the thread, held back by the CPU', t => {
+t.test('budget: an idle thread whose timers are late → 1/3 of the thread, held back by the CPU', t => {
   const { clock, run, heldBy } = busyThread({ scrub: 1 })
-  clock.lateMs = 5
-  t.ok(isNear(run().spent.scrub, 1 / 8))
+  clock.lateMs = 6
+  t.ok(isNear(run().spent.scrub, 1 / 3))
   t.same(heldBy(), ['cpu'])
   t.end()
 })
