@@ -72,7 +72,7 @@ export const bucketOperations = {
     routes: [
       route({
         route: 'GET /api/v1/buckets',
-        parameters: { sizes: parameter.flag('Whether to count keys and bytes, which reads all records', true) },
+        parameters: { sizes: parameter.flag('Whether to count keys and bytes, which asks every partition', true) },
         reply: json('Names and sizes', {
           buckets: texts(),
           sizes: objects({ bucket: text(), keys: whole(), bytes: whole() }),
