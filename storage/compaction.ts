@@ -6,6 +6,7 @@ import type { Fault } from '../model/fault.ts'
 import { flushPath } from './durable-file.ts'
 import { fencesBetween } from './fence.ts'
 import { openTableCopy, type Table, tableDirectory, tableFiles, type TableKey, type TableSync } from './table.ts'
+import type { StoreOrder } from './table-writer-protocol.ts'
 import { Turn } from './turn.ts'
 
 /** Bytes that one round copies, apart from changed records. Higher: more memory. Lower: more flushes. */
@@ -34,8 +35,8 @@ export interface CompactedTable {
 }
 
 export interface CompactionOptions {
-  /** Makes every store open the table again. It must do so before it hears of a later segment. Resolves when all have. */
-  reopenStores(): Promise<unknown>
+  /** Sends the order to every store at once. Resolves when all have obeyed or ended. */
+  tellStores(order: StoreOrder): Promise<unknown>
   /** The replacement of the table has begun, and an attempt to complete it failed. It is retried. */
   stalled(this: void, why: Fault): void
   readonly roundBytes?: number
@@ -79,17 +80,20 @@ export class Compaction {
   /** The size of the old file, from its replacement until it is freed. */
   #replacedBytes: number | undefined
   /** Entries copied in key order. */
-  copied = 0
-  /** Entries of the table at the beginning. */
-  readonly entries: number
+  #copied = 0
   /** Resolves once the old file is freed. If it rejects, the copy is deleted. */
   readonly done: Promise<void>
 
   constructor(source: CompactedTable, options: CompactionOptions) {
     this.#source = source
     this.#options = options
-    this.entries = entriesOf(source.table)
     this.done = this.#run()
+  }
+
+  /** Progress, from 0 to just under 1. */
+  get doneShare(): number {
+    // The replaced table may be closed.
+    return Math.min(0.99, this.#replacedBytes === undefined ? this.#copied / (entriesOf(this.#source.table) || 1) : 1)
   }
 
   /** Size of the file that will be deleted: first the copy, then the old table. */
@@ -106,6 +110,7 @@ export class Compaction {
   async #run(): Promise<void> {
     const { directory, sync, table } = this.#source
     const files = tableFiles(directory)
+    await this.#options.tellStores('empty-log')
     // Freeing a large file takes seconds. With this handle, that happens in Node's pool instead of the thread that closes LMDB.
     const old = await open(files.data, 'r')
     const unwatch = watchWrites(table, key => this.#noteChange(key))
@@ -120,7 +125,7 @@ export class Compaction {
         this.#replacedBytes = (await old.stat()).size
         await this.#rename()
         this.#source.replace(target)
-        reopened = this.#options.reopenStores()
+        reopened = this.#options.tellStores('reopen')
         await this.#options.reached?.('replaced')
       })
     } finally {
@@ -184,7 +189,7 @@ export class Compaction {
         for (const fence of fencesBetween(this.#last, key)) this.#put(copy, fence, table.getBinary(fence))
         bytesLeft -= this.#put(copy, key, value)
         this.#last = key
-        this.copied++
+        this.#copied++
         hasMore = bytesLeft <= 0 || this.#turn.isOver
         if (hasMore) break
       }

@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
+import { setTimeout as wait } from 'node:timers/promises'
 import type { Transaction } from 'lmdb'
 import { fault, type Fault } from '../model/fault.ts'
 import { type Key, systemKeysEnd } from '../model/key.ts'
@@ -75,6 +76,9 @@ const sealAfterMsDefault = 1_000
 const lazyFlushMsDefault = 100
 /** How long reads share one transaction. While it is open, LMDB cannot reuse pages. */
 const viewMs = 100
+/** How long a compaction waits for the log to reach the table, and how often it checks. */
+const emptyLogMsMax = 10_000
+const emptyLogPollMs = 50
 const sparesMaxDefault = 3
 /** Log files kept for reuse while nothing is written. */
 const sparesIdle = 1
@@ -147,7 +151,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#summaries = new TableSummaries(stampOf(options.directory), this.#frames)
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
-    options.tableWriter.onReplaced?.(() => this.#reopen(options))
+    options.tableWriter.onOrder?.(order => (order === 'reopen' ? this.#reopen(options) : this.#emptyLog()))
     const cache =
       options.hotCacheBytes === undefined || options.hotCacheBytes === 0 ? undefined : new HotCache(options.hotCacheBytes)
     this.#cache = cache
@@ -211,6 +215,15 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     clearTimeout(this.#view?.timer)
     this.#view?.transaction.done()
     this.#view = undefined
+  }
+
+  /** Without this, a compaction would copy the values that were deleted just before it. */
+  async #emptyLog(): Promise<void> {
+    const { segment } = this
+    for (let waitedMs = 0; waitedMs < emptyLogMsMax && !this.#closed && !this.hasMoved(segment); waitedMs += emptyLogPollMs) {
+      if (this.segment === segment) this.#log.sealPlanned()
+      await wait(emptyLogPollMs)
+    }
   }
 
   /** The new file holds the same as the old one. A failure is thrown at once and ends the thread, which would read stale records. */

@@ -21,8 +21,12 @@ export type TableWriterReply =
   /** `after`: where the next step continues. */
   | { readonly kind: 'recounted'; readonly id: number; readonly outcome: Recount; readonly after: Key | undefined }
 
-/** A compaction has replaced the table's file. The thread opens it again, and then sends the same message back. */
-export const tableReplaced = 'table-replaced'
+/**
+ * What a compaction asks of each data thread, which sends the same message back when it is done.
+ * - `empty-log`: move the writes so far to the table
+ * - `reopen`: the table's file was replaced; open the new one before any later reply is handled, and close the old one
+ */
+export type StoreOrder = 'empty-log' | 'reopen'
 
 /** What recovery found in the remaining segments. */
 export interface RecoveryReport {
@@ -39,8 +43,7 @@ export interface RecoveryReport {
 export interface TableWriterPort {
   /** @param onResult called with a fault after each failed attempt, and without one once the segment is in the table */
   seal(segment: SealedSegment, recycle: boolean, onResult: (fault: Fault | undefined, spare: string | undefined) => void): void
-  /** @param reopen called when the table's file was replaced, before any later `onResult`; resolves once the old one is closed */
-  onReplaced?(reopen: () => Promise<void>): void
+  onOrder?(obey: (order: StoreOrder) => Promise<void>): void
   recount(partition: number, done: (outcome: Recount, after: Key | undefined) => void): void
 }
 
@@ -64,10 +67,10 @@ export interface MessageTransport {
 export function connectTableWriter(port: MessageTransport): TableWriterClient {
   const waiting = new Map<number, (reply: TableWriterReply) => void>()
   let ids = 0
-  let reopenTable = (): Promise<void> => Promise.resolve()
-  port.on('message', (reply: TableWriterReply | typeof tableReplaced) => {
-    if (reply === tableReplaced) {
-      void reopenTable().then(() => port.postMessage(tableReplaced))
+  let obey = (_: StoreOrder): Promise<void> => Promise.resolve()
+  port.on('message', (reply: TableWriterReply | StoreOrder) => {
+    if (typeof reply === 'string') {
+      void obey(reply).then(() => port.postMessage(reply))
       return
     }
     const onResult = waiting.get(reply.id)
@@ -84,8 +87,8 @@ export function connectTableWriter(port: MessageTransport): TableWriterClient {
       const request: TableWriterRequest = { kind: 'seal', id, path: segment.path, bytes: segment.bytes, recycle }
       port.postMessage(request)
     },
-    onReplaced(reopen) {
-      reopenTable = reopen
+    onOrder(given) {
+      obey = given
     },
     recount(partition, done) {
       const id = ++ids

@@ -6,7 +6,7 @@ import type { Metrics } from '../../runtime/metrics.ts'
 import { addressSpaceLeft, spareAddressSpace } from '../../storage/address-space.ts'
 import type { RecordCipher } from '../../storage/record-cipher.ts'
 import { tableMapOf } from '../../storage/table.ts'
-import { type RecoveryReport, tableReplaced, type TableWriterRequest } from '../../storage/table-writer-protocol.ts'
+import type { RecoveryReport, StoreOrder, TableWriterRequest } from '../../storage/table-writer-protocol.ts'
 import { startTableWriter, type TableWriter } from '../../storage/table-writer.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
 import { TableSpace } from './table-space.ts'
@@ -18,14 +18,14 @@ import { TableSpace } from './table-space.ts'
 export class HostTable {
   readonly #writer: TableWriter
   readonly #log: Log
-  /** The data threads, each with what to call when it no longer uses a replaced table. */
+  /** The data threads, each with what to call when it has obeyed the last order. */
   readonly #ports = new Map<MessagePort, (() => void) | undefined>()
   readonly space: TableSpace
 
   private constructor(directory: string, writer: TableWriter, log: Log, metrics: Metrics) {
     this.#writer = writer
     this.#log = log
-    this.space = new TableSpace({ directory, writer, log, metrics, reopenStores: () => this.#reopenStores() })
+    this.space = new TableSpace({ directory, writer, log, metrics, tellStores: order => this.#tellStores(order) })
   }
 
   /**
@@ -63,19 +63,19 @@ export class HostTable {
       this.#ports.get(port)?.()
       this.#ports.delete(port)
     })
-    port.on('message', (request: TableWriterRequest | typeof tableReplaced) => {
-      if (request === tableReplaced) this.#ports.get(port)?.()
+    port.on('message', (request: TableWriterRequest | StoreOrder) => {
+      if (typeof request === 'string') this.#ports.get(port)?.()
       else this.#writer.handle(request, reply => port.postMessage(reply))
     })
   }
 
-  #reopenStores(): Promise<unknown> {
-    const reopen = (port: MessagePort): Promise<void> =>
+  #tellStores(order: StoreOrder): Promise<unknown> {
+    const tell = (port: MessagePort): Promise<void> =>
       new Promise(resolve => {
         this.#ports.set(port, resolve)
-        port.postMessage(tableReplaced)
+        port.postMessage(order)
       })
-    return Promise.all([...this.#ports.keys()].map(reopen))
+    return Promise.all([...this.#ports.keys()].map(tell))
   }
 
   /** Moves the log of a data thread that has ended into the table. Call it before its replacement opens its store. */

@@ -11,6 +11,7 @@ import { systemClock } from '../../runtime/system-clock.ts'
 import { type Compaction, roomForCopy } from '../../storage/compaction.ts'
 import { bytesIn } from '../../storage/table-map.ts'
 import type { TableWriter } from '../../storage/table-writer.ts'
+import type { StoreOrder } from '../../storage/table-writer-protocol.ts'
 import { logDirectory, tableDirectory, tableFiles, tableMapOf } from '../../storage/table.ts'
 
 export interface TableSpaceParts {
@@ -18,7 +19,7 @@ export interface TableSpaceParts {
   readonly writer: TableWriter
   readonly log: Log
   readonly metrics: Metrics
-  reopenStores(this: void): Promise<unknown>
+  tellStores(this: void, order: StoreOrder): Promise<unknown>
 }
 
 /** The disk space that a host's files take, and the compactions that give some of it back. */
@@ -54,10 +55,10 @@ export class TableSpace {
     if (this.#running !== undefined) return this.state()
     const refusal = this.#refusal()
     if (refusal !== undefined) return refusal
-    const { writer, log, reopenStores } = this.#parts
+    const { writer, log, tellStores } = this.#parts
     const before = this.bytes()
     const stalled = ({ code, detail }: Fault): void => log.error({ code }, `the end of the compaction is delayed: ${detail}`)
-    const compaction = (this.#running = writer.compact({ reopenStores, stalled }))
+    const compaction = (this.#running = writer.compact({ tellStores, stalled }))
     const begun: CompactionState = {
       state: 'running',
       began_ms: systemClock.wallMs(),
@@ -79,8 +80,7 @@ export class TableSpace {
   state(): CompactionState | Fault {
     if (this.#last === undefined) return fault('not_found', 'there was no compaction since this host started')
     if (this.#running === undefined) return this.#last
-    // The table may have grown meanwhile.
-    return { ...this.#last, done_share: Math.min(0.99, this.#running.copied / Math.max(1, this.#running.entries)) }
+    return { ...this.#last, done_share: this.#running.doneShare }
   }
 
   #end(last: CompactionState & { readonly state: 'done' | 'failed' }): void {

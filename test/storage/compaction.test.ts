@@ -5,6 +5,7 @@ import type { CompactionOptions } from '../../storage/compaction.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { segmentFile } from '../../storage/log-segment.ts'
 import { startTableWriter } from '../../storage/table-writer.ts'
+import type { StoreOrder } from '../../storage/table-writer-protocol.ts'
 import { openTableForReading, tableDirectory, tableFiles } from '../../storage/table.ts'
 import { Outcome, scanAll } from '../contract/store-harness.ts'
 import { tableWriterOf } from './lmdb-harness.ts'
@@ -14,12 +15,12 @@ const keyAt = (number: number): Key => keyOfText('b', `key-${String(number).padS
 const numbers = (length: number, from = 0): number[] => Array.from({ length }, (_, at) => from + at)
 
 /** A store with its table writer, and what it should hold. */
-async function openStorage(t: Test) {
+async function openStorage(t: Test, sealAfterMs = 2) {
   const directory = t.testdir()
   const { writer } = await startTableWriter({ directory, retryMs: 5 })
-  let reopen = (): Promise<void> => Promise.resolve()
-  const tableWriter = { ...tableWriterOf(writer), onReplaced: (given: typeof reopen) => void (reopen = given) }
-  const store = LmdbStore.open({ directory, thread: 0, generation: 1, tableWriter, sealAfterMs: 2 })
+  let obey = (_: StoreOrder): Promise<void> => Promise.resolve()
+  const tableWriter = { ...tableWriterOf(writer), onOrder: (given: typeof obey) => void (obey = given) }
+  const store = LmdbStore.open({ directory, thread: 0, generation: 1, tableWriter, sealAfterMs })
   const expected = new Map<number, Buffer>()
   t.teardown(() => store.close().then(() => writer.close()))
   return {
@@ -29,7 +30,7 @@ async function openStorage(t: Test) {
     size: () => statSync(tableFiles(directory).data).size,
     files: () => readdirSync(tableDirectory(directory)).sort(),
     compact: (options: Partial<CompactionOptions> = {}) =>
-      writer.compact({ reopenStores: () => reopen(), stalled: why => t.fail(why.detail), ...options }),
+      writer.compact({ tellStores: obey, stalled: why => t.fail(why.detail), ...options }),
     /** Resolves when the changes are in the table. @param record undefined: erase */
     async change(changed: readonly number[], record: Buffer | undefined): Promise<void> {
       const outcomes = changed.map(number => {
@@ -96,6 +97,22 @@ t.test('compaction: records change between all rounds, three times in a row → 
   }
   t.ok(rounds > 9, `${rounds} rounds`)
 })
+
+t.test(
+  'compaction: the latest writes are only in the log → they reach the table first, so an erased value is not copied',
+  async t => {
+    const { store, compact, size } = await openStorage(t, 3_600_000)
+    const [written, erased] = [new Outcome(), new Outcome()]
+    store.write(0, keyAt(0), Buffer.alloc(1_000_000), 'committed', written)
+    await written.done
+    await compact().done
+    t.ok(size() > 1_000_000)
+    store.erase(0, keyAt(0), erased)
+    await erased.done
+    await compact().done
+    t.ok(size() < 200_000)
+  }
+)
 
 t.test('compaction: keys in ascending order before and after it → pages stay full', async t => {
   const storage = await openStorage(t)

@@ -2,13 +2,13 @@ import { once } from 'node:events'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
 import type { CompactionOptions } from '../../storage/compaction.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
-import { connectTableWriter, tableReplaced, type TableWriterRequest } from '../../storage/table-writer-protocol.ts'
+import { connectTableWriter, type StoreOrder, type TableWriterRequest } from '../../storage/table-writer-protocol.ts'
 import { startTableWriter } from '../../storage/table-writer.ts'
 import { ContinuousWriter } from './continuous-writer.ts'
 
 /**
  * What a process does besides writing, by its generation: nothing, compact until it reaches a point and stay there, or compact
- * again and again.
+ * again and again. Later generations do the first or the last.
  */
 const courses = ['none', 'round', 'copied', 'renamed', 'replaced', 'again'] as const
 
@@ -18,7 +18,7 @@ const courses = ['none', 'round', 'copied', 'renamed', 'replaced', 'again'] as c
  */
 if (isMainThread) {
   const [directory, generation, first] = [process.argv[2]!, Number(process.argv[3]), Number(process.argv[4])]
-  const course = courses[generation % courses.length]
+  const course = courses[generation] ?? (generation % 3 === 0 ? 'again' : 'none')
   const worker = new Worker(new URL(import.meta.url), { workerData: { directory, course } })
   await new Promise(resolve => worker.once('message', resolve))
   const store = LmdbStore.open({
@@ -27,7 +27,7 @@ if (isMainThread) {
     generation,
     tableWriter: connectTableWriter(worker),
     segmentBytes: 200_000,
-    sealAfterMs: 30
+    sealAfterMs: course === 'none' ? 30 : 100
   })
   let acknowledged = ''
   let isThere = course === 'none' || course === 'again'
@@ -42,7 +42,8 @@ if (isMainThread) {
     process.stdout.write(acknowledged)
     acknowledged = ''
   }
-  new ContinuousWriter(store, first, 64, number => {
+  // A compaction gives way to the table writer, so it would take long to get anywhere under full load.
+  new ContinuousWriter(store, first, course === 'none' ? 64 : 2, number => {
     if (acknowledged === '') setImmediate(print)
     acknowledged += `${number}\n`
   })
@@ -50,15 +51,15 @@ if (isMainThread) {
   const { directory, course } = workerData as { directory: string; course: (typeof courses)[number] }
   const port = parentPort!
   const { writer } = await startTableWriter({ directory })
-  let reopened: (value?: unknown) => void = () => {}
-  port.on('message', (request: TableWriterRequest | typeof tableReplaced) =>
-    request === tableReplaced ? reopened() : writer.handle(request, reply => port.postMessage(reply))
+  let obeyed: (value?: unknown) => void = () => {}
+  port.on('message', (request: TableWriterRequest | StoreOrder) =>
+    typeof request === 'string' ? obeyed() : writer.handle(request, reply => port.postMessage(reply))
   )
   port.postMessage('ready')
   const options: CompactionOptions = {
-    roundBytes: 100_000,
+    roundBytes: course === 'round' ? 1_000 : 200_000,
     stalled: why => console.error(why),
-    reopenStores: () => new Promise(resolve => ((reopened = resolve), port.postMessage(tableReplaced))),
+    tellStores: order => new Promise(resolve => ((obeyed = resolve), port.postMessage(order))),
     reached: point => point === course && new Promise(() => port.postMessage('there'))
   }
   await once(port, 'message')
