@@ -3,9 +3,19 @@ import { chmod, type FileHandle, open, rename, rm } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Fault } from '../model/fault.ts'
+import type { Key } from '../model/key.ts'
 import { flushPath } from './durable-file.ts'
 import { fencesBetween } from './fence.ts'
-import { openTableCopy, type Table, tableDirectory, tableFiles, type TableKey, type TableSync } from './table.ts'
+import {
+  openTableCopy,
+  type Table,
+  tableDirectory,
+  tableFiles,
+  type TableKey,
+  tablePrefixCharacters,
+  type TableSync
+} from './table.ts'
+import { TablePrefetcher } from './table-prefetcher.ts'
 import type { StoreOrder } from './table-writer-protocol.ts'
 import { Turn } from './turn.ts'
 
@@ -68,6 +78,7 @@ export async function clearCompaction(directory: string): Promise<void> {
 export class Compaction {
   readonly #source: CompactedTable
   readonly #options: CompactionOptions
+  readonly #prefetcher: TablePrefetcher
   readonly #turn = new Turn(2)
   readonly #commits = new Set<Promise<unknown>>()
   /** Keys written since the round began. Some may not be committed yet. */
@@ -87,6 +98,14 @@ export class Compaction {
   constructor(source: CompactedTable, options: CompactionOptions) {
     this.#source = source
     this.#options = options
+    const { directory, table } = source
+    this.#prefetcher = new TablePrefetcher({
+      directory,
+      threads: 2,
+      isEnabled: true,
+      table: () => table,
+      isInMemory: () => false
+    })
     this.done = this.#run()
   }
 
@@ -156,11 +175,19 @@ export class Compaction {
     const { freeBytes, keptBytes } = roomForCopy(this.#source.directory)
     if (freeBytes < keptBytes) throw new Error(`only ${freeBytes} bytes of the disk were left: free some space, and try again`)
     await this.#copyKeys(copy, await this.#holdingWriter(async () => this.#takeChanged(false)))
-    const began = performance.now()
+    const [began, copiedBefore] = [performance.now(), this.#copied]
     const hasMore = await this.#copyNext(copy)
     // Resting as long as it has worked leaves the CPU and the disk to requests for half of the time.
-    if (hasMore) await wait(performance.now() - began)
+    if (hasMore) await Promise.all([wait(performance.now() - began), this.#prefetch(this.#copied - copiedBefore)])
     return hasMore
+  }
+
+  /** Reads the pages of the next round in Node's pool, so that the table writer's thread seldom waits for the disk. */
+  async #prefetch(entries: number): Promise<void> {
+    const partition = (this.#last.charCodeAt(0) << 8) | this.#last.charCodeAt(1)
+    const after = this.#last.slice(tablePrefixCharacters) as Key
+    if (this.#prefetcher.areScansCold())
+      await new Promise<void>(done => this.#prefetcher.fetchScan(partition, after, entries, done))
   }
 
   async #copyKeys(copy: Table, keys: TableKey[]): Promise<void> {
@@ -250,6 +277,7 @@ export class Compaction {
   async #free(unused: Table | undefined, old: FileHandle): Promise<void> {
     const { copy, copyLock } = tableFiles(this.#source.directory)
     await this.#source.awaitCommits(this.#commits).catch(() => {})
+    await this.#prefetcher.close()
     await unused?.close()
     await Promise.all([old.close(), rm(copy, { force: true }), rm(copyLock, { force: true })])
   }
