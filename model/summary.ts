@@ -52,6 +52,10 @@ export class BucketSummary {
     this.tree.see(context.cloud)
   }
 
+  get isNegative(): boolean {
+    return Math.min(this.records, this.bytes, this.live, this.liveBytes, this.tombstones, this.expiring) < 0
+  }
+
   /** The numbers that follow from the records alone. `expiresMs` and `seen` also depend on records that were replaced. */
   get exact(): number[] {
     return [...counts.map(name => this[name]), ...this.tree.leaves]
@@ -69,7 +73,11 @@ export class BucketSummary {
   /** @throws {MalformedBytes} if the bytes end too early */
   static decode(bytes: Uint8Array): BucketSummary {
     const cursor: Cursor = { bytes, at: 0 }
-    const read = (length: number): number[] => Array.from({ length }, () => readVarint(cursor))
+    const read = (length: number): number[] => {
+      const numbers: number[] = []
+      while (numbers.length < length) numbers.push(readVarint(cursor))
+      return numbers
+    }
     const [expiresMs, ...figures] = read(1 + counts.length)
     const summary = new BucketSummary(MerkleTree.ofLeaves(read(2 * treeFanOut), figures[0]!))
     summary.expiresMs = expiresMs! || never
@@ -105,7 +113,7 @@ export class Summary {
     const bucket = this.buckets.get(name) ?? new BucketSummary()
     try {
       if (before !== undefined) bucket.count(key, before, -1)
-      if (before !== undefined && counts.some(count => bucket[count] < 0)) return false
+      if (before !== undefined && bucket.isNegative) return false
       if (after !== undefined) bucket.count(key, after, 1)
     } catch (error) {
       if (error instanceof MalformedBytes || error instanceof MalformedValue) return false

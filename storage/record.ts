@@ -95,6 +95,13 @@ export function unframeRecord(
   return payload
 }
 
+/** Like `unframeRecord`, without a copy. @returns undefined if the record is damaged */
+export function payloadView(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
+  if (framed.length < recordHeaderBytes || framed[0] !== formatVersion || framed[1] !== 0) return undefined
+  const payload = new Uint8Array(framed.buffer, framed.byteOffset + recordHeaderBytes, framed.length - recordHeaderBytes)
+  return checksumFaultOf(framed, hash32(payload, recordSeed(partition, key))) === undefined ? payload : undefined
+}
+
 /** Records that are not encrypted. */
 export const plainFrames: RecordFrames = Object.freeze({
   sizeOf: (payload: Uint8Array) => recordHeaderBytes + payload.length,

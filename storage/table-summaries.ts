@@ -6,7 +6,7 @@ import { bucketOf, type Key, systemKeysEnd } from '../model/key.ts'
 import { BucketSummary, Summary } from '../model/summary.ts'
 import { endOfPairs } from './fence.ts'
 import { logExtension, segmentFile, segmentNameOf, spareExtension } from './log-segment.ts'
-import { plainFrames, type RecordFrames } from './record.ts'
+import { payloadView, plainFrames, type RecordFrames } from './record.ts'
 import { UnknownKey } from './record-cipher.ts'
 import { CorruptRecord, type Recount, scanPageBytesMax } from './record-store.ts'
 import { logDirectory, type Table, type TableKey, tablePrefix, tablePrefixCharacters, tableRecord } from './table.ts'
@@ -94,8 +94,9 @@ export class TableSummaries {
     return (framed === undefined || before !== undefined) && summary.change(key, before, after)
   }
 
-  /** @returns undefined if the record cannot be read */
+  /** @returns undefined if the record cannot be read; a plain record is not copied, and is valid only as long as `framed` */
   protected recordIn(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
+    if (this.#frames === plainFrames) return payloadView(framed, partition, key)
     try {
       return this.#frames.read(framed, framed.length, partition, key)
     } catch (error) {

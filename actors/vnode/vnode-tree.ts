@@ -106,6 +106,8 @@ export class VnodeTree {
   readonly #listed = new Map<number, Key[]>()
   #keptUntilMs = 0
   #isScheduled = false
+  /** The slice that waits for its page to be prefetched. */
+  #held: TreeMessage | undefined
   #snapshot: Snapshot | undefined
 
   constructor(partition: number, recentKeys: RecentKeys) {
@@ -151,6 +153,7 @@ export class VnodeTree {
         if (context.postpone('exchange', message)) return
         return this.#handOut(message, floorOf, context)
       case 'fetch-page':
+        if (context.resources.shared.cold.holdsScan(this.#partition, message.after, slicePairs, message, context)) return
         if (context.postpone('exchange', message)) return
         return this.#handOutPage(message, floorOf, context)
       case 'snapshot': {
@@ -166,6 +169,7 @@ export class VnodeTree {
       case 'read-snapshot':
         return this.#readSnapshot(message, context)
       case 'slice':
+        if (this.#awaitsDisk(message, context)) return
         this.#isScheduled = false
         return this.#slice(context)
       case 'forget-listed':
@@ -260,6 +264,19 @@ export class VnodeTree {
     if (this.#isScheduled) return
     this.#isScheduled = true
     context.background('trees', { kind: 'slice' })
+  }
+
+  /** Has a cold page prefetched, and then waits for the budget again. @returns whether the slice comes again later */
+  #awaitsDisk(slice: TreeMessage, context: TreeContext): boolean {
+    if (slice === this.#held) {
+      this.#held = undefined
+      context.background('trees', slice)
+      return true
+    }
+    const after = this.#scan?.position ?? this.#listings[0]?.after
+    if (after !== undefined && context.resources.shared.cold.holdsScan(this.#partition, after, slicePairs, slice, context))
+      this.#held = slice
+    return this.#held !== undefined
   }
 
   #slice(context: TreeContext): void {
