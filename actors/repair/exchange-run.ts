@@ -8,7 +8,16 @@ import type { ExchangePort } from './exchange-messenger.ts'
 import { ExchangeMoves } from './exchange-moves.ts'
 import type { ExchangeFigures, NodesAnswer } from './exchange-protocol.ts'
 import { askOf, ExchangeQueue, type Portion } from './exchange-queue.ts'
-import { gainedShares, type OwnRoot, rootAsks, rootsOf, type Share, sharesAcross, sharesOf, sharesWithin } from './exchange-shares.ts'
+import {
+  gainedShares,
+  type OwnRoot,
+  rootAsks,
+  rootsOf,
+  type Share,
+  sharesAcross,
+  sharesOf,
+  sharesWithin
+} from './exchange-shares.ts'
 import { classesHash, type KeyClasses } from '../ring/key-classes.ts'
 import { sizeOfMessage } from './exchange-records.ts'
 import { partitionsSharedWith } from '../ring/datacenter-peers.ts'
@@ -146,7 +155,8 @@ export class ExchangeRun {
       this.#port.askPeer(
         replyTo => ({ kind: 'compare-roots', epoch, arrival, classes, host, digest, partitions, replyTo }),
         treeMs,
-        reply => done(ours, byName(reply.kind === 'roots-differ' ? decodeRoots(reply.roots) : reply.kind === 'roots-same' ? ours : []))
+        reply =>
+          done(ours, byName(reply.kind === 'roots-differ' ? decodeRoots(reply.roots) : reply.kind === 'roots-same' ? ours : []))
       )
     })
   }

@@ -102,7 +102,9 @@ t.test('exchange: large partitions, constant writes, and a host is away for 5 s 
   startAll(cluster)
   clock.run(clock.now() + 4_000)
   const args: WriterArguments = { hosts: ['h1', 'h2'], untilMs: clock.now() + 35_000, keys, counts: { sent: 0, written: 0 } }
-  cluster.client('writer', undefined).start(rootTree({ type: 'actor', name: 'writer', behaviour: writer, args, mailboxMax: 65_536 }))
+  cluster
+    .client('writer', undefined)
+    .start(rootTree({ type: 'actor', name: 'writer', behaviour: writer, args, mailboxMax: 65_536 }))
   clock.run(clock.now() + 12_000)
   t.ok(sumOf(cluster, 'exchange_rounds_total') >= 3)
   cluster.kill('h3', true)

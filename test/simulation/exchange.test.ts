@@ -81,25 +81,28 @@ t.test('I15: 2 hosts, killed repeatedly during an exchange → both are equal in
   }
 })
 
-t.test('I4: 2 hosts, a record is damaged on one, and its partition differs → repaired from the other, whose record stays the same', async t => {
-  const partitions = 16
-  const cluster = stoppedCluster({ seed: 5, hosts: 2, partitions, weather, defaults: { n: 2 } })
-  const { machines } = cluster
-  const [damaged, sound] = machines
-  for (let index = 0; index < 300; index++)
-    for (const machine of machines) place(machine, keyAt(index), recordOf(1, index + 1), partitions)
-  const key = keyAt(7)
-  const partition = partitionOf(positionOf(key), partitions)
-  place(sound!, key, recordOf(1, 301), partitions)
-  const before = contentsOf(sound!)
-  damaged!.disk.corrupt(partition, key)
-  startAll(cluster)
-  cluster.clock.run(cluster.clock.now() + 90_000)
-  t.same(contentsOf(sound!), before)
-  t.same(contentsOf(damaged!), before)
-  t.notOk(damaged!.disk.isCorrupt(partition, key))
-  t.same(crashesOf(cluster), [])
-})
+t.test(
+  'I4: 2 hosts, a record is damaged on one, and its partition differs → repaired from the other, whose record stays the same',
+  async t => {
+    const partitions = 16
+    const cluster = stoppedCluster({ seed: 5, hosts: 2, partitions, weather, defaults: { n: 2 } })
+    const { machines } = cluster
+    const [damaged, sound] = machines
+    for (let index = 0; index < 300; index++)
+      for (const machine of machines) place(machine, keyAt(index), recordOf(1, index + 1), partitions)
+    const key = keyAt(7)
+    const partition = partitionOf(positionOf(key), partitions)
+    place(sound!, key, recordOf(1, 301), partitions)
+    const before = contentsOf(sound!)
+    damaged!.disk.corrupt(partition, key)
+    startAll(cluster)
+    cluster.clock.run(cluster.clock.now() + 90_000)
+    t.same(contentsOf(sound!), before)
+    t.same(contentsOf(damaged!), before)
+    t.notOk(damaged!.disk.isCorrupt(partition, key))
+    t.same(crashesOf(cluster), [])
+  }
+)
 
 t.test('exchange: 4 hosts, a bucket with n=2 → its keys are repaired on their two owners only', async t => {
   const partitions = 16
