@@ -40,7 +40,8 @@ t.test('I33: clients are paused and cut off, clocks run 5 % apart → one holder
 })
 
 t.test("I33: a client's clock runs at half speed, which the locks do not allow for → the check finds two holders", async t => {
-  t.match(compete(1, 0.5).violations, [{ text: /still held it/ }])
+  // Not every run pauses that client at the right moment.
+  t.ok([1, 2, 3, 4, 5, 6].some(seed => compete(seed, 0.5).violations.some(({ text }) => text.includes('still held it'))))
 })
 
 t.test('I33: hosts are partitioned, paused, killed and skewed, and messages are lost → no violations', async t => {
