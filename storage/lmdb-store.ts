@@ -14,7 +14,7 @@ import { diskOperations, type FileOperations } from './file-operations.ts'
 import { HotCache, type HotCacheFigures } from './hot-cache.ts'
 import { logExtension, segmentNameOf } from './log-segment.ts'
 import { Entry, MemoryTable, type Generation } from './memory-table.ts'
-import { type OutdatedPage, outdatedPage, partitionsIn } from './outdated-records.ts'
+import { type OutdatedPage, outdatedPage, outdatedRecordsMax, partitionsIn } from './outdated-records.ts'
 import { plainFrames, type RecordFrames } from './record.ts'
 import {
   type Completion,
@@ -322,7 +322,9 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
    * Keys of the table whose records are not in the current format or under the current encryption key, starting after `after`.
    */
   outdated(partition: number, after: Key | undefined, keysMax: number): OutdatedPage {
-    return outdatedPage(this.#table, partition, after, keysMax, this.#frames)
+    const page = outdatedPage(this.#table, partition, after, keysMax, this.#frames)
+    if (page.next !== undefined) this.prefetcher.scanned(partition, page.next, outdatedRecordsMax)
+    return page
   }
 
   get isClosed(): boolean {

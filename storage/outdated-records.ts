@@ -12,7 +12,7 @@ export interface OutdatedPage {
 }
 
 /** Maximum number of records read for one page, outdated or not. */
-const recordsMax = 500
+export const outdatedRecordsMax = 500
 
 /** Partitions that have records, ascending. */
 export function* partitionsIn(table: Table): Generator<number> {
@@ -40,7 +40,7 @@ export function outdatedPage(
   for (const { key, value } of table.getRange({ start, end: endOfPairs(partition) })) {
     const own = key.slice(tablePrefixCharacters) as Key
     if (!frames.isCurrent(value)) keys.push(own)
-    if (++records >= recordsMax || keys.length >= keysMax) return { keys, next: own }
+    if (++records >= outdatedRecordsMax || keys.length >= keysMax) return { keys, next: own }
   }
   return { keys, next: undefined }
 }

@@ -55,6 +55,8 @@ export class TablePrefetcher implements Prefetcher {
   readonly #requests: Batch[] = []
   readonly #scans: Batch[] = []
   readonly #inFlight = new Set<Promise<unknown>>()
+  /** For each partition, the page after the one that was scanned last. */
+  readonly #ahead = new Map<number, { readonly after: Key; readonly pairs: number; readonly fetched: Promise<void> }>()
   #busyLanes = 0
   #scanLanes = 0
   #left = 0
@@ -112,13 +114,25 @@ export class TablePrefetcher implements Prefetcher {
   }
 
   fetchScan(partition: number, after: Key | undefined, pairsMax: number, fetched: () => void): void {
-    const start = tablePrefix(partition) + (after === undefined ? '' : `${after}\0`)
-    void this.#track(this.#fetchRange(start, endOfPairs(partition), pairsMax)).then(fetched)
+    const ahead = this.#ahead.get(partition)
+    this.#ahead.delete(partition)
+    const isAhead = ahead !== undefined && ahead.after === after && 2 * ahead.pairs >= pairsMax
+    void (isAhead ? ahead.fetched : this.#fetchPage(partition, after, pairsMax)).then(fetched)
   }
 
-  /** A scan has read a page, and will probably continue after `next`. */
-  scanned(partition: number, next: Key, pairs: number): void {
-    if (pairs >= scanKeysMax && this.areScansCold()) this.fetchScan(partition, next, pairs, () => {})
+  /** A scan has read a page, and will probably continue after its last key. */
+  scanned(partition: number, after: Key, pairs: number): void {
+    if (pairs >= scanKeysMax && this.areScansCold())
+      this.#ahead.set(partition, { after, pairs, fetched: this.#fetchPage(partition, after, pairs) })
+  }
+
+  /** Fetches the first pairs of a range of the table, if scans are cold. Never rejects. */
+  async fetchRange(start: TableKey, end: TableKey, pairsMax: number): Promise<void> {
+    if (this.areScansCold()) await this.#track(this.#fetchRange(start, end, pairsMax))
+  }
+
+  #fetchPage(partition: number, after: Key | undefined, pairsMax: number): Promise<void> {
+    return this.fetchRange(tablePrefix(partition) + (after === undefined ? '' : `${after}\0`), endOfPairs(partition), pairsMax)
   }
 
   /** Resolves when nothing that has started so far uses the table any more. */
