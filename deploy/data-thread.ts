@@ -271,7 +271,8 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
     generation: settings.generation,
     tableWriter: connectTableWriter(port),
     hotCacheBytes: host.hotCacheBytes,
-    sealAfterMs,
+    // Replicas get the same writes, and should not all seal their segments at the same moment.
+    sealAfterMs: sealAfterMs * (1 - systemRandom().next() / 5),
     files: timedFlushes(diskOperations, now, ms => flushes.record(ms / 1000)),
     frames: encryption?.cipher
   })

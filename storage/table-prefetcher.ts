@@ -126,13 +126,9 @@ export class TablePrefetcher implements Prefetcher {
       this.#ahead.set(partition, { after, pairs, fetched: this.#fetchPage(partition, after, pairs) })
   }
 
-  /** Fetches the first pairs of a range of the table, if scans are cold. Never rejects. */
-  async fetchRange(start: TableKey, end: TableKey, pairsMax: number): Promise<void> {
-    if (this.areScansCold()) await this.#track(this.#fetchRange(start, end, pairsMax))
-  }
-
-  #fetchPage(partition: number, after: Key | undefined, pairsMax: number): Promise<void> {
-    return this.fetchRange(tablePrefix(partition) + (after === undefined ? '' : `${after}\0`), endOfPairs(partition), pairsMax)
+  async #fetchPage(partition: number, after: Key | undefined, pairsMax: number): Promise<void> {
+    const start = tablePrefix(partition) + (after === undefined ? '' : `${after}\0`)
+    await this.#track(this.#fetchRange(start, endOfPairs(partition), pairsMax))
   }
 
   /** Resolves when nothing that has started so far uses the table any more. */

@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync } from 'node:fs'
 import { open, rename, rm, statfs, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
 import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import type { Compression } from '../model/value-coding.ts'
@@ -58,6 +59,12 @@ const retryMsDefault = 1_000
 const turnRecordsMax = 8_192
 const commitBytesMaxDefault = 32 * 1024 * 1024
 
+/**
+ * Under a light load, a segment is moved in small commits with pauses. In a large table each pair has a page of its own, and the
+ * logs' flushes would wait behind thousands of them.
+ */
+const spread = Object.freeze({ segmentBytesMax: 4 * 1024 * 1024, leavesMin: 2_048, commitsMax: 100, pairsMin: 16, pauseMs: 20 })
+
 /** If a write fails with less free space than this, the disk is considered full. */
 const fullBelowBytes = 8 * 1024 * 1024
 
@@ -83,6 +90,8 @@ export class TableWriter {
   /** The last sealed segment that was moved to the table. If deleting its file failed, only the deletion is retried. */
   #applied: string | undefined
   #queued = 0
+  /** Of the queued requests, the segments that may be spread. */
+  #unhurried = 0
   #segments = 0
   #pairs = 0
   #failures = 0
@@ -103,11 +112,16 @@ export class TableWriter {
 
   /** Handles a request of a thread. `reply` may be called several times, in later turns. */
   handle(request: TableWriterRequest, reply: Reply): void {
+    // A store that closes or has fallen behind does not ask for its file back.
+    const isUnhurried = request.kind === 'seal' && request.recycle && request.bytes <= spread.segmentBytesMax
+    if (isUnhurried) this.#unhurried++
     void this.#inOrder(() =>
       this.#retryUntilDone(request.id, reply, async () => {
         if (request.kind === 'seal') reply({ kind: 'applied', id: request.id, spare: await this.#seal(request) })
         else if (request.kind === 'recount') reply(await this.#recount(request.id, request.partition))
         else reply({ kind: 'recovered', id: request.id, report: await this.#recover(request.thread) })
+      }).finally(() => {
+        if (isUnhurried) this.#unhurried--
       })
     )
   }
@@ -256,11 +270,14 @@ export class TableWriter {
   }
 
   async #apply(content: SegmentContent, compression: TableCompression | undefined): Promise<void> {
-    const problem = mapProblem(this.#table.getStats() as unknown as TableFigures, pairsIn(content), content.bytes.length)
+    const figures = this.#table.getStats() as unknown as TableFigures & { readonly treeLeafPageCount: number }
+    const total = pairsIn(content)
+    const problem = mapProblem(figures, total, content.bytes.length)
     if (problem !== undefined) throw new Error(problem)
     const turn = new Turn()
     const commits = new Set<Promise<unknown>>()
     let bytes = 0
+    let pausedAt = this.#pairs
     for (const partition of [...content.partitions.keys()].sort((a, b) => a - b)) {
       const pairs = content.partitions.get(partition)!
       const recordOf = (key: Key): Buffer => {
@@ -278,6 +295,12 @@ export class TableWriter {
         bytes = 0
         await this.#awaitCommits(commits)
       }
+      // The more segments wait, the fewer pauses each of them gets.
+      const isDue = this.#pairs - pausedAt >= Math.max(spread.pairsMin, (total * this.#queued) / spread.commitsMax)
+      if (!isDue || this.#unhurried < this.#queued || figures.treeLeafPageCount < spread.leavesMin || this.#closed) continue
+      pausedAt = this.#pairs
+      await this.#awaitCommits(commits)
+      await wait(spread.pauseMs)
     }
     await this.#awaitCommits(commits)
     await this.#awaitFlush()

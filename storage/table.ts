@@ -73,12 +73,15 @@ export function openTableCopy(directory: string, sync: TableSync): Table {
   return openTable(directory, false, sync, tableFiles(directory).copy)
 }
 
-/** Opens the table for threads that read. It uses no write transaction, so a thread that dies leaves no lock behind. */
-export function openTableForReading(directory: string, sync: TableSync = 'commit'): Table {
+/**
+ * Opens the table for threads that read. It uses no write transaction, so a thread that dies leaves no lock behind.
+ * @param readsAll for a process that walks the whole table, and so gains from the kernel's read-ahead
+ */
+export function openTableForReading(directory: string, sync: TableSync = 'commit', readsAll = false): Table {
   if (!existsSync(join(tableDirectory(directory), 'data.mdb'))) {
     throw new Error(`there is no table in ${directory}: the table writer must be started before the stores are opened`)
   }
-  return openTable(directory, true, sync)
+  return openTable(directory, true, sync, undefined, readsAll)
 }
 
 /** The map that would be chosen now. */
@@ -87,7 +90,7 @@ export function tableMapOf(directory: string): TableMap {
   return tableMapFor(left, left === Number.POSITIVE_INFINITY ? 0 : bytesIn([tableDirectory(directory), logDirectory(directory)]))
 }
 
-function openTable(directory: string, readOnly: boolean, sync: TableSync, file?: string): Table {
+function openTable(directory: string, readOnly: boolean, sync: TableSync, file?: string, readsAll = false): Table {
   const map = tableMapOf(directory)
   const options = {
     path: file ?? tableDirectory(directory),
@@ -101,7 +104,7 @@ function openTable(directory: string, readOnly: boolean, sync: TableSync, file?:
     mapSize: map.bytes,
     remapChunks: map.inPieces,
     // The kernel would read up to 512 KB around each missing page. Scans have a prefetch of their own, except in pieces.
-    noReadAhead: !map.inPieces,
+    noReadAhead: !map.inPieces && !readsAll,
     maxReaders: readersMax
   }
   return open<Buffer, TableKey>(options)

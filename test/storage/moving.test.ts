@@ -125,3 +125,20 @@ for (const sync of ['commit', 'overlapping', 'data'] as const) {
     )
   })
 }
+
+void t.test('table writer: a small segment for a large table → many small commits', async t => {
+  const harness = new LmdbHarness({ sealAfterMs: 500 })
+  t.teardown(() => harness.end())
+  const store = await harness.open()
+  const table = openTableForWriting(harness.directory)
+  t.teardown(() => table.close())
+  const stats = () => table.getStats() as { readonly lastTxnId: number; readonly pageSize: number }
+  const filler = Buffer.alloc(1_900)
+  await Promise.all(
+    Array.from({ length: 1.2 * stats().pageSize }, (_, at) => table.put(`${tablePrefix(999)}b\0${1e6 + at}`, filler))
+  )
+  const before = stats().lastTxnId
+  await Promise.all(Array.from({ length: 480 }, (_, at) => put(store, at % 30, keyOfText('b', `k${at}`), Buffer.from('v'))))
+  await harness.settled(store)
+  t.ok(stats().lastTxnId - before >= 30)
+})
