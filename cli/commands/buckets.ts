@@ -8,7 +8,7 @@ import { tableOf } from '../text/table.ts'
 const timeoutMsDefault = 10_000
 
 export const notes = `
-Replicas count once. The command reads all records, which takes some seconds for each million; hosts keep the result for ten
+Replicas count once. Most counts are stored, but buckets with expiring values may be read; hosts keep the result for ten
 seconds.`
 
 export function define(command: Command, terminal: Terminal): void {
