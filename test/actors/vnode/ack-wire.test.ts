@@ -35,3 +35,15 @@ t.test('acknowledgements: any of them, encoded and decoded → unchanged', async
     })
   )
 })
+
+t.test('records sent by background work → keep their kind of work, as msgpack, which earlier releases read too', async t => {
+  const record = { key: 'bucket\0\xff', siblings: Buffer.of(1, 2) }
+  const terms = { resolver: 'siblings', durability: 'flushed' }
+  const list = { kind: 'replicate-list', items: [{ place: 0, partition: 3, ...record }], ...terms }
+  for (const plain of [{ kind: 'replicate', ...record, ...terms }, list]) {
+    const message = { ...plain, work: 'handoff' }
+    t.not(bytesOf(plain)[0], 0)
+    t.equal(bytesOf(message)[0], 0)
+    t.match(decoded(bytesOf(message)), { kind: plain.kind, work: 'handoff' })
+  }
+})
