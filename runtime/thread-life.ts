@@ -2,7 +2,7 @@ import { releaseProxy, type Remote, transfer as transferring, wrap } from 'comli
 import nodeEndpoint from 'comlink/dist/umd/node-adapter.js'
 import { readdirSync, readFileSync } from 'node:fs'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type ResourceLimits, Worker } from 'node:worker_threads'
-import type { Cancellable, Clock } from './clock.ts'
+import { type Cancellable, type Clock, untilNextMs } from './clock.ts'
 import { errorOf } from './crash.ts'
 import { guardExit, guardProcessExit, terminateThread } from './exit-guard.ts'
 import type { SharedLogLevel } from './shared-log-level.ts'
@@ -255,13 +255,14 @@ export class ThreadLife {
    * Checks the heartbeat. Silence is counted in checks instead of time. So after the whole process was suspended, the thread has
    * as many checks as usual to recover.
    */
-  #watchHeartbeat(): void {
+  #watchHeartbeat(leftMs = Number.POSITIVE_INFINITY): void {
     const { heartbeatMs, silenceMs, startMs, name } = this.#options
-    this.#heartbeat = this.#clock.after(heartbeatMs, () => {
+    const waitMs = Math.min(untilNextMs(this.#clock.now(), heartbeatMs), leftMs + heartbeatMs / 10)
+    this.#heartbeat = this.#clock.after(waitMs, () => {
       if (this.#hasEnded) return
       const beat = Atomics.load(this.#counter, 0)
-      const passedMs = this.#ownTime?.of(heartbeatMs) ?? heartbeatMs
-      this.#silentMs = beat === this.#lastBeat ? this.#silentMs + passedMs : 0
+      const passedMs = this.#ownTime?.of(waitMs) ?? waitMs
+      this.#silentMs = beat === this.#lastBeat ? this.#silentMs + passedMs : Math.min(passedMs, (this.#clock.now() - beat) | 0)
       if (this.#startingMs !== undefined) this.#startingMs += passedMs
       this.#lastBeat = beat
       // Before the first heartbeat, the thread is loading its modules.
@@ -269,7 +270,7 @@ export class ThreadLife {
       if (this.#silentMs > allowedMs) {
         void this.terminate(new Error(`the thread ${name} was silent for ${allowedMs} ms: its event loop is blocked`))
       } else if ((this.#startingMs ?? 0) > startMs) void this.terminate(this.#late('start', startMs))
-      else this.#watchHeartbeat()
+      else this.#watchHeartbeat(allowedMs - this.#silentMs)
     })
   }
 
