@@ -53,7 +53,7 @@ export interface DevHost extends HostSite {
 }
 
 const readyMsMax = 60_000
-const readyPollMs = 50
+const readyPollMs = 100
 const askMsMax = 1_000
 const restartsMax = 20
 const restartsPeriodMs = 60_000
@@ -133,8 +133,14 @@ export class DevCluster {
     const waitMs = readyMsMax * (this.#options.datacenters ?? 1)
     const deadlineMs = systemClock.now() + waitMs
     const names = this.hosts.map(host => host.name)
-    for (const host of this.hosts) {
-      while (!(await isReady(host, names, this.#processes.get(host.name)?.pid, this.#options.token))) {
+    const { token } = this.#options
+    // The list of hosts costs them more, so it is only requested when all are ready.
+    const checks = [
+      ...this.hosts.map(host => ({ host, check: () => isReady(host, token) })),
+      ...this.hosts.map(host => ({ host, check: () => listsAll(host, names, this.#processes.get(host.name)?.pid, token) }))
+    ]
+    for (const { host, check } of checks) {
+      while (!(await check().catch(() => false))) {
         if (this.#isStopping) return
         if (this.#startFailure !== undefined) throw new Error(this.#startFailure)
         if (systemClock.now() > deadlineMs)
@@ -278,20 +284,18 @@ function portsOf({ name, httpPort, natsPort, routePort, monitorPort, gatewayPort
   ]
 }
 
-/** Whether the host sees a quorum, and is the process started here: another program's host may answer on the same port. */
-async function isReady(host: DevHost, names: readonly string[], pid: number | undefined, token: string): Promise<boolean> {
-  try {
-    const { status } = await askHost(host.httpPort, '/readyz', token, askMsMax)
-    if (status !== 200) return false
-    const { hosts } = (await askHost(host.httpPort, '/api/v1/cluster', token, askMsMax)).json as {
-      hosts: readonly { name: string; pid: number; state: string }[]
-    }
-    // All of our hosts also need to be on its ring, because a host that is still joining does not count as a replica.
-    const isUp = (name: string): boolean => hosts.some(each => each.name === name && each.state === 'up')
-    return names.every(isUp) && hosts.some(each => each.name === host.name && each.pid === pid)
-  } catch {
-    return false
+async function isReady(host: DevHost, token: string): Promise<boolean> {
+  return (await askHost(host.httpPort, '/readyz', token, askMsMax)).status === 200
+}
+
+/** Whether the host is ready, and is the process started here: another program's host may answer on the same port. */
+async function listsAll(host: DevHost, names: readonly string[], pid: number | undefined, token: string): Promise<boolean> {
+  const { hosts } = (await askHost(host.httpPort, '/api/v1/cluster', token, askMsMax)).json as {
+    hosts: readonly { name: string; pid: number; state: string }[]
   }
+  // All of our hosts also need to be on its ring, because a host that is still joining does not count as a replica.
+  const isUp = (name: string): boolean => hosts.some(each => each.name === name && each.state === 'up')
+  return names.every(isUp) && hosts.some(each => each.name === host.name && each.pid === pid) && (await isReady(host, token))
 }
 
 /**

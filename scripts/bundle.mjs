@@ -5,6 +5,8 @@ import { readFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { setFlagsFromString } from 'node:v8'
+import { Script } from 'node:vm'
 import { brotliCompressSync } from 'node:zlib'
 import { build, transform } from 'esbuild'
 
@@ -70,6 +72,18 @@ function isCommonJs(name) {
   return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).type !== 'module'
 }
 
+const bundling = {
+  bundle: true,
+  platform: 'node',
+  target: 'node20',
+  // Stack traces and profiles should name the modules, not the bundle.
+  sourcemap: 'linked',
+  sourcesContent: false,
+  minifyWhitespace: true,
+  inject: ['imported-globals'],
+  logLevel: 'error'
+}
+
 /**
  * @param out folder with the compiler's output; the bundles are written to `deploy/bundles/` in it
  * @param options.mapsToSources true: the source maps lead to the TypeScript files, not to the compiled modules
@@ -80,26 +94,64 @@ export async function bundleThreads(out, { mapsToSources = false } = {}) {
   const programs = [...threads, testHost].filter(name => existsSync(join(out, 'deploy', `${name}.js`)))
   if (programs.length === 0) return
   await build({
+    ...bundling,
     entryPoints: programs.map(name => join(out, 'deploy', `${name}.js`)),
     outdir,
     entryNames: '[name]-modules',
-    bundle: true,
     splitting: true,
     chunkNames: 'shared-[hash]',
     format: 'esm',
-    platform: 'node',
-    target: 'node20',
-    // Stack traces and profiles should name the modules, not the bundle.
-    sourcemap: 'linked',
-    sourcesContent: false,
-    minifyWhitespace: true,
     banner: { js: banner },
-    inject: ['imported-globals'],
-    plugins: [ownModules(outdir, mapsToSources), importedGlobals, thirdParty],
-    logLevel: 'error'
+    plugins: [ownModules(outdir, mapsToSources), importedGlobals, thirdParty]
   })
   for (const name of programs.filter(name => name !== testHost))
     writeFileSync(join(outdir, `${name}.js`), `import '../named-stacks.js'\nexport * from './${name}-modules.js'\n`)
+}
+
+/** Packages that load files of their own, or that a start does not need. */
+const separatePackages = [
+  ...['lmdb', 'piscina', 'prom-client', 'yaml', 'light-my-request', '@opentelemetry/api'],
+  ...['ajv-compiler', 'cors', 'fast-json-stringify-compiler', 'swagger', 'swagger-ui'].map(name => `@fastify/${name}`)
+]
+
+/** Runs a script with its bytecode. V8 compiles it again if the bytecode is of another version, or was made with other flags. */
+const loaderOf = name => `const { readFileSync } = require('node:fs')
+const path = require('node:path').join(__dirname, '${name}.js')
+const filename = require('node:url').pathToFileURL(path).href
+const options = { filename, cachedData: readFileSync(path + '.bytecode') }
+new (require('node:vm').Script)(readFileSync(path, 'latin1'), options).runInThisContext()(require, module, filename)
+options.cachedData = undefined
+`
+
+/**
+ * Makes one script for each thread of a host, with the packages that it needs, and compiles it to bytecode. This is too large for
+ * the package, whose hosts use the bundles. Call it after `bundleThreads`.
+ */
+export async function compileThreads(out) {
+  const outdir = join(out, 'deploy', 'bundles')
+  const programs = threads.filter(name => name !== 'embedded-thread' && existsSync(join(out, 'deploy', `${name}.js`)))
+  for (const name of programs) {
+    const outfile = join(outdir, `${name}-script.js`)
+    await build({
+      ...bundling,
+      stdin: { contents: `import './named-stacks.js'; export * from './${name}.js'`, resolveDir: join(out, 'deploy') },
+      outfile,
+      format: 'cjs',
+      external: name === 'api-thread' ? separatePackages : [...separatePackages, 'fastify'],
+      supported: { 'dynamic-import': false },
+      define: { 'import.meta.url': 'scriptUrl' },
+      banner: { js: "(function(require,module,scriptUrl){'use strict';" },
+      footer: { js: '})' },
+      legalComments: 'none',
+      plugins: [ownModules(outdir, false), importedGlobals]
+    })
+    // V8 would leave each function to its first call. The bytecode records the flags, so they are restored first.
+    setFlagsFromString('--no-lazy')
+    const script = new Script(readFileSync(outfile, 'latin1'))
+    setFlagsFromString('--lazy')
+    writeFileSync(`${outfile}.bytecode`, script.createCachedData())
+    writeFileSync(join(outdir, `${name}.cjs`), loaderOf(`${name}-script`))
+  }
 }
 
 /** A relative path of a module in an import or a URL. Declarations name each other by `.ts`. */
