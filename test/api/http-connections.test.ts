@@ -149,3 +149,17 @@ t.test('HTTP requests time out together → each gets 408, and another request i
   t.ok(answeredBefore < 50, `${answeredBefore} were answered before it`)
   t.same(new Set(slow.map(({ text }) => text().slice(0, 12))), new Set(['HTTP/1.1 408']))
 })
+
+t.test('HTTP connections grow to 256, and close again → Node checks their time-outs ten times as often meanwhile', async t => {
+  const { app } = await door(t, {})
+  const timerName = Object.getOwnPropertySymbols(app.server).find(each => /connectionsCheckingInterval/.test(String(each)))!
+  const intervalMs = (): unknown => Reflect.get(Reflect.get(app.server, timerName), '_repeat')
+  t.equal(intervalMs(), 1_000)
+  const many = await Promise.all(Array.from({ length: 256 }, () => answered(app)))
+  t.equal(intervalMs(), 100)
+  for (const { socket } of many) socket.destroy()
+  await until('the longer interval', async () => {
+    ;(await answered(app)).socket.destroy()
+    return intervalMs() === 1_000
+  })
+})

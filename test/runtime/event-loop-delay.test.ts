@@ -1,4 +1,5 @@
 import t from 'tap'
+import type { Clock } from '../../runtime/clock.ts'
 import { EventLoopDelay } from '../../runtime/event-loop-delay.ts'
 import { MetricRegistry } from '../../runtime/metrics.ts'
 import { VirtualClock } from '../../runtime/virtual-clock.ts'
@@ -24,4 +25,25 @@ t.test('event loop: busy for 700 ms → one delay between 0.5 and 1 s, under the
   delay.close()
   clock.advance(1_000)
   t.equal(clock.step(), false, 'nothing is left to run')
+})
+
+t.test('event loop: an idle thread → one beat a second; once it is busy → ten', async t => {
+  const clock = new VirtualClock()
+  const host = clock.host('a')
+  let busySinceMs = Number.POSITIVE_INFINITY
+  const idleMs = () => Math.min(host.now(), busySinceMs)
+  const watched: Clock = { now: () => host.now(), wallMs: () => 0, after: (ms, run) => host.after(ms, run), defer() {}, idleMs }
+  let beats = 0
+  const delay = new EventLoopDelay(new MetricRegistry(), watched, 'api', 1_000, () => beats++)
+  const beatsIn = (ms: number): number => {
+    beats = 0
+    clock.advance(ms)
+    return beats
+  }
+  beatsIn(2_000)
+  t.equal(beatsIn(10_000), 10)
+  busySinceMs = host.now()
+  beatsIn(2_000)
+  t.equal(beatsIn(10_000), 100)
+  delay.close()
 })
