@@ -117,9 +117,9 @@ const separatePackages = [
 /** Runs a script with its bytecode. V8 compiles it again if the bytecode is of another version, or was made with other flags. */
 const loaderOf = name => `const { readFileSync } = require('node:fs')
 const path = require('node:path').join(__dirname, '${name}.js')
-const filename = require('node:url').pathToFileURL(path).href
-const options = { filename, cachedData: readFileSync(path + '.bytecode') }
-new (require('node:vm').Script)(readFileSync(path, 'latin1'), options).runInThisContext()(require, module, filename)
+const url = require('node:url').pathToFileURL(path).href
+const options = { filename: url, cachedData: readFileSync(path + '.bytecode') }
+new (require('node:vm').Script)(readFileSync(path, 'latin1'), options).runInThisContext()(require, module, url)
 options.cachedData = undefined
 `
 
@@ -147,7 +147,8 @@ export async function compileThreads(out) {
     })
     // V8 would leave each function to its first call. The bytecode records the flags, so they are restored first.
     setFlagsFromString('--no-lazy')
-    const script = new Script(readFileSync(outfile, 'latin1'))
+    // The bytecode keeps this name, also if the checkout moves. `positionInModule` knows it.
+    const script = new Script(readFileSync(outfile, 'latin1'), { filename: `file:///deploy/bundles/${basename(outfile)}` })
     setFlagsFromString('--lazy')
     writeFileSync(`${outfile}.bytecode`, script.createCachedData())
     writeFileSync(join(outdir, `${name}.cjs`), loaderOf(`${name}-script`))
