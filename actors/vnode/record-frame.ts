@@ -19,6 +19,22 @@ const checksumBytes = 4
 /** Two lengths and a digest. */
 const overheadBytesMax = 16
 
+/** The number of users' records in a partition, and the two halves of their Merkle root, over all buckets. */
+export type PartitionRoot = readonly [records: number, high: number, low: number]
+
+/** @returns undefined if the partition has damaged records, or is not counted yet */
+export function rootOf(store: RecordStore, partition: number): PartitionRoot | undefined {
+  const summary = store.summary(partition)
+  if (summary === undefined || summary.damaged > 0) return undefined
+  const trees = [...summary.buckets.values()].map(({ tree }) => tree)
+  const half = (name: 'high' | 'low'): number => trees.reduce((hash, tree) => hash ^ tree[name](0), 0)
+  return [summary.total('records'), half('high'), half('low')]
+}
+
+export function hasRoot(store: RecordStore, partition: number, root: PartitionRoot): boolean {
+  return rootOf(store, partition)?.join() === root.join()
+}
+
 /** The users' records after `after` that fill one frame. */
 export function scanFrame(store: RecordStore, partition: number, after: Key | undefined): StorePage {
   return store.scan(partition, after ?? systemKeysEnd, limits.framePairsMax, undefined, limits.frameBytes)

@@ -7,7 +7,7 @@ import { limits } from '../../model/limits.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import { noteExpiry, type VnodeContext } from './store-resources.ts'
 import { mergedBytes } from './merged-bytes.ts'
-import { damagedFrame, decodeFrame, type FramedPair, scanFrame } from './record-frame.ts'
+import { damagedFrame, decodeFrame, type FramedPair, hasRoot, rootOf, scanFrame } from './record-frame.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import { refuse, SettledWrites } from './acknowledgement.ts'
 import {
@@ -24,6 +24,12 @@ import {
 import type { VnodeTree } from './vnode-tree.ts'
 
 type Take = Extract<IntakeMessage, { kind: 'take' }>
+
+interface Compared {
+  /** `upTo` is the last key to compare; undefined: all that are left. */
+  readonly own: { readonly records: Map<Key, Uint8Array>; readonly upTo: Key | undefined }
+  readonly pairs: readonly FramedPair[]
+}
 
 interface TakenPage {
   readonly writes: SettledWrites
@@ -77,8 +83,10 @@ export class VnodeIntake {
       return void context.after(roomCheckMs, { kind: 'pull-again', order, waitedMs: waitedMs + roomCheckMs })
     const { after, source, isWhole } = order
     const own = !isWhole && (after === undefined || this.#hasMany) ? scanFrame(store, this.#partition, after).pairs : []
-    const framed = { known: own.map(({ record }) => digestOf(record)) }
-    context.send(source, { kind: 'scan', after, pairsMax: limits.framePairsMax, keysOnly: false, framed, replyTo }, pullMs)
+    const root = after === undefined && own.length > 0 ? rootOf(store, this.#partition) : undefined
+    const framed = { known: own.map(({ record }) => digestOf(record)), root }
+    const pairsMax = limits.framePairsMax
+    context.send(source, { kind: 'scan', after, pairsMax, keysOnly: false, framed, work: 'transfer', replyTo }, pullMs)
   }
 
   #answered(answer: Page | Failed, context: VnodeContext): void {
@@ -89,13 +97,13 @@ export class VnodeIntake {
     this.#order = undefined
     if (answer.kind === 'failed') return context.send(order.replyTo, answer)
     const { intake, after, resolvers, replyTo } = order
-    const { frame, corrupt = 0, next: upTo } = answer
+    const { frame, sameRoot, corrupt = 0, next: upTo } = answer
     const pairs = frame === undefined ? answer.pairs : decodeFrame(frame)
     if (pairs === undefined) return refuse(replyTo, damagedFrame, context)
-    context.send(replyTo, summaryOf(pairs, corrupt))
+    context.send(replyTo, summaryOf(pairs, sameRoot?.[0] ?? 0, corrupt))
     if (corrupt > 0 && !order.isWithoutFloors) return
     const floors = order.isWithoutFloors ? [] : (answer.floors ?? [])
-    context.send(context.self, { kind: 'take', intake, after, upTo, pairs, resolvers, floors, replyTo })
+    context.send(context.self, { kind: 'take', intake, after, upTo, pairs, sameRoot, resolvers, floors, replyTo })
   }
 
   /** The request did not reach the owner. */
@@ -107,15 +115,13 @@ export class VnodeIntake {
   }
 
   #take(message: Take, context: VnodeContext): void {
-    const { intake, after, replyTo } = message
+    const { intake, after, sameRoot, replyTo } = message
     if (after === undefined) this.#floors.beginIntake(intake, message.floors)
     const current = this.#floors.intake
     if (current?.isAt(intake, after ?? systemKeysEnd) !== true) return context.send(replyTo, lost)
     if (!current.areKept(message.floors)) return context.send(replyTo, lost)
-    const own = this.#ownRecords(after ?? systemKeysEnd, message.upTo, context)
-    const pairs = message.pairs.filter(
-      ({ key }) => (after === undefined || key > after) && (own.upTo === undefined || key <= own.upTo)
-    )
+    if (sameRoot !== undefined && !hasRoot(context.resources.store, this.#partition, sameRoot)) return context.send(replyTo, changed)
+    const { own, pairs } = sameRoot === undefined ? this.#pageOf(message, context) : this.#firstRecord(context)
     if (pairs.some(pair => !isAsKnown(pair, own.records))) return context.send(replyTo, changed)
     const settle = (why: Fault | undefined): void => {
       // The partition was given up in the meantime, so records of earlier pages may be forgotten again.
@@ -137,16 +143,23 @@ export class VnodeIntake {
     page.writes.close()
   }
 
-  /** This vnode's own records after `after`, up to `upTo` or as many as one turn may handle. */
-  #ownRecords(
-    after: Key,
-    upTo: Key | undefined,
-    { resources }: VnodeContext
-  ): { readonly records: Map<Key, Uint8Array>; readonly upTo: Key | undefined } {
+  /** This vnode's own records in the range of the page, as many as one turn may handle, and the owner's up to the same key. */
+  #pageOf({ after = systemKeysEnd, upTo, pairs }: Take, { resources }: VnodeContext): Compared {
     const end = upTo === undefined ? undefined : (`${upTo}\0` as Key)
-    const { pairs, corrupt, next } = resources.store.scan(this.#partition, after, ownKeysMax, end)
+    const { pairs: stored, corrupt, next } = resources.store.scan(this.#partition, after, ownKeysMax, end)
     if (corrupt[0] !== undefined) throw new CorruptRecord(corrupt[0], 'a scan found it')
-    return { records: new Map(pairs.map(({ key, record }) => [key, record])), upTo: next ?? upTo }
+    const own = { records: new Map(stored.map(({ key, record }) => [key, record])), upTo: next ?? upTo }
+    return { own, pairs: pairs.filter(({ key }) => key > after && (own.upTo === undefined || key <= own.upTo)) }
+  }
+
+  /** If both vnodes have the same records, the first stands for all of them: once it is flushed, the others are too. */
+  #firstRecord({ resources }: VnodeContext): Compared {
+    const { pairs, corrupt } = resources.store.scan(this.#partition, systemKeysEnd, 1)
+    if (corrupt[0] !== undefined) throw new CorruptRecord(corrupt[0], 'a scan found it')
+    return {
+      own: { records: new Map(pairs.map(({ key, record }) => [key, record])), upTo: undefined },
+      pairs: pairs.map(({ key, record }) => ({ key, siblings: record, digest: digestOf(record) }))
+    }
   }
 
   #merge(
@@ -225,12 +238,12 @@ function resolverOf(key: Key, { resolvers }: Take, { resources }: VnodeContext):
   return resolvers.find(([name]) => name === bucket)?.[1] ?? resources.settings.defaults.resolver
 }
 
-function summaryOf(pairs: readonly FramedPair[], corrupt: number): PulledPage {
+function summaryOf(pairs: readonly FramedPair[], skipped: number, corrupt: number): PulledPage {
   let whole = 0
   let bytes = 0
   for (const { key, siblings } of pairs) {
     if (siblings.length > 0) whole++
     bytes += key.length + siblings.length
   }
-  return { kind: 'page-pulled', corrupt, whole, known: pairs.length - whole, bytes }
+  return { kind: 'page-pulled', corrupt, whole, known: skipped + pairs.length - whole, bytes }
 }

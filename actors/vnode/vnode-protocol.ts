@@ -14,7 +14,7 @@ import type { FloorMessage, FloorReply, RestoreMessage } from './floor-protocol.
 import type { TreeMessage, TreeReply } from './merkle-protocol.ts'
 import type { OwedMessage, OwedReply } from './owed-protocol.ts'
 import type { PeekMessage } from './peek-protocol.ts'
-import type { FramedPair } from './record-frame.ts'
+import type { FramedPair, PartitionRoot } from './record-frame.ts'
 import type { StrayMessage, StrayReply } from './stray-protocol.ts'
 import type { VoteMessage, VoteReply } from './vote-protocol.ts'
 import type { WriteCondition } from './write-condition.ts'
@@ -208,6 +208,8 @@ export interface Page {
   readonly pairs: readonly { readonly key: Key; readonly siblings: Uint8Array }[]
   /** If set, it has the records and `pairs` is empty; see `encodeFrame`. */
   readonly frame?: Uint8Array | undefined
+  /** Set if the caller's root is the same as here. This page is then empty, and the last one. */
+  readonly sameRoot?: PartitionRoot | undefined
   readonly next: Key | undefined
   /** Number of damaged records in this page. They are not in `pairs`. */
   readonly corrupt?: number | undefined
@@ -259,6 +261,8 @@ export interface HintInspected {
 export interface FrameWanted {
   /** Digests of its next records. */
   readonly known: readonly number[]
+  /** For the first page: the root of all its records. */
+  readonly root?: PartitionRoot | undefined
 }
 
 /**
@@ -316,6 +320,7 @@ export type IntakeMessage =
       readonly upTo: Key | undefined
       /** In key order. */
       readonly pairs: readonly FramedPair[]
+      readonly sameRoot?: PartitionRoot | undefined
       readonly resolvers: PullMessage['resolvers']
       /** The owner's floors when the page was read; for the first page, before any of its records was read. */
       readonly floors: readonly KeptFloor[]

@@ -6,7 +6,7 @@ import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
 import { readIfSound } from '../../storage/record-store.ts'
 import { scanChosen } from './chosen-keys.ts'
-import { encodeFrame, type FramedPair, scanFrame } from './record-frame.ts'
+import { encodeFrame, type FramedPair, hasRoot, scanFrame } from './record-frame.ts'
 import { summaryOf } from './recounter.ts'
 import type { VnodeContext } from './store-resources.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
@@ -60,7 +60,8 @@ export function scan(state: Scanned, message: Scan, context: VnodeContext): void
 
 /** Sends the next records to a host that takes the partition over. Of those that it has already, only the digest is sent. */
 function sendFrame({ partition, repair, floors }: Scanned, message: Scan, wanted: FrameWanted, context: VnodeContext): void {
-  if (context.postpone('transfer', message)) return
+  if (wanted.root !== undefined && hasRoot(context.resources.store, partition, wanted.root))
+    return context.send(message.replyTo, { kind: 'page', pairs: [], sameRoot: wanted.root, next: undefined, floors: floors.kept })
   const { pairs, corrupt, next } = scanFrame(context.resources.store, partition, message.after)
   repair.foundAll(corrupt, context)
   const known = new Set(wanted.known)

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { allBuckets } from '../../../actors/ring/key-classes.ts'
+import { encodeFrame, rootOf, type FramedPair } from '../../../actors/vnode/record-frame.ts'
 import { decodeFloor, encodeFloor, floorKeysOf } from '../../../actors/ring/floor-codec.ts'
 import type { KeptFloor } from '../../../actors/ring/floor-codec.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
@@ -27,6 +28,9 @@ const take = (more: Partial<Extract<VnodeMessage, { kind: 'take' }>> = {}): Requ
   const page = { intake: 'i', after: undefined, upTo: undefined, pairs: [], resolvers: [], floors: [] }
   return replyTo => ({ kind: 'take', ...page, ...more, replyTo })
 }
+const offer =
+  (pairs: readonly FramedPair[], isDry = false): Request =>
+  replyTo => ({ kind: 'offer', frame: encodeFrame(pairs), isDry, work: 'backup', replyTo })
 const write: Request = replyTo => ({
   kind: 'write',
   key,
@@ -127,6 +131,7 @@ t.test('strays: the record has changed since it was read → it stays', async t 
 for (const [event, message] of [
   ['stores a record from another replica', replicate(record)],
   ['takes over the partition', take()],
+  ['confirms a record to a former owner', offer([{ key, siblings: new Uint8Array(0), digest: stray.digest }])],
   ['creates a dot', write],
   ['is asked to prepare a floor', replyTo => ({ kind: 'prepare-floor', n: 3, replyTo })],
   ['is asked to begin clearing again', begin]
@@ -218,6 +223,33 @@ t.test('strays: the disk fails to erase a floor → no token until it works agai
   rig.disk.failing = false
   tokenOf(rig)
   rig.crashVnode()
+  t.equal(ask(rig, 'record', read).floor, undefined)
+})
+
+t.test('I12: an offer → stores only records whose keys are unknown and not purged, and a dry one nothing', async t => {
+  const rig = rigWithRecord(true)
+  const [fresh, purged, lacking] = ['1', '2', '3'].map(end => `${key}${end}` as typeof key)
+  const pairs = [
+    { key, siblings: record },
+    { key, siblings: recordBy('h2', 4) },
+    { key: fresh!, siblings: recordBy('h1', 99) },
+    { key: purged!, siblings: recordBy('h1', 2) },
+    { key: lacking!, siblings: new Uint8Array(0), digest: stray.digest }
+  ]
+  const outcomes = ['same', 'other', 'new', 'other', 'other']
+  const held = () => [key, fresh!, purged!, lacking!].map(each => rig.disk.pairs(0)?.get(each))
+  t.same(ask(rig, 'offer-taken', offer(pairs, true)).outcomes, outcomes)
+  t.same(held(), [record, undefined, undefined, undefined])
+  t.same(ask(rig, 'offer-taken', offer(pairs)).outcomes, outcomes)
+  rig.disk.losePower()
+  t.same(held(), [record, recordBy('h1', 99), undefined, undefined])
+})
+
+t.test('I12: a record arrives after the roots of a takeover were found equal → the floors are not adopted yet', async t => {
+  const rig = rigWithRecord()
+  const root = rootOf(rig.store, 0)
+  ask(rig, 'stored', replicate(recordBy('h2', 4)))
+  t.match(ask(rig, 'intake-changed', take({ sameRoot: root, floors: [floor] })), {})
   t.equal(ask(rig, 'record', read).floor, undefined)
 })
 
