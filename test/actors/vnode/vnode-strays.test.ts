@@ -7,6 +7,7 @@ import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-proto
 import type { Ref } from '../../../bus/bus.ts'
 import { digestOf } from '../../../model/siblings-codec.ts'
 import { vnodeIdOf } from '../../../model/version-vector.ts'
+import { MemoryStore } from '../../../storage/memory-store.ts'
 import fc from '../../properties.ts'
 import { CoordinatorRig, key, recordBy, uidOfHost } from '../coordinator/coordinator-rig.ts'
 
@@ -247,7 +248,7 @@ t.test('I12: an offer → stores only records whose keys are unknown and not pur
 
 t.test('I12: a record arrives after the roots of a takeover were found equal → the floors are not adopted yet', async t => {
   const rig = rigWithRecord()
-  const root = rootOf(rig.store, 0)
+  const root = rootOf(new MemoryStore({ disk: rig.disk, schedule() {}, commitMs: 0, flushMs: 0 }), 0)
   ask(rig, 'stored', replicate(recordBy('h2', 4)))
   t.match(ask(rig, 'intake-changed', take({ sameRoot: root, floors: [floor] })), {})
   t.equal(ask(rig, 'record', read).floor, undefined)

@@ -1,3 +1,5 @@
+import { crc32 } from 'node:zlib'
+import { decodeFrame, encodeFrame } from '../../../actors/vnode/record-frame.ts'
 import assert from 'node:assert/strict'
 import { decodeFloor, encodeFloor } from '../../../actors/ring/floor-codec.ts'
 import { isFault } from '../../../model/fault.ts'
@@ -75,6 +77,17 @@ export const recordParsers: readonly FuzzedParser[] = [
     },
     call: bytes => plainFrames.read(bytes, bytes.length, 7, key),
     refusals: [CorruptRecord]
+  }),
+  fuzzed<Buffer>({
+    name: 'frames of records',
+    covers: ['actors/vnode/record-frame.ts'],
+    make: draw => encodeFrame(draw.list(8, () => ({ key, siblings: Buffer.alloc(draw.below(3), 1), digest: draw.whole() }))) as Buffer,
+    seal(bytes) {
+      const copy = Buffer.from(bytes)
+      if (copy.length >= 4) copy.writeUInt32LE(crc32(copy.subarray(4)))
+      return copy
+    },
+    call: decodeFrame
   }),
   fuzzed<Buffer>({
     name: 'Merkle trees',
