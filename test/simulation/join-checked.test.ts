@@ -107,28 +107,31 @@ t.test('join: a source host dies during the copy → the copy continues where it
   t.same(crashesOf(cluster), [])
 })
 
-t.test('join: the new host restarts near the end → complete partitions are not read again, only their roots compared', async t => {
-  const { cluster, newcomer } = joiningCluster(83)
-  let [complete, sameRoots, damaged] = [0, 0, 0]
-  cluster.simulation.watch(({ to, message, isArrival }) => {
-    const { kind, upTo, sameRoot, frame } = message as PageMessage
-    if (isArrival || !to.address.startsWith(`${newcomer.name}.`)) return
-    if (kind === 'taken' && upTo === undefined) complete++
-    if (kind === 'page' && sameRoot !== undefined) sameRoots++
-    // The checksum of a frame is tested on the way: a bit of the first one's last value flips.
-    if (frame !== undefined && damaged++ === 0) frame[frame.length - 1]! ^= 1
-  })
-  for (const { name } of cluster.machines) cluster.start(name)
-  t.ok(cluster.simulation.runUntil(() => complete >= 3, 60_000, 1))
-  const before = complete
-  cluster.kill(newcomer.name, true)
-  cluster.start(newcomer.name)
-  t.ok(cluster.simulation.runUntil(() => standingOf(newcomer) === 'up', 120_000, 100))
-  t.ok(sameRoots >= before, `${sameRoots} partitions were skipped`)
-  const changed = keys.filter((key, index) => {
-    const record = newcomer.disk.pairs(partitionOf(positionOf(key), partitions))?.get(key)
-    return record !== undefined && Buffer.compare(record, recordOf(writer, index + 1)) !== 0
-  })
-  t.same(changed, [], 'the damaged frame was not stored')
-  t.same(crashesOf(cluster), [])
-})
+t.test(
+  'join: the new host restarts near the end → complete partitions are not read again, only their roots compared',
+  async t => {
+    const { cluster, newcomer } = joiningCluster(83)
+    let [complete, sameRoots, damaged] = [0, 0, 0]
+    cluster.simulation.watch(({ to, message, isArrival }) => {
+      const { kind, upTo, sameRoot, frame } = message as PageMessage
+      if (isArrival || !to.address.startsWith(`${newcomer.name}.`)) return
+      if (kind === 'taken' && upTo === undefined) complete++
+      if (kind === 'page' && sameRoot !== undefined) sameRoots++
+      // The checksum of a frame is tested on the way: a bit of the first one's last value flips.
+      if (frame !== undefined && damaged++ === 0) frame[frame.length - 1]! ^= 1
+    })
+    for (const { name } of cluster.machines) cluster.start(name)
+    t.ok(cluster.simulation.runUntil(() => complete >= 3, 60_000, 1))
+    const before = complete
+    cluster.kill(newcomer.name, true)
+    cluster.start(newcomer.name)
+    t.ok(cluster.simulation.runUntil(() => standingOf(newcomer) === 'up', 120_000, 100))
+    t.ok(sameRoots >= before, `${sameRoots} partitions were skipped`)
+    const changed = keys.filter((key, index) => {
+      const record = newcomer.disk.pairs(partitionOf(positionOf(key), partitions))?.get(key)
+      return record !== undefined && Buffer.compare(record, recordOf(writer, index + 1)) !== 0
+    })
+    t.same(changed, [], 'the damaged frame was not stored')
+    t.same(crashesOf(cluster), [])
+  }
+)

@@ -81,7 +81,8 @@ export const recordParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'frames of records',
     covers: ['actors/vnode/record-frame.ts'],
-    make: draw => encodeFrame(draw.list(8, () => ({ key, siblings: Buffer.alloc(draw.below(3), 1), digest: draw.whole() }))) as Buffer,
+    make: draw =>
+      encodeFrame(draw.list(8, () => ({ key, siblings: Buffer.alloc(draw.below(3), 1), digest: draw.whole() }))) as Buffer,
     seal(bytes) {
       const copy = Buffer.from(bytes)
       if (copy.length >= 4) copy.writeUInt32LE(crc32(copy.subarray(4)))
