@@ -135,3 +135,17 @@ t.test(
     t.same(crashesOf(cluster), [])
   }
 )
+
+t.test('join: the sources ignore the wish for frames, as earlier releases do → their pages are stored', async t => {
+  const { cluster, newcomer } = joiningCluster(89)
+  let frames = 0
+  cluster.simulation.watch(({ message, isArrival }) => {
+    if (!isArrival && message.kind === 'scan') Object.assign(message, { framed: undefined })
+    if (message.kind === 'page' && (message as PageMessage).frame !== undefined) frames++
+  })
+  for (const { name } of cluster.machines) cluster.start(name)
+  t.ok(cluster.simulation.runUntil(() => standingOf(newcomer) === 'up', 120_000, 100))
+  t.equal(frames, 0)
+  t.ok(contentsOf(newcomer).size > 1_000)
+  t.equal(taken(cluster, newcomer, 'whole'), contentsOf(newcomer).size)
+})
