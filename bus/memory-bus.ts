@@ -238,7 +238,10 @@ export class MemoryNetwork {
     const { weather } = link
     if (this.#happens(weather.loss)) return
     this.#sendOff({ link, from, to, cargo, flush, isOvertaken: false })
-    if (this.#happens(weather.duplication)) this.#sendOff({ link, from, to, cargo, flush, isOvertaken: false })
+    if (!this.#happens(weather.duplication)) return
+    // As on the wire, a duplicate is another object: actors know a message that they have put off by its identity.
+    const copy = Buffer.isBuffer(cargo) ? cargo : cargo.map(each => ({ ...each, message: { ...each.message } }))
+    this.#sendOff({ link, from, to, cargo: copy, flush, isOvertaken: false })
   }
 
   #sendOff(batch: Batch): void {
