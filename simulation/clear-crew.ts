@@ -157,7 +157,7 @@ export class ClearCrew {
       const agent = addressOf(threadAddressOf(pick(hosts()), 'system'), 'gossip-agent')
       if (Object.keys(properties).length > 0) {
         const [set] = yield [[agent, replyTo => ({ kind: 'set-bucket', bucket, properties, replyTo })]]
-        if (set === undefined) continue
+        if (set?.kind !== 'bucket-set') continue
       }
       yield 1_000 * random()
       const keys = Array.from({ length: keysPerRound }, (_, at) => keyOfText(bucket, at === 0 ? `r${round}` : `r${round}:${at}`))

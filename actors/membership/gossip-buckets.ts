@@ -31,8 +31,15 @@ const bucketFanOut = 32
 /** After this time, every host that is up has heard of a removal and has it on disk. */
 const removalKnownMs = 600_000
 
+const notLetIn = fault('unavailable', 'this host has not joined its cluster yet: try again, or use another host', {
+  outcome: 'refused'
+})
+
 export function setBucket(state: GossipState, message: SetBucket, context: GossipContext): void {
   const { bucket, replyTo } = message
+  // Without the cluster's N and its table, a change of n would go unnoticed, and reads would miss the former owners.
+  const cluster = state.cluster ?? state.run.held
+  if (cluster === undefined) return refuse(replyTo, notLetIn, context)
   const known = entryOf(state.table, bucket)
   // Coordinators repeat this until the table reaches them.
   if (bucket === lockBucket && known?.properties.home === message.properties.home) return
@@ -53,7 +60,7 @@ export function setBucket(state: GossipState, message: SetBucket, context: Gossi
     properties,
     ...(isRemoval ? { removal: lastRemovalOf(state.table) + 1 } : {}),
     ...(dropped === 0 ? {} : { dropped: dropped as number }),
-    ...resizeFor(state, known, properties, context)
+    ...resizeFor(state, cluster.replicas, known, properties, context)
   }
   announce(state, { [bucket]: entry }, context)
   context.send(replyTo, { kind: 'bucket-set' })
@@ -71,12 +78,13 @@ function announce(state: GossipState, entries: BucketTable, context: GossipConte
  */
 function resizeFor(
   state: GossipState,
+  replicas: number,
   known: BucketEntry | undefined,
   properties: BucketEntry['properties'],
   context: GossipContext
 ): Pick<BucketEntry, 'resize'> {
-  if (state.cluster === undefined || properties.type === 'consistent' || !speaks(state, wireOfResizes)) return {}
-  const defaults = defaultsIn(state.cluster.replicas, context.resources.defaults)
+  if (properties.type === 'consistent' || !speaks(state, wireOfResizes)) return {}
+  const defaults = defaultsIn(replicas, context.resources.defaults)
   const after = replicationsOf({ properties }, defaults)
   const former = replicationsOf(known, defaults).filter(({ n }) => after.every(each => each.n !== n))
   return former.length === 0 ? {} : { resize: { former, marks: [] } }

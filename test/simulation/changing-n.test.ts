@@ -40,6 +40,30 @@ t.test('I10: n goes from 1 to 3, 5, 2 and 1 → reads find every key at each ste
   t.same(crashesOf(cluster), [])
 })
 
+t.test('I10: n is lowered at a host that has just restarted → the former owners are still asked', async t => {
+  const { cluster, client } = servingCluster({ seed: 7, hosts: 3, ...quick })
+  cluster.kill('h1', false)
+  for (const key of keys) t.equal(client.put('h2', key, 'x', undefined, strict)?.kind, 'written')
+  // A host that starts waits for a verdict of each other host.
+  cluster.kill('h2', false)
+  cluster.start('h1')
+  t.match(client.setBucket('resized', { n: 1 }, 0), { kind: 'bucket-set' })
+  cluster.clock.advance(15_000)
+  t.same(resizingBuckets(cluster), ['resized'])
+  cluster.start('h2')
+  t.ok(settles(cluster, 1))
+  t.same(missing(client, ['h1', 'h2', 'h3'], 'x'), [])
+})
+
+t.test('I10: n is set at a host that has not been let in yet → refused, since it knows no former n', async t => {
+  const { cluster, client } = servingCluster({ seed: 8, hosts: 1, ...quick })
+  cluster.kill('h1', true)
+  const { name } = cluster.add()
+  cluster.start(name)
+  for (const n of [1, 3])
+    t.match(client.setBucket('resized', { n }, 0, name), { kind: 'refused', fault: { code: 'unavailable' } })
+})
+
 t.test('I10: n is raised while a host is down → the former owners are asked until it is back, and writes go on', async t => {
   const { cluster, client } = servingCluster({ seed: 2, hosts: 3, ...quick })
   client.setBucket('resized', { n: 1 })

@@ -111,10 +111,11 @@ export class SimulatedClient {
   }
 
   /** Sets properties of a bucket, and gives them time to spread. */
-  setBucket(bucket: string, properties: Partial<BucketProperties>, spreadMs = 3_000): void {
-    const to = addressOf(threadAddressOf('h1', 'system'), 'gossip-agent')
-    this.#ask(to, replyTo => ({ kind: 'set-bucket', bucket, properties, replyTo }))
+  setBucket(bucket: string, properties: Partial<BucketProperties>, spreadMs = 3_000, host = 'h1'): Message | undefined {
+    const to = addressOf(threadAddressOf(host, 'system'), 'gossip-agent')
+    const reply = this.#ask(to, replyTo => ({ kind: 'set-bucket', bucket, properties, replyTo }))
     this.#cluster.clock.run(this.#cluster.clock.now() + spreadMs)
+    return reply
   }
 
   vnode(host: string, key: Key, message: (replyTo: Ref<VnodeReply>) => VnodeMessage): VnodeReply | undefined {
