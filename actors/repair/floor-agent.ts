@@ -31,7 +31,16 @@ interface Led {
   /** Number of tombstones at the last request to the vnode. */
   tombstones: number
   why: string
-  rounds: number
+  attempt: Attempt | undefined
+}
+
+/** The rounds of one partition, one for each class that has tombstones. They follow each other without a pause. */
+interface Attempt {
+  /** The classes that have not had their round. */
+  readonly classes: number[]
+  purged: number
+  /** Why the first round that failed did so; '' if none has. */
+  why: string
 }
 
 interface AgentState {
@@ -139,7 +148,7 @@ function look(state: AgentState, context: AgentContext): void {
     }
     let led = state.led.get(partition)
     if (led === undefined)
-      state.led.set(partition, (led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, why: '', rounds: 0 }))
+      state.led.set(partition, (led = { dueMs: nowMs, pauseMs: roundMsOf(context), tombstones: -1, why: '', attempt: undefined }))
     // A partition that is due soon would otherwise wait for almost twice its pause.
     if (led.dueMs > nowMs + roundMsOf(context) / 2) continue
     const host = view.hosts[self]!
@@ -186,16 +195,19 @@ function startRounds(state: AgentState, context: AgentContext): void {
     state.waiting.delete(partition)
     const led = state.led.get(partition)
     if (led === undefined || [...state.rounds.values()].some(round => round.partition === partition)) continue
-    // A round covers one class; the next round takes another.
-    const n = classes[led.rounds++ % classes.length]!
-    const id = state.nextRound++
-    const round = new FloorRound(partition, n, view, classesOf(state, view), (phase, slot) =>
-      context.replyRef(id * correlations + phases.indexOf(phase) * slots + slot)
-    )
-    state.rounds.set(id, round)
-    round.start(context)
-    watch(id, round, context)
+    led.attempt = { classes: classes.slice(1), purged: 0, why: '' }
+    startRound(state, view, partition, classes[0]!, context)
   }
+}
+
+function startRound(state: AgentState, view: RingView, partition: number, n: number, context: AgentContext): void {
+  const id = state.nextRound++
+  const round = new FloorRound(partition, n, view, classesOf(state, view), (phase, slot) =>
+    context.replyRef(id * correlations + phases.indexOf(phase) * slots + slot)
+  )
+  state.rounds.set(id, round)
+  round.start(context)
+  watch(id, round, context)
 }
 
 function watch(id: number, round: FloorRound, context: AgentContext): void {
@@ -223,17 +235,25 @@ function replied(state: AgentState, reply: VnodeReply, context: AgentContext): v
 function settle(state: AgentState, id: number, round: FloorRound, context: AgentContext): void {
   if (round.end === undefined) return
   state.rounds.delete(id)
-  startRounds(state, context)
-  const led = state.led.get(round.partition)
-  if (led === undefined) return
+  const { view } = state
+  const { partition } = round
   const { why, purged } = round.end
-  led.why = why
   if (why === '') state.proved.add()
-  const { pauseMsMax, roundMs } = context.resources.floors ?? floorDefaults
-  led.pauseMs = purged > 0 ? roundMs : Math.min(led.pauseMs * 2, pauseMsMax)
-  led.dueMs = context.now() + led.pauseMs
-  if (why !== '')
-    context.log.debug({ partition: round.partition, n: round.n, why }, 'the tombstones of the partition cannot be purged yet')
+  else context.log.debug({ partition, n: round.n, why }, 'the tombstones of the partition cannot be purged yet')
+  const led = state.led.get(partition)
+  if (led?.attempt !== undefined) {
+    const { attempt } = led
+    attempt.purged += purged
+    attempt.why ||= why
+    const n = attempt.classes.shift()
+    if (n !== undefined && view !== undefined && isStable(view)) return startRound(state, view, partition, n, context)
+    const { pauseMsMax, roundMs } = context.resources.floors ?? floorDefaults
+    led.attempt = undefined
+    led.why = attempt.why
+    led.pauseMs = attempt.purged > 0 ? roundMs : Math.min(led.pauseMs * 2, pauseMsMax)
+    led.dueMs = context.now() + led.pauseMs
+  }
+  startRounds(state, context)
 }
 
 function guard(state: AgentState, message: Extract<FloorAgentMessage, { kind: 'ask-guard' }>, context: AgentContext): void {

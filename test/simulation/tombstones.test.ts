@@ -50,6 +50,23 @@ t.test('tombstones: 3 healthy hosts, 40 keys are written and deleted → no reco
   calm(t, cluster)
 })
 
+t.test('tombstones: buckets with different n in one partition → one attempt purges all, without a pause between', async t => {
+  const { cluster, client } = servingCluster({ seed: 29, hosts: 3, ...quick, floors: { roundMs: 30_000, pauseMsMax: 300_000 } })
+  const keys = [1, 2, 3].map(n => {
+    client.setBucket(`n${n}`, { n })
+    const all = Array.from({ length: 100 }, (_, index) => keyOfText(`n${n}`, `k${index}`))
+    return all.find(key => partitionOf(positionOf(key), partitions) === 0)!
+  })
+  for (const key of keys) client.put('h1', key, 'x')
+  t.ok(keys.every(key => client.delete('h1', key)?.kind === 'written'))
+  const left = () => keys.filter(key => recordsOf(cluster, key) > 0).length
+  t.equal(left(), 3)
+  t.ok(cluster.simulation.runUntil(() => left() < 3, 300_000, 500))
+  cluster.clock.advance(1_000)
+  t.equal(left(), 0)
+  calm(t, cluster)
+})
+
 t.test('I12: a key is deleted, purged and written again → the new value stays', async t => {
   const { cluster, client } = servingCluster({ seed: 22, hosts: 3, ...quick })
   const key = keyOfText('b', 'k')
