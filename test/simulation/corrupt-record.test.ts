@@ -115,7 +115,17 @@ t.test('I4, S3: a single host has damaged records while two others join → they
     cluster.simulation.runUntil(() => known('up') === 3, 60_000, 100),
     'the joins do not wait for damaged records'
   )
+  const heldBy = (host: string, key: Key): string[] => {
+    const reply = client.vnode(host, key, replyTo => ({ kind: 'read', key, replyTo }))
+    const versions = reply?.kind === 'record' ? decodeSiblings(reply.siblings).versions : []
+    return versions.map(({ value }) => Buffer.from(value).toString()).sort()
+  }
+  for (const host of ['h2', 'h3']) for (const key of keys) t.same(heldBy(host, key), ['v1', 'v2'])
+  // A partition that a new host already had was not read, so its damage shows only now.
+  for (const key of keys) client.vnode('h1', key, replyTo => ({ kind: 'read', key, replyTo }))
   t.equal(sumOf(cluster, 'corrupt_records_total'), keys.length)
+  const ended = () => sumOf(cluster, 'repaired_records_total') + sumOf(cluster, 'lost_records_total')
+  t.ok(cluster.simulation.runUntil(() => ended() === keys.length, 30_000, 50))
   for (const key of keys) t.same(client.values('h2', key, { level: 'all' }), ['v1', 'v2'])
   t.same(cluster.crashes, [])
 })
