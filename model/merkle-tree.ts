@@ -55,10 +55,13 @@ export class MerkleTree {
   }
 
   /** Adds the keys of a tree that is at least as deep, and has none of this tree's keys. */
-  join(other: MerkleTree): void {
-    for (let at = 0; at < this.#words.length; at++) this.#words[at]! ^= other.#words[at]!
-    this.#keys += other.#keys
-    this.see(other.#seen)
+  join(other: Pick<MerkleTree, 'high' | 'low' | 'keys' | 'seen'>): void {
+    for (let node = 0; 2 * node < this.#words.length; node++) {
+      this.#words[2 * node]! ^= other.high(node)
+      this.#words[2 * node + 1]! ^= other.low(node)
+    }
+    this.#keys += other.keys
+    this.see(other.seen)
   }
 
   get keys(): number {

@@ -9,6 +9,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'actors/coordinator/wire/vote-wire.ts': parts,
   'actors/feed/feed-wire.ts': parts,
   'actors/membership/gossip-wire.ts': parts,
+  'actors/vnode/vnode-repair.ts': own,
   'actors/wire.ts': parts,
   'ops/local-store.ts': own,
   'ops/log/log.ts': own,
@@ -46,11 +47,13 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'deploy/traces/otlp-receiver.ts': trusted,
   'deploy/version.ts': own,
   'model/mergeable/apply.ts': own,
+  'model/summary.ts': own,
   'runtime/random.ts': own,
   'simulation/expiry-crew.ts': own,
   'simulation/tally-client.ts': own,
   'simulation/tally-crew.ts': own,
   'storage/directory-lock.ts': own,
   'storage/host-identity.ts': 'it reads a small file of its own, and checks every member',
+  'storage/table-prefetcher.ts': 'it reads pages of the table only to guess keys, and ignores every failure',
   'storage/table-check.ts': 'test/storage/ damages the pages that it reads'
 }
