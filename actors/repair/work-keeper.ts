@@ -1,3 +1,4 @@
+import { refTo } from '../../bus/bus.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import {
   finish,
@@ -19,8 +20,10 @@ import { type BucketTable, highestN, keyClassesOf } from '../ring/bucket-table.t
 import { classesHash } from '../ring/key-classes.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import type { RingNews } from '../ring/ring-news.ts'
-import { hostNamed, type RingView } from '../ring/ring-view.ts'
+import { hostNamed, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
+import type { TreeMessage } from '../vnode/merkle-protocol.ts'
+import { sharesOf } from './exchange-shares.ts'
 import { ResizeFill } from './resize-fill.ts'
 import { drawn, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'
 import { type WorkArguments, type WorkKind, type WorkMessage, type WorkReply, workLeaseMs } from './work-protocol.ts'
@@ -123,6 +126,7 @@ export const workKeeper: Behaviour<KeeperState, KeeperMessage, WorkKeeperArgumen
         hintsPending(state, message.targets, context)
         break
       case 'run':
+        if (message.doubts) doubtTrees(state, context)
         for (const item of state.items.values()) {
           if (!message.kinds.includes(item.kind)) continue
           item.afterReturn = false
@@ -191,6 +195,13 @@ function refresh(state: KeeperState, item: KeptItem, { isReady, incarnation }: W
     item.afterReturn = true
     schedule(item, context.now() + drawn(rhythms[item.kind].backMs, context.random()))
   }
+}
+
+function doubtTrees({ view, table }: KeeperState, context: KeeperContext): void {
+  const self = view && hostNamed(view, context.host)
+  if (view === undefined || self === undefined) return
+  for (const partition of new Set(sharesOf(view, keyClassesOf(table, view.replicas), self, self).map(share => share.partition)))
+    context.signal(refTo<TreeMessage>(vnodeAddressOf(self, partition)), { kind: 'doubt' })
 }
 
 function hintsPending(state: KeeperState, targets: readonly number[], context: KeeperContext): void {

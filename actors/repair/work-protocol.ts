@@ -65,8 +65,11 @@ export type WorkMessage =
    * digits).
    */
   | { readonly kind: 'hints-pending'; readonly targets: readonly number[] }
-  /** Runs all items of these kinds now. Items that are running start again when they end. The reply is `work`. */
-  | { readonly kind: 'run'; readonly kinds: readonly WorkKind[]; readonly replyTo: Ref<WorkReply> }
+  /**
+   * Runs all items of these kinds now. Items that are running start again when they end. With `doubts`, the host first stops
+   * trusting its stored trees. The reply is `work`.
+   */
+  | { readonly kind: 'run'; readonly kinds: readonly WorkKind[]; readonly doubts?: true; readonly replyTo: Ref<WorkReply> }
   /** Lists all items. The reply is `work`. */
   | { readonly kind: 'describe-work'; readonly replyTo: Ref<WorkReply> }
 

@@ -66,6 +66,8 @@ export type TreeMessage =
       readonly keys: readonly Key[]
       readonly replyTo: Ref<TreeReply | TreeFailure>
     }
+  /** Makes the next `roots` scan the records, instead of trusting their summary. */
+  | { readonly kind: 'doubt' }
   /** Timers of the vnode: reply to `snapshot`; continue a scan; forget the listed keys and deep levels. */
   | { readonly kind: 'tell-changed'; readonly to: Ref<TreeReply | TreeFailure> }
   | { readonly kind: 'slice' }

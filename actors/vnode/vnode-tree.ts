@@ -146,6 +146,8 @@ export class VnodeTree {
     switch (message.kind) {
       case 'roots':
       case 'nodes':
+        // An exchange asks all vnodes at once, and after a start each has to read its summary.
+        if (this.#trees === undefined && context.postpone('trees', message)) return
         return this.#serve({ message, deadlineMs: context.deadlineMs }, context)
       case 'list':
         return this.#list(message, context)
@@ -168,6 +170,8 @@ export class VnodeTree {
         return context.send(message.to, { kind: 'changed', keys: [...this.#snapshot.before.keys()] })
       case 'read-snapshot':
         return this.#readSnapshot(message, context)
+      case 'doubt':
+        return this.forget()
       case 'slice':
         if (this.#awaitsDisk(message, context)) return
         this.#isScheduled = false

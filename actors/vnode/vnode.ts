@@ -178,7 +178,7 @@ function waitsForDisk({ partition }: VnodeState, message: VnodeMessage, context:
     return cold.isOn && 'key' in message && cold.holds(partition, message.key, message, context)
   // The first page of a count comes from the summary.
   if (message.kind === 'count' && message.after === undefined) return false
-  const pairsMax = message.kind === 'scan' ? Math.min(message.pairsMax, limits.listPageMax) : slicePairs
+  const pairsMax = message.kind === 'scan' ? Math.min(message.pairsMax, limits.framePairsMax) : slicePairs
   return cold.holdsScan(partition, message.after, pairsMax, message, context)
 }
 
@@ -193,6 +193,7 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'snapshot':
     case 'tell-changed':
     case 'read-snapshot':
+    case 'doubt':
     case 'slice':
     case 'forget-listed':
       return state.tree.receive(message, key => state.floors.vectorFor(key), context)

@@ -25,7 +25,9 @@ export function workOfHosts(core: StoreCore, { hosts }: RingView, timeoutMs: num
 
 /** Makes each host do all its repair work now. @returns the state of the work when it begins */
 export async function beginRepair(core: StoreCore, { hosts }: RingView, timeoutMs: number): Promise<WorkShown> {
-  return onlyRepair(await askKeepers(core, hosts, { kind: 'run', kinds: repairKinds }, timeoutMs))
+  // Both sides of an exchange must doubt their trees before it starts.
+  await askKeepers(core, hosts, { kind: 'run', kinds: [], doubts: true }, timeoutMs / 2)
+  return onlyRepair(await askKeepers(core, hosts, { kind: 'run', kinds: repairKinds }, timeoutMs / 2))
 }
 
 /** The part of the work that `carillon repair` starts. */
