@@ -26,8 +26,12 @@ interface Batch {
   readonly done: (() => void)[]
 }
 
+/** A read that is quicker than this has found its page in memory. */
+const faultMsMin = 0.04
 /** A prefetch costs about as much as a wait of this length, so a quicker disk is read directly. */
-const stallMsMin = 0.25
+const stallMsMin = 0.4
+/** The disk is slow if so many page faults in a row were. On a busy machine, single reads also wait for the CPU. */
+const stallsMin = 24
 /** After a read has waited for the disk, this many are prefetched for each millisecond. The next one tests the disk again. */
 const prefetchesPerMs = 256
 const prefetchesMax = 1_024
@@ -45,7 +49,7 @@ const sweepPieceBytes = 256 * 1024
 
 /**
  * Reads pages of the table on Node's thread pool, so that the data thread then finds them in the page cache. Node cannot ask the
- * kernel whether a page is cached. So reads are direct until one has to wait, and then they are prefetched for a while.
+ * kernel whether a page is cached. So reads are direct until the disk proves slow, and then they are prefetched for a while.
  * @see docs/storage.md#cold-pages
  */
 export class TablePrefetcher implements Prefetcher {
@@ -60,7 +64,8 @@ export class TablePrefetcher implements Prefetcher {
   #busyLanes = 0
   #scanLanes = 0
   #left = 0
-  #faultsAtStall: number
+  #faultsAtRead: number
+  #stallsInRow = 0
   #faultsAtScan = -1
   #scansColdUntilMs = 0
   #sweptTo: number | undefined
@@ -72,17 +77,19 @@ export class TablePrefetcher implements Prefetcher {
   constructor(parts: PrefetcherParts) {
     this.#parts = parts
     this.#faults = parts.faults ?? (() => process.resourceUsage().majorPageFault)
-    this.#faultsAtStall = this.#faults()
+    this.#faultsAtRead = this.#faults()
     this.#lanes = Math.max(1, Math.floor(poolThreads / parts.threads))
   }
 
   /** The data thread has read a record from the table. A slow read without a page fault was only interrupted. */
   read(tookMs: number): void {
-    if (tookMs < stallMsMin) return
+    if (tookMs < faultMsMin) return
     const faults = this.#faults()
-    if (faults === this.#faultsAtStall) return
-    this.#faultsAtStall = faults
-    this.stalls++
+    if (faults === this.#faultsAtRead) return
+    this.#faultsAtRead = faults
+    this.#stallsInRow = tookMs < stallMsMin ? 0 : this.#stallsInRow + 1
+    if (this.#stallsInRow > 0) this.stalls++
+    if (this.#stallsInRow < stallsMin) return
     if (this.#parts.isEnabled && !this.#isClosed) this.#left = Math.min(prefetchesMax, this.#left + tookMs * prefetchesPerMs)
   }
 

@@ -1,3 +1,4 @@
+// test: own process
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
@@ -26,14 +27,20 @@ function rig() {
   return { disk, prefetcher: new TablePrefetcher(parts) }
 }
 
-t.test('prefetch: only a slow read with a page fault starts it, and it ends by itself', async t => {
+t.test('prefetch: only slow reads with page faults, 24 in a row, start it, and it ends by itself', async t => {
   const { disk, prefetcher } = rig()
-  prefetcher.read(50)
-  t.notOk(prefetcher.isCold(1, keys[1]!), 'the thread was only interrupted')
-  disk.faults++
-  prefetcher.read(0.05)
-  t.notOk(prefetcher.isCold(1, keys[1]!), 'the disk is quick')
-  prefetcher.read(1)
+  const faultsOf = (...times: number[]): boolean => {
+    for (const tookMs of times) {
+      disk.faults++
+      prefetcher.read(tookMs)
+    }
+    return prefetcher.isCold(1, keys[1]!)
+  }
+  for (let read = 0; read < 50; read++) prefetcher.read(50)
+  t.notOk(faultsOf(), 'the thread was only interrupted')
+  const slow = Array<number>(23).fill(9)
+  t.notOk(faultsOf(...slow, 0.1, ...slow), 'the disk is quick, and the machine is busy')
+  t.ok(faultsOf(1))
   t.notOk(prefetcher.isCold(1, keys[0]!), 'this key is in memory')
   const fetches: Promise<void>[] = []
   while (prefetcher.isCold(1, keys[1]!)) fetches.push(new Promise(done => prefetcher.fetch(1, keys[fetches.length]!, done)))
