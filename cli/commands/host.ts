@@ -3,7 +3,7 @@ import { interruptible } from '../interruption.ts'
 import { CommandFailure, departed, type Terminal } from '../terminal.ts'
 import type { FaultMessage } from '../../deploy/threads/fault-injection.ts'
 import { addHostOptions, configurationOf, type HostFlags } from './configuration.ts'
-import { letHeapsDouble } from '../../deploy/threads/heap-growth.ts'
+import { tuneV8 } from '../../deploy/threads/v8-flags.ts'
 import type * as MainThread from '../../deploy/host.ts'
 import type { HostStartError } from '../../deploy/host-start-error.ts'
 import { moduleOf } from '../../deploy/threads/thread-settings.ts'
@@ -29,7 +29,7 @@ export function define(command: Command, terminal: Terminal): void {
         // Errors that the environment does not explain are bugs in Carillon. They keep their stack.
         throw error instanceof HostStartError ? startFailure(settings.name, error) : error
       })
-      letHeapsDouble(process.execArgv)
+      tuneV8(process.execArgv)
       const forget = onHangup(() => void host.renewCertificate())
       const failure = await Promise.race([
         host.ended,
