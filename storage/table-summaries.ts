@@ -6,7 +6,7 @@ import { bucketOf, type Key, systemKeysEnd } from '../model/key.ts'
 import { BucketSummary, Summary } from '../model/summary.ts'
 import { endOfPairs } from './fence.ts'
 import { logExtension, segmentFile, segmentNameOf, spareExtension } from './log-segment.ts'
-import { payloadView, plainFrames, type RecordFrames } from './record.ts'
+import { payloadView, plainFrames, type RecordFrames, recordHeaderBytes } from './record.ts'
 import { UnknownKey } from './record-cipher.ts'
 import { CorruptRecord, type Recount, scanPageBytesMax } from './record-store.ts'
 import { logDirectory, type Table, type TableKey, tablePrefix, tablePrefixCharacters, tableRecord } from './table.ts'
@@ -20,6 +20,8 @@ export const summariesStart: TableKey = '\xff\xff\xff\xff'
 
 /** Records read in one step of a recount. */
 export const stepRecords = 512
+/** So many keys of one partition are probably new, as in a transfer. Listing the few that are not saves a lookup for each. */
+const bulkKeysMin = 256
 /** The thread in the name of the stamp. No host has that many. */
 const stampThread = 65_535
 
@@ -116,6 +118,11 @@ export class TableSummaries {
     }
   }
 
+  /** As `recordIn`, for a record from a batch of the log, whose checksum was just verified. */
+  protected newRecordIn(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
+    return this.#frames === plainFrames && framed[1] === 0 ? framed.subarray(recordHeaderBytes) : this.recordIn(framed, partition, key)
+  }
+
   protected hasHead(table: Table, partition: number): boolean {
     return this.#payloadOf(table, partition, '') !== undefined
   }
@@ -133,22 +140,25 @@ export class SummaryWriter extends TableSummaries {
   /** Recounts in progress: the summary of the keys up to `after`. */
   readonly #recounts = new Map<number, { readonly summary: Summary; after: Key }>()
 
-  /** Starts to count writes of these keys. Call `count` for each, then `changes`. */
+  /** Starts to count writes of these keys, which are in order. Call `count` for each, then `changes`. */
   begin(table: Table, partition: number, keys: readonly Key[]) {
     const buckets = new Set<string>()
     for (const key of keys) if (key > systemKeysEnd) buckets.add(bucketOf(key))
+    const present = keys.length < bulkKeysMin ? undefined : fewKeysIn(table, partition, keys[0]!, keys.at(-1)!)
     let summary = buckets.size === 0 || this.stamp === undefined ? undefined : this.read(table, partition, buckets)
+    const counts = (counted: Summary, key: Key, framed: Buffer, after: Uint8Array | undefined): boolean => {
+      if (after === undefined && framed.length > 0) return false
+      return present?.has(key) === false ? counted.change(key, undefined, after) : this.change(table, counted, partition, key, after)
+    }
     return {
       /** @param framed empty for an erasure */
       count: (key: Key, framed: Buffer): void => {
         const recount = this.#recounts.get(partition)
         const isRecounted = recount !== undefined && key <= recount.after
         if (key <= systemKeysEnd || (summary === undefined && !isRecounted)) return
-        const after = framed.length === 0 ? undefined : this.recordIn(framed, partition, key)
-        const isSound = framed.length === 0 || after !== undefined
-        if (summary !== undefined && !(isSound && this.change(table, summary, partition, key, after))) summary = undefined
-        if (isRecounted && !(isSound && this.change(table, recount.summary, partition, key, after)))
-          this.#recounts.delete(partition)
+        const after = framed.length === 0 ? undefined : this.newRecordIn(framed, partition, key)
+        if (summary !== undefined && !counts(summary, key, framed, after)) summary = undefined
+        if (isRecounted && !counts(recount.summary, key, framed, after)) this.#recounts.delete(partition)
       },
       changes: (): TableChange[] => {
         if (buckets.size === 0) return []
@@ -217,6 +227,13 @@ function headOf(partition: number): TableKey {
 
 function entriesOf(table: Table, partition: number): TableKey[] {
   return [...table.getKeys({ start: headOf(partition), end: `${headOf(partition)}\xff` })]
+}
+
+/** The table's keys from `first` to `last`. @returns undefined if there are many */
+function fewKeysIn(table: Table, partition: number, first: Key, last: Key): Set<string> | undefined {
+  const prefix = tablePrefix(partition)
+  const keys = [...table.getKeys({ start: prefix + first, end: `${prefix}${last}\0`, limit: bulkKeysMin })]
+  return keys.length < bulkKeysMin ? new Set(keys.map(key => key.slice(prefix.length))) : undefined
 }
 
 function hasPairs(table: Table, partition: number): boolean {

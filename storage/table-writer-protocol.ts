@@ -67,7 +67,7 @@ export interface MessageTransport {
 export function connectTableWriter(port: MessageTransport): TableWriterClient {
   const waiting = new Map<number, (reply: TableWriterReply) => void>()
   let ids = 0
-  let obey = (_: StoreOrder): Promise<void> => Promise.resolve()
+  let obey: (order: StoreOrder) => Promise<void> = () => Promise.resolve()
   port.on('message', (reply: TableWriterReply | StoreOrder) => {
     if (typeof reply === 'string') {
       void obey(reply).then(() => port.postMessage(reply))

@@ -18,7 +18,7 @@ const numbers = (length: number, from = 0): number[] => Array.from({ length }, (
 async function openStorage(t: Test, sealAfterMs = 2) {
   const directory = t.testdir()
   const { writer } = await startTableWriter({ directory, retryMs: 5 })
-  let obey = (_: StoreOrder): Promise<void> => Promise.resolve()
+  let obey: (order: StoreOrder) => Promise<void> = () => Promise.resolve()
   const tableWriter = { ...tableWriterOf(writer), onOrder: (given: typeof obey) => void (obey = given) }
   const store = LmdbStore.open({ directory, thread: 0, generation: 1, tableWriter, sealAfterMs })
   const expected = new Map<number, Buffer>()
