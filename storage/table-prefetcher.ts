@@ -26,13 +26,12 @@ interface Batch {
   readonly done: (() => void)[]
 }
 
-/** A read that is quicker than this has found its page in memory. */
-const faultMsMin = 0.04
-/** A prefetch costs about as much as a wait of this length, so a quicker disk is read directly. */
-const stallMsMin = 0.4
-/** The disk is slow if so many page faults in a row were. On a busy machine, single reads also wait for the CPU. */
-const stallsMin = 24
-/** After a read has waited for the disk, this many are prefetched for each millisecond. The next one tests the disk again. */
+/** A prefetch costs about as much as a wait of this length. */
+const stallMsMin = 0.25
+/** Direct reads cost the least CPU, so the thread may spend this part of its time in stalls, and so much more in a burst. */
+const stalledShareMax = 1 / 4
+const stalledMsMax = 10
+/** Then this many reads are prefetched for each millisecond of the last stall. The next one tests the disk again. */
 const prefetchesPerMs = 256
 const prefetchesMax = 1_024
 const requestKeysMax = 4
@@ -49,7 +48,7 @@ const sweepPieceBytes = 256 * 1024
 
 /**
  * Reads pages of the table on Node's thread pool, so that the data thread then finds them in the page cache. Node cannot ask the
- * kernel whether a page is cached. So reads are direct until the disk proves slow, and then they are prefetched for a while.
+ * kernel whether a page is cached. So reads are direct until they hold the thread up, and then they are prefetched for a while.
  * @see docs/storage.md#cold-pages
  */
 export class TablePrefetcher implements Prefetcher {
@@ -64,8 +63,10 @@ export class TablePrefetcher implements Prefetcher {
   #busyLanes = 0
   #scanLanes = 0
   #left = 0
-  #faultsAtRead: number
-  #stallsInRow = 0
+  #faultsAtStall: number
+  /** Time in stalls beyond their share, at the end of the last one. */
+  #stalledMs = 0
+  #stalledAtMs = 0
   #faultsAtScan = -1
   #scansColdUntilMs = 0
   #sweptTo: number | undefined
@@ -77,19 +78,21 @@ export class TablePrefetcher implements Prefetcher {
   constructor(parts: PrefetcherParts) {
     this.#parts = parts
     this.#faults = parts.faults ?? (() => process.resourceUsage().majorPageFault)
-    this.#faultsAtRead = this.#faults()
+    this.#faultsAtStall = this.#faults()
     this.#lanes = Math.max(1, Math.floor(poolThreads / parts.threads))
   }
 
   /** The data thread has read a record from the table. A slow read without a page fault was only interrupted. */
-  read(tookMs: number): void {
-    if (tookMs < faultMsMin) return
+  read(tookMs: number, nowMs = performance.now()): void {
+    if (tookMs < stallMsMin) return
     const faults = this.#faults()
-    if (faults === this.#faultsAtRead) return
-    this.#faultsAtRead = faults
-    this.#stallsInRow = tookMs < stallMsMin ? 0 : this.#stallsInRow + 1
-    if (this.#stallsInRow > 0) this.stalls++
-    if (this.#stallsInRow < stallsMin) return
+    if (faults === this.#faultsAtStall) return
+    this.#faultsAtStall = faults
+    this.stalls++
+    const paidMs = (nowMs - tookMs - this.#stalledAtMs) * stalledShareMax
+    this.#stalledMs = Math.max(0, this.#stalledMs - paidMs) + tookMs * (1 - stalledShareMax)
+    this.#stalledAtMs = nowMs
+    if (this.#stalledMs < stalledMsMax) return
     if (this.#parts.isEnabled && !this.#isClosed) this.#left = Math.min(prefetchesMax, this.#left + tookMs * prefetchesPerMs)
   }
 

@@ -120,7 +120,9 @@ export class TableSummaries {
 
   /** As `recordIn`, for a record from a batch of the log, whose checksum was just verified. */
   protected newRecordIn(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
-    return this.#frames === plainFrames && framed[1] === 0 ? framed.subarray(recordHeaderBytes) : this.recordIn(framed, partition, key)
+    return this.#frames === plainFrames && framed[1] === 0
+      ? framed.subarray(recordHeaderBytes)
+      : this.recordIn(framed, partition, key)
   }
 
   protected hasHead(table: Table, partition: number): boolean {
@@ -148,7 +150,9 @@ export class SummaryWriter extends TableSummaries {
     let summary = buckets.size === 0 || this.stamp === undefined ? undefined : this.read(table, partition, buckets)
     const counts = (counted: Summary, key: Key, framed: Buffer, after: Uint8Array | undefined): boolean => {
       if (after === undefined && framed.length > 0) return false
-      return present?.has(key) === false ? counted.change(key, undefined, after) : this.change(table, counted, partition, key, after)
+      return present?.has(key) === false
+        ? counted.change(key, undefined, after)
+        : this.change(table, counted, partition, key, after)
     }
     return {
       /** @param framed empty for an erasure */

@@ -27,20 +27,20 @@ function rig() {
   return { disk, prefetcher: new TablePrefetcher(parts) }
 }
 
-t.test('prefetch: only slow reads with page faults, 24 in a row, start it, and it ends by itself', async t => {
+t.test('prefetch: only page faults that take much of the time start it, and it ends by itself', async t => {
   const { disk, prefetcher } = rig()
-  const faultsOf = (...times: number[]): boolean => {
-    for (const tookMs of times) {
-      disk.faults++
-      prefetcher.read(tookMs)
+  let nowMs = 0
+  const startsAfter = (reads: number, tookMs: number, everyMs: number, faults = 1): boolean => {
+    for (let read = 0; read < reads && !prefetcher.isOn; read++) {
+      disk.faults += faults
+      prefetcher.read(tookMs, (nowMs += everyMs))
     }
     return prefetcher.isCold(1, keys[1]!)
   }
-  for (let read = 0; read < 50; read++) prefetcher.read(50)
-  t.notOk(faultsOf(), 'the thread was only interrupted')
-  const slow = Array<number>(23).fill(9)
-  t.notOk(faultsOf(...slow, 0.1, ...slow), 'the disk is quick, and the machine is busy')
-  t.ok(faultsOf(1))
+  t.notOk(startsAfter(100, 50, 50, 0), 'the thread was only interrupted')
+  t.notOk(startsAfter(1_000, 0.1, 0.1), 'the disk is quick')
+  t.notOk(startsAfter(1_000, 1, 5), 'the thread has time to spare')
+  t.ok(startsAfter(100, 1, 2))
   t.notOk(prefetcher.isCold(1, keys[0]!), 'this key is in memory')
   const fetches: Promise<void>[] = []
   while (prefetcher.isCold(1, keys[1]!)) fetches.push(new Promise(done => prefetcher.fetch(1, keys[fetches.length]!, done)))
