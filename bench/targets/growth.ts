@@ -18,7 +18,7 @@ const pairsFewQuick = 2_000
 const inFlight = 64
 /** Time for the garbage collectors to run. */
 const settleMs = 3_000
-/** The hot-value cache has 16 MB by default. Trees take 16 bytes per key, inner nodes included. The rest is for garbage. */
+/** The hot-value cache has 16 MB by default. The rest is for garbage. */
 const heapGrowthMb = 64
 
 interface RestartFigures {
@@ -76,7 +76,7 @@ await askTargets('How much disk, memory and start time does a host with a millio
       from_to_mb: `${short(before.anonymousMb)} … ${short(after.anonymousMb)}`
     })
   )
-  // A host that was killed scans its table when it restarts.
+  // A host that was killed replays its log when it restarts.
   const killed = many.cluster.hosts.at(-1)!
   await killed.stop('SIGKILL')
   killed.start()

@@ -37,12 +37,20 @@ export class TargetCluster {
    * @param program `deploy/carillon.js` of another build; by default this build runs
    * @param token the cluster's token; by default it needs none
    */
-  static async start(data: string, hosts: number, basePort?: number, program?: string, token = ''): Promise<TargetCluster> {
+  static async start(
+    data: string,
+    hosts: number,
+    basePort?: number,
+    program?: string,
+    token = '',
+    environment: NodeJS.ProcessEnv = {}
+  ): Promise<TargetCluster> {
     const base = basePort ?? (await claimBasePort(hosts + 1))
     const cluster = new TargetCluster(devHosts({ hosts: hosts + 1, data, basePort: base }), base, hosts, token)
     try {
       for (const host of cluster.hosts) {
         host.program = program ?? host.program
+        host.environment = environment
         host.start()
       }
       await cluster.ready()

@@ -20,6 +20,8 @@ export class TargetHost {
   readonly #join: readonly string[]
   /** Program for the next start. Set it to `deploy/carillon.js` of another build to mix versions. */
   program = carillonPath
+  /** More variables for the next start. */
+  environment: NodeJS.ProcessEnv = {}
   /** Token of the cluster; '' if it needs none. */
   readonly #token: string
   #child: ChildProcess | undefined
@@ -49,7 +51,11 @@ export class TargetHost {
     this.#child = launchHost(this.place, {
       join: this.#join,
       flags: { threads: 1, 'log-level': 'error' },
-      environment: { ...inheritedEnvironment(), ...(this.#token === '' ? {} : { CARILLON_TOKEN: this.#token }) },
+      environment: {
+        ...inheritedEnvironment(),
+        ...this.environment,
+        ...(this.#token === '' ? {} : { CARILLON_TOKEN: this.#token })
+      },
       output: process.stderr.fd,
       command: [process.execPath, this.program]
     })

@@ -1,0 +1,63 @@
+// test: soak, seconds 600
+import { join } from 'node:path'
+import t from 'tap'
+import type { Bucket } from '../../api/client/bucket.ts'
+import { connect } from '../../api/client/client.ts'
+import { TargetCluster } from '../../bench/targets/target-cluster.ts'
+import { carillonPath } from '../../deploy/host-process.ts'
+import type { BucketSizes } from '../../ops/buckets/bucket-sizes.ts'
+import { temporaryDirectory, until } from './cluster-rig.ts'
+import { buildOf, historyLacks } from './earlier-build.ts'
+
+/** The commit that first wrote each format, and the last release without summaries. */
+const formats = [
+  { commit: 'f7faa76', storageKeys: '' },
+  { commit: 'c540143', storageKeys: Buffer.alloc(32, 7).toString('base64') },
+  { commit: '22fdaf17', storageKeys: '' }
+]
+const keys = Array.from({ length: 1_500 }, (_, index) => `k${index}`)
+const valueOf = (key: string): string => key.repeat(150)
+const isDeleted = (key: string): boolean => key.endsWith('7')
+
+for (const { commit, storageKeys } of formats) {
+  const title = `data of ${commit}, in the table and in the log; a kill after the counting began → every key is there, and is counted`
+  void t.test(title, { skip: (await historyLacks(commit)) ?? false }, async t => {
+    const folder = temporaryDirectory(t)
+    const earlier = await buildOf(commit, join(folder, 'earlier'))
+    const environment = storageKeys === '' ? {} : { CARILLON_STORAGE_KEYS: storageKeys }
+    const cluster = await TargetCluster.start(join(folder, 'data'), 1, undefined, earlier, '', environment)
+    t.teardown(() => cluster.stop())
+    const host = cluster.hosts[0]!
+    const restart = async (signal: 'SIGTERM' | 'SIGKILL', program: string): Promise<void> => {
+      await host.stop(signal)
+      host.program = program
+      host.start()
+      await cluster.ready()
+    }
+    const eachKey = async (some: readonly string[], act: (key: string, bucket: Bucket) => Promise<unknown>): Promise<void> => {
+      await using store = await connect({ servers: cluster.servers, timeoutMs: 30_000 })
+      for (let at = 0; at < some.length; at += 50)
+        await Promise.all(some.slice(at, at + 50).map(key => act(key, store.bucket('b'))))
+    }
+    const sizes = async () => (await (await host.ask('/api/v1/buckets')).json()) as BucketSizes
+
+    await eachKey(keys.slice(0, 1_000), (key, bucket) => bucket.put(key, valueOf(key)))
+    await restart('SIGTERM', earlier)
+    await eachKey(keys.slice(1_000), (key, bucket) => bucket.put(key, valueOf(key)))
+    await eachKey(keys.filter(isDeleted), async (key, bucket) =>
+      bucket.delete(key, { context: (await bucket.get(key))!.context })
+    )
+    await restart('SIGKILL', carillonPath)
+    sizes().catch(() => undefined)
+    await until('some partitions are counted', async () => (await host.metric('recounts_total')) > 0)
+    await restart('SIGKILL', carillonPath)
+
+    const wrong: string[] = []
+    await eachKey(keys, async (key, bucket) => {
+      if ((await bucket.get(key))?.value !== (isDeleted(key) ? undefined : valueOf(key))) wrong.push(key)
+    })
+    t.same(wrong, [])
+    await until('all partitions answer in time', async () => (await sizes()).coverage === 1)
+    t.match((await sizes()).sizes, [{ bucket: 'b', keys: keys.filter(key => !isDeleted(key)).length }])
+  })
+}
