@@ -107,6 +107,7 @@ function shownAsJson({ plan: flags, hosts, decidedBy, host, use }: CapacityEstim
       cpu_cores: use.cpu.needed,
       put_us: host.putUs,
       get_us: host.getUs,
+      join_seconds: Math.ceil(host.joinSeconds),
       disk: host.disk,
       memory: host.memory
     },
@@ -154,6 +155,7 @@ async function shownAsText(terminal: Terminal, estimate: CapacityEstimate, hasFo
       '',
       `${Math.ceil(host.pairs).toLocaleString('en-US')} keys on the fullest host, ${(totalOf(disk) / Math.max(1, host.pairs)).toFixed(0)} B of disk each; ${host.partitions} partitions, chosen at the cluster's birth.`
     ),
+    labelled(terminal.output, '', `Such a host needs about ${timeText(host.joinSeconds)} to join.`),
     ''
   ].join('\n')
   const table = await tableOf(terminal.output, ['OF A HOST', 'NEEDED', 'THERE IS', 'IN USE', 'OF WHICH'], rows)
@@ -180,6 +182,11 @@ function partsText(parts: Readonly<Record<string, number>>): string {
   return Object.entries(parts)
     .map(([name, bytes]) => joined(`${partNames[name] ?? name} ${bytesText(bytes)}`))
     .join(', ')
+}
+
+function timeText(seconds: number): string {
+  if (seconds < 120) return `${Math.ceil(seconds)} s`
+  return seconds < 7_200 ? `${Math.round(seconds / 60)} minutes` : `${Math.round(seconds / 3_600)} hours`
 }
 
 function bytesText(bytes: number): string {

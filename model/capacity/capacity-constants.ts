@@ -12,6 +12,7 @@ function constant(value: number, unit: string, what: string, where: string): Con
 }
 
 const batchMetrics = 'carillon_bus_messages_out_total ÷ carillon_bus_batches_out_total, 256 in flight'
+const muchData = 'docs/performance.md, With much data'
 const idleMeshes = 'meshes of 12 and 30 bare nats-servers'
 
 /**
@@ -100,7 +101,9 @@ export const capacityConstants = Object.freeze({
     'memory table of a data thread at most',
     'model/limits.ts: memoryTableBytesMax'
   ),
-  treeBytes: constant(16, 'B', 'a key’s part of its partition’s Merkle tree', 'bench/targets/growth.ts'),
+  treeBytes: constant(1_024, 'B', 'the top of a partition’s Merkle tree, whatever its size', 'model/summary.ts'),
+  joinPairUs: constant(18, 'µs', 'that a joining host needs for a pair', muchData),
+  joinByteUs: constant(0.07, 'µs/B', 'more for each byte of key and value', muchData),
   routeBytes: constant(370_000, 'B', 'a route of a nats-server', idleMeshes),
   putUs: constant(201, 'µs', 'CPU of a put over NATS, hosts and nats-servers, N=3, 100-byte values', 'docs/performance.md'),
   getUs: constant(105, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),

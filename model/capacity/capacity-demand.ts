@@ -27,6 +27,8 @@ export interface Demand {
   readonly cpu: number
   /** Bytes a second, in one direction. */
   readonly network: number
+  /** How long the host needs to fetch its data when it joins, or has lost its disk. */
+  readonly joinSeconds: number
 }
 
 const partitionsDefault = 256
@@ -71,14 +73,18 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
         threads * known.memoryTableBytesMax.value,
         2 * batchPairs * (entryBytes + known.memoryEntryBytes.value)
       ),
-      trees: pairs * known.treeBytes.value,
+      trees: partitions * share * known.treeBytes.value,
       routes: (hosts - 1) * known.routeBytes.value,
       pages: pages.waiting * known.pageBytes.value
     },
     putUs,
     getUs,
     cpu: ((writes * putUs + reads * getUs) * requestShare + (hosts - 1) * known.routeSecondUs.value) / 1e6,
-    network: (writes * putBytes(plan, hosts) + reads * getBytes(plan, hosts)) * requestShare + known.gossipBytes.value
+    network: (writes * putBytes(plan, hosts) + reads * getBytes(plan, hosts)) * requestShare + known.gossipBytes.value,
+    joinSeconds: Math.max(
+      (pairs * (known.joinPairUs.value + (plan.keyBytes + plan.valueBytes) * known.joinByteUs.value)) / 1e6,
+      (pairs * (keyBytes + recordBytes)) / plan.hostNetwork
+    )
   }
 }
 

@@ -88,7 +88,7 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ['segment', `min(${known.segmentBytes.value / 2 ** 20} MiB, ${known.segmentSeconds.value} s of writes)`],
   [
     'memory',
-    `${(known.heapBytes.value + known.codeBytes.value) / 1e6} MB + ${known.youngHeapBytes.value / 2 ** 20} MiB a data thread + hot cache + memory table + ${known.treeBytes.value} B a pair + ${known.routeBytes.value / 1e6} MB a route + pages of a batch`
+    `${(known.heapBytes.value + known.codeBytes.value) / 1e6} MB + ${known.youngHeapBytes.value / 2 ** 20} MiB a data thread + hot cache + memory table + ${known.treeBytes.value} B a partition + ${known.routeBytes.value / 1e6} MB a route + pages of a batch`
   ],
   [
     'hot cache',
@@ -106,5 +106,6 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
   ['bus messages', `put 2 + 2 (n − 1), get 2 + 2 (r − 1) + ${2 * known.askAllShare.value} (n − r)`],
   ['cores', `(puts a second × µs + gets a second × µs) × ${known.loadFactor.value} ÷ (hosts − failures)`],
   ['network', 'bytes of puts and gets, by the same share, one way'],
+  ['join', `pairs × (${known.joinPairUs.value} µs + ${known.joinByteUs.value} µs a byte), or as long as the network needs`],
   ['hosts', 'the fewest, from n on, with which CPU, memory, disk and network are all within the share that may be used']
 ])
