@@ -139,12 +139,15 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
   )
   const needed = ['build/index.js', 'build/deploy/carillon.js', 'build/console/site/index.html', 'build/sbom.json']
   for (const path of ['LICENSE', 'README.md', ...needed]) t.ok(paths.includes(path), path)
-  // Decisions are for contributors, and stay in the repository. Only the README must do without them.
+  // Screenshots stay in the repository. So do decisions, which are for contributors; only the README must do without them.
   for (const page of paths.filter(path => path.endsWith('.md'))) {
     for (const [, link = ''] of readFileSync(join(source, page), 'utf8').matchAll(/\]\((?![a-z]+:|#)([^)#\s]+)/g)) {
       const target = join(dirname(page), link, '.')
       const isShipped = paths.some(path => path === target || path.startsWith(`${target}/`))
-      t.ok(isShipped || (page !== 'README.md' && target.startsWith('docs/decisions')), `${page}: ${link}`)
+      t.ok(
+        isShipped || target.endsWith('.png') || (page !== 'README.md' && target.startsWith('docs/decisions')),
+        `${page}: ${link}`
+      )
     }
   }
   t.notMatch(readFileSync(join(source, 'build/index.js'), 'utf8'), /^old|sourceMappingURL/)
