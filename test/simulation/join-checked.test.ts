@@ -8,7 +8,7 @@ import { contentsOf, crashesOf, keyAt, place, recordOf, rowOf, stoppedCluster } 
 const partitions = 8
 const writer = 7
 /** Enough that each partition needs several pages. */
-const keys = Array.from({ length: 4_800 }, (_, index) => keyAt(index))
+const keys = Array.from({ length: 19_200 }, (_, index) => keyAt(index))
 
 interface PageMessage {
   readonly kind: string
