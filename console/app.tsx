@@ -2,6 +2,8 @@ import type { FunctionComponent } from 'preact'
 import { useEffect, useState, useRef } from 'preact/hooks'
 import type { ClusterShown } from '../ops/cluster/cluster.ts'
 import { currentAccess, listenToAccess, forgetToken, hasToken, type Access, keepToken } from './access.ts'
+import { useWatched, WatchedCluster } from './health.ts'
+import type { Level } from './model/attention.ts'
 import { mayOperate } from './model/rights.ts'
 import { oneLine } from './model/text.ts'
 import { ActorsPage } from './pages/actors.tsx'
@@ -10,7 +12,11 @@ import { LoadPage } from './pages/load.tsx'
 import { LogPage } from './pages/log.tsx'
 import { MovesPage } from './pages/moves.tsx'
 import { OverviewPage } from './pages/overview.tsx'
+import { Empty } from './parts/card.tsx'
+import { HostNames } from './parts/host-name.tsx'
+import { iconOf, Mark } from './parts/mark.tsx'
 import { SilentHost } from './parts/silent-host.tsx'
+import { inOrder } from './parts/table.tsx'
 import { clusterPath } from './paths.ts'
 import { usePoll } from './polling.ts'
 import { useRights } from './rights.ts'
@@ -19,62 +25,106 @@ import { hashOf, type Route, useRoute } from './route.ts'
 interface Page {
   readonly name: string
   readonly title: string
+  /** An SVG path in a square of 16; if missing, the page is reached only by links. */
+  readonly icon?: string
   /** Whether the page is hidden from users who are not operators. */
   readonly isForOperators?: true
   readonly Content: FunctionComponent<{ readonly route: Route }>
 }
 
 const pages: readonly Page[] = [
-  { name: '', title: 'Overview', Content: OverviewPage },
-  { name: 'load', title: 'Load', Content: LoadPage },
-  { name: 'data', title: 'Data', Content: DataPage },
-  { name: 'actors', title: 'Actors', isForOperators: true, Content: ActorsPage },
-  { name: 'moves', title: 'Moves and repair', Content: MovesPage },
-  { name: 'log', title: 'Log', isForOperators: true, Content: LogPage }
+  { name: '', title: 'Overview', icon: 'M8 2a6 6 0 1 0 .01 0M8 2v3M13.2 11l-2.6-1.5M2.8 11l2.6-1.5', Content: OverviewPage },
+  { name: 'load', title: 'Load', icon: 'M1.5 9h3l2-6 3 10 2-5h3', Content: LoadPage },
+  {
+    name: 'data',
+    title: 'Data',
+    icon: 'M3 4c0-2.7 10-2.7 10 0s-10 2.7-10 0v8c0 2.7 10 2.7 10 0V4M3 8c0 2.7 10 2.7 10 0',
+    Content: DataPage
+  },
+  {
+    name: 'actors',
+    title: 'Actors',
+    icon: 'M6 2h4v3H6zM2 11h4v3H2zM10 11h4v3h-4zM8 5v3M4 11V8h8v3',
+    isForOperators: true,
+    Content: ActorsPage
+  },
+  { name: 'moves', title: 'Moves and repair', icon: 'M2 5h11l-3-3M14 11H3l3 3', Content: MovesPage },
+  { name: 'log', title: 'Log', icon: 'M2.5 4h11M2.5 8h11M2.5 12h7', isForOperators: true, Content: LogPage }
 ]
+
+const tabs: Readonly<Record<Level, { readonly sign: string; readonly colour: string }>> = {
+  good: { sign: '', colour: '#5a61e0' },
+  warn: { sign: '▲ ', colour: '#d68a00' },
+  bad: { sign: '■ ', colour: '#dc2f22' }
+}
 
 export function App() {
   const [access, setAccess] = useState(currentAccess)
   useEffect(() => listenToAccess(setAccess), [])
   const route = useRoute()
   const cluster = usePoll<ClusterShown>(clusterPath)
+  const watched = useWatched(cluster.value)
   const rights = useRights()
-  const isOperator = mayOperate(rights)
+  const isAllowed = ({ isForOperators }: Page): boolean => isForOperators === undefined || mayOperate(rights)
   const page = pages.find(({ name }) => name === route.page) ?? pages[0]!
-  const name = cluster.value?.cluster
-  useEffect(() => {
-    document.title = `${page.title} · ${oneLine(name ?? 'Carillon', 60)}`
-  }, [page, name])
+  const name = oneLine(cluster.value?.cluster ?? 'Carillon', 60)
+  const worst = watched?.health.concerns.find(({ level }) => level !== 'good')
+  const problem = cluster.failure === undefined || access !== 'open' ? worst : ({ level: 'bad', title: 'No answer' } as const)
+  useTab(problem?.level ?? 'good', [...(problem === undefined ? [] : [oneLine(problem.title, 60)]), page.title, name].join(' · '))
   return (
-    <>
-      <header>
-        <strong>{oneLine(name ?? 'Carillon', 60)}</strong>
-        <nav aria-label="Pages">
-          {pages
-            .filter(({ isForOperators }) => isOperator || isForOperators === undefined)
-            .map(({ name, title }) => (
-              <a key={name} href={hashOf(name)} aria-current={name === page.name ? 'page' : undefined}>
-                {title}
-              </a>
-            ))}
-        </nav>
+    <HostNames.Provider value={(cluster.value?.hosts ?? []).map(host => host.name).sort(inOrder)}>
+      <header class="side">
+        <div class="brand">
+          <Mark />
+          <strong>Carillon{cluster.value !== undefined && <small>cluster {name}</small>}</strong>
+        </div>
+        {access === 'open' && <Pages shown={pages.filter(isAllowed)} current={page} />}
         {access === 'open' && <Account />}
       </header>
       <main>
         {access === 'open' ? (
-          <>
+          <WatchedCluster.Provider value={watched}>
             <SilentHost cluster={cluster} />
-            {isOperator || page.isForOperators === undefined ? (
+            {worst !== undefined && page !== pages[0] && (
+              <p class={`problem ${worst.level}`} role="status">
+                <strong>{oneLine(worst.title)}.</strong> <a href={hashOf('')}>See what to do</a>
+              </p>
+            )}
+            {isAllowed(page) ? (
               <page.Content route={route} />
             ) : (
-              rights !== undefined && <p>This page is for operators: ask an admin for that role.</p>
+              rights !== undefined && <Empty title="This page is for operators.">Ask an admin for that role.</Empty>
             )}
-          </>
+          </WatchedCluster.Provider>
         ) : (
           <TokenForm access={access} />
         )}
       </main>
-    </>
+    </HostNames.Provider>
+  )
+}
+
+function useTab(level: Level, title: string): void {
+  useEffect(() => {
+    document.title = `${tabs[level].sign}${title}`
+    document.querySelector('link[rel=icon]')?.setAttribute('href', iconOf(tabs[level].colour))
+  }, [level, title])
+}
+
+function Pages({ shown, current }: { readonly shown: readonly Page[]; readonly current: Page }) {
+  return (
+    <nav aria-label="Pages">
+      {shown
+        .filter(({ icon }) => icon !== undefined)
+        .map(({ name, title, icon }) => (
+          <a key={name} href={hashOf(name)} aria-current={name === current.name ? 'page' : undefined}>
+            <svg viewBox="0 0 16 16" aria-hidden="true">
+              <path d={icon} />
+            </svg>
+            {title}
+          </a>
+        ))}
+    </nav>
   )
 }
 

@@ -1,13 +1,13 @@
+import { useContext } from 'preact/hooks'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { ReachOfHosts } from '../../ops/reach/reach.ts'
-import type { HostHistoryShown } from '../../ops/history/history.ts'
-import { useHostAnswers } from '../host-answers.ts'
+import { WatchedCluster } from '../health.ts'
 import { useHostChanges } from '../host-events.ts'
-import { type Concern, healthOf, presentHosts } from '../model/attention.ts'
-import { diskConcerns, diskOf, limitConcerns } from '../model/host-figures.ts'
-import { reachConcerns } from '../model/reach-table.ts'
+import { type Concern, presentHosts } from '../model/attention.ts'
+import { diskOf } from '../model/host-figures.ts'
 import type { HostChange } from '../model/host-changes.ts'
 import { oneLine, timeText, visible } from '../model/text.ts'
+import { Card } from '../parts/card.tsx'
 import { HostTable } from '../parts/host-table.tsx'
 import { Badge, PollNote, SinceText } from '../parts/notes.tsx'
 import { reachPath, reachPolling, ReachView } from '../parts/reach-view.tsx'
@@ -18,47 +18,32 @@ import type { Route } from '../route.ts'
 
 const changesShown = 12
 const concernsShown = 20
-/** Hosts measure their disks at this interval. */
-const figuresRoundMs = 10_000
-
-const figuresPath = (host: string): string => `api/v1/history?samples=1&host=${encodeURIComponent(host)}`
 
 export function OverviewPage({ route }: { readonly route: Route }) {
   const cluster = usePoll<ClusterShown>(clusterPath)
   const changes = useHostChanges()
-  const up = cluster.value === undefined ? [] : presentHosts(cluster.value).filter(({ state }) => state === 'up')
-  const figures = useHostAnswers<HostHistoryShown>(
-    up.map(({ name }) => name),
-    figuresPath,
-    figuresRoundMs
-  ).flatMap(({ value }) => value ?? [])
+  const watched = useContext(WatchedCluster)
   const reach = usePoll<ReachOfHosts>(reachPath, reachPolling)
-  if (cluster.value === undefined) return <PollNote poll={cluster} what="the cluster" />
-  const { level, sentence, concerns } = healthOf(cluster.value, changes, [
-    ...diskConcerns(figures),
-    ...limitConcerns(figures),
-    ...reachConcerns(reach.value)
-  ])
+  if (cluster.value === undefined || watched === undefined) return <PollNote poll={cluster} what="the cluster" />
+  const { level, sentence, concerns } = watched.health
   return (
     <>
       <h1 class={`health ${level}`} aria-live="polite">
         {visible(sentence)}
       </h1>
       {concerns.length > 0 && (
-        <section aria-labelledby="attention">
-          <h2 id="attention">Needs attention</h2>
+        <Card title="Needs attention">
           <ul class="concerns">
             {concerns.slice(0, concernsShown).map(concern => (
               <ConcernItem key={concern.title} concern={concern} />
             ))}
           </ul>
           {concerns.length > concernsShown && <p class="muted">And {concerns.length - concernsShown} more, less urgent.</p>}
-        </section>
+        </Card>
       )}
-      <section aria-labelledby="hosts">
-        <h2 id="hosts">Hosts</h2>
-        <HostTable cluster={cluster.value} disks={figures.flatMap(each => diskOf(each) ?? [])} />
-      </section>
+      <Card title="Hosts">
+        <HostTable cluster={cluster.value} disks={watched.figures.flatMap(each => diskOf(each) ?? [])} />
+      </Card>
       <ReachView
         poll={reach}
         names={presentHosts(cluster.value).map(({ name }) => name)}
@@ -91,8 +76,7 @@ function Changes({ changes }: { readonly changes: readonly HostChange[] }) {
     .slice(-changesShown)
     .toReversed()
   return (
-    <section aria-labelledby="changes">
-      <h2 id="changes">Latest changes</h2>
+    <Card title="Latest changes">
       {latest.length === 0 ? (
         <p class="muted">No host has changed its state since this one started.</p>
       ) : (
@@ -108,6 +92,6 @@ function Changes({ changes }: { readonly changes: readonly HostChange[] }) {
           ))}
         </ol>
       )}
-    </section>
+    </Card>
   )
 }

@@ -63,7 +63,13 @@ function ConfirmDialog({
   const heading = useId()
   const [isBusy, setBusy] = useState(false)
   const [failure, setFailure] = useState<string | undefined>()
-  useEffect(() => dialog.current?.showModal(), [])
+  const cancel = useRef<HTMLButtonElement>(null)
+  useEffect(() => {
+    dialog.current?.showModal()
+    // A second press of Enter must not confirm what has not been read.
+    const field = dialog.current?.querySelector<HTMLElement>('input, select, textarea') ?? cancel.current
+    field?.focus()
+  }, [])
   // Closing the dialog this way makes the browser return focus to the button.
   const end = (): void => dialog.current?.close()
   const confirm = async (): Promise<void> => {
@@ -86,7 +92,7 @@ function ConfirmDialog({
         <button type="button" class="primary" disabled={isBusy} onClick={() => void confirm()}>
           {isBusy ? 'Please wait …' : label}
         </button>
-        <button type="button" onClick={end}>
+        <button type="button" ref={cancel} onClick={end}>
           Cancel
         </button>
       </p>

@@ -2,8 +2,9 @@ import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { counted } from '../model/text.ts'
 
-/** A heading, alone or with the class of its column. `wide` columns are hidden on narrow screens. */
-type Column = string | readonly [heading: string, kind: 'number' | 'wide' | 'wide number']
+/** The class of a column. `wide` columns are hidden on narrow screens. */
+type Kind = 'number' | 'wide' | 'wide number'
+type Column = string | readonly [heading: string, kind: Kind]
 
 interface TableProps {
   readonly columns: readonly Column[]
@@ -32,6 +33,88 @@ export function Table({ columns, children, below }: TableProps) {
         <tbody>{children}</tbody>
       </table>
       {below}
+    </div>
+  )
+}
+
+export interface SortedColumn<T> {
+  readonly heading: string
+  readonly kind?: Kind
+  /** What the column is sorted by; if missing, it cannot be sorted. */
+  readonly by?: (row: T) => number | string
+  readonly cell: (row: T) => ComponentChildren
+}
+
+interface SortedTableProps<T> {
+  /** The first column names each row. */
+  readonly columns: readonly SortedColumn<T>[]
+  /** In the order in which they are shown until the user chooses another. */
+  readonly rows: readonly T[]
+  readonly keyOf: (row: T) => string | number
+  /** Name of one row, in the singular. */
+  readonly noun: string
+  /** Number of rows shown at first. */
+  readonly first?: number
+}
+
+const collator = new Intl.Collator('en', { numeric: true })
+
+/** Compares numbers by size, and texts so that `host-2` comes before `host-10`. */
+export function inOrder(one: number | string, other: number | string): number {
+  return typeof one === 'number' && typeof other === 'number' ? one - other : collator.compare(String(one), String(other))
+}
+
+/** A table that a click on a heading sorts. Numbers begin with the largest. */
+export function SortedTable<T>({ columns, rows, keyOf, noun, first = 12 }: SortedTableProps<T>) {
+  const [order, setOrder] = useState({ heading: '', sign: 1 })
+  const by = columns.find(({ heading }) => heading === order.heading)?.by
+  const sorted = by === undefined ? rows : rows.toSorted((one, other) => order.sign * inOrder(by(one), by(other)))
+  const [shown, more] = useFirstOf(sorted, first, noun)
+  const choose = ({ heading, kind }: SortedColumn<T>): void =>
+    setOrder({ heading, sign: heading === order.heading ? -order.sign : kind?.endsWith('number') === true ? -1 : 1 })
+  const direction = order.sign > 0 ? 'ascending' : 'descending'
+  return (
+    <div class="scroll">
+      <table>
+        <thead>
+          <tr>
+            {columns.map(column => (
+              <th
+                key={column.heading}
+                scope="col"
+                class={column.kind}
+                aria-sort={column.heading === order.heading ? direction : undefined}
+              >
+                {column.by === undefined ? (
+                  column.heading
+                ) : (
+                  <button type="button" class="link" onClick={() => choose(column)}>
+                    {column.heading}
+                  </button>
+                )}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {shown.map(row => (
+            <tr key={keyOf(row)}>
+              {columns.map(({ heading, kind, cell }, index) =>
+                index === 0 ? (
+                  <th key={heading} scope="row" class={kind}>
+                    {cell(row)}
+                  </th>
+                ) : (
+                  <td key={heading} class={kind}>
+                    {cell(row)}
+                  </td>
+                )
+              )}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {more}
     </div>
   )
 }

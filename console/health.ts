@@ -1,0 +1,40 @@
+import { createContext } from 'preact'
+import type { ClusterShown } from '../ops/cluster/cluster.ts'
+import type { HostHistoryShown } from '../ops/history/history.ts'
+import type { ReachOfHosts } from '../ops/reach/reach.ts'
+import { useHostAnswers } from './host-answers.ts'
+import { useHostChanges } from './host-events.ts'
+import { type Health, healthOf, presentHosts } from './model/attention.ts'
+import { diskConcerns, limitConcerns } from './model/host-figures.ts'
+import { reachConcerns } from './model/reach-table.ts'
+import { reachPath, reachPolling } from './parts/reach-view.tsx'
+import { usePoll } from './polling.ts'
+
+/** Hosts record their figures at this interval. */
+const figuresRoundMs = 10_000
+
+const figuresPath = (host: string): string => `api/v1/history?samples=1&host=${encodeURIComponent(host)}`
+
+/** What every page knows about the state of the cluster. */
+export interface Watched {
+  readonly health: Health
+  /** The latest figures of each host that is up. */
+  readonly figures: readonly HostHistoryShown[]
+}
+
+/** Undefined until the host has answered. */
+export const WatchedCluster = createContext<Watched | undefined>(undefined)
+
+export function useWatched(cluster: ClusterShown | undefined): Watched | undefined {
+  const changes = useHostChanges()
+  const up = cluster === undefined ? [] : presentHosts(cluster).filter(({ state }) => state === 'up')
+  const figures = useHostAnswers<HostHistoryShown>(
+    up.map(({ name }) => name),
+    figuresPath,
+    figuresRoundMs
+  ).flatMap(({ value }) => value ?? [])
+  const reach = usePoll<ReachOfHosts>(reachPath, reachPolling)
+  if (cluster === undefined) return undefined
+  const others = [...diskConcerns(figures), ...limitConcerns(figures), ...reachConcerns(reach.value)]
+  return { health: healthOf(cluster, changes, others), figures }
+}

@@ -1,0 +1,52 @@
+import type { ComponentChildren } from 'preact'
+import { useId } from 'preact/hooks'
+
+interface CardProps {
+  readonly title: ComponentChildren
+  /** Controls beside the title. */
+  readonly actions?: ComponentChildren
+  readonly children: ComponentChildren
+}
+
+/** A region of a page, named by its title. */
+export function Card({ title, actions, children }: CardProps) {
+  const heading = useId()
+  return (
+    <section class="card" aria-labelledby={heading}>
+      <div class="heading">
+        <h2 id={heading}>{title}</h2>
+        {actions}
+      </div>
+      {children}
+    </section>
+  )
+}
+
+/** One figure in large type. Tiles stand in an element of the class `tiles`. @param children a remark or a trend */
+export function Tile({
+  title,
+  value,
+  children
+}: {
+  readonly title: string
+  readonly value: string
+  readonly children?: ComponentChildren
+}) {
+  return (
+    <div class="tile" role="group" aria-label={title}>
+      <small>{title}</small>
+      <strong>{value}</strong>
+      {children}
+    </div>
+  )
+}
+
+/** Stands in for a list without items. @param children what to do about it */
+export function Empty({ title, children }: { readonly title: string; readonly children?: ComponentChildren }) {
+  return (
+    <div class="empty">
+      <strong>{title}</strong>
+      {children}
+    </div>
+  )
+}
