@@ -11,6 +11,8 @@ interface ConfirmProps {
   /** What will happen, in words. */
   readonly children: ComponentChildren
   readonly isPrimary?: boolean
+  /** Whether the action destroys something. Its dialog then confirms in the colour of failures. */
+  readonly isDanger?: boolean
   readonly isDisabled?: boolean
   /** Whether the action changes only data. All other actions require an operator. */
   readonly isAboutData?: boolean
@@ -23,6 +25,7 @@ export function ConfirmButton({
   label,
   children,
   isPrimary = false,
+  isDanger = false,
   isDisabled = false,
   isAboutData = false,
   act
@@ -45,7 +48,7 @@ export function ConfirmButton({
         {label}
       </button>
       {opened > 0 && (
-        <ConfirmDialog key={opened} label={label} act={act} close={close}>
+        <ConfirmDialog key={opened} label={label} isDanger={isDanger} act={act} close={close}>
           {children}
         </ConfirmDialog>
       )}
@@ -56,9 +59,10 @@ export function ConfirmButton({
 function ConfirmDialog({
   label,
   children,
+  isDanger,
   act,
   close
-}: Pick<ConfirmProps, 'label' | 'children' | 'act'> & { readonly close: () => void }) {
+}: Pick<ConfirmProps, 'label' | 'children' | 'isDanger' | 'act'> & { readonly close: () => void }) {
   const dialog = useRef<HTMLDialogElement>(null)
   const heading = useId()
   const [isBusy, setBusy] = useState(false)
@@ -83,13 +87,19 @@ function ConfirmDialog({
       setBusy(false)
     }
   }
+  // A dialog may stand inside a form, so it has none of its own.
+  const confirmOnEnter = (event: KeyboardEvent): void => {
+    if (event.key !== 'Enter' || event.isComposing || !(event.target instanceof HTMLInputElement)) return
+    event.preventDefault()
+    if (!isBusy && !event.repeat && event.target.value !== '' && event.target.type === 'text') void confirm()
+  }
   return (
-    <dialog ref={dialog} aria-labelledby={heading} onClose={close}>
+    <dialog ref={dialog} aria-labelledby={heading} onClose={close} onKeyDown={confirmOnEnter}>
       <h2 id={heading}>{label}?</h2>
       {children}
       <Failure text={failure} />
       <p class="buttons">
-        <button type="button" class="primary" disabled={isBusy} onClick={() => void confirm()}>
+        <button type="button" class={isDanger === true ? 'danger' : 'primary'} disabled={isBusy} onClick={() => void confirm()}>
           {isBusy ? 'Please wait …' : label}
         </button>
         <button type="button" ref={cancel} onClick={end}>
