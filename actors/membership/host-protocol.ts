@@ -93,6 +93,7 @@ export type HostReply =
       /** Only set if requested; earlier releases leave it out. */
       readonly readiness?: HostReadiness | undefined
       readonly data?: DataBytes | undefined
+      readonly uptimeSeconds?: number | undefined
     }
   | { readonly kind: 'host-metrics'; readonly host: string; readonly text: string }
   | ({ readonly kind: 'host-history'; readonly host: string } & HistoryShown)

@@ -41,6 +41,8 @@ export interface HostInspection {
   busiest(): BusiestShown
   /** Reports whether the host can serve requests, according to its probes. */
   readiness(report: (readiness: HostReadiness) => void): void
+  /** Whole seconds since the host started. */
+  uptimeSeconds(): number
   /** Facts about the machine: disk, memory, limits. */
   machine(): MachineFacts
   /** Reports the host's load so far. */
@@ -147,8 +149,8 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
 function describeBriefly(context: Context<HostMessage, HostInspection>, replyTo: Ref<HostReply>): void {
   const { host, resources } = context
   const tree: ActorDescription = { ...leafFields, name: host, thread: context.thread, incarnation: context.incarnation }
-  const data = resources.space.bytes()
-  resources.readiness(readiness => context.send(replyTo, { kind: 'host-description', host, tree, readiness, data }))
+  const about = { host, tree, data: resources.space.bytes(), uptimeSeconds: resources.uptimeSeconds() }
+  resources.readiness(readiness => context.send(replyTo, { kind: 'host-description', readiness, ...about }))
 }
 
 function answerLater<T>(

@@ -130,6 +130,7 @@ export class HostReports {
       this.#parts
     const { data } = settings
     const history = this.#history
+    const startedMs = systemClock.now()
     return {
       profiles: this.#profiles,
       space,
@@ -144,6 +145,7 @@ export class HostReports {
       busiest: () => this.#busiest.shown(),
       connections: (includesAll, reply) => void connectionsOf(threads, routes(), includesAll).then(reply),
       readiness: reply => void threads.readiness().then(reply),
+      uptimeSeconds: () => Math.floor((systemClock.now() - startedMs) / 1_000),
       machine: () => machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver, space.bytes()),
       load: reply => void threads.metrics().then(snapshots => reply(loadSampleOf(snapshots, data, systemClock.now()))),
       scale: (order, reply) => void scaled(actuator, order).then(reply),

@@ -53,6 +53,7 @@ export const clusterOperations = {
       datacenters: texts(),
       wire: orNull(whole('Version of the wire protocol that all hosts support')),
       hosts: objects(),
+      hosts_needed: whole('Hosts that a datacenter must keep: the highest n of any bucket'),
       plan: any(),
       health: object(
         { healthy: flag(), reasons: objects({ code: text(), host: orNull(text()), detail: text() }) },

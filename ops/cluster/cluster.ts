@@ -1,5 +1,6 @@
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { highestN } from '../../actors/ring/bucket-table.ts'
 import { hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import type { DataBytes } from '../../model/machine-facts.ts'
@@ -32,6 +33,8 @@ export interface HostShown extends ClockShown {
   /** Bytes of the host's own files, and how many are free inside them; absent if the host did not report them. */
   readonly data_bytes?: number
   readonly data_free_bytes?: number
+  /** Whole seconds since the host started; absent if it did not report them. */
+  readonly uptime_seconds?: number
 }
 
 export interface ClusterShown {
@@ -42,6 +45,8 @@ export interface ClusterShown {
   /** Version of the wire protocol that all hosts support; null if there is none. */
   readonly wire: number | null
   readonly hosts: readonly HostShown[]
+  /** Hosts that a datacenter must keep: the highest n of any bucket. Earlier releases leave it out. */
+  readonly hosts_needed?: number
   /** Staged changes; null if there are none. */
   readonly plan: PlanBrief | null
   /** Whether the cluster is healthy, and the reasons if not. */
@@ -70,7 +75,7 @@ export function ringShown(view: RingView): RingShown {
 /** Asks each host whether it is ready. @param clocks by the uid of the host */
 export async function clusterShown(
   core: StoreCore,
-  { cluster, view }: RingKeeperReply,
+  { cluster, view, table }: RingKeeperReply,
   plan: PlanBrief | null,
   clocks: ReadonlyMap<number, ClockShown>,
   timeoutMs: number
@@ -99,9 +104,10 @@ export async function clusterShown(
       version: releaseOf(version),
       wire: wireRangeOf(version),
       ready: readiness.get(name)?.ready ?? null,
-      ...readiness.get(name)?.data,
+      ...readiness.get(name)?.shown,
       ...(clocks.get(uid) ?? unknownClock)
     })),
+    hosts_needed: highestN(table, view.replicas),
     plan,
     health: clusterHealthOf(view, unreadyOf(view, readiness), clocks)
   }
@@ -109,7 +115,7 @@ export async function clusterShown(
 
 /** Readiness that each host reports, by name. Hosts of an earlier release do not report it, and are omitted. */
 type ReadinessOfHosts = ReadonlyMap<string, HostReport>
-type HostReport = HostReadiness & { readonly data?: DataBytes | undefined }
+type HostReport = HostReadiness & { readonly shown?: Pick<HostShown, keyof DataBytes | 'uptime_seconds'> }
 
 const silent: HostReadiness = Object.freeze({
   ready: false,
@@ -127,7 +133,8 @@ async function readinessOf(core: StoreCore, host: string, timeoutMs: number): Pr
   const reply = await answered(askHost(core, host, { kind: 'describe-host', brief: true }, 'host-description', timeoutMs))
   if (reply === undefined) return silent
   // A host of an earlier release sends its full description, which lacks the readiness.
-  return reply.readiness && { ...reply.readiness, data: reply.data }
+  const { readiness, data, uptimeSeconds: seconds } = reply
+  return readiness && { ...readiness, shown: { ...data, ...(seconds === undefined ? {} : { uptime_seconds: seconds }) } }
 }
 
 /**
