@@ -15,7 +15,7 @@ const step = 2
 const height = 24
 
 /** Bars for equal periods, oldest first. The surrounding table has the figures. */
-function Trend({ values, title }: { readonly values: readonly number[]; readonly title: string }) {
+export function Trend({ values, title }: { readonly values: readonly number[]; readonly title: string }) {
   const highest = Math.max(...values, 1)
   return (
     <svg class="trend" viewBox={`0 0 ${values.length * step} ${height}`} preserveAspectRatio="none" role="img" aria-label={title}>
