@@ -9,7 +9,7 @@ import { newest, newestFirst, type Sibling } from '../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../model/siblings-codec.ts'
 import { MalformedValue, plainVersion, plainVersions } from '../model/value-coding.ts'
 import { CorruptRecord } from './client/errors.ts'
-import { valueMembers } from './json-value.ts'
+import { bufferOf, valueMembers } from './json-value.ts'
 
 /** Result of a get, as the doors show it. */
 export interface Reading {
@@ -50,18 +50,40 @@ export function asWritten(versions: readonly Sibling[]): readonly Sibling[] {
   }
 }
 
+/** The newest value of a key, in a listing of previews. */
+export interface Preview {
+  readonly beginning_base64: string
+  readonly content_type: string
+  readonly bytes: number
+  /** Seconds until it expires; null if it never does. */
+  readonly ttl: number | null
+  /** Number of concurrent values, this one included. */
+  readonly siblings: number
+}
+
+const previewBytesMax = 120
+
 /**
  * The newest value of a record as members of a JSON object, for a listing of pairs. If it cannot be read, it is `null` with the
  * code of the fault, so that the listing can continue.
+ * @param isPreview gives only the value's beginning, with its size, its expiry and the number of siblings
  * @returns undefined if there is no value to show
  */
-export function listedMembers(record: Uint8Array, nowMs: number): string | undefined {
+export function listedMembers(record: Uint8Array, nowMs: number, isPreview = false): string | undefined {
   const versions = shownVersions(decodeSiblings(record), nowMs)
   const version = newest({ context: emptyContext, versions })
   if (version === undefined) return undefined
   try {
     const { value, contentType } = plainVersion(version)
-    return valueMembers(value, contentType)
+    if (!isPreview) return valueMembers(value, contentType)
+    const preview: Preview = {
+      beginning_base64: bufferOf(value).toString('base64', 0, previewBytesMax),
+      content_type: contentType,
+      bytes: value.length,
+      ttl: ttlSecondsOf(version, nowMs) ?? null,
+      siblings: versions.length
+    }
+    return JSON.stringify(preview).slice(1, -1)
   } catch (error) {
     const { code, detail } = corruptRecord(error).fault
     return `"value":null,"code":"${code}","detail":${JSON.stringify(detail)}`

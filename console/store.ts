@@ -1,33 +1,61 @@
+import type { Preview } from '../api/reading.ts'
+import type { ClearShown } from '../ops/buckets/clears.ts'
 import { expiryOf, partsOf, type StoredKey, type StoredValue } from './model/stored-value.ts'
-import { ask, type Question, RequestFailure, send } from './requests.ts'
+import { ask, post, type Question, RequestFailure, send } from './requests.ts'
 
-/** A page of `/api/v1/buckets/{bucket}/keys`. */
+/** A key in base64url with its newest value, or with the reason why that cannot be read. */
+export type ListedKey = { readonly key: string } & (Preview | { readonly detail: string })
+
+/** The reply to `keysPath`. */
 export interface KeysShown {
-  readonly keys: readonly string[]
+  readonly pairs: readonly ListedKey[]
   /** Null after the last page. */
   readonly cursor: string | null
   /** Share of partitions that answered. */
   readonly coverage: number
 }
 
-const keysPerPage = 100
-/** Hosts end a page after 3 s, and may be busy. */
-const listTimeoutMs = 15_000
+export const keysPerPage = 50
+/** For requests that ask every partition or host, which may be busy or silent. */
+export const surveyTimeoutMs = 20_000
+/** A drop is one request, which answers when all keys are deleted. */
+const dropTimeoutMs = 3_600_000
 
-const pathOf = (bucket: string, key: string): string =>
-  `api/v1/buckets/${encodeURIComponent(bucket)}/keys/${encodeURIComponent(key)}?encoding=base64url`
+export const bucketListPath = 'api/v1/bucket-list'
+export const bucketFiguresPath = `${bucketListPath}?figures=true`
+
+const bucketPath = (bucket: string): string => `api/v1/buckets/${encodeURIComponent(bucket)}`
+const pathOf = (bucket: string, key: string): string => `${bucketPath(bucket)}/keys/${encodeURIComponent(key)}?encoding=base64url`
 
 /** @param key in base64url */
 export function explainPath(bucket: string, key: string): string {
   return `api/v1/explain/${encodeURIComponent(bucket)}/${encodeURIComponent(key)}?encoding=base64url`
 }
 
-/** A page of keys, in base64url. @throws {RequestFailure} */
-export function listKeys(bucket: string, prefix: string, cursor: string, signal: AbortSignal): Promise<KeysShown> {
-  const query = new URLSearchParams({ encoding: 'base64url', limit: String(keysPerPage) })
-  if (prefix !== '') query.set('prefix', prefix)
-  if (cursor !== '') query.set('cursor', cursor)
-  return ask(`api/v1/buckets/${encodeURIComponent(bucket)}/keys?${query}`, { signal, timeoutMs: listTimeoutMs })
+/** @param prefix in base64url */
+export function keysPath(bucket: string, prefix: string, cursor: string): string {
+  const query = new URLSearchParams({ encoding: 'base64url', previews: 'true', limit: String(keysPerPage), prefix, cursor })
+  return `${bucketPath(bucket)}/keys?${query}`
+}
+
+/** @throws {RequestFailure} */
+export async function setProperties(bucket: string, changes: object): Promise<void> {
+  await post(bucketPath(bucket), changes, { method: 'PUT', timeoutMs: surveyTimeoutMs })
+}
+
+/** Deletes the keys with a prefix, step by step. @param prefix in base64url @throws {RequestFailure} */
+export async function clearKeys(bucket: string, prefix: string, onProgress: (deleted: number) => void): Promise<void> {
+  for (let cursor: string | null = ''; cursor !== null; ) {
+    const path: string = `${bucketPath(bucket)}/keys?${new URLSearchParams({ encoding: 'base64url', prefix, cursor })}`
+    const step = await ask<ClearShown>(path, { method: 'DELETE', timeoutMs: surveyTimeoutMs })
+    onProgress(step.deleted)
+    cursor = step.cursor
+  }
+}
+
+/** @throws {RequestFailure} */
+export async function dropBucket(bucket: string): Promise<void> {
+  await send(`${bucketPath(bucket)}?drop=true`, { method: 'DELETE', timeoutMs: dropTimeoutMs })
 }
 
 /** Reads all values of a key, as bytes, so that the page can write them back unchanged. @throws {RequestFailure} */
@@ -43,17 +71,48 @@ export async function readKey(bucket: string, key: string, signal: AbortSignal):
   const nowMs = Date.now()
   const header = (name: string): string => reply.headers.get(name) ?? ''
   const only = { bytes, contentType: header('content-type'), expiresMs: expiryOf(header('carillon-ttl'), nowMs) }
-  const values = reply.status === 300 ? partsOf(bytes, nowMs) : [only]
+  const writers = [...header('carillon-writers').matchAll(/(\d+)@(\d+)/g)]
+  const values = (reply.status === 300 ? partsOf(bytes, nowMs) : [only]).map((value, at) => {
+    const [, uid, atMs] = writers[at] ?? []
+    return uid === undefined ? value : { ...value, written: { uid: Number(uid), atMs: Number(atMs) } }
+  })
   return { values, context: reply.headers.get('carillon-context') ?? '' }
 }
 
 /** Replaces exactly the values that the context covers. The value keeps its expiry time. @throws {RequestFailure} */
 export async function writeKey(bucket: string, key: string, context: string, value: StoredValue): Promise<void> {
   const headers = { 'content-type': value.contentType, ...contextHeader(context) }
-  const { bytes, expiresMs } = value
-  const leftSeconds = expiresMs === 0 ? 0 : Math.max(1, Math.ceil(((expiresMs ?? 0) - Date.now()) / 1_000))
-  const path = `${pathOf(bucket, key)}${expiresMs === undefined ? '' : `&ttl=${leftSeconds}`}`
-  await send(path, { method: 'PUT', headers, body: bytes } satisfies Question)
+  await send(pathOf(bucket, key) + ttlParameter(value.expiresMs), { method: 'PUT', headers, body: value.bytes })
+}
+
+function ttlParameter(expiresMs: number | undefined): string {
+  if (expiresMs === undefined) return ''
+  return `&ttl=${expiresMs === 0 ? 0 : Math.max(1, Math.ceil((expiresMs - Date.now()) / 1_000))}`
+}
+
+/** The last operation that got no clear answer. If the user repeats it, it keeps its id, and so counts once. */
+let unanswered = { operation: '', id: '' }
+
+/**
+ * Changes a counter, set, map, register or flag, and keeps its expiry time.
+ * @param member the operation as JSON text, such as `"increment":1`
+ * @throws {RequestFailure}
+ */
+export async function operate(bucket: string, key: string, member: string, expiresMs: number | undefined): Promise<void> {
+  const path = pathOf(bucket, key)
+  if (unanswered.operation !== path + member)
+    unanswered = { operation: path + member, id: crypto.getRandomValues(new Uint32Array(3)).join('-') }
+  const question = { method: 'POST', body: `{"id":"${unanswered.id}",${member}}` } satisfies Question
+  await send(`${path}&ttl=keep`, question).catch((error: unknown) => {
+    if (!isRefusal(error)) throw error
+    return send(path + ttlParameter(expiresMs), question)
+  })
+  unanswered = { operation: '', id: '' }
+}
+
+/** During an upgrade, the cluster may not know sets and `ttl=keep` yet. */
+function isRefusal(error: unknown): boolean {
+  return error instanceof RequestFailure && error.status === 400
 }
 
 /** Replaces whatever the key holds, and keeps its expiry time. @throws {RequestFailure} */
@@ -62,8 +121,7 @@ export async function setKey(bucket: string, key: string, context: string, value
   try {
     await send(`${pathOf(bucket, key)}&replace=true&ttl=keep`, question)
   } catch (error) {
-    // During an upgrade, the cluster may not know sets yet.
-    if (!(error instanceof RequestFailure) || error.status !== 400) throw error
+    if (!isRefusal(error)) throw error
     await writeKey(bucket, key, context, value)
   }
 }

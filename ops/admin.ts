@@ -6,6 +6,7 @@ import { hostsOfAll, type HostView, type RingView } from '../actors/ring/ring-vi
 import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
 import type { StoreCore } from '../api/client/store-core.ts'
 import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../bus/bus.ts'
+import type { Access } from '../model/access/access.ts'
 import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
 import { fault } from '../model/fault.ts'
 import { bucketFault, keyFault, keyOf } from '../model/key.ts'
@@ -15,6 +16,7 @@ import { ActorAdmin } from './actors/actors.ts'
 import { RecordingAdmin } from './actors/recording.ts'
 import { AuditAdmin } from './audit/audit.ts'
 import { BackupAdmin } from './backup/backup-requests.ts'
+import { type BucketList, bucketListOf } from './buckets/bucket-list.ts'
 import type { BucketSizes } from './buckets/bucket-sizes.ts'
 import { BucketAdmin } from './buckets/buckets.ts'
 import { ClearAdmin } from './buckets/clears.ts'
@@ -110,7 +112,8 @@ export class Admin {
     this.clears = new ClearAdmin(
       options.core,
       () => this.#describe(),
-      bucket => this.buckets.removeProperties(bucket)
+      bucket => this.buckets.removeProperties(bucket),
+      () => (this.#sizes = undefined)
     )
     this.audit = new AuditAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     this.log = new LogAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
@@ -285,6 +288,11 @@ export class Admin {
       sizes.catch(() => (this.#sizes = undefined))
     }
     return this.#sizes.sizes
+  }
+
+  async bucketList(access: Access, hasFigures: boolean): Promise<BucketList> {
+    const figures = hasFigures ? await Promise.all([this.bucketSizes(), this.busiest(undefined)]) : ([] as const)
+    return bucketListOf(await this.#describe(), access, figures)
   }
 
   async keysInOrder(query: OrderedQuery): Promise<KeysPage> {

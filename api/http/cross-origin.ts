@@ -6,6 +6,7 @@ const exposedHeaders = [
   'carillon-context',
   'carillon-siblings',
   'carillon-ttl',
+  'carillon-writers',
   'carillon-consistency',
   'carillon-answered',
   'carillon-receipt',

@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto'
 import type { Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { fault, isFault } from '../../model/fault.ts'
+import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import type { Sibling } from '../../model/siblings.ts'
+import { uidOf } from '../../model/version-vector.ts'
 import { contentTypeFault, pairFault } from '../given-value.ts'
 import { isEmptyPayload } from '../json-text.ts'
 import { bufferOf, bytesType, jsonType } from '../json-value.ts'
@@ -188,7 +190,8 @@ function sendReading(request: HttpRequest, reply: HttpReply, reading: Reading, n
       .header('content-type', mediaType.test(newest.contentType) ? newest.contentType : bytesType)
       .send(bufferOf(newest.value))
   }
-  reply.code(300).header('vary', 'accept')
+  const writers = versions.map(({ vnode, modifiedMs }) => `${uidOf(vnode)}@${Math.floor(modifiedMs)}`)
+  reply.code(300).header('vary', 'accept').header('carillon-writers', writers.slice(0, limits.siblingsMax).join(','))
   if (wantsJson(request)) {
     return reply
       .header('content-type', 'application/json; charset=utf-8')

@@ -30,9 +30,10 @@ export function firstPlace(rights: Rights | undefined): { readonly bucket: strin
   return { bucket, prefix: first.slice(bucket.length + 1) }
 }
 
-/** Buckets in which the user may read at least some keys. */
-export function namedBuckets(rights: Rights | undefined): readonly string[] {
-  return (rights?.reads ?? []).filter(grant => grant !== '*').map(grant => grant.split(':', 1)[0]!)
+/** Prefixes of the keys that the user may read in a bucket: `['']` for all keys, and none if it has no grant there. */
+export function readablePrefixes(rights: Rights | undefined, bucket: string): readonly string[] {
+  if (mayUse(rights, 'reads', bucket, '')) return ['']
+  return (rights?.reads ?? []).filter(grant => grant.startsWith(`${bucket}:`)).map(grant => grant.slice(bucket.length + 1))
 }
 
 const bucketDefault = 'default'

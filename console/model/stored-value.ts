@@ -1,3 +1,4 @@
+import type { Preview } from '../../api/reading.ts'
 import { jsonFault, packJson, spreadJson } from './json-layout.ts'
 
 /** One value of a key, exactly as it is stored. */
@@ -6,6 +7,8 @@ export interface StoredValue {
   readonly contentType: string
   /** Expiry time by the browser's clock; 0 for never. Undefined for a new value, which gets its bucket's time to live. */
   readonly expiresMs?: number | undefined
+  /** Only for siblings: the uid of the host that accepted the write, and the time by that host's clock. */
+  readonly written?: { readonly uid: number; readonly atMs: number }
 }
 
 /** When a value expires. @param ttlSeconds as the host sends it; '' if the value never expires */
@@ -39,6 +42,53 @@ export function textOf({ bytes, contentType }: StoredValue): ValueText | undefin
   if (jsonTypes.test(contentType) && jsonFault(text) === undefined) return { text: spreadJson(text), isJson: true }
   // Many binary formats are valid UTF-8, but they all contain control characters.
   return /^text\//i.test(contentType) || !/[\0-\x08\x0e-\x1f]/.test(text) ? { text, isJson: false } : undefined
+}
+
+/** The beginning of a value on one line. @returns undefined if it is not text */
+export function previewText({ beginning_base64: encoded, content_type: contentType, bytes: size }: Preview): string | undefined {
+  const bytes = Uint8Array.from(atob(encoded), character => character.charCodeAt(0))
+  const isCut = bytes.length < size
+  // The cut may have split a character of up to four bytes.
+  const texts = (isCut ? [0, 1, 2, 3] : [0]).map(less => textOf({ bytes: bytes.slice(0, bytes.length - less), contentType }))
+  const shown = texts.find(each => each !== undefined)
+  return shown && `${shown.isJson ? packJson(shown.text) : shown.text.replaceAll(/\s*\n\s*/g, ' ')}${isCut ? '…' : ''}`
+}
+
+/** Texts that differ in more lines than this are not compared line by line, because that takes quadratic time. */
+const linesComparedMax = 1_000
+
+/**
+ * Compares two texts by their longest common subsequence of lines. A comma at the end of a line does not count, since JSON adds
+ * one when a line follows.
+ * @returns the indexes of the lines that only `text` has, and the number of lines that only `other` has
+ */
+export function differenceOf(text: string, other: string): { readonly added: ReadonlySet<number>; readonly missing: number } {
+  const [own, others] = [text, other].map(each => each.split('\n').map(line => line.replace(/,$/, ''))) as [string[], string[]]
+  while (own.length > 0 && own.at(-1) === others.at(-1)) for (const lines of [own, others]) lines.pop()
+  let start = 0
+  while (start < own.length && own[start] === others[start]) start++
+  const [a, b] = [own.slice(start), others.slice(start)]
+  const added = new Set(a.map((_, at) => start + at))
+  if (Math.max(a.length, b.length) <= linesComparedMax) {
+    const common = Array.from({ length: a.length + 1 }, () => new Uint16Array(b.length + 1))
+    const from = (i: number, j: number): number => common[i]![j]!
+    for (let i = a.length - 1; i >= 0; i--)
+      for (let j = b.length - 1; j >= 0; j--)
+        common[i]![j] = a[i] === b[j] ? from(i + 1, j + 1) + 1 : Math.max(from(i + 1, j), from(i, j + 1))
+    for (let i = 0, j = 0; i < a.length && j < b.length; ) {
+      if (a[i] === b[j]) {
+        added.delete(start + i++)
+        j++
+      } else if (from(i + 1, j) >= from(i, j + 1)) i++
+      else j++
+    }
+  }
+  return { added, missing: b.length - (a.length - added.size) }
+}
+
+/** What a user has typed, as JSON text: unchanged if it is JSON, so that no digit is lost, and otherwise as a string. */
+export function typedJson(text: string): string {
+  return jsonFault(text) === undefined ? text : JSON.stringify(text)
 }
 
 /** Converts edited text to a value. @returns the value, or an error message if the text is not valid */

@@ -1,65 +1,109 @@
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
+import { bytesText } from '../../api/wording.ts'
 import { encodedKey, shownKey } from '../model/key-name.ts'
-import { counted, oneLine } from '../model/text.ts'
-import { messageOf } from '../requests.ts'
+import { mayUse } from '../model/rights.ts'
+import { previewText } from '../model/stored-value.ts'
+import { counted, durationText, oneLine } from '../model/text.ts'
+import { refresh, usePoll } from '../polling.ts'
+import { useRights } from '../rights.ts'
 import { hashOf } from '../route.ts'
-import { listKeys, type KeysShown } from '../store.ts'
-import { Failure } from './notes.tsx'
+import { clearKeys, keysPath, keysPerPage, type KeysShown, type ListedKey, surveyTimeoutMs } from '../store.ts'
+import { WipeButton } from './bucket-form.tsx'
+import { Card, Empty } from './card.tsx'
+import { Badge, PollNote } from './notes.tsx'
+import { type SortedColumn, SortedTable } from './table.tsx'
+
+/** A page reads some records of every partition. */
+const everyMs = 30_000
 
 /** The keys of a bucket, page by page. Each page replaces the one before, so that long lists stay fast. */
 export function KeyList({ bucket, prefix }: { readonly bucket: string; readonly prefix: string }) {
-  const [cursor, setCursor] = useState('')
-  const [page, setPage] = useState<KeysShown | undefined>()
-  const [failure, setFailure] = useState<string | undefined>()
-  const [attempt, setAttempt] = useState(0)
-  useEffect(() => {
-    const request = new AbortController()
-    setFailure(undefined)
-    listKeys(bucket, encodedKey(prefix), cursor, request.signal).then(setPage, error => {
-      if (!request.signal.aborted) setFailure(messageOf(error))
-    })
-    return () => request.abort()
-  }, [bucket, prefix, cursor, attempt])
-  if (failure !== undefined)
-    return (
-      <>
-        <Failure text={`Can’t list the keys: ${failure}.`} />
-        <button type="button" onClick={() => setAttempt(attempt + 1)}>
-          Try again
-        </button>
-      </>
-    )
-  if (page === undefined) return <p class="muted">Reading keys …</p>
-  const next = page.cursor
+  const rights = useRights()
+  const [cursors, setCursors] = useState<readonly string[]>([])
+  const [deleted, setDeleted] = useState<number | undefined>()
+  const path = keysPath(bucket, encodedKey(prefix), cursors.at(-1) ?? '')
+  const poll = usePoll<KeysShown>(path, { everyMs, timeoutMs: surveyTimeoutMs })
+  const { pairs = [], cursor: next = null, coverage = 1 } = poll.value ?? {}
+  const which = prefix === '' ? '' : ` that begin with ${oneLine(prefix, 60)}`
+  const mayWrite = mayUse(rights, 'writes', bucket, prefix)
+  const progress = deleted !== undefined && <p role="status">Deleted {counted(deleted, 'key')}.</p>
+  const clear = async (): Promise<void> => {
+    await clearKeys(bucket, encodedKey(prefix), setDeleted).finally(() => refresh(path))
+    setCursors([])
+  }
+  const actions = (
+    <span class="actions">
+      <button type="button" class="link" onClick={() => refresh(path)}>
+        Read again
+      </button>
+      {mayWrite && (
+        <WipeButton label={prefix === '' ? 'Clear the bucket' : 'Clear these keys'} bucket={bucket} act={clear}>
+          <p>
+            This deletes <strong>all keys{which}</strong> in {oneLine(bucket, 64)}, not only those on this page.
+          </p>
+          {progress}
+        </WipeButton>
+      )}
+    </span>
+  )
   return (
-    <section aria-label="Keys">
-      <p class="muted">{headlineOf(page, bucket, prefix, cursor !== '')}</p>
-      <ul class="keys">
-        {page.keys.map(key => (
-          <li key={key}>
-            <a href={hashOf('data', { bucket, key })}>{shownKey(key)}</a>
-          </li>
-        ))}
-      </ul>
-      <p class="buttons">
-        {next !== null && (
-          <button type="button" onClick={() => setCursor(next)}>
+    <Card title={`Keys${which}`} actions={actions}>
+      {progress}
+      <PollNote poll={poll} what="the keys" />
+      {coverage < 1 && (
+        <p>
+          <Badge level="warn">incomplete</Badge> {Math.ceil(100 * (1 - coverage))} % of the partitions did not answer, so keys are missing.
+        </p>
+      )}
+      {pairs.length > 0 && <SortedTable columns={columnsOf(bucket)} rows={pairs} keyOf={({ key }) => key} noun="key" first={keysPerPage} />}
+      {poll.value !== undefined && pairs.length === 0 && (
+        <Empty title={next === null && cursors.length === 0 ? `There are no keys${which}.` : 'This page has no keys.'}>
+          {mayWrite && 'To store one, type it above and choose Open this key.'}
+        </Empty>
+      )}
+      {(next !== null || cursors.length > 0) && (
+        <p class="buttons">
+          <button type="button" disabled={cursors.length === 0} onClick={() => setCursors(cursors.slice(0, -1))}>
+            Previous keys
+          </button>
+          <button type="button" disabled={next === null} onClick={() => setCursors([...cursors, next!])}>
             Next keys
           </button>
-        )}
-        {cursor !== '' && (
-          <button type="button" onClick={() => setCursor('')}>
-            First keys
-          </button>
-        )}
-      </p>
-    </section>
+        </p>
+      )}
+    </Card>
   )
 }
 
-function headlineOf({ keys, cursor, coverage }: KeysShown, bucket: string, prefix: string, isLaterPage: boolean): string {
-  const where = `in bucket ${oneLine(bucket, 64)}${prefix === '' ? '' : ` that begin with ${oneLine(prefix, 60)}`}`
-  const gap = coverage < 1 ? ` ${Math.ceil(100 * (1 - coverage))} % of the partitions did not answer, so keys are missing.` : ''
-  if (keys.length === 0 && cursor === null && !isLaterPage) return `There are no keys ${where}.${gap}`
-  return `${counted(keys.length, 'key')} ${where}${cursor === null ? '' : ', and there are more'}.${gap}`
+function columnsOf(bucket: string): readonly SortedColumn<ListedKey>[] {
+  const ttlOf = (row: ListedKey): number | null => ('detail' in row ? null : row.ttl)
+  return [
+    {
+      heading: 'Key',
+      by: ({ key }) => shownKey(key),
+      cell: row => (
+        <>
+          <a class="key" href={hashOf('data', { bucket, key: row.key })}>
+            {shownKey(row.key)}
+          </a>{' '}
+          {'detail' in row ? <Badge level="bad">unreadable</Badge> : row.siblings > 1 && <Badge level="warn">{row.siblings} values</Badge>}
+          <span class="slim">{preview(row)}</span>
+        </>
+      )
+    },
+    { heading: 'Value', kind: 'wide', cell: preview },
+    { heading: 'Size', kind: 'number', by: row => ('detail' in row ? -1 : row.bytes), cell: row => ('detail' in row ? '–' : bytesText(row.bytes)) },
+    {
+      heading: 'Expires in',
+      kind: 'number',
+      by: row => ttlOf(row) ?? Number.MAX_SAFE_INTEGER,
+      cell: row => (ttlOf(row) === null ? '–' : durationText(ttlOf(row)! * 1_000))
+    }
+  ]
+}
+
+function preview(row: ListedKey) {
+  const text = 'detail' in row ? undefined : previewText(row)
+  const otherwise = 'detail' in row ? row.detail : row.content_type || 'bytes'
+  return <span class="preview">{text === undefined ? <i>{oneLine(otherwise)}</i> : oneLine(text)}</span>
 }

@@ -1,38 +1,67 @@
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useMemo, useState } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
+import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import { jsonFault } from '../model/json-layout.ts'
 import { keyText, shownKey } from '../model/key-name.ts'
 import { mayOperate, mayUse } from '../model/rights.ts'
-import { type StoredKey, type StoredValue, hexText, textOf } from '../model/stored-value.ts'
-import { counted, oneLine, durationText, visible } from '../model/text.ts'
-import { refresh } from '../polling.ts'
-import { messageOf } from '../requests.ts'
+import { differenceOf, hexText, type StoredKey, type StoredValue, textOf } from '../model/stored-value.ts'
+import { counted, durationText, oneLine, timeText, visible } from '../model/text.ts'
+import { clusterPath } from '../paths.ts'
+import { refresh, usePoll } from '../polling.ts'
+import { hostNow, messageOf } from '../requests.ts'
 import { useRights } from '../rights.ts'
-import { deleteKey, explainPath, readKey, setKey, writeKey } from '../store.ts'
+import { deleteKey, explainPath, operate, readKey, setKey, writeKey } from '../store.ts'
+import { Card, Empty } from './card.tsx'
 import { ConfirmButton } from './confirm-button.tsx'
+import { HostName } from './host-name.tsx'
 import { Failure } from './notes.tsx'
 import { ReplicaTable } from './replica-table.tsx'
+import { TypedValue } from './typed-value.tsx'
 import { ValueEditor } from './value-editor.tsx'
 
 /** Long values are truncated until the user expands them. */
 const charactersMax = 4_000
 const hexBytesMax = 512
+/** How long a browser may take to begin a download. */
+const downloadMsMax = 60_000
+
+const wholeText = (value: StoredValue): string => textOf(value)?.text ?? hexText(value.bytes, hexBytesMax)
+
+interface ValueProps {
+  readonly value: StoredValue
+  /** The key, in base64url. */
+  readonly name: string
+  /** A sibling to compare the value with, and its number. */
+  readonly other?: readonly [value: StoredValue, number: number]
+}
 
 /** Shows a stored value as text if possible, otherwise as a hex dump of its first bytes. */
-function ValueText({ value }: { readonly value: StoredValue }) {
+function ValueText({ value, name, other }: ValueProps) {
   const [showsAll, setShowsAll] = useState(false)
-  const text = textOf(value)?.text
-  const shown = text === undefined ? hexText(value.bytes, hexBytesMax) : visible(showsAll ? text : text.slice(0, charactersMax))
-  const size = `${bytesText(value.bytes.length)} of ${oneLine(value.contentType === '' ? 'bytes' : value.contentType, 80)}`
-  const { expiresMs = 0 } = value
-  const isCut = text === undefined ? value.bytes.length > hexBytesMax : !showsAll && text.length > charactersMax
+  const [isText, text] = useMemo(() => [textOf(value) !== undefined, wholeText(value)] as const, [value])
+  const [sibling, number] = other ?? []
+  const difference = useMemo(() => sibling && differenceOf(text, wholeText(sibling)), [text, sibling])
+  const shown = visible(showsAll ? text : text.slice(0, charactersMax)) || ' '
+  const isCut = isText ? !showsAll && text.length > charactersMax : value.bytes.length > hexBytesMax
+  const { added, missing = 0 } = difference ?? {}
   return (
     <>
-      <pre class={text === undefined ? 'value hex' : 'value'}>{shown === '' ? ' ' : shown}</pre>
-      <p class="muted">
-        {size}
-        {expiresMs > 0 && `, expires in ${durationText(expiresMs - Date.now())}`}
-        {isCut && text === undefined ? `; the first ${hexBytesMax} bytes are shown` : ''}
-        {isCut && text !== undefined && (
+      <pre class={isText ? 'value' : 'value hex'}>
+        {added === undefined
+          ? shown
+          : shown.split('\n').map((line, at) => (added.has(at) ? <ins key={at}>{line}{'\n'}</ins> : `${line}\n`))}
+      </pre>
+      {sibling !== undefined && added !== undefined && (
+        <p>
+          {added.size + missing > 0
+            ? `Has ${counted(added.size, 'line')} that value ${number} lacks, and lacks ${missing} of its lines.`
+            : `${String(value.bytes) === String(sibling.bytes) ? 'Has the same bytes as' : 'Differs in bytes that are not marked from'} value ${number}.`}
+        </p>
+      )}
+      <Facts value={value} name={name}>
+        {isCut && !isText && `; the first ${hexBytesMax} bytes are shown`}
+        {isCut && isText && (
           <>
             ; only its beginning is shown{' '}
             <button type="button" class="link" onClick={() => setShowsAll(true)}>
@@ -40,8 +69,41 @@ function ValueText({ value }: { readonly value: StoredValue }) {
             </button>
           </>
         )}
-      </p>
+      </Facts>
     </>
+  )
+}
+
+function Facts({ value, name, children }: ValueProps & { readonly children?: preact.ComponentChildren }) {
+  const { bytes, contentType, expiresMs = 0 } = value
+  const download = (): void => {
+    // Without its own type, a stored page cannot run on this origin.
+    const href = URL.createObjectURL(new Blob([bytes], { type: 'application/octet-stream' }))
+    const file = (keyText(name) ?? name).replaceAll(/[^\p{L}\p{N}._-]/gu, '_').slice(-100)
+    Object.assign(document.createElement('a'), { href, download: file }).click()
+    setTimeout(() => URL.revokeObjectURL(href), downloadMsMax)
+  }
+  return (
+    <p class="muted">
+      {bytesText(bytes.length)} of {oneLine(contentType || 'bytes', 80)}
+      {expiresMs > 0 && `, expires in ${durationText(expiresMs - Date.now())}`}
+      {children} ·{' '}
+      <button type="button" class="link" onClick={download}>
+        Download
+      </button>
+    </p>
+  )
+}
+
+function Writer({ value: { written } }: { readonly value: StoredValue }) {
+  const hosts = usePoll<ClusterShown>(clusterPath).value?.hosts
+  if (written === undefined || hosts === undefined) return null
+  const host = hosts.find(({ uid }) => uid === written.uid)
+  const milliseconds = String(written.atMs % 1_000).padStart(3, '0')
+  return (
+    <p class="muted">
+      Written through {host === undefined ? 'a former host' : <HostName name={host.name} />} at {timeText(written.atMs, hostNow())}.{milliseconds}
+    </p>
   )
 }
 
@@ -49,10 +111,11 @@ interface KeyProps {
   readonly bucket: string
   /** The key, in base64url. */
   readonly name: string
+  readonly type: BucketType
 }
 
 /** One key: its values, which can be edited or resolved, and what each replica holds. */
-export function KeyView({ bucket, name }: KeyProps) {
+export function KeyView({ bucket, name, type }: KeyProps) {
   const [stored, setStored] = useState<StoredKey | undefined>()
   const [failure, setFailure] = useState<string | undefined>()
   const [attempt, setAttempt] = useState(0)
@@ -72,82 +135,82 @@ export function KeyView({ bucket, name }: KeyProps) {
     refresh(explainPath(bucket, name))
     return () => request.abort()
   }, [bucket, name, attempt])
-  const reload = (): void => setAttempt(attempt + 1)
+  const reload = (): void => setAttempt(count => count + 1)
+  const { values = [], context = '' } = stored ?? {}
+  const change = (member: string): Promise<void> => operate(bucket, name, member, values[0]?.expiresMs).finally(reload)
   const store = async (value: StoredValue): Promise<void> => {
+    if (type === 'register') return change(`"set":${new TextDecoder().decode(value.bytes)}`)
     // A merge must not replace a value that the page has not shown.
-    const write = (stored?.values.length ?? 0) > 1 ? writeKey : setKey
-    await write(bucket, name, stored?.context ?? '', value)
+    await (values.length > 1 ? writeKey : setKey)(bucket, name, context, value)
     reload()
   }
+  const actions = (
+    <span class="actions">
+      <button type="button" class="link" onClick={reload}>
+        Read again
+      </button>
+      {mayWrite && values.length > 0 && (
+        <ConfirmButton label="Delete the key" isDanger isAboutData act={() => deleteKey(bucket, name, context).then(reload)}>
+          <p>This deletes {counted(values.length, 'value')} of the key on all replicas. It cannot be undone.</p>
+        </ConfirmButton>
+      )}
+    </span>
+  )
+  const text = values[0] && textOf(values[0])?.text
+  // Just after a change of the bucket's type, the value may not fit the type that this page knows.
+  const fits = values.length === 0 || (values.length === 1 && jsonFault(text ?? '') === undefined)
   return (
     <>
-      <h2 class="key">{shownKey(name)}</h2>
-      <p class="muted">
-        in bucket {oneLine(bucket, 64)}{' '}
-        <button type="button" class="link" onClick={reload}>
-          Read again
-        </button>
-      </p>
-      <Failure text={failure === undefined ? undefined : `Can’t read this key: ${failure}.`} />
-      {stored === undefined && failure === undefined && <p class="muted">Reading the value …</p>}
-      {stored !== undefined && (
-        // A new context means that the values have changed: an editor must not keep the text that belongs to the old ones.
-        <Values key={stored.context} stored={stored} store={mayWrite ? store : undefined}>
-          <ConfirmButton
-            label="Delete the key"
-            isAboutData
-            act={async () => {
-              await deleteKey(bucket, name, stored.context)
-              reload()
-            }}
-          >
-            <p>This deletes {counted(stored.values.length, 'value')} of the key on all replicas. It cannot be undone.</p>
-          </ConfirmButton>
-        </Values>
-      )}
-      {mayOperate(rights) && <ReplicaTable path={explainPath(bucket, name)} />}
+      <Card title={<span class="key">{shownKey(name)}</span>} actions={actions}>
+        <Failure text={failure === undefined ? undefined : `Can’t read this key: ${failure}.`} />
+        {stored === undefined ? (
+          failure === undefined && <p class="muted">Reading the value …</p>
+        ) : isMergeable(type) && type !== 'register' && fits ? (
+          <>
+            <TypedValue key={type} type={type} value={text === undefined ? text : JSON.parse(text)} operate={mayWrite ? change : undefined} />
+            {values[0] && <Facts value={values[0]} name={name} />}
+          </>
+        ) : (
+          // A new context means that the values have changed: an editor must not keep the text that belongs to the old ones.
+          <Values key={context} values={values} name={name} store={mayWrite ? store : undefined} />
+        )}
+      </Card>
+      {mayOperate(rights) && <ReplicaTable path={explainPath(bucket, name)} hasSiblings={type === 'plain'} />}
     </>
   )
 }
 
 interface ValuesProps {
-  readonly stored: StoredKey
+  readonly values: readonly StoredValue[]
+  readonly name: string
   /** Undefined if the user may only read. */
   readonly store: ((value: StoredValue) => Promise<void>) | undefined
-  readonly children: preact.ComponentChildren
 }
 
-function Values({ stored: { values }, store, children }: ValuesProps) {
-  const [newest] = values
+function Values({ values, name, store }: ValuesProps) {
+  const [newest, second] = values
   if (newest === undefined)
     return (
       <>
-        <p>This key has no value.</p>
+        <Empty title="This key has no value." />
         {store && (
           <ValueEditor label="Store a value" like={{ bytes: new Uint8Array(), contentType: 'application/json' }} store={store} />
         )}
       </>
     )
-  if (values.length === 1)
+  if (second === undefined)
     return (
       <>
-        <ValueText value={newest} />
-        {store && (
-          <ValueEditor label="Edit" like={newest} store={store}>
-            {children}
-          </ValueEditor>
-        )}
+        <ValueText value={newest} name={name} />
+        {store && <ValueEditor label="Edit" like={newest} store={store} />}
       </>
     )
   return (
     <>
-      <div class="panel warn">
-        <p>
-          <strong>This key has {values.length} values</strong>, because clients wrote it at the same time, or put it without the
-          context of a read. None of them is lost.{' '}
-          {store ? 'Keep one, or store a merged value.' : 'A user who may write can settle it.'}
-        </p>
-      </div>
+      <p class="problem warn">
+        <strong>This key has {values.length} values</strong>, because clients wrote it at the same time, or put it without the
+        context of a read. None of them is lost. {store ? 'Keep one, or store a merged value.' : 'A user who may write can settle it.'}
+      </p>
       <div class="siblings">
         {values.map((value, index) => (
           <section key={index} aria-label={`Value ${index + 1}`}>
@@ -155,7 +218,8 @@ function Values({ stored: { values }, store, children }: ValuesProps) {
               Value {index + 1} of {values.length}
               {index === 0 ? ', the newest' : ''}
             </h3>
-            <ValueText value={value} />
+            <Writer value={value} />
+            <ValueText value={value} name={name} other={index === 0 ? [second, 2] : [newest, 1]} />
             {store && (
               <ConfirmButton label="Keep this one" isAboutData act={() => store(value)}>
                 <p>
@@ -167,11 +231,7 @@ function Values({ stored: { values }, store, children }: ValuesProps) {
           </section>
         ))}
       </div>
-      {store && (
-        <ValueEditor label="Merge" isMerge like={newest} store={store}>
-          {children}
-        </ValueEditor>
-      )}
+      {store && <ValueEditor label="Merge" isMerge like={newest} store={store} />}
     </>
   )
 }

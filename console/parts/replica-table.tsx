@@ -4,20 +4,24 @@ import type { Explanation, ReplicaExplained } from '../../ops/keys/explain.ts'
 import { durationText, oneLine } from '../model/text.ts'
 import { clusterPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
+import { Card } from './card.tsx'
+import { HostName } from './host-name.tsx'
 import { Badge, PollNote } from './notes.tsx'
 import { Table } from './table.tsx'
 
 const everyMs = 5_000
 const hintsShown = 20
 
-/** What each replica holds for a key, and whether the replicas agree. */
-export function ReplicaTable({ path }: { readonly path: string }) {
+/**
+ * What each replica holds for a key, and whether the replicas agree.
+ * @param hasSiblings false if the versions of a record are parts of one value, or votes
+ */
+export function ReplicaTable({ path, hasSiblings }: { readonly path: string; readonly hasSiblings: boolean }) {
   const explained = usePoll<Explanation>(path, { everyMs })
   const hosts = usePoll<ClusterShown>(clusterPath).value?.hosts ?? []
   const { value } = explained
   return (
-    <section aria-labelledby="replicas">
-      <h2 id="replicas">Replicas</h2>
+    <Card title="Replicas">
       <PollNote poll={explained} what="the replicas" />
       {value !== undefined && (
         <>
@@ -33,9 +37,9 @@ export function ReplicaTable({ path }: { readonly path: string }) {
           >
             {value.preference.map(replica => (
               <tr key={replica.host}>
-                <th scope="row">{oneLine(replica.host, 64)}</th>
+                <th scope="row"><HostName name={replica.host} /></th>
                 <td>
-                  <Holding replica={replica} />
+                  <Holding replica={hasSiblings ? replica : { ...replica, siblings: 1 }} />
                 </td>
                 <td class="number">{replica.found ? bytesText(replica.bytes) : ''}</td>
                 <td class="wide">{replica.dots.map(([vnode, count]) => `${writerOf(vnode, hosts)} ${count}`).join(', ')}</td>
@@ -51,7 +55,7 @@ export function ReplicaTable({ path }: { readonly path: string }) {
           ))}
         </>
       )}
-    </section>
+    </Card>
   )
 }
 

@@ -1,4 +1,3 @@
-import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { type StoredValue, textOf, valueFrom } from '../model/stored-value.ts'
 import { ConfirmButton } from './confirm-button.tsx'
@@ -12,12 +11,10 @@ interface EditorProps {
   /** Whether the new value replaces only the values that the page shows. */
   readonly isMerge?: boolean
   readonly store: (value: StoredValue) => Promise<void>
-  /** Further buttons, beside the one that opens the editor. */
-  readonly children?: ComponentChildren
 }
 
 /** Edits a value as text. */
-export function ValueEditor({ label, like, isMerge = false, store, children }: EditorProps) {
+export function ValueEditor({ label, like, isMerge = false, store }: EditorProps) {
   const [text, setText] = useState<string | undefined>()
   const field = useRef<HTMLTextAreaElement>(null)
   const isOpen = text !== undefined
@@ -25,15 +22,13 @@ export function ValueEditor({ label, like, isMerge = false, store, children }: E
     if (isOpen) field.current?.focus()
   }, [isOpen])
   const begin = textOf(like)?.text ?? (like.bytes.length === 0 ? '' : undefined)
+  if (begin === undefined) return null
   if (text === undefined)
     return (
       <p class="buttons">
-        {begin !== undefined && (
-          <button type="button" onClick={() => setText(begin)}>
-            {label}
-          </button>
-        )}
-        {children}
+        <button type="button" onClick={() => setText(begin)}>
+          {label}
+        </button>
       </p>
     )
   const value = valueFrom(text, like)
@@ -49,7 +44,7 @@ export function ValueEditor({ label, like, isMerge = false, store, children }: E
           onInput={event => setText(event.currentTarget.value)}
         />
       </label>
-      {begin?.includes('\r') === true && <p class="muted">Browsers change the ends of lines to a single line feed.</p>}
+      {begin.includes('\r') && <p class="muted">Browsers change the ends of lines to a single line feed.</p>}
       <Failure text={typeof value === 'string' && text !== '' ? value : undefined} />
       <p class="buttons">
         <ConfirmButton

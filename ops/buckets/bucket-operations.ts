@@ -6,7 +6,7 @@ import { badRequest, errorOf } from '../../api/client/errors.ts'
 import { jsonTextOf } from '../../api/json-text.ts'
 import { keyEncodings } from '../../api/key-text.ts'
 import type { Admin } from '../admin.ts'
-import { type Effect, operation, route } from '../operation.ts'
+import { type Effect, httpOperation, operation, route } from '../operation.ts'
 import { parameter } from '../parameter.ts'
 import { keyPartOf, type Members, textOf, valid } from '../request-members.ts'
 import { json, schema } from '../schema.ts'
@@ -82,6 +82,26 @@ export const bucketOperations = {
         handle: listBuckets
       })
     ]
+  }),
+  'bucket-list': httpOperation({
+    summary: 'The buckets that the caller may see, with their properties',
+    route: 'GET /api/v1/bucket-list',
+    tag: 'buckets',
+    right: 'reader',
+    parameters: { figures: parameter.flag('Add sizes, requests, and the buckets that only have keys; asks every host') },
+    reply: json('Buckets', {
+      buckets: objects({
+        bucket: text(),
+        properties: object({ ...propertySchemas, resizing }),
+        own: texts('Properties that were set'),
+        size: object({ keys: whole(), bytes: whole() }, 'For operators, and users who may read the whole bucket'),
+        requests: object({ minute: whole(), per_minute: list(whole()) }, 'As size, for the busiest buckets')
+      }),
+      defaults: object(propertySchemas),
+      coverage: number('Share of the partitions that were counted in time')
+    }),
+    errors: [400, 503],
+    handle: (admin, { figures }, { sender }) => admin.bucketList(sender, figures)
   }),
   'bucket-get': operation({
     summary: "A bucket's properties",

@@ -37,8 +37,15 @@ export class ClearAdmin {
   readonly #core: StoreCore
   readonly #describe: () => Promise<RingKeeperReply>
   readonly #removeProperties: (bucket: string) => Promise<void>
+  readonly #forgetSizes: () => void
 
-  constructor(core: StoreCore, describe: () => Promise<RingKeeperReply>, removeProperties: (bucket: string) => Promise<void>) {
+  constructor(
+    core: StoreCore,
+    describe: () => Promise<RingKeeperReply>,
+    removeProperties: (bucket: string) => Promise<void>,
+    forgetSizes: () => void
+  ) {
+    this.#forgetSizes = forgetSizes
     this.#core = core
     this.#describe = describe
     this.#removeProperties = removeProperties
@@ -60,7 +67,10 @@ export class ClearAdmin {
         this.#core.ask<ClearReply>(to as Ref<never>, order, clearStepMsMax).catch(faultOf)
       )
       progress = valid(step.after(await Promise.all(replies)))
-      if (isCleared(progress)) return { bucket, deleted: progress.deleted, cursor: null }
+      if (isCleared(progress)) {
+        this.#forgetSizes()
+        return { bucket, deleted: progress.deleted, cursor: null }
+      }
       if (cursor !== undefined) break
     }
     return { bucket, deleted: progress.deleted, cursor: Buffer.from(JSON.stringify([about, progress])).toString('base64url') }

@@ -54,6 +54,7 @@ export const keyOperations = {
           limit: parameter.whole(1, limits.listPageMax, keysPerPageDefault),
           strict: parameter.flag('Reply 503 instead of omitting a partition that does not answer'),
           values: parameter.flag(),
+          previews: parameter.flag('As values, with only the beginning of each value, its size, ttl and number of siblings'),
           timeout: describedAs(
             { ...whole('Milliseconds for the page'), minimum: 1, maximum: limits.requestTimeoutMsMax },
             parameter.text()

@@ -38,6 +38,7 @@ interface KeysParameters {
   readonly limit: number
   readonly strict: boolean
   readonly values: boolean
+  readonly previews: boolean
   readonly timeoutMs: number | undefined
   readonly encoding: 'utf8' | 'base64url'
 }
@@ -52,8 +53,10 @@ function keysQueryOf(query: Query): KeysParameters | Fault {
   const limit = wholeNumber('the parameter limit', query['limit'] ?? String(keysPerPageDefault), 1, limits.listPageMax)
   const strict = oneOf('the parameter strict', query['strict'] ?? 'false', ['true', 'false'])
   const values = oneOf('the parameter values', query['values'] ?? 'false', ['true', 'false'])
+  const previews = oneOf('the parameter previews', query['previews'] ?? 'false', ['true', 'false'])
   const encoding = oneOf('the parameter encoding', query['encoding'] ?? 'utf8', ['utf8', 'base64url'])
-  for (const checked of [limit, strict, values, encoding]) if (isFault(checked)) return checked
+  for (const checked of [limit, strict, values, previews, encoding]) if (isFault(checked)) return checked
+  if (values === 'true' && previews === 'true') return fault('bad_request', 'both values and previews are true: choose one')
   const bytesOf = (text: string): Buffer => Buffer.from(text, encoding === 'base64url' ? 'base64url' : 'utf8')
   for (const [name, text = ''] of [
     ['prefix', prefix],
@@ -71,17 +74,18 @@ function keysQueryOf(query: Query): KeysParameters | Fault {
     cursor,
     limit: limit as number,
     strict: strict === 'true',
-    values: values === 'true',
+    values: values === 'true' || previews === 'true',
+    previews: previews === 'true',
     timeoutMs,
     encoding: encoding as 'utf8' | 'base64url'
   }
 }
 
 /** @returns undefined if values are requested and the key was deleted or has expired */
-function shownPair(pair: KeysPage['pairs'][number], { values, encoding }: KeysParameters, nowMs: number): string | undefined {
+function shownPair(pair: KeysPage['pairs'][number], { values, previews, encoding }: KeysParameters, nowMs: number): string | undefined {
   const { key } = pair
   if (!values) return shownKey(key, encoding)
-  const members = listedMembers(pair.siblings, nowMs)
+  const members = listedMembers(pair.siblings, nowMs, previews)
   return members === undefined ? undefined : `{"key":${shownKey(key, encoding)},${members}}`
 }
 

@@ -178,6 +178,16 @@ t.test('keys: two pages without values, then one with them → it has the values
   t.same((await page(`&cursor=${second.cursor}&values=true`)).pairs, [{ key: 'c', value: 'c' }])
 })
 
+t.test('keys: previews → the beginning, size and expiry of the newest value, and the number of siblings', async t => {
+  const { ask } = await httpRig(t)
+  for (const value of ['old', 'x'.repeat(300)]) await ask('PUT', '/api/v1/buckets/b/keys/k', value, { 'content-type': 'text/plain' })
+  const beginning = Buffer.from('x'.repeat(120)).toString('base64')
+  t.same((await ask('GET', '/api/v1/buckets/b/keys?previews=true')).json().pairs, [
+    { key: 'k', beginning_base64: beginning, content_type: 'text/plain', bytes: 300, ttl: null, siblings: 2 }
+  ])
+  t.match(problemOf(await ask('GET', '/api/v1/buckets/b/keys?previews=true&values=true'))['detail'], /choose one/)
+})
+
 t.test('keys: a key that is not text → as an object, or in base64url', async t => {
   const { ask } = await httpRig(t)
   await ask('PUT', '/api/v1/buckets/b/keys/_wA?encoding=base64url', '{"x":1}', { 'content-type': 'application/json' })

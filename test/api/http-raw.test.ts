@@ -71,6 +71,7 @@ t.test('raw door: siblings → 300 as multipart/mixed, or as JSON if requested',
       `--${boundary}\r\nContent-Type: text/plain\r\nContent-Length: 16\r\n\r\none\r\n--carillon-\r\n--${boundary}--\r\n`
   )
   t.equal(mixed.headers['carillon-siblings'], '2')
+  t.match(mixed.headers['carillon-writers'], /^\d+@\d+,\d+@\d+$/)
   const json = await ask('GET', path, undefined, { accept: 'application/json' })
   t.equal(json.statusCode, 300)
   t.same(json.json().siblings, [{ value: { two: 2 } }, { value: 'one\r\n--carillon-', content_type: 'text/plain' }])

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
 import type { Act, Audit, Refusal } from '../../ops/audit/audit-trail.ts'
+import type { BucketList } from '../../ops/buckets/bucket-list.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 import { clusterToken, gateFor, userWith } from './user-tokens.ts'
 
@@ -55,6 +56,21 @@ t.test('a grant for a prefix → no other keys, by any way of naming them', asyn
   t.equal(await statusOf('GET', '/api/v1/buckets/orders/keys?prefix=eu-1'), 200)
   const refused = problemOf(await ask('GET', '/api/v1/store/us-1?bucket=orders', undefined, user.headers))
   t.match(refused, { code: 'forbidden', detail: /the user shop may not read orders\/us-1.*carillon grant shop orders/ })
+})
+
+t.test('the list of buckets → a user sees those of its grants, and figures only if a grant covers the whole bucket', async t => {
+  const user = await userWith('shop', 'writer', 'orders:eu-', '-config')
+  const { ask } = await httpRig(t, { settings, gate: gateFor(user) })
+  const admin = { authorization: `Bearer ${clusterToken}` }
+  await ask('PUT', '/api/v1/buckets/secret', { ttl: 60 }, admin)
+  for (const bucket of ['orders', 'config', 'other']) await ask('PUT', `/api/v1/store/k?bucket=${bucket}`, { value: 1 }, admin)
+  const listed = async (query: string, headers: Record<string, string>): Promise<readonly string[]> =>
+    (await ask('GET', `/api/v1/bucket-list${query}`, undefined, headers))
+      .json<BucketList>()
+      .buckets.map(({ bucket, own, size }) => [bucket, ...own, size?.keys ?? '-'].join(' '))
+  t.same(await listed('?figures=true', user.headers), ['config 1', 'orders -'])
+  t.same(await listed('?figures=true', admin), ['config 1', 'orders 1', 'other 1', 'secret ttl 0'])
+  t.same(await listed('', admin), ['secret ttl -'])
 })
 
 t.test('users over HTTP: added, granted, rotated, removed → the audit names who did it, and never a token', async t => {

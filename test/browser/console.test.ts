@@ -94,7 +94,7 @@ t.test('the console, followed by what a user sees', { skip: path === undefined &
     await large.getByText('store-eu-west-1c-017 does not reach store-eu-west-1a-030').waitFor()
     for (const [name, text] of [
       ['Load', 'Show 32 more clients'],
-      ['Data', 'store-eu-west-1a-099:session'],
+      ['Data', 'Show 375 more buckets'],
       ['Actors', 'vnode-8'],
       ['Moves and repair', 'Show 188 more jobs']
     ] as const) {

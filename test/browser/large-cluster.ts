@@ -5,6 +5,7 @@ import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { PlanShown } from '../../ops/plans/plan.ts'
 import type { ReachOfHosts, ReachShown } from '../../ops/reach/reach.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
+import { bucketDefaults } from '../../model/bucket-properties.ts'
 import { FigureHistory } from '../../model/history/figure-history.ts'
 import { figuresBetween, noTotals } from '../../model/history/host-totals.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
@@ -200,8 +201,11 @@ function answerTo({ pathname, searchParams }: URL): unknown {
       return { lines: [], more: false, hosts: names.map(host => ({ host, reached: true })) }
     case 'buckets':
       return { buckets: Array.from({ length: 400 }, (_, at) => `customer-sessions-${at}`) }
-    case 'buckets/default/keys':
-      return { keys: names.map(name => Buffer.from(`${name}:session`).toString('base64url')), cursor: 'next', coverage: 1 }
+    case 'bucket-list': {
+      const about = { properties: bucketDefaults, own: [], size: { keys: 1_234_567_890, bytes: 2 ** 42 } }
+      const buckets = Array.from({ length: 400 }, (_, at) => ({ bucket: `customer-sessions-${at}`, ...about }))
+      return { buckets, defaults: bucketDefaults }
+    }
     default:
       return {}
   }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { firstPlace, mayOperate, mayUse, namedBuckets, type Rights } from '../../console/model/rights.ts'
+import { firstPlace, mayOperate, mayUse, readablePrefixes, type Rights } from '../../console/model/rights.ts'
 
 const shop: Rights = { user: 'shop', role: 'writer', reads: ['orders:eu-', 'prices'], writes: ['orders:eu-'] }
 
@@ -15,7 +15,10 @@ t.test('rights: a grant for a prefix and one for a bucket → only their keys, a
     t.notOk(mayUse(shop, 'writes', bucket, key), `${bucket}, ${key}`)
   t.notOk(mayUse(shop, 'reads', 'prices2', 'tea'))
   t.same(firstPlace(shop), { bucket: 'orders', prefix: 'eu-' })
-  t.same(namedBuckets(shop), ['orders', 'prices'])
+  t.same(
+    ['orders', 'prices', 'order'].map(bucket => readablePrefixes(shop, bucket)),
+    [['eu-'], [''], []]
+  )
   t.notOk(mayOperate(shop))
 })
 
@@ -23,6 +26,8 @@ t.test('rights: the cluster’s token → everything; no answer yet → nothing'
   const all: Rights = { user: null, role: 'admin', reads: ['*'], writes: ['*'] }
   t.ok(mayOperate(all) && mayUse(all, 'writes', 'b', 'k'))
   t.same(firstPlace(all), { bucket: 'default', prefix: '' })
+  t.same(readablePrefixes(all, 'b'), [''])
   t.notOk(mayOperate(undefined) || mayUse(undefined, 'reads', 'b', 'k'))
   t.same(firstPlace(undefined), { bucket: 'default', prefix: '' })
+  t.same(readablePrefixes(undefined, 'b'), [])
 })

@@ -1,8 +1,10 @@
 import t from 'tap'
 import { multipartOf } from '../../api/http/raw-routes.ts'
+import { changesOf } from '../../console/model/bucket-changes.ts'
 import { packJson, spreadJson } from '../../console/model/json-layout.ts'
 import { encodedKey, keyText, shownKey } from '../../console/model/key-name.ts'
-import { hexText, partsOf, type StoredValue, textOf, valueFrom } from '../../console/model/stored-value.ts'
+import { differenceOf, hexText, partsOf, previewText, type StoredValue, textOf, typedJson, valueFrom } from '../../console/model/stored-value.ts'
+import { bucketDefaults } from '../../model/bucket-properties.ts'
 import fc from '../properties.ts'
 
 const valueOf = (text: string, contentType: string): StoredValue => ({ bytes: new TextEncoder().encode(text), contentType })
@@ -52,4 +54,37 @@ t.test('keys: any bytes → base64url and back; keys that are not text are shown
   t.equal(keyText('_wA'), undefined)
   t.equal(shownKey('_wA'), '_wA (base64url)')
   t.equal(shownKey(encodedKey('a\nb')), 'a\\nb')
+})
+
+t.test('a preview → one line of text, also if the cut splits a character; other bytes have none', async t => {
+  const preview = (bytes: Buffer, length: number, type: string) =>
+    previewText({ beginning_base64: bytes.toString('base64', 0, length), content_type: type, bytes: bytes.length, ttl: null, siblings: 1 })
+  t.equal(preview(Buffer.from('{ "a":\n 1 }'), 120, 'application/json'), '{"a":1}')
+  t.equal(preview(Buffer.from('a\n b🔔'), 7, 'text/plain'), 'a b…')
+  t.equal(preview(Buffer.from([0x89, 0x50, 0, 0, 0, 0]), 5, 'image/png'), undefined)
+})
+
+t.test('two siblings → the lines that only one has; without them, the rest is in the other, in order', async t => {
+  t.same(differenceOf(spreadJson('[1,2,3,4]'), spreadJson('[0,1,3]')), { added: new Set([2, 4]), missing: 1 })
+  const long = (line: string): string => `top\n${`${line}\n`.repeat(2_000)}end`
+  t.equal(differenceOf(long('a'), long('b')).added.size, 2_000)
+  const lines = fc.array(fc.constantFrom('a', 'b', 'c', ''), { minLength: 1 })
+  fc.assert(
+    fc.property(lines, lines, (own, others) => {
+      const { added, missing } = differenceOf(own.join('\n'), others.join('\n'))
+      const common = own.filter((_, at) => !added.has(at))
+      const found = others.reduce((count, line) => count + Number(common[count] === line), 0)
+      return found === common.length && missing === others.length - found
+    })
+  )
+})
+
+t.test('typed input → JSON as it is, with all its digits; anything else as a string', async t => {
+  t.same(['12345678901234567890', '"7"', 'a "b"', '1,"set":2'].map(typedJson), ['12345678901234567890', '"7"', '"a \\"b\\""', '"1,\\"set\\":2"'])
+})
+
+t.test('the form of properties → only what has changed; an emptied field resets; a preset replaces r and w', async t => {
+  const listed = { bucket: 'b', properties: { ...bucketDefaults, ttl: 60, r: 1 }, own: ['ttl', 'r'] }
+  t.strictSame(changesOf(listed, { ttl: '60', n: '', merge: '7', w: ' 2 ', r: '', rate: '1e3' }), { r: null, w: 2, rate: '1e3', merge: '7' })
+  t.strictSame(changesOf(listed, { preset: 'balanced', w: '2' }), { preset: 'balanced' })
 })
