@@ -2,14 +2,14 @@ import type { ChangeOrder, ChangeReply, DatacenterReply, GossipMessage } from '.
 import type { CompactionState } from '../actors/membership/host-protocol.ts'
 import type { RingKeeperMessage, RingKeeperReply } from '../actors/membership/ring-keeper-protocol.ts'
 import { propertiesOf } from '../actors/ring/bucket-table.ts'
-import { hostsOfAll, type HostView, type RingView } from '../actors/ring/ring-view.ts'
+import { hostsOfAll, type HostView, ownersOf, type RingView } from '../actors/ring/ring-view.ts'
 import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
 import type { StoreCore } from '../api/client/store-core.ts'
 import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../bus/bus.ts'
 import type { Access } from '../model/access/access.ts'
 import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
 import { fault } from '../model/fault.ts'
-import { bucketFault, keyFault, keyOf } from '../model/key.ts'
+import { bucketFault, keyFault, keyOf, partitionOf, positionOf } from '../model/key.ts'
 import { isGone } from '../model/membership.ts'
 import { wireOfCalm, wireRangeOf } from '../model/wire-version.ts'
 import { ActorAdmin } from './actors/actors.ts'
@@ -23,7 +23,7 @@ import { ClearAdmin } from './buckets/clears.ts'
 import { type BusiestOfHosts, busiestOfHosts } from './busiest/busiest.ts'
 import { type CheckupShown, checkupOf } from './cluster/checkup.ts'
 import { clocksShown } from './cluster/clock-offsets.ts'
-import { type ClusterShown, clusterShown, type RingShown, ringShown } from './cluster/cluster.ts'
+import { type ClusterShown, clusterShown, type PlaceShown, type RingShown, ringShown } from './cluster/cluster.ts'
 import { type OwedKeysPage, owedKeys, type ReplicationShown, replicationOf } from './cluster/replication.ts'
 import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
 import { askHost } from './host-questions.ts'
@@ -32,6 +32,7 @@ import { keysQueryOf, type KeysShown, type KeysWanted, pageJson } from './keys/k
 import { checkedLimit, type KeysPage } from './keys/keys.ts'
 import { listOverNats, OrderedKeys, type OrderedQuery } from './keys/ordered-keys.ts'
 import { LogAdmin } from './log/log.ts'
+import { type MovesShown, movesShown, transfersOf } from './plans/moves.ts'
 import { PlanAdmin, type PlanBrief } from './plans/plan.ts'
 import { ProfileAdmin } from './profile/profile.ts'
 import { type ReachOfHosts, reachOfHosts } from './reach/reach.ts'
@@ -144,6 +145,19 @@ export class Admin {
   async ring(): Promise<RingShown> {
     const { view } = await this.#describe()
     return ringShown(view)
+  }
+
+  async moves(): Promise<MovesShown> {
+    const { view } = await this.#describe()
+    return movesShown(view, await transfersOf(this.#core, view.moving === 0 ? [] : view.hosts, this.#surveyMs))
+  }
+
+  async place(bucket: string, key: Uint8Array): Promise<PlaceShown> {
+    const wrong = bucketFault(bucket) ?? keyFault(key.length)
+    if (wrong !== undefined) throw errorOf(wrong)
+    const { view, table, defaults } = await this.#describe()
+    const partition = partitionOf(positionOf(keyOf(bucket, key)), view.partitions)
+    return { partition, owners: ownersOf(view, partition, propertiesOf(table, bucket, defaults).n).map(({ name }) => name) }
   }
 
   /** @param host default: the door's own @throws {StoreError} no host has that name */

@@ -83,6 +83,8 @@ interface TransferState {
   isChecking: boolean
   nextRun: number
   pairs: number
+  /** Partitions that were fetched from at least one source. */
+  readonly copied: Set<number>
   hasArrived: boolean
   readonly budget: TransferBudget
   /** Whether a timer is set for when the budget allows the next page. */
@@ -119,6 +121,7 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
       isChecking: false,
       nextRun: 1,
       pairs: 0,
+      copied: new Set(),
       hasArrived: false,
       budget: new TransferBudget(),
       isHeld: false,
@@ -195,6 +198,7 @@ function plan(state: TransferState, context: TransferContext): void {
   state.arrival = arrival
   state.hasArrived = false
   state.pairs = 0
+  state.copied.clear()
   state.smallPages = 0
   for (const run of state.active.values()) rest(run, context)
   state.active.clear()
@@ -378,9 +382,10 @@ function replied(state: TransferState, run: Run, reply: VnodeReply, context: Tra
   }
 }
 
-function progressOf({ arrival, waiting, active, checks, pairs, budget, hasArrived }: TransferState): TransferStatus {
+function progressOf({ arrival, waiting, active, checks, pairs, copied, budget, hasArrived }: TransferState): TransferStatus {
   const runs = hasArrived ? 0 : waiting.length + active.size + checks.left
-  return { kind: 'transfer', arrival, runs, pairs, bytes: budget.bytes, bytesPerSecond: budget.measuredBytesPerSecond }
+  const { bytes, measuredBytesPerSecond: bytesPerSecond } = budget
+  return { kind: 'transfer', arrival, runs, pairs, bytes, bytesPerSecond, copied: [...copied] }
 }
 
 /** Starts the run over with the first page. */
@@ -408,6 +413,7 @@ function taken(state: TransferState, run: Run, upTo: Key | undefined, context: T
   }
   rest(run, context)
   state.active.delete(run.id)
+  state.copied.add(run.partition)
   proceed(state, context)
 }
 

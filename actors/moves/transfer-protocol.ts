@@ -17,4 +17,6 @@ export interface TransferStatus {
   readonly bytes: number
   /** Speed of the last transfer, without the time in which it was held up; 0 if none was measured. */
   readonly bytesPerSecond: number
+  /** Partitions that were fetched from at least one source. Hosts of an earlier release do not report them. */
+  readonly copied?: readonly number[]
 }

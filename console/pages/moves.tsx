@@ -1,12 +1,16 @@
+import { listed } from '../../api/wording.ts'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import { mayRemove } from '../../ops/cluster/host-remedies.ts'
 import type { PlanShown } from '../../ops/plans/plan.ts'
 import { mayOperate } from '../model/rights.ts'
 import { counted, oneLine } from '../model/text.ts'
+import { Card, Empty } from '../parts/card.tsx'
 import { ConfirmButton } from '../parts/confirm-button.tsx'
 import { JoinPreview } from '../parts/join-preview.tsx'
 import { Failure, PollNote } from '../parts/notes.tsx'
 import { PlanView } from '../parts/plan-view.tsx'
 import { RepairView } from '../parts/repair-view.tsx'
+import { MoveProgress, useMoves } from '../parts/ring-view.tsx'
 import { StageForm } from '../parts/stage-form.tsx'
 import { clusterPath, planPath, planTimeoutMs } from '../paths.ts'
 import { usePoll, refresh } from '../polling.ts'
@@ -22,15 +26,25 @@ export function MovesPage({ route: { query } }: { readonly route: Route }) {
   const rights = useRights()
   const cluster = usePoll<ClusterShown>(clusterPath)
   const plan = usePoll<{ readonly plan: PlanShown | null }>(planPath, { everyMs: planEveryMs, timeoutMs: planTimeoutMs })
+  const moving = useMoves()
   if (cluster.value === undefined) return <PollNote poll={cluster} what="the cluster" />
   const shown = plan.value?.plan ?? null
   return (
     <>
       <h1>Moves and repair</h1>
-      <section aria-labelledby="plan">
-        <h2 id="plan">Planned changes</h2>
+      {moving.moves.length > 0 && (
+        <Card title="Moving now">
+          <MoveProgress {...moving} />
+        </Card>
+      )}
+      <Card title="Planned changes">
         <Failure text={plan.failure === undefined ? undefined : `Can’t read the plan: ${plan.failure}.`} />
-        {shown === null ? <p>No change is planned.</p> : <PlanView plan={shown} />}
+        {shown !== null && <PlanView plan={shown} cluster={cluster.value} moves={moving.moves} />}
+        {plan.value?.plan === null && (
+          <Empty title="No change is planned.">
+            {mayOperate(rights) ? 'Plan one below to see the ring before and after it.' : 'Operators can plan one.'}
+          </Empty>
+        )}
         {mayOperate(rights) && (shown === null || shown.state === 'staged') && (
           <StageForm
             key={query.toString()}
@@ -40,7 +54,7 @@ export function MovesPage({ route: { query } }: { readonly route: Route }) {
             hasPlan={shown !== null}
           />
         )}
-      </section>
+      </Card>
       <DeadHosts cluster={cluster.value} />
       <JoinPreview cluster={cluster.value} />
       <RepairView />
@@ -52,14 +66,22 @@ export function MovesPage({ route: { query } }: { readonly route: Route }) {
 function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
   const down = cluster.hosts.filter(({ state }) => state === 'down')
   if (down.length === 0) return null
+  const removable = down.filter(host => mayRemove(cluster, host))
+  const needed = down.filter(host => !removable.includes(host)).map(({ name }) => oneLine(name, 64))
   return (
-    <section aria-labelledby="dead">
-      <h2 id="dead">Hosts that are down</h2>
-      <p>If a host returns, it catches up by itself. Remove it only if it is gone for good and no new host replaces it.</p>
+    <Card title="Hosts that are down">
+      <p>If a host returns, it catches up by itself. Replace or remove it only if it is gone for good.</p>
+      {needed.length > 0 && (
+        <p>
+          Too few hosts would remain without {listed(needed)}. Start a new host in the same zone with --newcomers wait and --join,
+          then plan the replacement above.
+        </p>
+      )}
       <div class="buttons">
-        {down.map(({ name, uid, partitions }) => (
+        {removable.map(({ name, uid, partitions }) => (
           <ConfirmButton
             key={uid}
+            isDanger
             label={`Remove ${oneLine(name, 64)}`}
             act={async () => {
               await post(`api/v1/hosts/${encodeURIComponent(name)}/removal`)
@@ -73,6 +95,6 @@ function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
           </ConfirmButton>
         ))}
       </div>
-    </section>
+    </Card>
   )
 }

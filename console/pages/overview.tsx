@@ -7,10 +7,12 @@ import { type Concern, presentHosts } from '../model/attention.ts'
 import { diskOf } from '../model/host-figures.ts'
 import type { HostChange } from '../model/host-changes.ts'
 import { oneLine, timeText, visible } from '../model/text.ts'
-import { Card } from '../parts/card.tsx'
+import { Card, Empty } from '../parts/card.tsx'
+import { HostName } from '../parts/host-name.tsx'
 import { HostTable } from '../parts/host-table.tsx'
 import { Badge, PollNote, SinceText } from '../parts/notes.tsx'
 import { reachPath, reachPolling, ReachView } from '../parts/reach-view.tsx'
+import { RingView } from '../parts/ring-view.tsx'
 import { clusterPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
 import { hostNow } from '../requests.ts'
@@ -32,32 +34,35 @@ export function OverviewPage({ route }: { readonly route: Route }) {
         {visible(sentence)}
       </h1>
       {concerns.length > 0 && (
-        <Card title="Needs attention">
+        <section aria-label="Needs attention">
           <ul class="concerns">
             {concerns.slice(0, concernsShown).map(concern => (
               <ConcernItem key={concern.title} concern={concern} />
             ))}
           </ul>
           {concerns.length > concernsShown && <p class="muted">And {concerns.length - concernsShown} more, less urgent.</p>}
-        </Card>
+        </section>
       )}
+      <RingView cluster={cluster.value} />
       <Card title="Hosts">
         <HostTable cluster={cluster.value} disks={watched.figures.flatMap(each => diskOf(each) ?? [])} />
       </Card>
-      <ReachView
-        poll={reach}
-        names={presentHosts(cluster.value).map(({ name }) => name)}
-        chosen={route.query.get('reach') ?? ''}
-      />
-      <Changes changes={changes} />
+      <div class="pair">
+        <ReachView
+          poll={reach}
+          names={presentHosts(cluster.value).map(({ name }) => name)}
+          chosen={route.query.get('reach') ?? ''}
+        />
+        <Changes changes={changes} />
+      </div>
     </>
   )
 }
 
-function ConcernItem({ concern: { level, title, since, cause, next, link } }: { readonly concern: Concern }) {
+export function ConcernItem({ concern: { level, title, since, cause, next, link } }: { readonly concern: Concern }) {
   return (
     <li class={level}>
-      <h3>{oneLine(title, 400)}</h3>
+      <h2>{oneLine(title, 400)}</h2>
       {since !== undefined && <SinceText since={since} />}
       <p>{visible(cause)}</p>
       <p>
@@ -78,13 +83,13 @@ function Changes({ changes }: { readonly changes: readonly HostChange[] }) {
   return (
     <Card title="Latest changes">
       {latest.length === 0 ? (
-        <p class="muted">No host has changed its state since this one started.</p>
+        <Empty title="No changes">No host has changed its state since this one started.</Empty>
       ) : (
         <ol class="changes">
           {latest.map(({ atMs, host, before, state }) => (
             <li key={`${atMs} ${host} ${state}`}>
               <time dateTime={new Date(atMs).toISOString()}>{timeText(atMs, nowMs)}</time>
-              <span>{oneLine(host)}</span>
+              <HostName name={host} />
               <span>
                 {before} → <Badge level={state === 'up' ? 'good' : state === 'down' ? 'bad' : 'warn'}>{state}</Badge>
               </span>

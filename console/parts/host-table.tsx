@@ -1,13 +1,12 @@
 import { useState } from 'preact/hooks'
+import { bytesText } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { Level } from '../model/attention.ts'
 import { diskLevel, type DiskUse } from '../model/host-figures.ts'
-import { mayOperate } from '../model/rights.ts'
 import { durationText, grouped, oneLine } from '../model/text.ts'
-import { useRights } from '../rights.ts'
-import { hashOf } from '../route.ts'
+import { HostName } from './host-name.tsx'
 import { Badge } from './notes.tsx'
-import { Table, useFirstOf } from './table.tsx'
+import { type SortedColumn, SortedTable } from './table.tsx'
 
 /** With more hosts than this, a filter field appears and only the first hosts are shown. */
 const unfilteredMax = 12
@@ -20,7 +19,6 @@ export function HostTable({ cluster, disks }: { readonly cluster: ClusterShown; 
   const hosts = cluster.hosts
     .filter(({ name, zone, dc, state }) => [name, zone, dc, state].some(text => text.toLowerCase().includes(wanted)))
     .toSorted((a, b) => Number(ill.has(b.name)) - Number(ill.has(a.name)))
-  const [shown, more] = useFirstOf(hosts, unfilteredMax, 'host')
   return (
     <>
       {cluster.hosts.length > unfilteredMax && <p>{statesWords(cluster.hosts)}</p>}
@@ -30,24 +28,7 @@ export function HostTable({ cluster, disks }: { readonly cluster: ClusterShown; 
           <input type="search" value={filter} onInput={event => setFilter(event.currentTarget.value)} />
         </label>
       )}
-      <Table
-        columns={[
-          'Host',
-          'State',
-          ['Datacenter', 'wide'],
-          ['Zone', 'wide'],
-          'Disk',
-          ['Replicas', 'wide number'],
-          ['Weight', 'wide number'],
-          ['Version', 'wide'],
-          ['Address', 'wide']
-        ]}
-      >
-        {shown.map(host => (
-          <HostRow key={host.uid} host={host} disk={disks.find(disk => disk.host === host.name)} />
-        ))}
-      </Table>
-      {more}
+      <SortedTable columns={columnsOf(disks)} rows={hosts} keyOf={({ uid }) => uid} noun="host" first={unfilteredMax} />
       {hosts.length === 0 && <p class="muted">No host matches.</p>}
     </>
   )
@@ -63,39 +44,40 @@ function statesWords(hosts: readonly HostShown[]): string {
     .join(', ')
 }
 
-function HostRow({ host, disk }: { readonly host: HostShown; readonly disk: DiskUse | undefined }) {
-  const { name, dc, zone, partitions, weight, version, http } = host
-  const [level, state] = stateOf(host)
-  const isOperator = mayOperate(useRights())
-  return (
-    <tr>
-      <th scope="row">
-        {isOperator ? <a href={hashOf('actors', { host: name })}>{oneLine(name, 64)}</a> : oneLine(name, 64)}
-        <small class="slim">
-          {oneLine(dc, 64)} / {oneLine(zone, 64)}
-        </small>
-      </th>
-      <td>
-        <Badge level={level}>{state}</Badge>
-      </td>
-      <td class="wide">{oneLine(dc, 64)}</td>
-      <td class="wide">{oneLine(zone, 64)}</td>
-      <td>{disk !== undefined && <Disk disk={disk} />}</td>
-      <td class="wide number">{grouped(partitions)}</td>
-      <td class="wide number">{weight}</td>
-      <td class="wide">{oneLine(version, 32)}</td>
-      <td class="wide">{oneLine(http.replace(/^https?:\/\//, ''), 80)}</td>
-    </tr>
-  )
+function columnsOf(disks: readonly DiskUse[]): SortedColumn<HostShown>[] {
+  const diskOf = ({ name }: HostShown) => disks.find(({ host }) => host === name)
+  const text = (heading: string, by: (host: HostShown) => string): SortedColumn<HostShown> => ({
+    heading,
+    kind: 'wide',
+    by,
+    cell: host => oneLine(by(host), 80)
+  })
+  return [
+    { heading: 'Host', by: ({ name }) => name, cell: ({ name }) => <HostName name={name} /> },
+    { heading: 'State', by: host => stateOf(host)[1], cell: host => <Badge level={stateOf(host)[0]}>{stateOf(host)[1]}</Badge> },
+    text('Zone', ({ dc, zone }) => `${dc} / ${zone}`),
+    { heading: 'Replicas', kind: 'wide number', by: host => host.partitions, cell: host => grouped(host.partitions) },
+    { heading: 'Weight', kind: 'wide number', by: host => host.weight, cell: host => host.weight },
+    {
+      heading: 'Files',
+      kind: 'wide number',
+      by: host => host.data_bytes ?? -1,
+      cell: ({ data_bytes: bytes }) => bytes !== undefined && bytesText(bytes)
+    },
+    { heading: 'Disk', kind: 'number', by: host => diskOf(host)?.share ?? -1, cell: host => <Disk disk={diskOf(host)} /> },
+    text('Version', ({ version }) => version),
+    text('Address', ({ http }) => http.replace(/^https?:\/\//, ''))
+  ]
 }
 
-function stateOf({ state, ready }: HostShown): readonly [Level | 'none', string] {
+export function stateOf({ state, ready }: HostShown): readonly [Level | 'none', string] {
   if (state === 'up') return ready === false ? ['bad', 'up, not ready'] : ['good', 'up']
   if (state === 'left' || state === 'removed') return ['none', state]
   return [state === 'down' ? 'bad' : 'warn', state]
 }
 
-function Disk({ disk }: { readonly disk: DiskUse }) {
+function Disk({ disk }: { readonly disk: DiskUse | undefined }) {
+  if (disk === undefined) return null
   const level = diskLevel(disk)
   const text = `${Math.floor(100 * disk.share)} % full`
   return (

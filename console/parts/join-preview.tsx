@@ -1,25 +1,23 @@
 import { useState } from 'preact/hooks'
-import type { ClusterShown, RingShown } from '../../ops/cluster/cluster.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import { joinEstimate } from '../model/plan-words.ts'
 import { counted, grouped } from '../model/text.ts'
-import { ringPath } from '../paths.ts'
-import { usePoll } from '../polling.ts'
+import { Card } from './card.tsx'
 import { NameOptions } from './name-options.tsx'
+import { useRing } from './ring-view.tsx'
 
-const ringEveryMs = 60_000
 const weightMax = 1_000
 
 /** Previews what a new host would take over, before that host exists. */
 export function JoinPreview({ cluster }: { readonly cluster: ClusterShown }) {
-  const ring = usePoll<RingShown>(ringPath, { everyMs: ringEveryMs }).value
+  const ring = useRing(cluster).value
   const [dc, setDc] = useState(cluster.datacenters[0] ?? '')
   const [weight, setWeight] = useState('1')
   if (ring === undefined) return null
   const amount = Number(weight)
   const estimate = amount > 0 && amount <= weightMax ? joinEstimate(cluster.hosts, dc, amount, ring) : undefined
   return (
-    <section aria-labelledby="join">
-      <h2 id="join">What a new host would take over</h2>
+    <Card title="What a new host would take over">
       <div class="controls">
         {cluster.datacenters.length > 1 && (
           <label>
@@ -51,6 +49,6 @@ export function JoinPreview({ cluster }: { readonly cluster: ClusterShown }) {
         A new host joins as soon as it starts. If you start it with --newcomers wait, its join can be staged above: then this page
         shows the bytes and the time before anything moves.
       </p>
-    </section>
+    </Card>
   )
 }

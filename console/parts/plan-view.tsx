@@ -1,72 +1,119 @@
 import { bytesText, percentOf } from '../../api/wording.ts'
-import type { PlanShown } from '../../ops/plans/plan.ts'
+import type { ClusterShown } from '../../ops/cluster/cluster.ts'
+import type { MoveShown } from '../../ops/plans/moves.ts'
+import type { ChangeStaged, PlanShown, StepShown } from '../../ops/plans/plan.ts'
 import { changeWords, marginWords } from '../model/plan-words.ts'
-import { counted, durationText, grouped, visible, oneLine } from '../model/text.ts'
+import { movesBetween, reachableHosts } from '../model/ring-layout.ts'
+import { counted, durationText, grouped, visible } from '../model/text.ts'
 import { clusterPath, planPath } from '../paths.ts'
 import { refresh } from '../polling.ts'
 import { post } from '../requests.ts'
+import { Tile } from './card.tsx'
 import { ConfirmButton } from './confirm-button.tsx'
-import { Table, useFirstOf } from './table.tsx'
+import { HostName } from './host-name.tsx'
+import { useRing } from './ring-view.tsx'
+import { Ring } from './ring.tsx'
+import { type SortedColumn, SortedTable } from './table.tsx'
 
-/** With more hosts than this, those that change most come first, and the others are shown on request. */
-const initialHosts = 12
+type Load = PlanShown['loads'][number]
+type ChangeRow = ChangeStaged & { readonly turn: number; readonly step: StepShown | undefined }
 
-/** How much each host holds before and after a plan. */
-function LoadTable({ loads }: { readonly loads: PlanShown['loads'] }) {
-  const change = ({ replicas_before: before, replicas_after: after }: PlanShown['loads'][number]): number =>
-    Math.abs(after - before)
-  const sorted = loads.length > initialHosts ? loads.toSorted((a, b) => change(b) - change(a)) : loads
-  const [shown, more] = useFirstOf(sorted, initialHosts, 'host')
-  return (
-    <Table
-      columns={['Host', ['Replicas now', 'number'], ['After', 'number'], ['Share now', 'wide number'], ['After', 'wide number']]}
-      below={more}
-    >
-      {shown.map(load => (
-        <tr key={load.host}>
-          <th scope="row">{oneLine(load.host, 64)}</th>
-          <td class="number">{grouped(load.replicas_before)}</td>
-          <td class="number">{grouped(load.replicas_after)}</td>
-          <td class="wide number">{percentOf(load.share_before)}</td>
-          <td class="wide number">{percentOf(load.share_after)}</td>
-        </tr>
-      ))}
-    </Table>
-  )
+const gainOf = (load: Load): number => load.replicas_after - load.replicas_before
+
+function loadColumn(heading: string, by: (load: Load) => number, text: (value: number) => string): SortedColumn<Load> {
+  return { heading, kind: text === percentOf ? 'wide number' : 'number', by, cell: load => text(by(load)) }
 }
+
+const loadColumns: readonly SortedColumn<Load>[] = [
+  { heading: 'Host', by: ({ host }) => host, cell: ({ host }) => <HostName name={host} /> },
+  loadColumn('Replicas now', load => load.replicas_before, grouped),
+  loadColumn('After', load => load.replicas_after, grouped),
+  loadColumn('Share now', load => load.share_before, percentOf),
+  loadColumn('Share after', load => load.share_after, percentOf)
+]
+
+function stepColumn(heading: string, by: (step: StepShown) => number, text: (value: number) => string): SortedColumn<ChangeRow> {
+  return {
+    heading,
+    kind: heading === 'Data' ? 'number' : 'wide number',
+    by: ({ step }) => (step === undefined ? 0 : by(step)),
+    cell: ({ step }) => step !== undefined && text(by(step))
+  }
+}
+
+const changeColumns: readonly SortedColumn<ChangeRow>[] = [
+  { heading: 'Change', by: ({ turn }) => turn, cell: changeWords },
+  { heading: 'Status', by: ({ stands }) => stands, cell: ({ stands }) => stands },
+  stepColumn('Replicas', step => step.replicas, grouped),
+  stepColumn('Data', step => Math.round(step.bytes), bytesText),
+  stepColumn('Time', step => step.seconds * 1_000, durationText)
+]
 
 const waitsShown = 10
 
+interface PlanProps {
+  readonly plan: PlanShown
+  readonly cluster: ClusterShown
+  /** The moves of the change that is running. */
+  readonly moves: readonly MoveShown[]
+}
+
 /** The staged or running plan, its effect, and what can be done with it. */
-export function PlanView({ plan }: { readonly plan: PlanShown }) {
+export function PlanView({ plan, cluster, moves }: PlanProps) {
   const { state, by, changes, steps, quorum_margin: margin, waits_for: waits } = plan
-  const words = changes.map(changeWords)
+  const rows = changes.map((change, turn) => ({
+    ...change,
+    turn,
+    step: steps.find(each => each.host === change.host && each.change === change.change)
+  }))
+  const loads = plan.loads.toSorted((one, other) => Math.abs(gainOf(other)) - Math.abs(gainOf(one)))
   return (
     <>
       <p>
         <strong>{{ staged: 'Staged: nothing has moved yet.', 'under way': 'Running.', paused: 'Paused.' }[state]}</strong>{' '}
         {by === 'autoscaler' ? 'The autoscaler made this plan. ' : ''}
-        {amountWords(plan)} <span class={margin < 0 ? 'failure' : ''}>{marginWords(margin)}</span>
+        <span class={margin < 0 ? 'failure' : ''}>{marginWords(margin)}</span>
       </p>
-      <Table columns={['Change', 'Status', ['Replicas', 'number'], ['Data', 'number'], ['Time', 'wide number']]}>
-        {changes.map((change, index) => {
-          const step = steps.find(each => each.host === change.host && each.change === change.change)
-          return (
-            <tr key={index}>
-              <th scope="row">{words[index]}</th>
-              <td>{change.stands}</td>
-              <td class="number">{step === undefined ? '' : grouped(step.replicas)}</td>
-              <td class="number">{step === undefined ? '' : bytesText(Math.round(step.bytes))}</td>
-              <td class="wide number">{step === undefined ? '' : durationText(step.seconds * 1_000)}</td>
-            </tr>
-          )
-        })}
-      </Table>
       {waits.slice(0, waitsShown).map(text => (
         <p key={text}>Waits for {visible(text)}.</p>
       ))}
-      <PlanButtons plan={plan} words={words} />
-      <LoadTable loads={plan.loads} />
+      <div class="plan">
+        <BeforeAndAfter plan={plan} cluster={cluster} moves={moves} />
+        <div class="tiles">
+          <Tile title="Replicas to move" value={grouped(plan.replicas_to_move)} />
+          <Tile title="Data to move" value={bytesText(Math.round(plan.bytes_to_move))}>
+            <small>{plan.bytes_are_exact ? 'counted' : 'estimated from samples'}</small>
+          </Tile>
+          <Tile title="Expected time" value={durationText(plan.seconds_expected * 1_000)}>
+            <small>
+              at {bytesText(Math.round(plan.bytes_per_second))}/s a host, {plan.rate === 'throttle' ? 'the limit' : plan.rate}
+            </small>
+          </Tile>
+        </div>
+      </div>
+      <SortedTable columns={changeColumns} rows={rows} keyOf={({ turn }) => turn} noun="change" />
+      <PlanButtons plan={plan} words={changes.map(changeWords)} />
+      <SortedTable columns={loadColumns} rows={loads} keyOf={({ host }) => host} noun="host" />
+    </>
+  )
+}
+
+function BeforeAndAfter({ plan: { owners_after: after }, cluster, moves }: PlanProps) {
+  const before = useRing(cluster).value?.owners
+  if (before === undefined || after === undefined) return null
+  const reachable = reachableHosts(cluster)
+  return (
+    <>
+      <figure>
+        <Ring label="The ring now" owners={before} reachable={reachable} moves={movesBetween(before, after, moves)} />
+        <figcaption>
+          Now <small>Marks inside show new owners, and grow once copied.</small>
+        </figcaption>
+      </figure>
+      <figure>
+        <Ring label="The ring after the plan" owners={after} reachable={reachable} />
+        <figcaption>After the plan</figcaption>
+      </figure>
     </>
   )
 }

@@ -5,6 +5,8 @@ import { oneLine, timeText } from '../model/text.ts'
 import { type Polled, usePoll } from '../polling.ts'
 import { hostNow } from '../requests.ts'
 import { go, hashOf } from '../route.ts'
+import { Card } from './card.tsx'
+import { HostName } from './host-name.tsx'
 import { NameOptions } from './name-options.tsx'
 import { Badge, PollNote } from './notes.tsx'
 import { Table } from './table.tsx'
@@ -28,8 +30,7 @@ export function ReachView({ poll, names, chosen }: ReachProps) {
   const troubles = reach === undefined ? [] : reachTroubles(reach)
   if (names.length < 2) return null
   return (
-    <section aria-labelledby="reach">
-      <h2 id="reach">Who reaches whom</h2>
+    <Card title="Who reaches whom">
       <PollNote poll={poll} what="who reaches whom" />
       {reach !== undefined && <p>{reachSentence(reach)}</p>}
       {reach !== undefined && names.length <= tableHostsMax && <ReachTable reach={reach} names={names} />}
@@ -51,7 +52,7 @@ export function ReachView({ poll, names, chosen }: ReachProps) {
         </select>
       </label>
       {names.includes(chosen) && <Connections host={chosen} />}
-    </section>
+    </Card>
   )
 }
 
@@ -77,7 +78,9 @@ function ReachTable({ reach, names }: { readonly reach: ReachOfHosts; readonly n
         <tbody>
           {names.map(from => (
             <tr key={from}>
-              <th scope="row">{oneLine(from, 64)}</th>
+              <th scope="row">
+                <HostName name={from} />
+              </th>
               {names.map(to => (
                 <td key={to}>{from !== to && <Cell cell={cellBetween(from, to)} />}</td>
               ))}
@@ -103,7 +106,9 @@ function Connections({ host }: { readonly host: string }) {
           .toSorted((one, other) => rank(one) - rank(other))
           .map(({ to, probes, route, links }) => (
             <tr key={to}>
-              <th scope="row">{oneLine(to, 64)}</th>
+              <th scope="row">
+                <HostName name={to} />
+              </th>
               <State good="directly" connected={probes} />
               <State good="open" connected={route} />
               <State good="open" connected={links} />

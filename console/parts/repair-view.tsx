@@ -1,17 +1,26 @@
 import { useState } from 'preact/hooks'
 import { RepairProgress } from '../../ops/repair/repair-progress.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
-import { counted, grouped, oneLine } from '../model/text.ts'
-import { figureWords, notableWork, waitWords, workSentence, workWords } from '../model/work-words.ts'
+import { counted, grouped } from '../model/text.ts'
+import { figureWords, notableWork, waitWords, type WorkRow, workSentence, workWords } from '../model/work-words.ts'
 import { workPath } from '../paths.ts'
 import { refresh, usePoll } from '../polling.ts'
 import { post } from '../requests.ts'
+import { Card } from './card.tsx'
 import { ConfirmButton } from './confirm-button.tsx'
+import { HostName } from './host-name.tsx'
 import { PollNote } from './notes.tsx'
-import { Table, useFirstOf } from './table.tsx'
+import { type SortedColumn, SortedTable } from './table.tsx'
 
-const initialRows = 12
 const rowsMax = 200
+
+const columns: readonly SortedColumn<WorkRow>[] = [
+  { heading: 'Host', by: ({ host }) => host, cell: ({ host }) => <HostName name={host} /> },
+  { heading: 'Job', by: ({ item }) => workWords(item), cell: ({ item }) => workWords(item) },
+  { heading: 'State', by: waitWords, cell: waitWords },
+  { heading: 'Current or last run', kind: 'wide', cell: ({ item }) => figureWords(item) },
+  { heading: 'Restarted', kind: 'wide number', by: ({ item }) => item.lost, cell: ({ item }) => grouped(item.lost) }
+]
 
 /** The repair work of all hosts, and a button to start it immediately. */
 export function RepairView() {
@@ -23,41 +32,28 @@ export function RepairView() {
   }
   const { value } = work
   const rows = value === undefined ? [] : notableWork(value)
-  const [shown, more] = useFirstOf(rows.slice(0, rowsMax), initialRows, 'job')
+  const button = (
+    <ConfirmButton label="Repair now" act={begin}>
+      <p>
+        Every host compares its replicas with those of the others, repairs what differs, and delivers the writes that it keeps for
+        others. Hosts also do this by themselves, several times a minute.
+      </p>
+    </ConfirmButton>
+  )
   return (
-    <section aria-labelledby="repair">
-      <h2 id="repair">Repair</h2>
+    <Card title="Repair" actions={button}>
       <PollNote poll={work} what="the repair work" />
       {value !== undefined && <p>{workSentence(value)}</p>}
       {value !== undefined && progress !== undefined && <Progress progress={progress} work={value} />}
-      <p class="buttons">
-        <ConfirmButton label="Repair now" act={begin}>
-          <p>
-            Every host compares its replicas with those of the others, repairs what differs, and delivers the writes that it keeps
-            for others. Hosts also do this by themselves, several times a minute.
-          </p>
-        </ConfirmButton>
-      </p>
       {rows.length > 0 && (
-        <Table columns={['Host', 'Job', 'State', ['Current or last run', 'wide'], ['Restarted', 'wide number']]}>
-          {shown.map(row => (
-            <tr key={`${row.host} ${row.item.job}`}>
-              <th scope="row">{oneLine(row.host, 64)}</th>
-              <td>{workWords(row.item)}</td>
-              <td>{waitWords(row)}</td>
-              <td class="wide">{figureWords(row.item)}</td>
-              <td class="wide number">{grouped(row.item.lost)}</td>
-            </tr>
-          ))}
-        </Table>
+        <SortedTable columns={columns} rows={rows.slice(0, rowsMax)} keyOf={row => `${row.host} ${row.item.job}`} noun="job" />
       )}
-      {more}
-      {rows.length > rowsMax && more === null && (
+      {rows.length > rowsMax && (
         <p class="muted">
-          The first {rowsMax} of {grouped(rows.length)} jobs are shown.
+          The first {rowsMax} of {grouped(rows.length)} jobs are listed.
         </p>
       )}
-    </section>
+    </Card>
   )
 }
 

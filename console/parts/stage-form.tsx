@@ -48,7 +48,7 @@ export function StageForm({ cluster, change: first, host: firstHost, hasPlan }: 
     })
   }
   return (
-    <form class="panel" onSubmit={submit}>
+    <form class="stage" onSubmit={submit}>
       <div class="controls">
         <label>
           {hasPlan ? 'Add a change' : 'Plan a change'}

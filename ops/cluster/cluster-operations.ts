@@ -70,6 +70,17 @@ export const clusterOperations = {
     reply: json('Ring', { epoch: text(), partitions: whole(), replicas: whole(), owners: list(texts()) }),
     handle: admin => admin.ring()
   }),
+  moves: operation({
+    summary: 'The replicas that are moving, and which of them are copied',
+    route: 'GET /api/v1/ring/moves',
+    right: 'reader',
+    effect: 'reads',
+    reply: json('Moves', {
+      moves: objects({ partition: whole(), host: text(), copied: flag() }),
+      bytes: whole('Fetched so far')
+    }),
+    handle: admin => admin.moves()
+  }),
   events: httpOperation({
     summary: 'Changes of the cluster as server-sent events',
     route: 'GET /api/v1/events',

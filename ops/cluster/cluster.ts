@@ -62,6 +62,13 @@ export interface RingShown {
   readonly owners: readonly (readonly string[])[]
 }
 
+/** Where a key belongs, whether or not it exists. */
+export interface PlaceShown {
+  readonly partition: number
+  /** Host names in order of preference, as many as the bucket has replicas. */
+  readonly owners: readonly string[]
+}
+
 export function ringShown(view: RingView): RingShown {
   const names = view.hosts.map(host => host.name)
   return {

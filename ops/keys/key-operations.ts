@@ -71,6 +71,17 @@ export const keyOperations = {
       })
     ]
   }),
+  place: operation({
+    summary: 'The partition and the owners of a key',
+    route: 'GET /api/v1/buckets/:bucket/place',
+    tag: 'buckets',
+    right: 'bucket',
+    effect: 'reads',
+    parameters: { bucket: bucketName, key: parameter.requiredText('The key, as text') },
+    reply: json('Place', { partition: whole(), owners: schema.texts('In order of preference') }),
+    errors: [400],
+    handle: (admin, { bucket, key }) => admin.place(bucket, valid(keyBytesOf(key, 'utf8')))
+  }),
   explain: operation({
     summary: 'What each replica holds for a key',
     right: 'operator',

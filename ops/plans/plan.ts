@@ -1,7 +1,6 @@
 import type { GossipMessage, PlanOrder, PlanReply, WantedChange } from '../../actors/membership/gossip-protocol.ts'
 import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
-import type { TransferStatus } from '../../actors/moves/transfer-protocol.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
@@ -11,9 +10,10 @@ import { type Gain, type Preview, previewOf } from '../../model/plan-preview.ts'
 import type { StagedChange } from '../../model/staged-plan.ts'
 import { isWhole } from '../../model/value-checks.ts'
 import { type PartitionSize, sizesOf } from '../buckets/partition-sizes.ts'
-import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
+import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { checkMembers, type Members } from '../request-members.ts'
+import { type HostTransfer, transfersOf } from './moves.ts'
 
 /** One change of a plan, with host names. */
 export interface ChangeStaged {
@@ -59,6 +59,8 @@ export interface PlanShown extends PlanBrief {
     readonly share_before: number
     readonly share_after: number
   }[]
+  /** Preference list of each partition after the plan. Hosts of an earlier release do not report it. */
+  readonly owners_after?: readonly (readonly string[])[]
   /** Remaining steps, in order. */
   readonly steps: readonly StepShown[]
   readonly replicas_to_move: number
@@ -144,24 +146,9 @@ export class PlanAdmin {
     const partitions = new Set(preview.steps.flatMap(({ gains }) => gains.map(({ partition }) => partition)))
     const [sizes, transfers] = await Promise.all([
       sizesOf(this.#core, view, table, partitions, this.#timeoutMs),
-      this.#transfers(view)
+      transfersOf(this.#core, view.hosts, this.#timeoutMs)
     ])
     return { ...brief, ...figuresOf(reply, preview, sizes, transfers, brief.throttle) }
-  }
-
-  async #transfers(view: RingView): Promise<readonly (TransferStatus & { readonly host: string })[]> {
-    const transfers = await Promise.all(
-      view.hosts.map(async ({ name }) => {
-        const to = refTo(addressOf(threadAddressOf(name, 'system'), 'transfer-agent'))
-        try {
-          return { host: name, ...(await this.#core.ask<TransferStatus>(to, { kind: 'describe-transfer' }, this.#timeoutMs)) }
-        } catch (error) {
-          if (error instanceof StoreError) return undefined
-          throw error
-        }
-      })
-    )
-    return transfers.filter(each => each !== undefined)
   }
 }
 
@@ -195,7 +182,7 @@ function figuresOf(
   { members }: PlanState,
   { steps, loads, margin, before, after }: Preview,
   sizes: ReadonlyMap<number, PartitionSize>,
-  transfers: readonly (TransferStatus & { readonly host: string })[],
+  transfers: readonly HostTransfer[],
   throttle: number
 ): Omit<PlanShown, keyof PlanBrief> {
   const measured = transfers.map(({ bytesPerSecond }) => bytesPerSecond).filter(each => each > 0)
@@ -232,6 +219,7 @@ function figuresOf(
       share_before: round(load.before / allBefore),
       share_after: round(load.after / allAfter)
     })),
+    owners_after: after.owners,
     steps: shown,
     replicas_to_move: shown.reduce((sum, { replicas }) => sum + replicas, 0),
     bytes_to_move: shown.reduce((sum, { bytes }) => sum + bytes, 0),

@@ -1,5 +1,8 @@
 import t from 'tap'
+import type { RingView } from '../../actors/ring/ring-view.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
+import { arrivalOf } from '../../model/ring-change.ts'
+import { movesShown } from '../../ops/plans/moves.ts'
 import { withHostChanges } from '../actors/host-views.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 
@@ -180,7 +183,8 @@ t.test('keys: two pages without values, then one with them → it has the values
 
 t.test('keys: previews → the beginning, size and expiry of the newest value, and the number of siblings', async t => {
   const { ask } = await httpRig(t)
-  for (const value of ['old', 'x'.repeat(300)]) await ask('PUT', '/api/v1/buckets/b/keys/k', value, { 'content-type': 'text/plain' })
+  for (const value of ['old', 'x'.repeat(300)])
+    await ask('PUT', '/api/v1/buckets/b/keys/k', value, { 'content-type': 'text/plain' })
   const beginning = Buffer.from('x'.repeat(120)).toString('base64')
   t.same((await ask('GET', '/api/v1/buckets/b/keys?previews=true')).json().pairs, [
     { key: 'k', beginning_base64: beginning, content_type: 'text/plain', bytes: 300, ttl: null, siblings: 2 }
@@ -315,4 +319,32 @@ t.test('openapi: the document → names every route; its page → loads nothing 
   })
   t.match((await ask('GET', '/docs/static/swagger-ui.css')).headers, { 'content-type': /^text\/css/ })
   t.match((await ask('GET', '/docs/nothing')).headers, { 'content-type': /^application\/problem\+json/ })
+})
+
+t.test('the place of a key → the partition and the owners that explain names; a bad key or bucket is refused', async t => {
+  const { ask } = await httpRig(t)
+  const { partition, preference } = (await ask('GET', '/api/v1/explain/carts/a%2Fb%20%C3%A4')).json()
+  const owners = preference.map(({ host }: { readonly host: string }) => host)
+  t.strictSame((await ask('GET', '/api/v1/buckets/carts/place?key=a%2Fb+%C3%A4')).json(), { partition, owners })
+  for (const path of ['carts/place', 'carts/place?key=', 'no%20name/place?key=k'])
+    t.equal((await ask('GET', `/api/v1/buckets/${path}`)).statusCode, 400, path)
+  t.strictSame((await ask('GET', '/api/v1/ring/moves')).json(), { moves: [], bytes: 0 })
+})
+
+t.test('the ring changes → a move is copied if its host says so or has arrived, but not for an earlier change', async t => {
+  const arrival = arrivalOf('0000abcd', 7)
+  const hosts = ['a', 'b', 'c', 'd'].map(name => ({ name, arrived: name === 'd' ? arrival : '' }))
+  const rings = { owners: [[0], [0], [0], [0], [0]], future: [[0], [1], [1], [2], [3]] }
+  const view = { epoch: '0000abcd', moving: 7, hosts, ...rings } as unknown as RingView
+  const status = { kind: 'transfer', runs: 1, pairs: 1, bytes: 10, bytesPerSecond: 0 } as const
+  const { moves, bytes } = movesShown(view, [
+    { ...status, host: 'b', arrival, copied: [2] },
+    { ...status, host: 'c', arrival: 'earlier', copied: [3] },
+    { ...status, host: 'd', arrival }
+  ])
+  t.strictSame(
+    moves.map(({ partition, host, copied }) => `${partition} ${host} ${copied}`),
+    ['1 b false', '2 b true', '3 c false', '4 d true']
+  )
+  t.equal(bytes, 20)
 })

@@ -171,7 +171,9 @@ function plan(): { readonly plan: PlanShown } {
   const pace = { seconds_expected: 14_000, bytes_per_second: 2 ** 26, rate: 'assumed' as const }
   const amount = { quorum_margin: 1, replicas_to_move: 480, bytes_to_move: 2 ** 40, bytes_are_exact: false, throttle: 0 }
   const about = { id: 1, keeper: names[5]!, by: 'operator' as const, state: 'staged' as const, waits_for: [] }
-  return { plan: { ...about, changes, loads, steps, ...amount, ...pace } as unknown as PlanShown }
+  return {
+    plan: { ...about, changes, loads, steps, owners_after: ring.owners.toReversed(), ...amount, ...pace } as unknown as PlanShown
+  }
 }
 
 function answerTo({ pathname, searchParams }: URL): unknown {
@@ -183,6 +185,8 @@ function answerTo({ pathname, searchParams }: URL): unknown {
       return cluster
     case 'ring':
       return ring
+    case 'ring/moves':
+      return { moves: [], bytes: 0 }
     case 'history':
       return historyOf(host, Number(searchParams.get('samples') ?? 360))
     case 'actors':

@@ -1,7 +1,43 @@
+import type { Page } from 'playwright-core'
+import type { RingShown } from '../../ops/cluster/cluster.ts'
+import type { Explanation } from '../../ops/keys/explain.ts'
 import { type Steps, visit } from './browser-rig.ts'
 
+const ringIn = (page: Page) => page.getByRole('region', { name: 'Ring', exact: true })
+
 export const ringSteps: Steps = {
-  async healthy(t, { page }) {
+  async healthy(t, { page, api }) {
+    await t.test('the ring → the keyboard names the owners of each partition, and a typed key is pointed at', async t => {
+      await visit(page, 'Overview')
+      const ring = ringIn(page)
+      await ring.getByText('32 partitions have all their replicas').waitFor()
+      const { owners } = (await (await api('GET', 'ring')).json()) as RingShown
+      const pointsAt = (partition: number) =>
+        ring.locator(`[aria-valuetext="Partition ${partition}: ${owners[partition]!.join(', ')}"]`).waitFor()
+      await ring.getByRole('button', { name: 'By number' }).press('Enter')
+      await ring.getByRole('slider').press('End')
+      await pointsAt(31)
+      await page.keyboard.press('ArrowLeft')
+      await pointsAt(30)
+      await ring.getByRole('button', { name: 'By owner' }).press('Enter')
+      const { partition } = (await (await api('GET', 'explain/carts/alice')).json()) as Explanation
+      await ring.getByLabel('In bucket').fill('carts')
+      await ring.getByLabel('Find the place of a key').fill('alice')
+      await ring.getByRole('link', { name: 'Open the key' }).waitFor()
+      await pointsAt(partition)
+      t.same(await ring.getByRole('link', { name: /^host-/ }).allInnerTexts(), owners[partition])
+      await ring.getByLabel('In bucket').fill('no name')
+      await ring.getByText('is not a valid bucket name').waitFor()
+    })
+
+    await t.test('a click on a heading → the hosts are sorted by it', async t => {
+      const hosts = page.getByRole('region', { name: 'Hosts', exact: true })
+      await hosts.getByRole('button', { name: 'Host', exact: true }).click()
+      await hosts.locator('[aria-sort=ascending]').getByRole('button').click()
+      await hosts.locator('[aria-sort=descending]').waitFor()
+      t.same(await hosts.getByRole('rowheader').allInnerTexts(), ['host-3', 'host-2', 'host-1'])
+    })
+
     await t.test('a change of the ring → what a join would move, and a staged change, which is aborted', async t => {
       await visit(page, 'Moves and repair')
       await page.getByText('About 24 replicas of 96 would move to it').waitFor()
@@ -9,6 +45,9 @@ export const ringSteps: Steps = {
       await page.getByRole('combobox', { name: 'Host', exact: true }).selectOption('host-2')
       await page.getByRole('button', { name: 'Show its effect' }).click()
       await page.getByRole('row', { name: /host-2 gets the weight 2/ }).waitFor()
+      for (const name of ['The ring now', 'The ring after the plan']) await page.getByRole('slider', { name }).waitFor()
+      await page.getByRole('group', { name: 'Data to move' }).getByText('0 B').waitFor()
+      await page.getByRole('group', { name: 'Expected time' }).getByText('4 s').waitFor()
       await page.getByRole('button', { name: 'Abort the plan' }).click()
       await page.getByRole('dialog').getByText('Nothing has moved.').waitFor()
       await page.getByRole('dialog').getByRole('button', { name: 'Abort the plan' }).click()
@@ -27,6 +66,14 @@ export const ringSteps: Steps = {
   },
 
   async restricted(t, { writer }) {
+    await t.test('a writer types a key → its place in the writer’s own bucket, and a refusal for another bucket', async () => {
+      await visit(writer, 'Overview')
+      await writer.getByLabel('Find the place of a key').fill('eu-1')
+      await ringIn(writer).getByRole('link', { name: 'Open the key' }).waitFor()
+      await writer.getByLabel('In bucket').fill('salaries')
+      await ringIn(writer).getByRole('alert').getByText('may not read').waitFor()
+    })
+
     await t.test('a writer → neither repair nor a change of the ring is offered', async t => {
       await visit(writer, 'Moves and repair')
       t.ok(await writer.getByRole('button', { name: 'Repair now' }).isDisabled())
@@ -35,12 +82,29 @@ export const ringSteps: Steps = {
   },
 
   async frozen(t, { page }) {
-    await t.test('a host is frozen → the first sentence names it, and the list says since when, why, and what to do', async () => {
-      await visit(page, 'Overview')
-      await page.getByRole('heading', { name: 'host-3 is down, but every key can still be read and written.' }).waitFor()
-      const item = page.getByRole('listitem').filter({ has: page.getByRole('heading', { name: 'host-3 is down' }) })
-      await item.getByText(/since \d\d:\d\d:\d\d/).waitFor()
-      await item.getByText(/Next: Start it again/).waitFor()
+    await t.test(
+      'a host is frozen → the first sentence names it, and the list says since when, why, and what to do',
+      async () => {
+        await visit(page, 'Overview')
+        await page.getByRole('heading', { name: 'host-3 is down, but every key can still be read and written.' }).waitFor()
+        const item = page.getByRole('listitem').filter({ has: page.getByRole('heading', { name: 'host-3 is down' }) })
+        await item.getByText(/since \d\d:\d\d:\d\d/).waitFor()
+        await item.getByText(/Next: Start it again/).waitFor()
+      }
+    )
+
+    await t.test('a host is frozen → the ring marks it, and counts the partitions that lack a replica', async () => {
+      const ring = ringIn(page)
+      await ring.getByText('32 partitions lack a replica').waitFor()
+      await ring.getByRole('button', { name: 'host-3 is away' }).waitFor()
+      await ring.getByRole('slider').press('Home')
+      await ring.locator('[aria-valuetext*="host-3 (away)"]').waitFor()
+    })
+
+    await t.test('one of three hosts is down → its replacement is advised, and its removal is not offered', async t => {
+      await visit(page, 'Moves and repair')
+      await page.getByText('Too few hosts would remain without host-3').waitFor()
+      t.equal(await page.getByRole('button', { name: 'Remove host-3' }).count(), 0)
     })
   }
 }
