@@ -41,11 +41,16 @@ its server cannot name the others.
 export async function commandDocument(): Promise<string> {
   // No command runs, so none uses the terminal.
   const program = await wholeProgram(allCommands, {} as Terminal)
-  const commands = leafCommands(program).map(([name, command]) => `| \`${usageOf(name, command)}\` | ${command.summary()} |`)
+  const rowsOf = (group: string): string[] =>
+    leafCommands(program)
+      .filter(([name]) => allCommands.find(entry => entry.name === name.split(' ')[0])?.group === group)
+      .map(([name, command]) => `| \`${usageOf(name, command)}\` | ${command.summary()} |`)
+  const commands = [...new Set(allCommands.map(({ group }) => group))].flatMap(group => [`| **${group}** | |`, ...rowsOf(group)])
   return `${[
     introduction,
     '## Commands',
     ['| command | what it does |', '|---|---|', ...commands].join('\n'),
+    '`del`, `ls` (for `keys`), `bucket list` and `version` work, too.',
     '## Connection',
     `For every command that talks to a cluster. Flags override the environment. Files may be UTF-8 or UTF-16.`,
     optionTable(addConnectionOptions(new Command())),

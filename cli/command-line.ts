@@ -3,10 +3,13 @@ import { type CommandNeeds, explainNeeds } from './connection/command-needs.ts'
 import { sentenceOf } from './text/sentence.ts'
 import { CommandFailure, done, failed, usage, UsageError, type Status, type Terminal } from './terminal.ts'
 import { wrapped } from './text/wrapping.ts'
+import { hintFor, withoutAliases } from './typed-words.ts'
 
 /** A command's name and summary, for the list. Its module, with options and action, is loaded when the command is called. */
 export interface CommandEntry {
   readonly name: string
+  /** The heading under which `--help` lists it. */
+  readonly group: string
   readonly summary: string
   /** Undefined for commands that do not ask a cluster. */
   readonly needs?: CommandNeeds
@@ -27,15 +30,16 @@ export interface CommandModule {
 
 /**
  * Run one command line.
- * @param words the words after `carillon`
+ * @param typed the words after `carillon`
  * @returns the exit status
  */
 export async function runCommandLine(
-  words: readonly string[],
+  typed: readonly string[],
   entries: readonly CommandEntry[],
   version: string,
   terminal: Terminal
 ): Promise<Status> {
+  const words = withoutAliases(typed)
   const texts: Promise<void>[] = []
   try {
     const program = await programOf(words, entries, version, terminal, texts)
@@ -68,6 +72,7 @@ async function programOf(
     .usage('COMMAND [options]')
     .version(version, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
+    .commandsGroup('Help:')
     .helpCommand('help [command]', 'print the help of a command')
     .exitOverride()
     .configureHelp({ helpWidth })
@@ -77,14 +82,16 @@ async function programOf(
       getOutHasColors: () => terminal.output.isColoured,
       getErrHasColors: () => terminal.errors.isColoured
     })
+  refuseUnknown(program, '')
   const called = calledCommand(words)
   for (const entry of entries) {
-    const command = program.command(entry.name).summary(entry.summary).description(entry.summary)
+    const command = program.command(entry.name).summary(entry.summary).description(entry.summary).helpGroup(`${entry.group}:`)
     // Copies the program's settings. Without them, a usage error in a subcommand would end the process.
     command.copyInheritedSettings(program)
     if (entry.name !== called) continue
     const module = await entry.load()
     module.define(command, terminal)
+    refuseUnknown(command, `${entry.name} `)
     addNotes(command, module.notes, helpWidth)
     await explainNeeds(command, entry.needs)
     if (entry.isPrivate === true) terminal.output.makePrivate?.()
@@ -94,6 +101,18 @@ async function programOf(
     throw new CommanderError(usage, 'carillon.noCommand', '')
   }
   return program
+}
+
+/** Replaces Commander's suggestions, which go by spelling alone: they take `create` for `reset`. */
+function refuseUnknown(command: Command, prefix: string): void {
+  command.on('command:*', ([word = '']: string[]) => {
+    const hint = hintFor(
+      prefix,
+      word,
+      command.commands.map(each => each.name())
+    )
+    command.error(`error: unknown command '${word}'\n${hint}`)
+  })
 }
 
 function addNotes(command: Command, notes: CommandModule['notes'], width: number): void {

@@ -1,78 +1,23 @@
 import type { CommandEntry } from './command-line.ts'
-import type { CommandNeeds } from './connection/command-needs.ts'
 
-/** Commands that run hosts on this machine or work with their configuration. */
-const hostCommands: readonly CommandEntry[] = Object.freeze([
+function grouped(group: string, entries: readonly Omit<CommandEntry, 'group'>[]): CommandEntry[] {
+  return entries.map(entry => ({ group, ...entry }))
+}
+
+const run = grouped('Run', [
   { name: 'dev', summary: 'run a local cluster (what npm start runs)', load: () => import('./commands/dev.ts') },
   { name: 'host', summary: 'run one host', load: () => import('./commands/host.ts') },
   { name: 'setup', summary: 'find or install the nats-server that hosts need', load: () => import('./commands/setup.ts') },
-  { name: 'bench', summary: 'measure throughput and latency', load: () => import('./commands/bench.ts') },
+  { name: 'config', summary: 'print or check a host’s configuration', load: () => import('./commands/config.ts') },
   {
-    name: 'simulate',
-    summary: 'run clusters with faults on virtual time, and check them',
-    load: () => import('./commands/simulate.ts')
-  },
-  {
-    name: 'init',
-    isPrivate: true,
-    summary: 'create certificates, secrets and settings for a new cluster',
-    load: () => import('./commands/init.ts')
-  },
-  { name: 'token', isPrivate: true, summary: 'generate a random token or secret', load: () => import('./commands/token.ts') },
-  {
-    name: 'certificates',
-    summary: 'create a private authority and host certificates',
-    load: () => import('./commands/certificates.ts')
-  },
-  { name: 'config', summary: 'print or check a host’s configuration', load: () => import('./commands/config.ts') }
-])
-
-/**
- * Commands that talk to a running cluster. Each module is loaded when its command is called, so that the program starts quickly.
- */
-export const clusterCommands: readonly (CommandEntry & { readonly needs: CommandNeeds })[] = Object.freeze([
-  { name: 'get', needs: 'keys', summary: 'print the value of a key', load: () => import('./commands/get.ts') },
-  { name: 'set', needs: 'keys', summary: 'replace the value of a key', load: () => import('./commands/set.ts') },
-  { name: 'put', needs: 'keys', summary: 'store a value, keeping concurrent ones', load: () => import('./commands/put.ts') },
-  { name: 'touch', needs: 'keys', summary: 'give a value a new time to live', load: () => import('./commands/touch.ts') },
-  {
-    name: 'update',
-    needs: 'keys',
-    summary: 'change a counter, set, map, register or flag',
-    load: () => import('./commands/update.ts')
-  },
-  { name: 'delete', needs: 'keys', summary: 'delete a key', load: () => import('./commands/delete.ts') },
-  { name: 'clear', needs: 'admin.clear', summary: 'delete all keys with a prefix', load: () => import('./commands/clear.ts') },
-  { name: 'keys', needs: 'admin.keys', summary: 'list the keys of a bucket', load: () => import('./commands/keys.ts') },
-  {
-    name: 'buckets',
-    needs: 'admin.buckets',
-    summary: 'list the buckets with their sizes',
-    load: () => import('./commands/buckets.ts')
-  },
-  { name: 'watch', needs: 'range', summary: 'print writes as they are accepted', load: () => import('./commands/watch.ts') },
-  {
-    name: 'import',
-    needs: 'keys',
-    summary: 'store the pairs of a file, or of a dump of Redis, etcd or NATS KV',
-    load: () => import('./commands/import.ts')
-  },
-  {
-    name: 'changes',
-    needs: 'range',
-    summary: 'print changes with their values, also those since a position',
-    load: () => import('./commands/changes.ts')
-  },
-  {
-    name: 'export',
-    needs: 'admin.keys',
-    isPrivate: true,
-    summary: 'print all pairs of a bucket as NDJSON',
-    load: () => import('./commands/export.ts')
+    name: 'wait',
+    needs: 'admin.checkup',
+    summary: 'wait until it is safe to stop the next host',
+    load: () => import('./commands/wait.ts')
   },
   {
     name: 'backup',
-    needs: { create: 'admin.backup-begin', verify: 'nothing', list: 'nothing' },
+    needs: { create: 'admin.backup-begin', verify: 'nothing', list: 'nothing', prune: 'nothing' },
     summary: 'back up the cluster to a directory',
     load: () => import('./commands/backup.ts')
   },
@@ -83,17 +28,81 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
     load: () => import('./commands/restore.ts')
   },
   {
+    name: 'capacity',
+    needs: 'nothing',
+    summary: 'estimate how many hosts a load needs',
+    load: () => import('./commands/capacity.ts')
+  },
+  {
+    name: 'completion',
+    summary: 'print a script that completes commands in a shell',
+    load: async () => {
+      const { completionCommand } = await import('./commands/completion.ts')
+      return completionCommand(() => allCommands)
+    }
+  }
+])
+
+const data = grouped('Data', [
+  { name: 'get', needs: 'keys', summary: 'print the value of a key', load: () => import('./commands/get.ts') },
+  { name: 'set', needs: 'keys', summary: 'replace the value of a key', load: () => import('./commands/set.ts') },
+  { name: 'put', needs: 'keys', summary: 'store a value, keeping concurrent ones', load: () => import('./commands/put.ts') },
+  {
+    name: 'update',
+    needs: 'keys',
+    summary: 'change a counter, set, map, register or flag',
+    load: () => import('./commands/update.ts')
+  },
+  { name: 'touch', needs: 'keys', summary: 'give a value a new time to live', load: () => import('./commands/touch.ts') },
+  { name: 'delete', needs: 'keys', summary: 'delete a key', load: () => import('./commands/delete.ts') },
+  { name: 'keys', needs: 'admin.keys', summary: 'list the keys of a bucket', load: () => import('./commands/keys.ts') },
+  { name: 'clear', needs: 'admin.clear', summary: 'delete all keys with a prefix', load: () => import('./commands/clear.ts') },
+  {
+    name: 'buckets',
+    needs: 'admin.buckets',
+    summary: 'list the buckets with their sizes',
+    load: () => import('./commands/buckets.ts')
+  },
+  {
+    name: 'bucket',
+    needs: { get: 'admin.bucket-get', set: 'admin.bucket-set', reset: 'admin.bucket-remove', drop: 'admin.bucket-drop' },
+    summary: 'get or set the properties of a bucket, or drop it',
+    load: () => import('./commands/bucket.ts')
+  },
+  { name: 'watch', needs: 'range', summary: 'print writes as they are accepted', load: () => import('./commands/watch.ts') },
+  {
+    name: 'changes',
+    needs: 'range',
+    summary: 'print changes with their values, also those since a position',
+    load: () => import('./commands/changes.ts')
+  },
+  {
+    name: 'import',
+    needs: 'keys',
+    summary: 'store the pairs of a file, or of a dump of Redis, etcd or NATS KV',
+    load: () => import('./commands/import.ts')
+  },
+  {
+    name: 'export',
+    needs: 'admin.keys',
+    isPrivate: true,
+    summary: 'print all pairs of a bucket as NDJSON',
+    load: () => import('./commands/export.ts')
+  },
+  {
+    name: 'resolvers',
+    needs: 'range',
+    summary: 'try merge functions for concurrent values',
+    load: () => import('./commands/resolvers.ts')
+  }
+])
+
+const watch = grouped('Watch', [
+  {
     name: 'status',
     needs: 'admin.cluster',
     summary: 'show the health of the cluster on one screen',
     load: () => import('./commands/status.ts')
-  },
-  { name: 'top', needs: 'admin.history', summary: 'show the load of all hosts, live', load: () => import('./commands/top.ts') },
-  {
-    name: 'slow',
-    needs: 'admin.slow',
-    summary: 'show slow and failed requests, and what they waited for',
-    load: () => import('./commands/slow.ts')
   },
   {
     name: 'doctor',
@@ -101,9 +110,26 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
     summary: 'check the cluster and this machine, with a remedy for each finding',
     load: () => import('./commands/doctor.ts')
   },
+  { name: 'top', needs: 'admin.history', summary: 'show the load of all hosts, live', load: () => import('./commands/top.ts') },
+  { name: 'hosts', needs: 'admin.cluster', summary: 'list the hosts', load: () => import('./commands/hosts.ts') },
+  { name: 'ring', needs: 'admin.ring', summary: 'show which hosts own what', load: () => import('./commands/ring.ts') },
+  {
+    name: 'slow',
+    needs: 'admin.slow',
+    summary: 'show slow and failed requests, and what they waited for',
+    load: () => import('./commands/slow.ts')
+  },
   { name: 'log', needs: 'admin.log', summary: 'show recent log lines of the hosts', load: () => import('./commands/log.ts') },
   { name: 'audit', needs: 'admin.audit', summary: 'show what operators did', load: () => import('./commands/audit.ts') },
-  { name: 'hosts', needs: 'admin.cluster', summary: 'list the hosts', load: () => import('./commands/hosts.ts') },
+  {
+    name: 'replication',
+    needs: 'admin.replication',
+    summary: 'show which writes datacenters still owe each other',
+    load: () => import('./commands/replication.ts')
+  }
+])
+
+const change = grouped('Change', [
   {
     name: 'join',
     needs: 'admin.plan.stage',
@@ -160,14 +186,6 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
     summary: 'remove a host that is down for good',
     load: () => import('./commands/remove.ts')
   },
-  { name: 'ring', needs: 'admin.ring', summary: 'show which hosts own what', load: () => import('./commands/ring.ts') },
-  { name: 'actors', needs: 'admin.actors', summary: 'show a host’s tree of actors', load: () => import('./commands/actors.ts') },
-  {
-    name: 'replication',
-    needs: 'admin.replication',
-    summary: 'show which writes datacenters still owe each other',
-    load: () => import('./commands/replication.ts')
-  },
   {
     name: 'repair',
     needs: 'admin.repair',
@@ -179,42 +197,21 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
     needs: 'admin.compact',
     summary: 'shrink the files of a host while it serves',
     load: () => import('./commands/compact.ts')
-  },
+  }
+])
+
+const secure = grouped('Secure', [
   {
-    name: 'profile',
-    needs: 'admin.profile-begin',
-    summary: 'show where a thread of a host spends its time',
-    load: () => import('./commands/profile.ts')
+    name: 'init',
+    isPrivate: true,
+    summary: 'create certificates, secrets and settings for a new cluster',
+    load: () => import('./commands/init.ts')
   },
+  { name: 'token', isPrivate: true, summary: 'generate a random token or secret', load: () => import('./commands/token.ts') },
   {
-    name: 'record',
-    needs: 'admin.recording-begin',
-    summary: 'record what actors of a host receive, to replay it',
-    load: () => import('./commands/record.ts')
-  },
-  {
-    name: 'explain',
-    needs: 'admin.explain',
-    summary: 'show what each replica holds for a key',
-    load: () => import('./commands/explain.ts')
-  },
-  {
-    name: 'capacity',
-    needs: 'nothing',
-    summary: 'estimate how many hosts a load needs',
-    load: () => import('./commands/capacity.ts')
-  },
-  {
-    name: 'bucket',
-    needs: { get: 'admin.bucket-get', set: 'admin.bucket-set', reset: 'admin.bucket-remove', drop: 'admin.bucket-drop' },
-    summary: 'get or set the properties of a bucket, or drop it',
-    load: () => import('./commands/bucket.ts')
-  },
-  {
-    name: 'resolvers',
-    needs: 'range',
-    summary: 'try merge functions for concurrent values',
-    load: () => import('./commands/resolvers.ts')
+    name: 'certificates',
+    summary: 'create a private authority and host certificates',
+    load: () => import('./commands/certificates.ts')
   },
   {
     name: 'user',
@@ -231,16 +228,33 @@ export const clusterCommands: readonly (CommandEntry & { readonly needs: Command
   }
 ])
 
-/** Every command of the program. */
-export const allCommands: readonly CommandEntry[] = Object.freeze([
-  ...hostCommands,
-  ...clusterCommands,
+const debug = grouped('Debug', [
   {
-    name: 'completion',
-    summary: 'print a script that completes commands in a shell',
-    load: async () => {
-      const { completionCommand } = await import('./commands/completion.ts')
-      return completionCommand(() => allCommands)
-    }
+    name: 'explain',
+    needs: 'admin.explain',
+    summary: 'show what each replica holds for a key',
+    load: () => import('./commands/explain.ts')
+  },
+  { name: 'actors', needs: 'admin.actors', summary: 'show a host’s tree of actors', load: () => import('./commands/actors.ts') },
+  {
+    name: 'profile',
+    needs: 'admin.profile-begin',
+    summary: 'show where a thread of a host spends its time',
+    load: () => import('./commands/profile.ts')
+  },
+  {
+    name: 'record',
+    needs: 'admin.recording-begin',
+    summary: 'record what actors of a host receive, to replay it',
+    load: () => import('./commands/record.ts')
+  },
+  { name: 'bench', summary: 'measure throughput and latency', load: () => import('./commands/bench.ts') },
+  {
+    name: 'simulate',
+    summary: 'run clusters with faults on virtual time, and check them',
+    load: () => import('./commands/simulate.ts')
   }
 ])
+
+/** Every command, in the order of `--help`. Each module is loaded when its command is called, so that the program starts quickly. */
+export const allCommands: readonly CommandEntry[] = Object.freeze([...run, ...data, ...watch, ...change, ...secure, ...debug])

@@ -13,7 +13,7 @@ export interface KeptItem extends Leasable {
   runs: number
   figures: WorkFigures
   totals: WorkFigures
-  /** Whether this host may hold hints for the item's host. If so, the handoff runs more often. */
+  /** Whether work may be left, such as hints for the item's host. If so, a handoff runs more often. */
   mayHold: boolean
   /** Set when the item's host comes back or this host starts; cleared when a run completes. */
   afterReturn: boolean
@@ -110,6 +110,7 @@ export function shown(item: KeptItem): WorkItem {
     fence,
     lost,
     runs,
+    unfinished: item.mayHold,
     figures,
     totals
   }

@@ -91,6 +91,8 @@ export interface WorkItem {
   readonly lost: number
   /** Number of full runs completed since the host started. A requested `run` has completed once this has increased. */
   readonly runs: number
+  /** Whether work may be left, as after a run that ended early. Earlier releases leave it out. */
+  readonly unfinished?: boolean
   /** Figures of the current run, or of the last one. */
   readonly figures: WorkFigures
   /** Sums over all runs since the host started. */

@@ -6,6 +6,7 @@ import { completionOf, type NameKind } from '../completion-candidates.ts'
 import { candidateLine, filesMark, scripts, type Shell, shells, wordsOf } from '../completion-scripts.ts'
 import { addConnectionOptions, type ConnectionFlags, withCluster } from '../options.ts'
 import { type Terminal, UsageError } from '../terminal.ts'
+import { withoutAliases } from '../typed-words.ts'
 
 /** How long a cluster may take to accept a connection, and then to answer, in milliseconds: the shell waits meanwhile. */
 const connectTimeoutMs = 500
@@ -43,7 +44,8 @@ export function completionCommand(entries: () => readonly CommandEntry[]): Comma
 }
 
 async function linesOf(terminal: Terminal, shell: Shell, entries: readonly CommandEntry[]): Promise<string[]> {
-  const [, ...words] = wordsOf(shell, (await inputOf(terminal)).replace(/\n$/, '').split('\n'))
+  const [, ...given] = wordsOf(shell, (await inputOf(terminal)).replace(/\n$/, '').split('\n'))
+  const words = [...withoutAliases(given.slice(0, -1)), ...given.slice(-1)]
   const { candidates, names, typed, before } = completionOf(await programFor(words, entries, terminal), words)
   if (names === 'files') return [filesMark]
   const named = names === undefined ? [] : await namesIn(terminal, names, words)

@@ -47,18 +47,14 @@ function rangeText({ least, most }: HostShown['wire']): string {
 
 export type Column = readonly [heading: string, cell: (host: HostShown) => string | number]
 
-/** What the table of `carillon status` shows. */
-export const placeColumns: readonly Column[] = [
+const allColumns: readonly Column[] = [
   ['HOST', host => host.name],
   ['STATE', host => host.state],
   ['DC', host => host.dc],
   ['ZONE', host => host.zone],
   ['WEIGHT', host => host.weight],
   ['REPLICAS', host => host.partitions],
-  ['VERSION', host => host.version]
-]
-const allColumns: readonly Column[] = [
-  ...placeColumns,
+  ['VERSION', host => host.version],
   ['WIRE', host => rangeText(host.wire)],
   ['PID', host => host.pid],
   ['HTTP', host => host.http],

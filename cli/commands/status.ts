@@ -8,28 +8,34 @@ import type { WorkShown } from '../../ops/repair/work.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { describeCluster, describeRing, marginOf, type Margin, askAdmin } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import { durationText } from '../quantity.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
-import { labelled } from '../text/wrapping.ts'
-import { type Column, hostTable, placeColumns } from './hosts.ts'
+import { joined, labelled } from '../text/wrapping.ts'
+import { type Column, hostTable } from './hosts.ts'
 
 export const notes = `
-The cluster is healthy if every partition has a quorum, every host is up and answers, and clocks agree within 500 ms. The exit
-status is 1 if a partition has no quorum of its owners.
+The cluster is healthy if every key can be read and written, every host is up and answers, and clocks agree within 500 ms. The
+exit status is 1 if some keys have too few copies on hosts that are up. DATA is the size of a host's files, RECLAIMABLE the part
+of it that carillon compact returns to the disk.
 
 --json prints {cluster, epoch, healthy, reasons: [{code, host, detail}], partitions, replicas, fewest_reachable_replicas,
 partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Each host has clock_offset_ms (positive:
-ahead of the others) and clock_error_ms; if it answers, also data_bytes and data_free_bytes. DATA is the size of a host's files,
-FREE the part of it that carillon compact returns to the disk.
+ahead of the others) and clock_error_ms; if it answers, also uptime_seconds, data_bytes and data_free_bytes.
 
 background lists the hosts that did background work in the last seconds: [{host, work: {KIND: N}, held_back: {requests, cpu}}].
 N is a part of one thread's time, 1 for all of it.`
 
 const sizeCell = (bytes: number | undefined): string => (bytes === undefined ? '-' : bytesText(bytes))
 const statusColumns: readonly Column[] = [
-  ...placeColumns,
+  ['HOST', host => host.name],
+  ['STATE', host => host.state],
+  ['UPTIME', ({ uptime_seconds: seconds }) => (seconds === undefined ? '-' : joined(durationText(seconds)))],
   ['DATA', host => sizeCell(host.data_bytes)],
-  ['FREE', host => sizeCell(host.data_free_bytes)]
+  ['RECLAIMABLE', host => sizeCell(host.data_free_bytes)],
+  ['DC', host => host.dc],
+  ['ZONE', host => host.zone],
+  ['VERSION', host => host.version]
 ]
 
 /** One screen with the cluster's health and its hosts. Exits with status 1 if a partition lacks a quorum. */
@@ -66,12 +72,12 @@ export function define(command: Command, terminal: Terminal): void {
         const repair = work === undefined ? [] : [labelled(terminal.output, 'repair      ', repairText(repairOf(work)))]
         const lines = [
           ...headlines(terminal, about, ring, margin, healthy),
+          ...dataLines(terminal, about.hosts),
           ...clockLines(terminal, about.hosts),
           ...repair,
           ...background
             .flatMap(backgroundText)
             .map((text, index) => labelled(terminal.output, index === 0 ? 'background  ' : '            ', text)),
-          `epoch       ${ring.epoch}`,
           ...reasons.map(({ detail }, index) =>
             labelled(terminal.output, index === 0 ? 'look at     ' : '            ', printable(detail))
           )
@@ -79,7 +85,7 @@ export function define(command: Command, terminal: Terminal): void {
         await terminal.output.write(`${lines.join('\n')}\n\n${await hostTable(terminal, about.hosts, statusColumns)}`)
       }
       if (margin.belowQuorum > 0)
-        throw new CommandFailure(`${margin.belowQuorum} of ${ring.partitions} partitions have no quorum`)
+        throw new CommandFailure(`${margin.belowQuorum} of ${ring.partitions} partitions have no quorum: run carillon doctor`)
     })
   )
 }
@@ -107,14 +113,30 @@ function headlines(
   const present = hosts.filter(host => host.state !== 'removed' && host.state !== 'left').length
   const health =
     margin.belowQuorum > 0
-      ? painted(output, 'red', `${counted(margin.belowQuorum, 'partition')} without a quorum`)
-      : painted(output, isHealthy ? 'green' : 'yellow', isHealthy ? 'healthy' : 'every partition has a quorum')
+      ? painted(
+          output,
+          'red',
+          `${Math.ceil((100 * margin.belowQuorum) / ring.partitions)} % of the keys cannot be read or written`
+        )
+      : painted(
+          output,
+          isHealthy ? 'green' : 'yellow',
+          isHealthy ? 'healthy' : 'needs attention, but every key can be read and written'
+        )
+  const copies = ring.owners[0]?.length ?? 0
   const place = datacenters.length > 1 ? ` in ${datacenters.length} datacenters` : ''
   return [
     `${painted(output, 'bold', cluster)}: ${health}`,
     `hosts       ${up} of ${present} up${place}`,
-    `partitions  ${ring.partitions}, ${ring.replicas} replicas each, at least ${margin.fewest} of them on hosts that are up`
+    `copies      ${copies} of each key, ${margin.fewest === copies ? 'all' : `at least ${margin.fewest}`} on hosts that are up`
   ]
+}
+
+function dataLines({ output }: Terminal, hosts: readonly HostShown[]): string[] {
+  const sizes = hosts.flatMap(({ data_bytes: bytes }) => bytes ?? [])
+  const bytes = sizes.reduce((sum, each) => sum + each, 0)
+  const text = `${bytesText(bytes)} on the disks of ${counted(sizes.length, 'host')}, all copies together`
+  return sizes.length === 0 ? [] : [labelled(output, 'data        ', text)]
 }
 
 /** Hosts of earlier releases do not compare clocks and are skipped. */
@@ -149,7 +171,7 @@ function repairOf({ hosts }: WorkShown): RepairShown {
 }
 
 function repairText({ running, waiting_for_hosts: waiting, lost }: RepairShown): string {
-  const parts = [`${running} running`]
+  const parts = [running === 0 ? 'nothing running' : `${counted(running, 'job')} running`]
   if (waiting > 0) parts.push(`${waiting} waiting for hosts that are down`)
   if (lost > 0) parts.push(`${lost} restarted after a failure`)
   return parts.join(', ')

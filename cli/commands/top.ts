@@ -3,7 +3,7 @@ import { type Clock, pause } from '../../runtime/clock.ts'
 import { type ClusterNow, ClusterWatch } from '../connection/cluster-watch.ts'
 import { interruptible, until } from '../interruption.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
-import { forTerminal, type Terminal } from '../terminal.ts'
+import { forTerminal, painted, type Terminal } from '../terminal.ts'
 import type { Screen } from '../text/screen.ts'
 import { attentionOf, topLines } from '../text/top-text.ts'
 
@@ -100,8 +100,9 @@ async function showLive(terminal: Terminal, screen: Screen, watch: ClusterWatch,
   let latest: ClusterNow | undefined
   const draw = async (): Promise<void> => {
     if (latest === undefined) return
-    const lines = await topLines(terminal.output, latest, screen)
-    if (!ending.signal.aborted) screen.draw(lines.map(forTerminal))
+    const lines = await topLines(terminal.output, latest, { columns: screen.columns, rows: screen.rows - 1 })
+    const keys = `${busiestKey}: ${view.isBusiest ? 'hosts' : 'busiest clients, buckets and keys'}   q: quit`
+    if (!ending.signal.aborted) screen.draw([...lines, painted(terminal.output, 'dim', keys)].map(forTerminal))
   }
   const close = screen.open(key => {
     if (quitKeys.includes(key)) end()

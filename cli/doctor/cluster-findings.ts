@@ -2,6 +2,7 @@ import { counted } from '../../api/wording.ts'
 import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
+import { mayRemove } from '../../ops/cluster/host-remedies.ts'
 import type { ReachOfHosts } from '../../ops/reach/reach.ts'
 import { reachTroubles } from '../../ops/reach/reach-words.ts'
 import { durationText } from '../quantity.ts'
@@ -34,7 +35,7 @@ export function clusterFindings(
 ): readonly Finding[] {
   return [
     ...lostFindings(ring, about.hosts),
-    ...awayFindings(about.hosts, silent),
+    ...awayFindings(about, silent),
     ...riskFindings(ring, about.hosts),
     ...readyFindings(about),
     ...reachFindings(reach, checkup?.hosts ?? [], nowMs),
@@ -56,19 +57,28 @@ const uncheckedFinding: Finding = Object.freeze({
 })
 
 /** A silent host that the cluster considers down is reported once, with the more precise reason. */
-function awayFindings(hosts: readonly HostShown[], silent: readonly SilentHost[]): Finding[] {
+function awayFindings(about: ClusterShown, silent: readonly SilentHost[]): Finding[] {
+  const { hosts } = about
   const reasonByAddress = new Map(silent.map(({ server, why }) => [addressIn(server), why]))
   const away = hosts.filter(host => isAway(host) || reasonByAddress.has(addressIn(host.nats)))
   const known = new Set(hosts.map(({ nats }) => addressIn(nats)))
   return [
     ...away.map((host): Finding => {
       const why = reasonByAddress.get(addressIn(host.nats))
+      if (!isAway(host))
+        return {
+          severity: 'warning',
+          code: 'host_slow',
+          hosts: [host.name],
+          detail: `the other hosts consider it up, but it did not answer this command in time: ${why}`,
+          remedy: 'check its load with carillon top, and the network from here to it'
+        }
       return {
         severity: 'problem',
         code: 'host_away',
         hosts: [host.name],
         detail: why ?? (host.state === 'down' ? 'down' : 'does not answer, and may be down'),
-        remedy: `start it again; if it is gone for good, run carillon remove ${host.name}`
+        remedy: awayRemedy(about, host)
       }
     }),
     ...silent
@@ -85,6 +95,14 @@ function awayFindings(hosts: readonly HostShown[], silent: readonly SilentHost[]
   ]
 }
 
+function awayRemedy(about: ClusterShown, host: HostShown): string {
+  if (host.state === 'suspect') return 'it may only be slow: run carillon doctor again in a few seconds'
+  const { name, zone } = host
+  const replacing = `start a new host in zone ${zone} with --newcomers wait, then run carillon replace ${name} NEW and carillon commit`
+  const ways = mayRemove(about, host) ? `run carillon remove ${name}, or ${replacing}` : replacing
+  return `start it again, or restart it if it hangs. Only if it will never return: ${ways}`
+}
+
 /** Host and port of a URL, which may lack the protocol. */
 function addressIn(url: string): string {
   return url.replace(/^[a-z]+:\/\//, '')
@@ -97,9 +115,7 @@ function readyFindings({ health, hosts }: ClusterShown): Finding[] {
     const named = host === null ? [] : [host]
     const text = host !== null && detail.startsWith(`${host}: `) ? detail.slice(host.length + 2) : detail
     if (code === 'host_unready')
-      return [
-        { severity: 'problem', code, hosts: named, detail: text, remedy: `look at its log and at carillon actors --host ${host}` }
-      ]
+      return [{ severity: 'problem', code, hosts: named, detail: text, remedy: 'look at its log, and restart it if this stays' }]
     if (code === 'founding') return [{ severity: 'warning', code, hosts: [], detail: text, remedy: 'start the other hosts' }]
     const isWaiting = code === 'host_moving' && hosts.some(({ name, state }) => name === host && state === 'joining')
     if (isWaiting && detail.includes('waiting'))
@@ -180,7 +196,7 @@ function hintFindings({ host, hints }: HostCheckup, hosts: readonly HostShown[])
         code: 'hints',
         hosts: [host],
         detail: `${counted(pending, 'write')} for ${target} ${pending === 1 ? 'waits' : 'wait'} to be delivered, the oldest for ${durationText(oldestMs / 1_000)}`,
-        remedy: isTargetAway ? `start ${target}` : 'run carillon repair --wait, and look for errors in the log of this host'
+        remedy: isTargetAway ? `bring ${target} back` : 'run carillon repair --wait, and look for errors in the log of this host'
       }
     ]
   })

@@ -32,7 +32,7 @@ export function findingsOf({ nowMs, cluster, silent, local }: DoctorFacts): read
     ? [
         ...clusterFindings(cluster, silent, nowMs),
         ...(cluster.checkup?.hosts ?? []).flatMap(({ host, machine }) =>
-          machine === null ? [] : machineFindings(machine, nowMs).map(finding => ({ ...finding, hosts: [host] }))
+          machine === null ? [] : machineFindings(machine, nowMs, host).map(finding => ({ ...finding, hosts: [host] }))
         )
       ]
     : [unansweredFinding(cluster)]

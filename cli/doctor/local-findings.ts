@@ -46,7 +46,7 @@ function startFindings(local: LocalFacts): MachineFinding[] {
     void found.push({ severity: 'problem', code, detail, remedy })
   if (configuration !== undefined)
     problem('configuration', `a host would refuse its configuration: ${configuration}`, 'run carillon config check')
-  if (data !== undefined) problem('data_refused', `a host would not start: ${data}`, 'choose the name and data directory')
+  if (data !== undefined) problem('data_refused', `a host would not start: ${data}`, 'correct the settings name and data')
   if (joinsAlone !== undefined)
     found.push({
       severity: 'warning',

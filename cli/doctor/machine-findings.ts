@@ -26,10 +26,10 @@ const threadBytes = 2 ** 30
 export type MachineFinding = Omit<Finding, 'hosts'>
 
 /** What is wrong with one machine. */
-export function machineFindings(machine: MachineFacts, nowMs: number): readonly MachineFinding[] {
+export function machineFindings(machine: MachineFacts, nowMs: number, host = 'NAME'): readonly MachineFinding[] {
   return [
     ...diskFindings(machine),
-    ...spaceFindings(machine),
+    ...spaceFindings(machine, host),
     ...certificateFindings(machine, nowMs),
     ...memoryFindings(machine),
     ...limitFindings(machine),
@@ -64,7 +64,10 @@ function diskFindings({ disk }: MachineFacts): MachineFinding[] {
   return found
 }
 
-function spaceFindings({ disk: { data_bytes: bytes = 0, data_free_bytes: free = 0 } }: MachineFacts): MachineFinding[] {
+function spaceFindings(
+  { disk: { data_bytes: bytes = 0, data_free_bytes: free = 0 } }: MachineFacts,
+  host: string
+): MachineFinding[] {
   if (free < Math.max(freeInsideBytesMin, bytes / 2)) return []
   const detail = `${bytesText(free)} of the ${bytesText(bytes)} in the host’s files are free`
   return [
@@ -72,7 +75,7 @@ function spaceFindings({ disk: { data_bytes: bytes = 0, data_free_bytes: free = 
       severity: 'warning',
       code: 'free_in_files',
       detail,
-      remedy: 'run carillon compact --host NAME, unless new data will fill them'
+      remedy: `run carillon compact --host ${host}, unless new data will fill them`
     }
   ]
 }

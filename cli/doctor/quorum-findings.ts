@@ -24,7 +24,7 @@ export function lostFindings(ring: RingShown, hosts: readonly HostShown[]): Find
   const { text, isNone, away } = partitionsWith(ring, hosts, spare => spare < 0)
   if (isNone) return []
   const detail = `${text} have no quorum: requests for their keys are refused`
-  return [{ severity: 'problem', code: 'no_quorum', hosts: [], detail, remedy: `start ${away.join(', ')}` }]
+  return [{ severity: 'problem', code: 'no_quorum', hosts: [], detail, remedy: `bring ${away.join(', ')} back` }]
 }
 
 /** Partitions that would lose their quorum if one more host failed. */
@@ -32,13 +32,16 @@ export function riskFindings(ring: RingShown, hosts: readonly HostShown[]): Find
   const { text, isNone, away } = partitionsWith(ring, hosts, spare => spare === 0)
   if (isNone) return []
   const areAllUp = away.length === 0
+  // The cluster's own number of replicas cannot be changed.
+  const growing =
+    ring.replicas >= 3 ? 'add hosts until there are 3' : 'with 3 hosts or more, run carillon bucket set NAME n=3 for each bucket'
   return [
     {
       severity: areAllUp ? 'warning' : 'problem',
       code: 'quorum_at_risk',
       hosts: [],
       detail: `${text} lose their quorum if one more host fails`,
-      remedy: areAllUp ? 'add hosts, and let each key have at least 3 replicas' : `start ${away.join(', ')}`
+      remedy: areAllUp ? growing : `bring ${away.join(', ')} back`
     }
   ]
 }
@@ -48,36 +51,40 @@ export function bucketFindings({ defaults, buckets }: CheckupShown, hosts: reado
   // Only this datacenter's hosts count: they are the ones that own partitions in its ring.
   const owners = new Set(ring.owners.flat())
   const up = hosts.filter(host => owners.has(host.name) && isUp(host)).length
-  const named = [
-    { what: 'buckets without own properties', ...defaults },
-    ...buckets.map(each => ({ what: `bucket ${each.bucket}`, ...each }))
+  return [
+    ...needsFindings(undefined, defaults, owners.size, up),
+    ...buckets.flatMap(each => needsFindings(each.bucket, each, owners.size, up)),
+    ...buckets.flatMap(resizeFindings)
   ]
-  return [...named.flatMap(each => needsFindings(each.what, each, owners.size, up)), ...buckets.flatMap(resizeFindings)]
 }
 
 function resizeFindings({ bucket, n, resizing }: CheckupShown['buckets'][number]): Finding[] {
   if (resizing === undefined) return []
   const { from, filled, hosts, waits_for: awaited } = resizing
   const detail = `bucket ${bucket}: n is changing from ${from.join(' and ')} to ${n}, and ${filled} of ${counted(hosts, 'host')} are done`
-  const remedy = `wait for ${awaited.join(', ')}; start or remove a host that is down`
+  const remedy = `wait for ${awaited.join(', ')}; a host that is down holds up the change`
   return [{ severity: 'warning', code: 'bucket_resizing', hosts: [], detail, remedy }]
 }
 
-function needsFindings(what: string, { n, r, w }: BucketNeeds, hosts: number, up: number): Finding[] {
+/** @param bucket undefined for the cluster's defaults */
+function needsFindings(bucket: string | undefined, { n, r, w }: BucketNeeds, hosts: number, up: number): Finding[] {
+  const what = bucket === undefined ? 'buckets without own properties' : `bucket ${bucket}`
   const copies = Math.min(n, hosts)
   const needed = (usual: number): number => (usual === 0 ? quorumOf(copies) : Math.min(usual, copies))
   const found: Finding[] = []
-  for (const [requests, letter, count] of [
-    ['writes', 'w', needed(w)],
-    ['reads', 'r', needed(r)]
+  for (const [requests, letter, own] of [
+    ['writes', 'w', w],
+    ['reads', 'r', r]
   ] as const) {
+    const count = needed(own)
+    const mayLower = bucket !== undefined && up >= quorumOf(copies)
     if (count > up)
       found.push({
         severity: 'problem',
         code: 'bucket_unmet',
         hosts: [],
         detail: `${what}: ${requests} need ${count} replicas, but only ${counted(up, 'host')} ${up === 1 ? 'is' : 'are'} up`,
-        remedy: `start the other hosts, or lower ${letter}`
+        remedy: `bring the other hosts back${mayLower ? `, or ask for less: carillon bucket set ${bucket} ${letter}=${quorumOf(copies)}` : ''}`
       })
   }
   if (n > hosts)
@@ -86,7 +93,7 @@ function needsFindings(what: string, { n, r, w }: BucketNeeds, hosts: number, up
       code: 'bucket_replicas',
       hosts: [],
       detail: `${what}: n is ${n}, but there ${hosts === 1 ? 'is' : 'are'} only ${counted(hosts, 'host')}, so each key has ${counted(hosts, 'replica')}`,
-      remedy: `add ${counted(n - hosts, 'host')}, or lower n`
+      remedy: `add ${counted(n - hosts, 'host')}${bucket === undefined ? '' : `, or run carillon bucket set ${bucket} n=${hosts}`}`
     })
   return found
 }

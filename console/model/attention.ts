@@ -1,6 +1,7 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
+import { mayRemove } from '../../ops/cluster/host-remedies.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
 import { counted } from './text.ts'
 
@@ -99,7 +100,7 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
         ...about,
         level: 'bad',
         cause: 'Too many of the hosts that hold them do not answer.',
-        next: 'Start the hosts that are down. Their data is kept.'
+        next: 'Start the hosts that are down, or restart them if they hang. Their data is kept.'
       }
     case 'founding':
       return { ...about, level: 'warn', cause: 'The others have not started yet.', next: 'Start the missing hosts.' }
@@ -122,6 +123,14 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
         next: 'Synchronise it with NTP.'
       }
     case 'host_moving':
+      if (detail.includes('waiting for a plan'))
+        return {
+          ...about,
+          level: 'good',
+          cause: 'It was started with --newcomers wait, or the cluster makes newcomers wait.',
+          next: 'Stage its join, or let it replace another host. Then commit the plan.',
+          link: [`#/moves?change=join&host=${encodeURIComponent(host ?? '')}`, 'Stage its join']
+        }
       return {
         ...about,
         level: 'good',
@@ -140,15 +149,18 @@ function sentenceCase(text: string): string {
 
 function awayConcern(cluster: ClusterShown, name: string | null, about: Pick<Concern, 'title' | 'since'>): Concern {
   const host = cluster.hosts.find(each => each.name === name)
-  const cause = 'The other hosts get no answer from it: its process has ended or hangs, or the network is cut.'
-  if (host?.state === 'suspect')
+  if (host?.state === 'suspect') {
+    const cause = 'The other hosts get no answer from it in time. It may only be slow.'
     return { ...about, level: 'warn', cause, next: 'Wait a few seconds: it will be up again, or considered down.' }
+  }
+  const isRemovable = host !== undefined && mayRemove(cluster, host)
+  const replacing = 'start a new host in its zone with --newcomers wait, and let that replace it'
   return {
     ...about,
     level: 'bad',
-    cause,
-    next: 'Start it again: it catches up by itself. If it is gone for good, replace or remove it.',
-    link: [`#/moves?change=replace&host=${encodeURIComponent(name ?? '')}`, 'Replace or remove it']
+    cause: 'The other hosts get no answer from it: its process has ended or hangs, or the network is cut.',
+    next: `Start it again, or restart it if it hangs: it catches up by itself. Only if it will never return, ${isRemovable ? 'remove it, or ' : ''}${replacing}.`,
+    link: [`#/moves?change=replace&host=${encodeURIComponent(name ?? '')}`, isRemovable ? 'Replace or remove it' : 'Replace it']
   }
 }
 

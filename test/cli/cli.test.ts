@@ -74,14 +74,65 @@ t.test(
 t.test('carillon: no command → the list of commands on standard error, exit 2; --help → on standard output, exit 0', async t => {
   const bare = new TestTerminal()
   t.equal(await run(bare), 2)
-  t.match(bare.err, /Commands:/)
+  t.match(bare.err, /^Data:$/m)
   const help = new TestTerminal()
   t.equal(await run(help, '--help'), 0)
-  t.match(help.out, /Commands:/)
+  t.same(help.out.match(/^\w+(?=:$)/gm)?.slice(1), ['Run', 'Data', 'Watch', 'Change', 'Secure', 'Debug', 'Help'])
+  t.match(help.out, /^Data:\n {2}get /m)
   t.equal(help.err, '')
   const version = new TestTerminal()
   t.equal(await run(version, '--version'), 0)
   t.equal(version.out, '1.2.3\n')
+})
+
+t.test('carillon: an unknown command → a hint only for a slip of one letter, and never at a command that does harm', async t => {
+  const cases: [string, RegExp][] = [
+    ['stauts', /^Did you mean status\?$/],
+    ['doctr', /^Did you mean doctor\?$/],
+    ['user lst', /^Did you mean list\?$/],
+    ['restart host-1', /service manager.*carillon wait/],
+    ['stop', /service manager/],
+    ['bucket create b', /exists as soon as it has a key/],
+    ['bucket rest b', /^For a list of commands: carillon bucket --help$/],
+    ...['reset', 'rm', 'move', 'clean', 'ping', 'constructor'].map((word): [string, RegExp] => [word, /^For a list/])
+  ]
+  for (const [line, hint] of cases) {
+    const terminal = new TestTerminal()
+    t.equal(await run(terminal, ...line.split(' ')), 2, line)
+    const [error, ...hints] = terminal.err.trimEnd().split('\n')
+    t.match(error, /unknown command/)
+    t.match(hints.join(), hint, line)
+  }
+})
+
+t.test('carillon: del, ls, version, bucket list, bucket delete → the same as the commands that they stand for', async t => {
+  const outcomeOf = async (line: string) => {
+    const cluster = new MemoryCluster()
+    await putBlind(cluster, 'ls', '"v"')
+    const terminal = new TestTerminal(cluster)
+    const status = await run(terminal, ...line.split(' '))
+    return { status, out: terminal.out, err: terminal.err, values: valuesOf(cluster, 'ls') }
+  }
+  for (const [alias, line, status] of [
+    ['del ls', 'delete ls', 0],
+    ['ls --json', 'keys --json', 0],
+    ['version', '--version', 0],
+    ['help del', 'delete --help', 0],
+    ['bucket list', 'buckets', 0],
+    ['bucket delete default', 'bucket drop default', 1]
+  ] as const)
+    t.strictSame(await outcomeOf(alias), { ...(await outcomeOf(line)), status }, alias)
+})
+
+t.test('status: hosts that report their uptime and files → both for each host, and the sum of the sizes', async t => {
+  const cluster = new MemoryCluster()
+  const host = { state: 'up', version: '0', data_bytes: 2 ** 30, data_free_bytes: 0 }
+  cluster.about = { hosts: [260_000, 45].map((seconds, at) => ({ name: 'ab'[at], uptime_seconds: seconds, ...host })) }
+  const terminal = new TestTerminal(cluster)
+  await run(terminal, 'status')
+  t.match(terminal.out, /^data +2\.0 GiB on the disks of 2 hosts/m)
+  t.match(terminal.out, /^a +up +3 days +1\.0 GiB .*\nb +up +45 seconds /m)
+  t.notMatch(terminal.out, /quorum|partition|epoch/)
 })
 
 t.test('carillon: an invalid command line → the reason with a suggestion or the valid values, exit 2, no connection', async t => {
@@ -275,8 +326,11 @@ t.test('status, hosts, ring, bucket → a table, or JSON with --json', async t =
   const cluster = new MemoryCluster()
   const status = new TestTerminal(cluster)
   t.equal(await run(status, 'status'), 0)
-  t.match(status.out, /carillon: every partition has a quorum\nhosts +1 of 2 up\n[^]*HOST +STATE[^]*\na +up[^]*\nb +down/)
-  t.match(status.out, /\nrepair +1 running, 1 waiting for hosts that are down, 2 restarted after a\n +failure\n/)
+  t.match(
+    status.out,
+    /carillon: needs attention, but every key can be read and written\nhosts +1 of 2 up\n[^]*HOST +STATE[^]*\na +up[^]*\nb +down/
+  )
+  t.match(status.out, /\nrepair +1 job running, 1 waiting for hosts that are down, 2 restarted\s+after\s+a\s+failure\n/)
   t.match(status.out, /\nbackground +a: backup 25 % of a thread; held back by requests\n/)
   t.notMatch(status.out, /\u001b/, 'no colours if the output is not a screen')
   const json = new TestTerminal(cluster)
@@ -406,7 +460,7 @@ t.test('status: all owners joining → exit 0; the only owner down → partition
     cluster.about = { hosts: [{ name: 'a', state, version: '0' }] }
     const terminal = new TestTerminal(cluster)
     t.equal(await run(terminal, 'status'), status)
-    t.equal(terminal.out.startsWith('carillon: 8 partitions without a quorum\n'), status === 1)
+    t.equal(terminal.out.startsWith('carillon: 100 % of the keys cannot be read or written\n'), status === 1)
   }
 })
 

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { needOf } from '../../cli/connection/command-needs.ts'
 import { wholeProgram } from '../../cli/command-line.ts'
-import { clusterCommands } from '../../cli/commands.ts'
+import { allCommands } from '../../cli/commands.ts'
 import { accessOf, fullAccess } from '../../model/access/access.ts'
 import type { Need } from '../../model/access/need.ts'
 import { keyOfText } from '../../model/key.ts'
@@ -10,6 +10,7 @@ import { SmallStore } from '../api/small-store.ts'
 import { AskedCluster } from './asked-cluster.ts'
 import { chunksOf, run, TestTerminal } from './test-terminal.ts'
 
+const clusterCommands = allCommands.filter(({ needs }) => needs !== undefined)
 const inBucket = ['-b', 'mine']
 
 /** A call of each command, without its name. */
@@ -31,6 +32,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   top: ['--once'],
   slow: [],
   doctor: [],
+  wait: ['--within', '1'],
   'log list': [],
   'log level': ['http=debug'],
   audit: [],

@@ -32,7 +32,8 @@ t.test('completion: every command and each of its options is offered', async t =
 })
 
 const cases: readonly (readonly [line: string, wanted: readonly string[], why: string])[] = [
-  ['carillon rep', ['replace', 'replication', 'repair'], 'commands that begin so'],
+  ['carillon rep', ['replication', 'replace', 'repair'], 'commands that begin so'],
+  ['carillon del --buc', ['--bucket'], 'options of an alias'],
   ['carillon get --consistency lo', ['local_quorum'], 'choices of an option'],
   ['carillon get --consistency=lo', ['--consistency=local_quorum'], 'the same, after an equals sign'],
   ['carillon host --resolver ', ['siblings', 'last-write-wins'], 'choices of a setting'],

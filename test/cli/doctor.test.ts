@@ -169,16 +169,40 @@ t.test(
   }
 )
 
-t.test('doctor: a host that accepts connections and does not answer → named once, with that reason', async t => {
-  const silent = [{ server: 'nats://b:7420', why: 'it accepts connections but does not answer' }]
-  t.match(findingsOf({ nowMs, cluster: clusterWith({}), silent, local: undefined }), [
-    { code: 'host_away', hosts: ['b'], detail: 'it accepts connections but does not answer' }
-  ])
-  t.same(shortOf({ silent, cluster: clusterWith({ hosts: { b: { state: 'down' } } }) }), [
-    'problem host_away b',
-    'problem quorum_at_risk'
-  ])
+t.test('doctor: a host is away → a removal is advised only if the cluster would accept it', async t => {
+  const remedyOf = (hosts: NonNullable<Changes['hosts']>, needed?: number): string => {
+    const facts = clusterWith({ hosts })
+    const cluster = { ...facts, about: { ...facts.about, ...(needed === undefined ? {} : { hosts_needed: needed }) } }
+    return findingsOf({ nowMs, cluster, silent: [], local: undefined }).find(({ code }) => code === 'host_away')!.remedy
+  }
+  const down = { state: 'down' }
+  t.match(remedyOf({ b: down }, 3), /carillon remove b, or .*carillon replace b NEW/)
+  for (const remedy of [
+    remedyOf({ b: down }, 4),
+    remedyOf({ b: down }),
+    remedyOf({ b: down, c: down }, 3),
+    remedyOf({ b: down, c: { state: 'leaving' } }, 3),
+    remedyOf({ b: down, c: { dc: 'dc2' } }, 3)
+  ]) {
+    t.match(remedy, /^start it again.*carillon replace b NEW/)
+    t.notMatch(remedy, /remove/)
+  }
+  t.match(remedyOf({ b: { state: 'suspect' } }, 3), /^it may only be slow/)
 })
+
+t.test(
+  'doctor: a host does not answer the command → slow if the others consider it up, and named once if it is down',
+  async t => {
+    const silent = [{ server: 'nats://b:7420', why: 'it accepts connections but does not answer' }]
+    t.match(findingsOf({ nowMs, cluster: clusterWith({}), silent, local: undefined }), [
+      { severity: 'warning', code: 'host_slow', hosts: ['b'], detail: /accepts connections/, remedy: /carillon top/ }
+    ])
+    t.same(shortOf({ silent, cluster: clusterWith({ hosts: { b: { state: 'down' } } }) }), [
+      'problem host_away b',
+      'problem quorum_at_risk'
+    ])
+  }
+)
 
 t.test('doctor: a taken port here → a problem without a cluster, a warning if one answers', async t => {
   const taken = { ...local, ports: ['port 7070 (HTTP, --http-port) is taken by another program'] }

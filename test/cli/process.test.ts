@@ -39,7 +39,7 @@ function carillon(words: readonly string[], environment: Record<string, string> 
 t.test('carillon process: help, version, an unknown command, an unreachable cluster → exit status 0, 0, 2, 1', async t => {
   const help = await carillon(['--help'])
   t.match(help, { status: 0, err: '' })
-  t.match(help.out, /Commands:[^]*\n  get /)
+  t.match(help.out, /Data:[^]*\n  get /)
   const version = await carillon(['--version'])
   t.match(version.out, /^\d+\.\d+\.\d+\n$/)
   t.match(await carillon(['gett']), { status: 2, out: '', err: /Did you mean get\?/ })

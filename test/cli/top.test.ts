@@ -138,7 +138,7 @@ t.test('top: 40 hosts with 30 reasons on a small screen → everything fits, tro
     t.equal(frame.length, rows)
     t.ok(frame.every(line => line.length <= 80))
     t.match(frame[frame.findIndex(line => line.startsWith('HOST')) + 1], /silent/)
-    t.match(frame.at(-1), /^and \d+ more hosts and \d+ more lines$/)
+    t.match(frame.slice(-2), [/^and \d+ more hosts and \d+ more lines$/, /^b: busiest .* q: quit$/])
   }
 })
 
@@ -190,6 +190,7 @@ t.test(
     await pass(cluster.clock, () => /^CLIENT/m.test(last()))
     t.match(last(), /^CLIENT \(\d of 30\)[^]+^BUCKET [^]+^KEY \(\d of 40\)/m)
     t.ok(terminal.frames.at(-1)!.length <= 24)
+    t.match(last(), /\nb: hosts +q: quit$/)
     terminal.press('b')
     await pass(cluster.clock, () => /^HOST/m.test(last()))
     terminal.press('q')

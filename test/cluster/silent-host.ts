@@ -101,6 +101,7 @@ export async function silentHost(t: Test, cluster: DevCluster): Promise<void> {
         t.match(log.hosts, [{ reached: true }, { host: 'host-2', reached: false }, { reached: true }])
         t.match(log.lines[0], { level: 'info', text: 'a host is down', fields: { member: 'host-2', thread: 'system' } })
 
+        t.match(await run('wait', '--within', '1'), { status: 1, out: '', err: /not yet safe to stop a host/ })
         const doctor = await run('doctor', '--json')
         t.equal(doctor.status, 1)
         const { findings } = JSON.parse(doctor.out) as { readonly findings: readonly { code: string; hosts: string[] }[] }

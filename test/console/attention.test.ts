@@ -42,6 +42,19 @@ t.test('a host is down → the list says since when, why, and what to do', async
   t.equal(concern!.link![0], '#/moves?change=replace&host=host-2')
 })
 
+t.test('a host is down → its removal is advised only if enough hosts remain', async t => {
+  const away: HealthReason = { code: 'host_away', host: 'host-1', detail: 'host-1 is down' }
+  const concernOf = (...others: string[]) =>
+    healthOf({ ...clusterOf(['down', ...others], [away]), hosts_needed: 3 }, []).concerns[0]
+  t.notMatch(JSON.stringify(concernOf('up', 'up')), /remove/)
+  t.match(concernOf('up', 'up', 'up')?.next, /remove it/)
+})
+
+t.test('a host waits for a plan → the next step is its join', async t => {
+  const reason: HealthReason = { code: 'host_moving', host: 'host-2', detail: 'host-2 is waiting for a plan that lets it join' }
+  t.match(healthOf(clusterOf(['up', 'joining'], [reason]), []).concerns, [{ next: /^Stage its join/ }])
+})
+
 t.test('a reason that this release does not know → still shown', async t => {
   const reason = { code: 'new', host: null, detail: 'something new' } as unknown as HealthReason
   t.match(healthOf(clusterOf(['up'], [reason]), []).concerns, [{ title: 'something new' }])
