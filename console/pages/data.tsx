@@ -163,24 +163,41 @@ function Buckets({ known }: { readonly known: readonly ListedBucket[] }) {
         title="Buckets"
         actions={
           <form onSubmit={open}>
-            <input type="search" aria-label="Find a bucket" placeholder="Find a bucket" autocapitalize="off" value={typed} onInput={event => setTyped(event.currentTarget.value)} />
+            <input
+              type="search"
+              aria-label="Find a bucket"
+              placeholder="Find a bucket"
+              autocapitalize="off"
+              value={typed}
+              onInput={event => setTyped(event.currentTarget.value)}
+            />
           </form>
         }
       >
         {rows.length > 0 ? (
           <SortedTable columns={columns} rows={rows} keyOf={({ bucket }) => bucket} noun="bucket" first={25} />
         ) : text !== '' ? (
-          <Empty title="No bucket has this in its name.">Press Enter to open it anyway: a bucket begins with its first key.</Empty>
+          <Empty title="No bucket has this in its name.">
+            Press Enter to open it anyway: a bucket begins with its first key.
+          </Empty>
         ) : (
           figures.value !== undefined && (
             <Empty title="There are no buckets yet.">
-              {rights?.reads.length === 0 ? 'Ask an admin for a grant.' : <a href={hashOf('data', { bucket: 'default' })}>Store a first key</a>}
+              {rights?.reads.length === 0 ? (
+                'Ask an admin for a grant.'
+              ) : (
+                <a href={hashOf('data', { bucket: 'default' })}>Store a first key</a>
+              )}
             </Empty>
           )
         )}
         <div class="footnote">
           <PollNote poll={figures} what="keys and sizes" />
-          {coverage < 1 && <p><Badge level="warn">incomplete</Badge> Only {Math.floor(100 * coverage)} % of the partitions were counted.</p>}
+          {coverage < 1 && (
+            <p>
+              <Badge level="warn">incomplete</Badge> Only {Math.floor(100 * coverage)} % of the partitions were counted.
+            </p>
+          )}
           {rows.length > 0 && (
             <small>
               Sizes are those of one replica. Requests are counted for the busiest buckets.

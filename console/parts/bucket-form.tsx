@@ -57,7 +57,12 @@ export function BucketForm({ listed, list }: { readonly listed: ListedBucket; re
         ))}
       </div>
       <p class="buttons">
-        <ConfirmButton label={isNew ? 'Create the bucket' : 'Save'} isPrimary isDisabled={bucket === '' || exists || Object.keys(changes).length === 0} act={save}>
+        <ConfirmButton
+          label={isNew ? 'Create the bucket' : 'Save'}
+          isPrimary
+          isDisabled={bucket === '' || exists || Object.keys(changes).length === 0}
+          act={save}
+        >
           <p>The bucket {oneLine(bucket, 64)} gets these properties on all hosts:</p>
           <ul>
             {Object.entries(changes).map(([property, value]) => (
@@ -100,7 +105,12 @@ function Field({ row: { name, type, about }, text, usual, edit }: FieldProps) {
           <NameOptions names={type.values} />
         </select>
       ) : (
-        <input {...shared} placeholder={empty} inputMode={type.kind === 'whole' ? 'numeric' : 'text'} onInput={event => edit(event.currentTarget.value)} />
+        <input
+          {...shared}
+          placeholder={empty}
+          inputMode={type.kind === 'whole' ? 'numeric' : 'text'}
+          onInput={event => edit(event.currentTarget.value)}
+        />
       )}
       <small id={`${id}-about`}>{hint === '' ? about : `${about} (${hint})`}</small>
     </div>

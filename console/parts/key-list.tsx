@@ -52,10 +52,13 @@ export function KeyList({ bucket, prefix }: { readonly bucket: string; readonly 
       <PollNote poll={poll} what="the keys" />
       {coverage < 1 && (
         <p>
-          <Badge level="warn">incomplete</Badge> {Math.ceil(100 * (1 - coverage))} % of the partitions did not answer, so keys are missing.
+          <Badge level="warn">incomplete</Badge> {Math.ceil(100 * (1 - coverage))} % of the partitions did not answer, so keys are
+          missing.
         </p>
       )}
-      {pairs.length > 0 && <SortedTable columns={columnsOf(bucket)} rows={pairs} keyOf={({ key }) => key} noun="key" first={keysPerPage} />}
+      {pairs.length > 0 && (
+        <SortedTable columns={columnsOf(bucket)} rows={pairs} keyOf={({ key }) => key} noun="key" first={keysPerPage} />
+      )}
       {poll.value !== undefined && pairs.length === 0 && (
         <Empty title={next === null && cursors.length === 0 ? `There are no keys${which}.` : 'This page has no keys.'}>
           {mayWrite && 'To store one, type it above and choose Open this key.'}
@@ -86,13 +89,22 @@ function columnsOf(bucket: string): readonly SortedColumn<ListedKey>[] {
           <a class="key" href={hashOf('data', { bucket, key: row.key })}>
             {shownKey(row.key)}
           </a>{' '}
-          {'detail' in row ? <Badge level="bad">unreadable</Badge> : row.siblings > 1 && <Badge level="warn">{row.siblings} values</Badge>}
+          {'detail' in row ? (
+            <Badge level="bad">unreadable</Badge>
+          ) : (
+            row.siblings > 1 && <Badge level="warn">{row.siblings} values</Badge>
+          )}
           <span class="slim">{preview(row)}</span>
         </>
       )
     },
     { heading: 'Value', kind: 'wide', cell: preview },
-    { heading: 'Size', kind: 'number', by: row => ('detail' in row ? -1 : row.bytes), cell: row => ('detail' in row ? '–' : bytesText(row.bytes)) },
+    {
+      heading: 'Size',
+      kind: 'number',
+      by: row => ('detail' in row ? -1 : row.bytes),
+      cell: row => ('detail' in row ? '–' : bytesText(row.bytes))
+    },
     {
       heading: 'Expires in',
       kind: 'number',

@@ -50,7 +50,16 @@ function ValueText({ value, name, other }: ValueProps) {
       <pre class={isText ? 'value' : 'value hex'}>
         {added === undefined
           ? shown
-          : shown.split('\n').map((line, at) => (added.has(at) ? <ins key={at}>{line}{'\n'}</ins> : `${line}\n`))}
+          : shown.split('\n').map((line, at) =>
+              added.has(at) ? (
+                <ins key={at}>
+                  {line}
+                  {'\n'}
+                </ins>
+              ) : (
+                `${line}\n`
+              )
+            )}
       </pre>
       {sibling !== undefined && added !== undefined && (
         <p>
@@ -102,7 +111,8 @@ function Writer({ value: { written } }: { readonly value: StoredValue }) {
   const milliseconds = String(written.atMs % 1_000).padStart(3, '0')
   return (
     <p class="muted">
-      Written through {host === undefined ? 'a former host' : <HostName name={host.name} />} at {timeText(written.atMs, hostNow())}.{milliseconds}
+      Written through {host === undefined ? 'a former host' : <HostName name={host.name} />} at{' '}
+      {timeText(written.atMs, hostNow())}.{milliseconds}
     </p>
   )
 }
@@ -167,7 +177,12 @@ export function KeyView({ bucket, name, type }: KeyProps) {
           failure === undefined && <p class="muted">Reading the value …</p>
         ) : isMergeable(type) && type !== 'register' && fits ? (
           <>
-            <TypedValue key={type} type={type} value={text === undefined ? text : JSON.parse(text)} operate={mayWrite ? change : undefined} />
+            <TypedValue
+              key={type}
+              type={type}
+              value={text === undefined ? text : JSON.parse(text)}
+              operate={mayWrite ? change : undefined}
+            />
             {values[0] && <Facts value={values[0]} name={name} />}
           </>
         ) : (
@@ -209,7 +224,8 @@ function Values({ values, name, store }: ValuesProps) {
     <>
       <p class="problem warn">
         <strong>This key has {values.length} values</strong>, because clients wrote it at the same time, or put it without the
-        context of a read. None of them is lost. {store ? 'Keep one, or store a merged value.' : 'A user who may write can settle it.'}
+        context of a read. None of them is lost.{' '}
+        {store ? 'Keep one, or store a merged value.' : 'A user who may write can settle it.'}
       </p>
       <div class="siblings">
         {values.map((value, index) => (

@@ -37,7 +37,9 @@ export function ReplicaTable({ path, hasSiblings }: { readonly path: string; rea
           >
             {value.preference.map(replica => (
               <tr key={replica.host}>
-                <th scope="row"><HostName name={replica.host} /></th>
+                <th scope="row">
+                  <HostName name={replica.host} />
+                </th>
                 <td>
                   <Holding replica={hasSiblings ? replica : { ...replica, siblings: 1 }} />
                 </td>

@@ -99,10 +99,19 @@ function Fields({ fields, operate }: { readonly fields: readonly Field[]; readon
     {
       heading: 'Action',
       kind: 'number',
-      cell: ([name]) => operate && <RemoveButton what={`the field ${oneLine(name)}`} act={() => operate(`"remove":[${json(name)}]`)} />
+      cell: ([name]) =>
+        operate && <RemoveButton what={`the field ${oneLine(name)}`} act={() => operate(`"remove":[${json(name)}]`)} />
     }
   ]
-  return <SortedTable columns={operate ? columns : columns.slice(0, -1)} rows={fields} keyOf={([name]) => name} noun="field" first={50} />
+  return (
+    <SortedTable
+      columns={operate ? columns : columns.slice(0, -1)}
+      rows={fields}
+      keyOf={([name]) => name}
+      noun="field"
+      first={50}
+    />
+  )
 }
 
 const operations = {
@@ -126,7 +135,10 @@ function OperationForm({ type, operate }: { readonly type: 'counter' | 'set' | '
     setBusy(true)
     setFailure(undefined)
     void operate(member)
-      .then(() => setText(name === 'add' ? '' : text), error => setFailure(`${messageOf(error)}. If you send the same operation again, it counts once.`))
+      .then(
+        () => setText(name === 'add' ? '' : text),
+        error => setFailure(`${messageOf(error)}. If you send the same operation again, it counts once.`)
+      )
       .finally(() => setBusy(false))
   }
   return (

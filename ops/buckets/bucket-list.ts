@@ -49,5 +49,9 @@ export function bucketListOf(
     }
   }
   const known = names.filter(bucket => knowsBucket(access, bucket)).sort()
-  return { buckets: known.map(listed), defaults: chosenProperties(undefined, defaults), ...(counted && { coverage: counted.coverage }) }
+  return {
+    buckets: known.map(listed),
+    defaults: chosenProperties(undefined, defaults),
+    ...(counted && { coverage: counted.coverage })
+  }
 }

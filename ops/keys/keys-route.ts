@@ -82,7 +82,11 @@ function keysQueryOf(query: Query): KeysParameters | Fault {
 }
 
 /** @returns undefined if values are requested and the key was deleted or has expired */
-function shownPair(pair: KeysPage['pairs'][number], { values, previews, encoding }: KeysParameters, nowMs: number): string | undefined {
+function shownPair(
+  pair: KeysPage['pairs'][number],
+  { values, previews, encoding }: KeysParameters,
+  nowMs: number
+): string | undefined {
   const { key } = pair
   if (!values) return shownKey(key, encoding)
   const members = listedMembers(pair.siblings, nowMs, previews)

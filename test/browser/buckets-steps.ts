@@ -39,7 +39,10 @@ export const bucketsSteps: Steps = {
         t.equal((await fetch(url, { method: 'PUT', headers, body: `{"value":${value}}` })).status, 201)
       }
       await page.goto(`${url}/console#/data?bucket=default`)
-      await page.getByRole('row', { name: /^cart 2 values \["bread"\] 9 B/ }).getByRole('link').click()
+      await page
+        .getByRole('row', { name: /^cart 2 values \["bread"\] 9 B/ })
+        .getByRole('link')
+        .click()
       await page.getByText('This key has 2 values, because').waitFor()
       const milk = page.getByRole('region', { name: /^Value/ }).filter({ hasText: 'milk' })
       await milk.getByText(/^Written through host-\d at .*\d\d:\d\d:\d\d\.\d{3}$/).waitFor()
@@ -78,65 +81,87 @@ export const bucketsSteps: Steps = {
       t.ok(leftSeconds > 3_000 && leftSeconds <= 3_600, `an edited value keeps its time to live: ${leftSeconds} s`)
     })
 
-    await t.test('bytes under a key that looks like markup → listed as text with their expiry, and downloaded unchanged', async t => {
-      const bytes = Buffer.from([0x89, 0x50, 0, 0xff])
-      const headers = { authorization: `Bearer ${token}`, 'content-type': 'image/png' }
-      await fetch(`${url}/api/v1/buckets/default/keys/${encodeURIComponent(markup)}?ttl=9000&w=3`, { method: 'PUT', headers, body: bytes })
-      await page.getByRole('link', { name: 'default', exact: true }).click()
-      await page.getByRole('row', { name: `${markup} image/png 4 B 2 h` }).getByRole('link').click()
-      const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download' }).click()])
-      t.same(await readFile(await download.path()), bytes)
-      t.equal(await page.locator('main img').count(), 0)
-    })
+    await t.test(
+      'bytes under a key that looks like markup → listed as text with their expiry, and downloaded unchanged',
+      async t => {
+        const bytes = Buffer.from([0x89, 0x50, 0, 0xff])
+        const headers = { authorization: `Bearer ${token}`, 'content-type': 'image/png' }
+        await fetch(`${url}/api/v1/buckets/default/keys/${encodeURIComponent(markup)}?ttl=9000&w=3`, {
+          method: 'PUT',
+          headers,
+          body: bytes
+        })
+        await page.getByRole('link', { name: 'default', exact: true }).click()
+        await page
+          .getByRole('row', { name: `${markup} image/png 4 B 2 h` })
+          .getByRole('link')
+          .click()
+        const [download] = await Promise.all([
+          page.waitForEvent('download'),
+          page.getByRole('button', { name: 'Download' }).click()
+        ])
+        t.same(await readFile(await download.path()), bytes)
+        t.equal(await page.locator('main img').count(), 0)
+      }
+    )
 
-    await t.test('a new bucket of sets → a wrong property is refused in words; a set shows its elements, and no conflict', async t => {
-      await visit(page, 'Data')
-      await page.getByRole('button', { name: 'New bucket' }).click()
-      await page.getByLabel('Name', { exact: true }).fill('tags')
-      await page.getByLabel('type', { exact: true }).selectOption('set')
-      await page.getByLabel('ttl', { exact: true }).fill('soon')
-      await confirm(page, 'Create the bucket')
-      await page.getByRole('dialog').getByText('bucket property ttl is "soon": expected a whole number').waitFor()
-      await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click()
-      await page.getByLabel('ttl', { exact: true }).fill('9000')
-      await confirm(page, 'Create the bucket')
-      await page.getByText('values expire after 2 h').waitFor()
-      await api('POST', 'buckets/tags/keys/post?ttl=600&w=3', { add: ['a', 7] })
-      await openKey(page, 'post')
-      await page.getByRole('row', { name: /^host-2 the value/ }).waitFor()
-      await page.getByLabel('Element, as JSON or text').fill(markup)
-      await page.keyboard.press('Enter')
-      await page.getByText('3 elements').waitFor()
-      await page.getByRole('listitem').filter({ hasText: '"a"' }).getByRole('button').click()
-      await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click()
-      await page.getByText('2 elements').waitFor()
-      const stored = await api('GET', 'buckets/tags/keys/post')
-      t.same(await stored.json(), [markup, 7])
-      t.ok(Number(stored.headers.get('carillon-ttl')) <= 600, 'operations keep the expiry')
-    })
+    await t.test(
+      'a new bucket of sets → a wrong property is refused in words; a set shows its elements, and no conflict',
+      async t => {
+        await visit(page, 'Data')
+        await page.getByRole('button', { name: 'New bucket' }).click()
+        await page.getByLabel('Name', { exact: true }).fill('tags')
+        await page.getByLabel('type', { exact: true }).selectOption('set')
+        await page.getByLabel('ttl', { exact: true }).fill('soon')
+        await confirm(page, 'Create the bucket')
+        await page.getByRole('dialog').getByText('bucket property ttl is "soon": expected a whole number').waitFor()
+        await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click()
+        await page.getByLabel('ttl', { exact: true }).fill('9000')
+        await confirm(page, 'Create the bucket')
+        await page.getByText('values expire after 2 h').waitFor()
+        await api('POST', 'buckets/tags/keys/post?ttl=600&w=3', { add: ['a', 7] })
+        await openKey(page, 'post')
+        await page.getByRole('row', { name: /^host-2 the value/ }).waitFor()
+        await page.getByLabel('Element, as JSON or text').fill(markup)
+        await page.keyboard.press('Enter')
+        await page.getByText('3 elements').waitFor()
+        await page.getByRole('listitem').filter({ hasText: '"a"' }).getByRole('button').click()
+        await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click()
+        await page.getByText('2 elements').waitFor()
+        const stored = await api('GET', 'buckets/tags/keys/post')
+        t.same(await stored.json(), [markup, 7])
+        t.ok(Number(stored.headers.get('carillon-ttl')) <= 600, 'operations keep the expiry')
+      }
+    )
 
-    await t.test('a bucket is edited, cleared and dropped → only the edited properties change, and its name is asked for', async t => {
-      await openBucket(page, 'tags')
-      await page.getByRole('button', { name: 'Properties' }).click()
-      await page.getByLabel('ttl', { exact: true }).fill('')
-      await page.getByLabel('rate', { exact: true }).fill('500')
-      await confirm(page, 'Save')
-      await page.getByRole('link', { name: 'post' }).waitFor()
-      t.has(await read('tags'), { type: 'set', ttl: 0, rate: 500 })
-      await confirm(page, 'Clear the bucket', 'other')
-      await page.getByText('To confirm, type tags.').waitFor()
-      t.same(await read('tags/keys/post'), [markup, 7])
-      await page.getByRole('dialog').getByRole('textbox').fill('tags')
-      await page.keyboard.press('Enter')
-      await page.getByText('There are no keys.').waitFor()
-      await visit(page, 'Data')
-      await page.getByRole('row', { name: /^prices plain 1 \d+ B/ }).waitFor()
-      await page.getByRole('row', { name: /^tags set 0 0 B/ }).getByRole('link').click()
-      await confirm(page, 'Drop the bucket', 'tags')
-      await page.getByRole('link', { name: 'prices' }).waitFor()
-      await page.getByRole('link', { name: 'tags' }).waitFor({ state: 'detached' })
-      t.has(await read('tags'), { rate: 0 })
-    })
+    await t.test(
+      'a bucket is edited, cleared and dropped → only the edited properties change, and its name is asked for',
+      async t => {
+        await openBucket(page, 'tags')
+        await page.getByRole('button', { name: 'Properties' }).click()
+        await page.getByLabel('ttl', { exact: true }).fill('')
+        await page.getByLabel('rate', { exact: true }).fill('500')
+        await confirm(page, 'Save')
+        await page.getByRole('link', { name: 'post' }).waitFor()
+        t.has(await read('tags'), { type: 'set', ttl: 0, rate: 500 })
+        await confirm(page, 'Clear the bucket', 'other')
+        await page.getByText('To confirm, type tags.').waitFor()
+        t.same(await read('tags/keys/post'), [markup, 7])
+        await page.getByRole('dialog').getByRole('textbox').fill('tags')
+        await page.keyboard.press('Enter')
+        await page.getByText('There are no keys.').waitFor()
+        await visit(page, 'Data')
+        await page.getByRole('row', { name: /^prices plain 1 \d+ B/ }).waitFor()
+        await page
+          .getByRole('row', { name: /^tags set 0 0 B/ })
+          .getByRole('link')
+          .click()
+        await confirm(page, 'Drop the bucket', 'tags')
+        await page.getByRole('link', { name: 'prices' }).waitFor()
+        await page.getByRole('link', { name: 'tags' }).waitFor({ state: 'detached' })
+        t.has(await read('tags'), { rate: 0 })
+      }
+    )
 
     await t.test('a counter, map, flag and register → each is changed by its operations; a repeated one counts once', async t => {
       await Promise.all(['counter', 'map', 'flag', 'register'].map(type => api('PUT', `buckets/${type}s`, { type })))

@@ -3,7 +3,16 @@ import { multipartOf } from '../../api/http/raw-routes.ts'
 import { changesOf } from '../../console/model/bucket-changes.ts'
 import { packJson, spreadJson } from '../../console/model/json-layout.ts'
 import { encodedKey, keyText, shownKey } from '../../console/model/key-name.ts'
-import { differenceOf, hexText, partsOf, previewText, type StoredValue, textOf, typedJson, valueFrom } from '../../console/model/stored-value.ts'
+import {
+  differenceOf,
+  hexText,
+  partsOf,
+  previewText,
+  type StoredValue,
+  textOf,
+  typedJson,
+  valueFrom
+} from '../../console/model/stored-value.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
 import fc from '../properties.ts'
 
@@ -58,7 +67,13 @@ t.test('keys: any bytes → base64url and back; keys that are not text are shown
 
 t.test('a preview → one line of text, also if the cut splits a character; other bytes have none', async t => {
   const preview = (bytes: Buffer, length: number, type: string) =>
-    previewText({ beginning_base64: bytes.toString('base64', 0, length), content_type: type, bytes: bytes.length, ttl: null, siblings: 1 })
+    previewText({
+      beginning_base64: bytes.toString('base64', 0, length),
+      content_type: type,
+      bytes: bytes.length,
+      ttl: null,
+      siblings: 1
+    })
   t.equal(preview(Buffer.from('{ "a":\n 1 }'), 120, 'application/json'), '{"a":1}')
   t.equal(preview(Buffer.from('a\n b🔔'), 7, 'text/plain'), 'a b…')
   t.equal(preview(Buffer.from([0x89, 0x50, 0, 0, 0, 0]), 5, 'image/png'), undefined)
@@ -80,11 +95,21 @@ t.test('two siblings → the lines that only one has; without them, the rest is 
 })
 
 t.test('typed input → JSON as it is, with all its digits; anything else as a string', async t => {
-  t.same(['12345678901234567890', '"7"', 'a "b"', '1,"set":2'].map(typedJson), ['12345678901234567890', '"7"', '"a \\"b\\""', '"1,\\"set\\":2"'])
+  t.same(['12345678901234567890', '"7"', 'a "b"', '1,"set":2'].map(typedJson), [
+    '12345678901234567890',
+    '"7"',
+    '"a \\"b\\""',
+    '"1,\\"set\\":2"'
+  ])
 })
 
 t.test('the form of properties → only what has changed; an emptied field resets; a preset replaces r and w', async t => {
   const listed = { bucket: 'b', properties: { ...bucketDefaults, ttl: 60, r: 1 }, own: ['ttl', 'r'] }
-  t.strictSame(changesOf(listed, { ttl: '60', n: '', merge: '7', w: ' 2 ', r: '', rate: '1e3' }), { r: null, w: 2, rate: '1e3', merge: '7' })
+  t.strictSame(changesOf(listed, { ttl: '60', n: '', merge: '7', w: ' 2 ', r: '', rate: '1e3' }), {
+    r: null,
+    w: 2,
+    rate: '1e3',
+    merge: '7'
+  })
   t.strictSame(changesOf(listed, { preset: 'balanced', w: '2' }), { preset: 'balanced' })
 })
