@@ -8,6 +8,7 @@ import { mayOperate } from './model/rights.ts'
 import { oneLine } from './model/text.ts'
 import { ActorsPage } from './pages/actors.tsx'
 import { DataPage } from './pages/data.tsx'
+import { HostPage } from './pages/host.tsx'
 import { LoadPage } from './pages/load.tsx'
 import { LogPage } from './pages/log.tsx'
 import { MovesPage } from './pages/moves.tsx'
@@ -35,6 +36,7 @@ interface Page {
 const pages: readonly Page[] = [
   { name: '', title: 'Overview', icon: 'M8 2a6 6 0 1 0 .01 0M8 2v3M13.2 11l-2.6-1.5M2.8 11l2.6-1.5', Content: OverviewPage },
   { name: 'load', title: 'Load', icon: 'M1.5 9h3l2-6 3 10 2-5h3', Content: LoadPage },
+  { name: 'host', title: 'Host', Content: HostPage },
   {
     name: 'data',
     title: 'Data',

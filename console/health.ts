@@ -13,12 +13,12 @@ import { usePoll } from './polling.ts'
 /** Hosts record their figures at this interval. */
 const figuresRoundMs = 10_000
 
-const figuresPath = (host: string): string => `api/v1/history?samples=1&host=${encodeURIComponent(host)}`
+const figuresPath = (host: string): string => `api/v1/history?samples=30&host=${encodeURIComponent(host)}`
 
 /** What every page knows about the state of the cluster. */
 export interface Watched {
   readonly health: Health
-  /** The latest figures of each host that is up. */
+  /** The figures of the last five minutes of each host that is up. */
   readonly figures: readonly HostHistoryShown[]
 }
 

@@ -2,6 +2,7 @@ import { bytesText } from '../../api/wording.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { Concern, Level } from './attention.ts'
+import { coresText, millisecondsText, percentText, rateText, shortText } from './figure-text.ts'
 import { counted, durationText, oneLine } from './text.ts'
 
 /** The alert `CarillonDiskFills` uses the same share. */
@@ -9,6 +10,8 @@ const fullShareWarned = 0.85
 const fullShareBad = 0.95
 const nightSeconds = 12 * 3_600
 const daySeconds = 24 * 3_600
+/** Hosts make no forecast from a shorter history. */
+const forecastSecondsMin = 600
 
 /** The latest value of a figure; undefined if there is none yet. */
 export function latest({ figures }: HostHistoryShown, name: HistoryFigure): number | undefined {
@@ -20,6 +23,11 @@ export interface DiskUse {
   readonly used: number
   readonly bytes: number
   readonly share: number
+  /** Size of the host's own files. This and the next two are undefined for hosts of earlier releases. */
+  readonly own: number | undefined
+  readonly observedSeconds: number | undefined
+  /** In bytes per second; undefined in the first ten minutes. */
+  readonly growth: { readonly own: number; readonly others: number } | undefined
   /** Time until the disk is full; undefined if it is not filling up, or the host has less than ten minutes of data. */
   readonly fullSeconds: number | undefined
   /** Whether the disk is above its high-water mark. */
@@ -31,7 +39,49 @@ export function diskOf(history: HostHistoryShown): DiskUse | undefined {
   const [used, bytes] = [latest(history, 'disk_used_bytes'), latest(history, 'disk_bytes')]
   if (used === undefined || bytes === undefined || bytes <= 0) return undefined
   const { host, disk_full_seconds: fullSeconds, disk_refuses_writes: refusesWrites = false } = history
-  return { host, used, bytes, share: used / bytes, fullSeconds: fullSeconds ?? undefined, refusesWrites }
+  const { observed_seconds: observedSeconds, used_bytes_per_second: all, data_bytes_per_second: own } = history.disk_growth ?? {}
+  return {
+    host,
+    used,
+    bytes,
+    share: used / bytes,
+    own: latest(history, 'data_bytes'),
+    observedSeconds,
+    growth: typeof all === 'number' && typeof own === 'number' ? { own, others: all - own } : undefined,
+    fullSeconds: fullSeconds ?? undefined,
+    refusesWrites
+  }
+}
+
+function isForecast({ observedSeconds = 0, fullSeconds }: DiskUse): boolean {
+  return fullSeconds !== undefined || observedSeconds >= forecastSecondsMin
+}
+
+/** `at the pace of the last 14 min` */
+function paceWords({ observedSeconds }: DiskUse): string {
+  if (observedSeconds === undefined) return 'at its recent pace'
+  return `at the pace of the last ${observedSeconds > 3_540 ? 'hour' : durationText(observedSeconds * 1_000)}`
+}
+
+/** Whose files fill the disk, as a sentence after a space; '' if that is not known. */
+function growerWords({ growth }: DiskUse): string {
+  if (growth === undefined) return ''
+  return growth.own >= growth.others ? ' Its own files grow most.' : ' Other files grow most, not those of this host.'
+}
+
+/** When a disk will be full, and how long it has been observed. */
+export function forecastWords(disk: DiskUse): string {
+  const { fullSeconds, observedSeconds } = disk
+  if (fullSeconds !== undefined) return `Full in ${durationText(fullSeconds * 1_000)}, ${paceWords(disk)}.${growerWords(disk)}`
+  if (isForecast(disk)) return `Not filling, ${paceWords(disk)}.`
+  if (observedSeconds === undefined) return 'No forecast.'
+  return `No forecast yet: observed for ${durationText(observedSeconds * 1_000)} of the 10 min needed.`
+}
+
+/** A growth in bytes per second: `+1.2 MB an hour`. */
+export function growthText(perSecond: number): string {
+  const perHour = Math.round(3_600 * perSecond)
+  return perHour === 0 ? 'steady' : `${perHour < 0 ? '−' : '+'}${bytesText(Math.abs(perHour))} an hour`
 }
 
 export function diskLevel({ share, fullSeconds = Number.POSITIVE_INFINITY, refusesWrites }: DiskUse): Level {
@@ -56,12 +106,27 @@ export function diskConcerns(histories: readonly HostHistoryShown[]): Concern[] 
           ? `The disk of ${name} will be full in about ${durationText(disk.fullSeconds * 1_000)}`
           : `The disk of ${name} is ${Math.floor(100 * disk.share)} % full`,
         since: undefined,
-        cause: `${bytesText(disk.used)} of ${bytesText(disk.bytes)} are in use${soon ? ', and it fills as in the last hour' : ''}. A full disk refuses writes.`,
-        next: 'Delete other files on that disk, enlarge it, or add a host.',
-        link: ['#/load', 'Show how it fills'] as const
+        cause: `${useWords(disk)}${soon ? ` ${forecastWords(disk)}` : ''} A full disk refuses writes.`,
+        next: diskRemedy(disk, soon),
+        link: diskLink(disk)
       }
     ]
   })
+}
+
+function useWords({ used, bytes, own }: DiskUse): string {
+  return `${bytesText(used)} of ${bytesText(bytes)} are in use${own === undefined ? '' : `, ${bytesText(own)} of them by this host`}.`
+}
+
+/** @param isFilling whether the trouble is growth, rather than what the disk already holds */
+function diskRemedy({ used, own, growth }: DiskUse, isFilling: boolean): string {
+  if (isFilling && growth !== undefined && growth.others > growth.own) return 'Find what else writes to that disk, and stop it.'
+  if (own === undefined) return 'Delete other files on that disk, enlarge it, or add a host.'
+  return isFilling || 2 * own > used ? 'Enlarge that disk, or add a host.' : 'Delete other files on that disk, or enlarge it.'
+}
+
+function diskLink({ host }: DiskUse): readonly [string, string] {
+  return [`#/host?name=${encodeURIComponent(host)}`, 'Show how it fills']
 }
 
 /** Hosts that refuse requests now, because a client or a bucket exceeds its limits. */
@@ -83,14 +148,15 @@ export function limitConcerns(histories: readonly HostHistoryShown[]): Concern[]
   })
 }
 
-function refusalConcern({ used, bytes, share }: DiskUse, name: string): Concern {
+function refusalConcern(disk: DiskUse, name: string): Concern {
+  const { used, bytes, share } = disk
   return {
     level: 'bad',
     title: `The disk of ${name} takes no new values`,
     since: undefined,
     cause: `It is ${Math.floor(100 * share)} % full, above its high-water mark: ${bytesText(bytes - used)} are left for repair. Reads and deletes go on.`,
-    next: 'Delete other files on that disk, enlarge it, or add a host. Writes resume by themselves.',
-    link: ['#/load', 'Show how it fills']
+    next: `${diskRemedy(disk, false)} Writes resume by themselves.`,
+    link: diskLink(disk)
   }
 }
 
@@ -101,17 +167,109 @@ export function diskSentence(histories: readonly HostHistoryShown[]): string {
   if (fullest === undefined) return 'No host has reported its disk usage yet.'
   const first = disks.toSorted((a, b) => (a.fullSeconds ?? Infinity) - (b.fullSeconds ?? Infinity))[0] ?? fullest
   if (first.fullSeconds !== undefined && first.fullSeconds < nightSeconds)
-    return `The disk of ${oneLine(first.host, 64)} will not last the night: at the pace of the last hour, it is full in ${durationText(first.fullSeconds * 1_000)}.`
+    return `The disk of ${oneLine(first.host, 64)} will not last the night: ${paceWords(first)}, it is full in ${durationText(first.fullSeconds * 1_000)}.${growerWords(first)}`
   const state = `The fullest disk, of ${oneLine(fullest.host, 64)}, is ${Math.floor(100 * fullest.share)} % full.`
-  const isKnown = histories.some(({ seconds }) => seconds.reduce((sum, each) => sum + each, 0) >= 600)
-  if (!isKnown) return `${state} How fast the disks fill is known after ten minutes.`
+  // A promise for all disks is only as good as the shortest observation.
+  const newest = disks.toSorted((a, b) => (a.observedSeconds ?? 0) - (b.observedSeconds ?? 0))[0] ?? fullest
+  if (!disks.every(isForecast)) return `${state} How fast a disk fills is known after ten minutes.`
   const rest =
-    first.fullSeconds === undefined ? 'none fills noticeably' : `the first is full in ${durationText(first.fullSeconds * 1_000)}`
-  return `The disks will last the night: at the pace of the last hour, ${rest}. ${state}`
+    first.fullSeconds === undefined
+      ? `${paceWords(newest)}, none fills noticeably`
+      : `${paceWords(first)}, the first is full in ${durationText(first.fullSeconds * 1_000)}`
+  return `The disks will last the night: ${rest}. ${state}`
 }
 
 /** How to combine the hosts' values for one interval. */
 export type Joining = 'sum' | 'largest'
+
+/** A value of one interval of a host; null if it has none. */
+type Reading = (history: HostHistoryShown, at: number) => number | null
+
+function join(values: readonly (number | null)[], joining: Joining): number | null {
+  const known = values.filter(value => value !== null)
+  if (known.length === 0) return null
+  return joining === 'sum' ? known.reduce((sum, value) => sum + value) : Math.max(...known)
+}
+
+function figure(...names: readonly HistoryFigure[]): Reading {
+  return ({ figures }, at) =>
+    join(
+      names.map(name => figures[name]?.[at] ?? null),
+      'sum'
+    )
+}
+
+/** Something that tiles, charts and tables show over time. */
+export interface Measure {
+  readonly title: string
+  readonly textOf: (value: number) => string
+  /** An axis extends to at least this value. */
+  readonly least: number
+  /** How its parts, and the values of several hosts, are combined. */
+  readonly joining: Joining
+  /** At most three, by name. */
+  readonly parts: Readonly<Record<string, Reading>>
+  readonly read: Reading
+}
+
+function measure(title: string, textOf: Measure['textOf'], least: number, parts: Measure['parts'], joining: Joining = 'sum') {
+  const read: Reading = (history, at) =>
+    join(
+      Object.values(parts).map(part => part(history, at)),
+      joining
+    )
+  return { title, textOf, least, joining, parts, read } satisfies Measure
+}
+
+const diskPercent: Reading = ({ figures }, at) => {
+  const [used, bytes] = [figures.disk_used_bytes[at] ?? 0, figures.disk_bytes[at] ?? 0]
+  return bytes === 0 ? null : (100 * used) / bytes
+}
+
+export const measures = {
+  requests: measure('Requests', rateText, 1, {
+    gets: figure('gets_per_second', 'direct_reads_per_second'),
+    puts: figure('puts_per_second'),
+    deletes: figure('deletes_per_second')
+  }),
+  latency: measure('Latency, p99', millisecondsText, 1, { gets: figure('get_p99_ms'), puts: figure('put_p99_ms') }, 'largest'),
+  errors: measure('Errors', rateText, 1, { failed: figure('failed_per_second'), refused: figure('refused_per_second') }),
+  cores: measure('Processor cores', coresText, 0.5, { 'in use': figure('cpu_cores') }),
+  memory: measure('Memory', bytesText, 2 ** 20, { resident: figure('memory_bytes') }),
+  pauses: measure('Longest pause of a thread', millisecondsText, 10, { pause: figure('event_loop_delay_ms') }, 'largest'),
+  data: measure('Data on disk', bytesText, 2 ** 20, { 'own files': figure('data_bytes') }),
+  disk: measure('Disk in use', percentText, 100, { 'all files': diskPercent }, 'largest'),
+  hints: measure('Writes kept for other hosts', shortText, 10, { waiting: figure('hints_pending') })
+}
+
+/** The latest value of a measure or of one of its parts, as text. */
+export function latestText(history: HostHistoryShown, { read, textOf }: Pick<Measure, 'read' | 'textOf'>): string {
+  const value = read(history, history.times.length - 1)
+  return value === null ? '–' : textOf(value)
+}
+
+/** How many requests the hosts serve now, and how many of them fail. */
+export function loadSentence(histories: readonly HostHistoryShown[]): string {
+  const times = jointTimes(histories).slice(-1)
+  const now = (read: Reading): number | null => joinedFigure(histories, times, read, 'sum')[0] ?? null
+  const [requests, failed] = [now(measures.requests.read), now(figure('failed_per_second')) ?? 0]
+  if (requests === null) return 'The first figures arrive within ten seconds.'
+  const who = histories.length === 1 ? `${oneLine(histories[0]!.host, 64)} serves` : `${histories.length} hosts serve`
+  return `${who} ${shortText(requests)} requests a second, and ${failed === 0 ? 'none fails' : `${shortText(failed)} a second fail`}.`
+}
+
+/** The lines with the highest peaks, in their given order. */
+export function highestLines<T extends { readonly values: readonly (number | null)[] }>(lines: readonly T[], count: number): T[] {
+  const peaks = new Map(lines.map(line => [line, join(line.values, 'largest') ?? -1]))
+  const highest = lines.toSorted((one, other) => peaks.get(other)! - peaks.get(one)!).slice(0, count)
+  return lines.filter(line => highest.includes(line))
+}
+
+/** The last `count` of the joint times. They reach back before the first figures, so that an axis shows the whole range. */
+export function rangeTimes(histories: readonly HostHistoryShown[], count: number): number[] {
+  const [end, interval = 0] = [jointTimes(histories).at(-1), histories[0]?.interval_seconds]
+  return end === undefined ? [] : Array.from({ length: count }, (_, index) => end - (count - 1 - index) * interval)
+}
 
 /**
  * One line of a chart: a value for each time, or null if no host has one.

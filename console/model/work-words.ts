@@ -1,3 +1,4 @@
+import type { Background } from '../../model/history/host-totals.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { counted, grouped, oneLine } from './text.ts'
 
@@ -59,4 +60,13 @@ export function workSentence(work: WorkShown): string {
   if (blocked > 0) parts.push(`${counted(blocked, 'job')} ${blocked === 1 ? 'waits' : 'wait'} for hosts that are down or moving.`)
   if (silent.length > 0) parts.push(`No answer from ${silent.map(name => oneLine(name, 64)).join(', ')}.`)
   return parts.join(' ')
+}
+
+/** What a host has spent on background work in the last seconds, and what held it back. */
+export function backgroundSentence({ work, held_back: held }: Background): string {
+  const notable = (rates: Background['work']) => Object.entries(rates).filter(([, rate]) => rate >= 0.01)
+  const kinds = notable(work).map(([kind, rate]) => `${oneLine(kind, 40)} ${Math.round(100 * rate)} %`)
+  if (kinds.length === 0) return 'No kind of background work takes 1 % of a thread now.'
+  const causes = notable(held).map(([cause]) => (cause === 'cpu' ? 'a lack of CPU' : 'requests'))
+  return `Share of a thread now: ${kinds.join(', ')}${causes.length === 0 ? '' : `; held back by ${causes.join(' and ')}`}.`
 }

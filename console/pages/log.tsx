@@ -23,7 +23,7 @@ const fieldsMax = 4_000
 /** Fields of this length or more, such as a stack trace, are collapsed. */
 const foldedFrom = 300
 
-function LogList({ lines }: { readonly lines: readonly LogLineShown[] }) {
+export function LogList({ lines }: { readonly lines: readonly LogLineShown[] }) {
   const nowMs = hostNow()
   return (
     <ol class="log">

@@ -13,6 +13,7 @@ import { HostTable } from '../parts/host-table.tsx'
 import { Badge, PollNote, SinceText } from '../parts/notes.tsx'
 import { reachPath, reachPolling, ReachView } from '../parts/reach-view.tsx'
 import { RingView } from '../parts/ring-view.tsx'
+import { Trends } from '../parts/trends.tsx'
 import { clusterPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
 import { hostNow } from '../requests.ts'
@@ -43,6 +44,7 @@ export function OverviewPage({ route }: { readonly route: Route }) {
           {concerns.length > concernsShown && <p class="muted">And {concerns.length - concernsShown} more, less urgent.</p>}
         </section>
       )}
+      <Trends />
       <RingView cluster={cluster.value} />
       <Card title="Hosts">
         <HostTable cluster={cluster.value} disks={watched.figures.flatMap(each => diskOf(each) ?? [])} />

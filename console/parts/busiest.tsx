@@ -7,8 +7,9 @@ import { grouped, oneLine } from '../model/text.ts'
 import { busiestPath, busiestTimeoutMs } from '../paths.ts'
 import { usePoll } from '../polling.ts'
 import { hashOf } from '../route.ts'
+import { Card, Empty } from './card.tsx'
 import { Badge, PollNote } from './notes.tsx'
-import { Table, useFirstOf } from './table.tsx'
+import { type SortedColumn, SortedTable } from './table.tsx'
 
 /** Width of one bar with its gap, and height of the highest bar, in SVG units. */
 const step = 2
@@ -39,22 +40,21 @@ export function Busiest({ host }: { readonly host: string }) {
   const { clients = [], buckets = [], keys = [], silent = [] } = poll.value ?? {}
   return (
     <>
-      <section aria-labelledby="clients">
-        <h2 id="clients">Clients</h2>
+      <Card title="Clients">
         <PollNote poll={poll} what="what causes the load" />
         {poll.value !== undefined && <p>{clientsSentence(clients)}</p>}
-        <BusyTable kind="client" wide={['Data', 'Failed or refused']} rows={clients.map(clientRow)} />
-      </section>
-      <div class="pair">
-        <section aria-labelledby="buckets">
-          <h2 id="buckets">Buckets</h2>
-          <BusyTable kind="bucket" wide={[]} rows={buckets.map(bucketRow)} />
-        </section>
-        <section aria-labelledby="keys">
-          <h2 id="keys">Keys</h2>
-          <BusyTable kind="key" wide={[]} rows={keys.map(keyRow)} />
-        </section>
-      </div>
+        {clients.length > 0 && <BusyTable<Row & BusyClient> kind="client" more={clientColumns} rows={clients.map(clientRow)} />}
+      </Card>
+      {poll.value !== undefined && (
+        <div class="pair">
+          <Card title="Buckets">
+            <BusyTable kind="bucket" rows={buckets.map(bucketRow)} />
+          </Card>
+          <Card title="Keys">
+            <BusyTable kind="key" rows={keys.map(keyRow)} />
+          </Card>
+        </div>
+      )}
       {silent.length > 0 && <p class="muted">Not included: {listed(silent.map(name => oneLine(name, 64)))}.</p>}
     </>
   )
@@ -63,13 +63,10 @@ export function Busiest({ host }: { readonly host: string }) {
 interface Row extends Omit<BusyBucket, 'bucket'> {
   readonly id: string
   readonly name: ComponentChildren
-  /** Cells that only wide screens show. */
-  readonly wide: readonly ComponentChildren[]
 }
 
-function clientRow(each: BusyClient): Row {
-  const { client, addresses, minute } = each
-  const errors = minute.errors > 0 ? <Badge level="warn">{minuteRateText(minute.errors)}</Badge> : '0/s'
+function clientRow(each: BusyClient): Row & BusyClient {
+  const { client, addresses } = each
   return {
     ...each,
     id: client,
@@ -78,14 +75,13 @@ function clientRow(each: BusyClient): Row {
         {oneLine(client, 64)}
         {addresses.length > 0 && <small>{addresses.map(address => oneLine(address, 64)).join(', ')}</small>}
       </>
-    ),
-    wide: [`${bytesText(Math.round(minute.bytes / 60))}/s`, errors]
+    )
   }
 }
 
 function bucketRow(each: BusyBucket): Row {
   const { bucket } = each
-  return { ...each, id: bucket, name: <a href={hashOf('data', { bucket })}>{oneLine(bucket, 64)}</a>, wide: [] }
+  return { ...each, id: bucket, name: <a href={hashOf('data', { bucket })}>{oneLine(bucket, 64)}</a> }
 }
 
 function keyRow(each: BusyKey): Row {
@@ -97,46 +93,53 @@ function keyRow(each: BusyKey): Row {
       <small>{oneLine(bucket, 64)}</small>
     </>
   )
-  return { ...each, id: `${bucket} ${key}`, name, wide: [] }
+  return { ...each, id: `${bucket} ${key}`, name }
 }
 
-interface TableProps {
+const clientColumns: readonly SortedColumn<BusyClient>[] = [
+  {
+    heading: 'Data',
+    kind: 'wide number',
+    by: ({ minute }) => minute.bytes,
+    cell: ({ minute }) => `${bytesText(Math.round(minute.bytes / 60))}/s`
+  },
+  {
+    heading: 'Errors',
+    kind: 'wide number',
+    by: ({ minute }) => minute.errors,
+    cell: ({ minute }) => (minute.errors > 0 ? <Badge level="warn">{minuteRateText(minute.errors)}</Badge> : '0/s')
+  }
+]
+
+interface TableProps<T> {
   readonly kind: string
-  /** Headings of the cells that only wide screens show. */
-  readonly wide: readonly string[]
-  readonly rows: readonly Row[]
+  /** Columns that only this kind has. */
+  readonly more?: readonly SortedColumn<T>[]
+  readonly rows: readonly T[]
 }
 
-function BusyTable({ kind, wide, rows }: TableProps) {
-  const [shown, more] = useFirstOf(rows, initialRows, kind)
-  if (rows.length === 0) return null
-  return (
-    <Table
-      columns={[
-        kind[0]!.toUpperCase() + kind.slice(1),
-        ['Requests', 'number'],
-        ['Share', 'number'],
-        ...wide.map(heading => [heading, 'wide number'] as const),
-        'Last hour'
-      ]}
-      below={more}
-    >
-      {shown.map(({ id, name, minute, hour, requests_per_minute: trend, wide }) => (
-        <tr key={id}>
-          <th scope="row">{name}</th>
-          <td class="number">{minuteRateText(minute.requests)}</td>
-          <td class="number">{shareText(minute.share)}</td>
-          {wide.map((cell, index) => (
-            <td key={index} class="wide number">
-              {cell}
-            </td>
-          ))}
-          <td>
-            <Trend values={trend} title={`requests in each of the last ${trend.length} minutes`} />
-            <small>{grouped(hour.requests)} requests</small>
-          </td>
-        </tr>
-      ))}
-    </Table>
-  )
+function BusyTable<T extends Row>({ kind, more = [], rows }: TableProps<T>) {
+  if (rows.length === 0) return <Empty title={`No ${kind} is busy.`}>Requests show here within ten seconds.</Empty>
+  const columns: readonly SortedColumn<T>[] = [
+    { heading: kind[0]!.toUpperCase() + kind.slice(1), by: ({ id }) => id, cell: ({ name }) => name },
+    {
+      heading: 'Requests',
+      kind: 'number',
+      by: ({ minute }) => minute.requests,
+      cell: ({ minute }) => minuteRateText(minute.requests)
+    },
+    { heading: 'Share', kind: 'number', by: ({ minute }) => minute.share, cell: ({ minute }) => shareText(minute.share) },
+    ...more,
+    {
+      heading: 'Last hour',
+      kind: 'wide number',
+      by: ({ hour }) => hour.requests,
+      cell: ({ hour, requests_per_minute: trend }) => (
+        <>
+          {grouped(hour.requests)} <Trend values={trend} title={`requests in each of the last ${trend.length} minutes`} />
+        </>
+      )
+    }
+  ]
+  return <SortedTable columns={columns} rows={rows} keyOf={({ id }) => id} noun={kind} first={initialRows} />
 }

@@ -1,70 +1,115 @@
 import { bytesText } from '../../api/wording.ts'
-import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
-import { coresText, percentText, rateText } from '../model/figure-text.ts'
-import { diskLevel, diskOf, latest } from '../model/host-figures.ts'
-import { durationText, oneLine } from '../model/text.ts'
+import { percentText } from '../model/figure-text.ts'
+import {
+  diskLevel,
+  diskOf,
+  diskSentence,
+  type DiskUse,
+  forecastWords,
+  growthText,
+  latestText,
+  type Measure,
+  measures
+} from '../model/host-figures.ts'
+import { Card } from './card.tsx'
+import { HostName, useHostColour } from './host-name.tsx'
 import { Badge } from './notes.tsx'
-import { Table, useFirstOf } from './table.tsx'
+import { type SortedColumn, SortedTable } from './table.tsx'
 
-/** With more hosts than this, the busiest come first, and the others are shown on request. */
+type Histories = { readonly histories: readonly HostHistoryShown[] }
+
+/** With more hosts than this, the busiest and the fullest come first, and the others are shown on request. */
 const initialHosts = 12
 
-const requests = ['gets_per_second', 'direct_reads_per_second', 'puts_per_second', 'deletes_per_second'] as const
-const failures = ['failed_per_second', 'refused_per_second'] as const
-
-function sumOf(history: HostHistoryShown, names: readonly HistoryFigure[]): number {
-  return names.reduce((sum, name) => sum + (latest(history, name) ?? 0), 0)
+const hostColumn: SortedColumn<{ readonly host: string }> = {
+  heading: 'Host',
+  by: ({ host }) => host,
+  cell: ({ host }) => <HostName name={host} />
 }
 
+const latestOf = ({ read }: Measure, history: HostHistoryShown): number => read(history, history.times.length - 1) ?? -1
+
+const figureColumns = [measures.requests, measures.latency, measures.errors, measures.cores, measures.memory].map(
+  (measure, index): SortedColumn<HostHistoryShown> => ({
+    heading: measure.title,
+    kind: index < 2 ? 'number' : 'wide number',
+    by: history => latestOf(measure, history),
+    cell: history => latestText(history, measure)
+  })
+)
+
 /** The latest figures of each host. */
-export function FigureTable({ histories }: { readonly histories: readonly HostHistoryShown[] }) {
+export function FigureTable({ histories }: Histories) {
   const isLong = histories.length > initialHosts
-  const sorted = isLong ? histories.toSorted((a, b) => sumOf(b, requests) - sumOf(a, requests)) : histories
-  const [shown, more] = useFirstOf(sorted, initialHosts, 'host')
+  const rows = isLong ? histories.toSorted((a, b) => latestOf(measures.requests, b) - latestOf(measures.requests, a)) : histories
   return (
-    <section aria-labelledby="now">
-      <h2 id="now">{isLong ? 'The busiest hosts now' : 'Each host now'}</h2>
-      <Table
-        columns={[
-          'Host',
-          ['Requests', 'number'],
-          ['Failed or refused', 'wide number'],
-          ['Cores', 'wide number'],
-          ['Memory', 'wide number'],
-          'Disk'
-        ]}
-      >
-        {shown.map(history => (
-          <FigureRow key={history.host} history={history} />
-        ))}
-      </Table>
-      {more}
-    </section>
+    <Card title={isLong ? 'The busiest hosts now' : 'Each host now'}>
+      <SortedTable<HostHistoryShown>
+        columns={[hostColumn, ...figureColumns]}
+        rows={rows}
+        keyOf={({ host }) => host}
+        noun="host"
+        first={initialHosts}
+      />
+    </Card>
   )
 }
 
-function FigureRow({ history }: { readonly history: HostHistoryShown }) {
-  const disk = diskOf(history)
-  const text = (name: HistoryFigure, textOf: (value: number) => string): string => {
-    const value = latest(history, name)
-    return value === undefined ? '–' : textOf(value)
-  }
+/** What a disk holds: a name, a size and a growth for each share. */
+export const diskShares: readonly (readonly [string, (disk: DiskUse) => readonly (number | undefined)[]])[] = [
+  ['Own files', ({ own, growth }) => [own, growth?.own]],
+  ['Other files', ({ used, own, growth }) => [own === undefined ? undefined : Math.max(0, used - own), growth?.others]],
+  ['Free', ({ used, bytes }) => [bytes - used]]
+]
+
+export function ShareText({ share: [bytes, growth] }: { readonly share: readonly (number | undefined)[] }) {
   return (
-    <tr>
-      <th scope="row">{oneLine(history.host, 64)}</th>
-      <td class="number">{rateText(sumOf(history, requests))}</td>
-      <td class="wide number">{rateText(sumOf(history, failures))}</td>
-      <td class="wide number">{text('cpu_cores', coresText)}</td>
-      <td class="wide number">{text('memory_bytes', bytesText)}</td>
-      <td>
-        {disk !== undefined && (
-          <Badge level={diskLevel(disk)}>
-            {percentText(100 * disk.share)}
-            {disk.fullSeconds === undefined ? '' : `, full in ${durationText(disk.fullSeconds * 1_000)}`}
-          </Badge>
-        )}
-      </td>
-    </tr>
+    <>
+      {bytes === undefined ? '–' : bytesText(bytes)}
+      {growth !== undefined && <small>{growthText(growth)}</small>}
+    </>
+  )
+}
+
+/** The host's own files in its colour, other files in grey, and the free space. */
+export function DiskBar({ disk }: { readonly disk: DiskUse }) {
+  const { host, used, bytes, share, own = 0 } = disk
+  const level = diskLevel(disk)
+  return (
+    <span class="disk" style={{ '--host': `var(${useHostColour()(host)})` }}>
+      <span class="shares">
+        {own > 0 && <span class="own" style={{ width: `${(100 * own) / bytes}%` }} />}
+        <span style={{ width: `${(100 * Math.max(0, used - own)) / bytes}%` }} />
+      </span>
+      {level === 'good' ? percentText(100 * share) : <Badge level={level}>{percentText(100 * share)}</Badge>}
+    </span>
+  )
+}
+
+const diskColumns: readonly SortedColumn<DiskUse>[] = [
+  hostColumn,
+  { heading: 'In use', by: ({ share }) => share, cell: disk => <DiskBar disk={disk} /> },
+  ...diskShares.map(
+    ([heading, shareOf]): SortedColumn<DiskUse> => ({
+      heading,
+      kind: 'wide number',
+      by: disk => shareOf(disk)[0] ?? -1,
+      cell: disk => <ShareText share={shareOf(disk)} />
+    })
+  ),
+  { heading: 'Forecast', kind: 'wide', by: ({ fullSeconds }) => fullSeconds ?? Number.MAX_VALUE, cell: forecastWords }
+]
+
+export function DiskTable({ histories }: Histories) {
+  const disks = histories.flatMap(history => diskOf(history) ?? [])
+  const rows = disks.length > initialHosts ? disks.toSorted((a, b) => b.share - a.share) : disks
+  return (
+    <Card title="Disks">
+      <h3 class="verdict">{diskSentence(histories)}</h3>
+      {rows.length > 0 && (
+        <SortedTable columns={diskColumns} rows={rows} keyOf={({ host }) => host} noun="disk" first={initialHosts} />
+      )}
+    </Card>
   )
 }

@@ -6,6 +6,8 @@ import { grouped, oneLine, timeText } from '../model/text.ts'
 import { usePoll } from '../polling.ts'
 import { hostNow } from '../requests.ts'
 import { hashOf } from '../route.ts'
+import { Card, Empty } from './card.tsx'
+import { HostName } from './host-name.tsx'
 import { PollNote } from './notes.tsx'
 
 const everyMs = 5_000
@@ -22,11 +24,12 @@ export function SlowRequests({ host }: { readonly host: string }) {
   const { requests = [], hosts = [] } = poll.value ?? {}
   const silent = hosts.filter(({ reached }) => !reached).map(({ host }) => oneLine(host, 64))
   return (
-    <section aria-labelledby="slow">
-      <h2 id="slow">Slow and failed requests</h2>
+    <Card title="Slow and failed requests">
       <PollNote poll={poll} what="the slow requests" />
       {silent.length > 0 && <p class="failure">No answer from {listed(silent)}.</p>}
-      {poll.value !== undefined && requests.length === 0 && <p class="muted">None is kept.</p>}
+      {poll.value !== undefined && requests.length === 0 && (
+        <Empty title="No request was slow or failed.">One that does shows here, with the time of each step.</Empty>
+      )}
       <ul class="slow">
         {requests.map(request => (
           <li key={`${request.host} ${request.id}`}>
@@ -34,7 +37,7 @@ export function SlowRequests({ host }: { readonly host: string }) {
           </li>
         ))}
       </ul>
-    </section>
+    </Card>
   )
 }
 
@@ -57,8 +60,8 @@ function Request({ request }: { readonly request: SlowRequestShown }) {
       {code !== null && <p>{oneLine(detail, 400)}</p>}
       <Steps request={request} />
       <p class="muted">
-        <a href={hashOf('data', { bucket, key })}>The key in bucket {oneLine(bucket, 64)}</a>, coordinated by {oneLine(host, 64)},
-        request {oneLine(id, 64)}
+        <a href={hashOf('data', { bucket, key })}>The key in bucket {oneLine(bucket, 64)}</a>, coordinated by{' '}
+        <HostName name={host} />, request {oneLine(id, 64)}
       </p>
     </details>
   )

@@ -4,23 +4,41 @@ import { type Background, type HistoryFigure, historyFigures, type IntervalFigur
 const secondsMin = 600
 
 /**
- * Estimates by linear regression how long the disk will take to fill up. Infinity if usage is not growing.
+ * Estimates by linear regression how much the values grow in a second. NaN if the history is too short.
  * @param times in seconds, ascending
- * @param used bytes in use at these times
  */
-export function secondsUntilFull(times: readonly number[], used: readonly number[], bytes: number): number {
-  const last = times.length - 1
-  if (last < 1 || times[last]! - times[0]! < secondsMin) return Number.POSITIVE_INFINITY
-  const meanOf = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length
-  const [meanTime, meanUsed] = [meanOf(times), meanOf(used)]
+function growthOf(times: readonly number[], values: readonly number[]): number {
+  if (spanOf(times) < secondsMin) return Number.NaN
+  const meanOf = (all: readonly number[]): number => all.reduce((sum, value) => sum + value, 0) / all.length
+  const [meanTime, meanValue] = [meanOf(times), meanOf(values)]
   let covariance = 0
   let variance = 0
   for (const [at, time] of times.entries()) {
-    covariance += (time - meanTime) * (used[at]! - meanUsed)
+    covariance += (time - meanTime) * (values[at]! - meanValue)
     variance += (time - meanTime) ** 2
   }
-  const bytesPerSecond = covariance / variance
-  return bytesPerSecond > 0 ? Math.max(0, bytes - used[last]!) / bytesPerSecond : Number.POSITIVE_INFINITY
+  return covariance / variance
+}
+
+function spanOf(times: readonly number[]): number {
+  return (times.at(-1) ?? 0) - (times[0] ?? 0)
+}
+
+/**
+ * How long the disk will take to fill up. Infinity if usage is not growing.
+ * @param used bytes in use at these times
+ */
+export function secondsUntilFull(times: readonly number[], used: readonly number[], bytes: number): number {
+  const bytesPerSecond = growthOf(times, used)
+  return bytesPerSecond > 0 ? Math.max(0, bytes - used.at(-1)!) / bytesPerSecond : Number.POSITIVE_INFINITY
+}
+
+/** What the forecast for a disk rests on. The rates are null in the first ten minutes. */
+export interface DiskGrowth {
+  readonly observed_seconds: number
+  /** Growth of all files on the disk, and of the host's own. */
+  readonly used_bytes_per_second: number | null
+  readonly data_bytes_per_second: number | null
 }
 
 /** The latest figures of a host, as `/api/v1/history` shows them: one array for each figure, oldest first. */
@@ -33,6 +51,8 @@ export interface HistoryShown {
   readonly figures: Readonly<Record<HistoryFigure, readonly (number | null)[]>>
   /** Time until the disk is full at the rate of the last hour; null if it is not filling up. */
   readonly disk_full_seconds: number | null
+  /** Earlier releases leave it out. */
+  readonly disk_growth?: DiskGrowth
   /** Set while the disk is above its high-water mark, and clients may only delete. */
   readonly disk_refuses_writes?: true
   /** Only for the latest seconds: see `backgroundBetween`. Earlier releases leave it out. */
@@ -68,7 +88,6 @@ export class FigureHistory {
   shown(samplesMax: number): HistoryShown {
     const count = Math.min(this.#added, this.#endMs.length, samplesMax)
     const latest = (values: Float64Array): number[] => this.#latest(values, count)
-    const fullSeconds = this.diskFullSeconds
     return {
       interval_seconds: this.#intervalMs / 1_000,
       times: latest(this.#endMs).map(ms => rounded(ms / 1_000)!),
@@ -76,20 +95,38 @@ export class FigureHistory {
       figures: Object.fromEntries(
         [...this.#figures].map(([name, values]) => [name, latest(values).map(rounded)])
       ) as unknown as HistoryShown['figures'],
-      disk_full_seconds: Number.isFinite(fullSeconds) ? Math.round(fullSeconds) : null
+      ...this.forecast
+    }
+  }
+
+  get forecast(): Required<Pick<HistoryShown, 'disk_full_seconds' | 'disk_growth'>> {
+    const fullSeconds = this.diskFullSeconds
+    const used = this.#measured('disk_used_bytes')
+    return {
+      disk_full_seconds: Number.isFinite(fullSeconds) ? Math.round(fullSeconds) : null,
+      disk_growth: {
+        observed_seconds: Math.floor(spanOf(used[0])),
+        used_bytes_per_second: rounded(growthOf(...used)),
+        data_bytes_per_second: rounded(growthOf(...this.#measured('data_bytes')))
+      }
     }
   }
 
   /** Time until the disk is full at the rate of the last hour. Infinity if it is not filling up, or the rate is not yet known. */
   get diskFullSeconds(): number {
+    const [, sizes] = this.#measured('disk_bytes')
+    return secondsUntilFull(...this.#measured('disk_used_bytes'), sizes.at(-1) ?? 0)
+  }
+
+  /** All values that a figure has, and their times in seconds. */
+  #measured(name: HistoryFigure): [times: number[], values: number[]] {
     const count = Math.min(this.#added, this.#endMs.length)
-    const used = this.#latest(this.#figures.get('disk_used_bytes')!, count)
-    const wasMeasured = (_: unknown, at: number): boolean => !Number.isNaN(used[at])
+    const values = this.#latest(this.#figures.get(name)!, count)
+    const wasMeasured = (_: unknown, at: number): boolean => !Number.isNaN(values[at])
     // Times are sums of interval lengths, because the wall clock may jump.
     let elapsedMs = 0
     const times = this.#latest(this.#lengthMs, count).map(ms => (elapsedMs += ms) / 1_000)
-    const bytes = this.#latest(this.#figures.get('disk_bytes')!, count).filter(wasMeasured).at(-1) ?? 0
-    return secondsUntilFull(times.filter(wasMeasured), used.filter(wasMeasured), bytes)
+    return [times.filter(wasMeasured), values.filter(wasMeasured)]
   }
 
   #latest(values: Float64Array, count: number): number[] {

@@ -19,6 +19,8 @@ export interface HostTotals {
   readonly memoryBytes: number
   readonly diskUsedBytes: number
   readonly diskBytes: number
+  /** Size of the host's own files. */
+  readonly dataBytes: number
   readonly hintsPending: number
   /** In seconds. */
   readonly background: Background
@@ -58,7 +60,8 @@ export const historyFigures = Object.freeze([
   'disk_used_bytes',
   'disk_bytes',
   'hints_pending',
-  'actor_restarts'
+  'actor_restarts',
+  'data_bytes'
 ] as const)
 
 export type HistoryFigure = (typeof historyFigures)[number]
@@ -69,7 +72,7 @@ export type IntervalFigures = Readonly<Record<HistoryFigure, number>>
 export function noTotals(atMs: number): HostTotals {
   const none: Buckets = { bounds: [], counts: [] }
   const counters = { deletes: 0, directReads: 0, failed: 0, refused: 0, limited: 0, crashes: 0, cpuSeconds: 0 }
-  const gauges = { inFlight: 0, memoryBytes: 0, diskUsedBytes: 0, diskBytes: 0, hintsPending: 0 }
+  const gauges = { inFlight: 0, memoryBytes: 0, diskUsedBytes: 0, diskBytes: 0, dataBytes: 0, hintsPending: 0 }
   return { atMs, gets: none, writes: none, loopDelays: none, background: { work: {}, held_back: {} }, ...counters, ...gauges }
 }
 
@@ -100,7 +103,8 @@ export function figuresBetween(before: HostTotals, after: HostTotals): IntervalF
     disk_used_bytes: after.diskBytes > 0 ? after.diskUsedBytes : Number.NaN,
     disk_bytes: after.diskBytes > 0 ? after.diskBytes : Number.NaN,
     hints_pending: after.hintsPending,
-    actor_restarts: Math.max(0, after.crashes - before.crashes)
+    actor_restarts: Math.max(0, after.crashes - before.crashes),
+    data_bytes: after.dataBytes > 0 ? after.dataBytes : Number.NaN
   }
 }
 

@@ -33,6 +33,10 @@ export const historyOperations = {
         'One array for each figure; null: there was no request to measure'
       ),
       disk_full_seconds: orNull(number('Time until the disk is full at the rate of the last hour; null: it does not fill')),
+      disk_growth: object(
+        { observed_seconds: number(), used_bytes_per_second: orNull(number()), data_bytes_per_second: orNull(number()) },
+        'Growth of all files on the disk, and of the host’s own; null in the first ten minutes'
+      ),
       disk_refuses_writes: flag('true: above its high-water mark; otherwise not set'),
       background: object(
         { work: object(undefined, 'By kind of work'), held_back: object(undefined, 'By cause: requests or cpu') },

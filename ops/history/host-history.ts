@@ -45,7 +45,7 @@ export class HostHistory {
     const interval = new FigureHistory(1, historyIntervalMs)
     if (lengthMs > 0) interval.add(this.#clock.wallMs(), lengthMs, figuresBetween(from, totals))
     const background = backgroundBetween(from, lengthMs > 0 ? totals : from)
-    return { ...interval.shown(1), background, disk_full_seconds: this.#history.shown(0).disk_full_seconds }
+    return { ...interval.shown(1), background, ...this.#history.forecast }
   }
 
   /** @param refusesWrites whether the disk is above its high-water mark */

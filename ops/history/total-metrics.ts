@@ -46,6 +46,7 @@ export function totalsOf(threads: readonly (readonly MetricSnapshot[])[], atMs: 
     memoryBytes: sum('memory_bytes'),
     diskUsedBytes: sum('disk_used_bytes'),
     diskBytes: sum('disk_bytes'),
+    dataBytes: sum('data_bytes'),
     hintsPending: sum('hints_pending'),
     background: { work: byLabel('background_seconds_total', 'work'), held_back: byLabel('background_held_seconds_total', 'by') }
   }

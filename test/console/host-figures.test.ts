@@ -1,23 +1,50 @@
 import t from 'tap'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
-import { diskConcerns, diskSentence, joinedFigure, jointTimes, limitConcerns } from '../../console/model/host-figures.ts'
+import {
+  diskConcerns,
+  diskOf,
+  diskSentence,
+  forecastWords,
+  growthText,
+  highestLines,
+  joinedFigure,
+  jointTimes,
+  latestText,
+  limitConcerns,
+  loadSentence,
+  measures,
+  rangeTimes
+} from '../../console/model/host-figures.ts'
+import { backgroundSentence } from '../../console/model/work-words.ts'
 
 interface Given {
   readonly host: string
   readonly share?: number
   readonly fullHours?: number
+  readonly observed?: number
+  /** Bytes by which its own files grow in a second, while the disk grows by 10. */
+  readonly ownGrowth?: number
   readonly times?: readonly number[]
   readonly gets?: readonly (number | null)[]
 }
 
-function historyOf({ host, share = 0.4, fullHours, times = [600], gets = [] }: Given): HostHistoryShown {
+function historyOf({
+  host,
+  share = 0.4,
+  fullHours,
+  observed = 3_590,
+  ownGrowth = 10,
+  times = [600],
+  gets = []
+}: Given): HostHistoryShown {
   return {
     host,
     interval_seconds: 10,
     times,
     seconds: times.map(() => 600),
     disk_full_seconds: fullHours === undefined ? null : fullHours * 3_600,
-    figures: { disk_used_bytes: [share * 1_000], disk_bytes: [1_000], gets_per_second: gets }
+    disk_growth: { observed_seconds: observed, used_bytes_per_second: 10, data_bytes_per_second: ownGrowth },
+    figures: { disk_used_bytes: [share * 1_000], disk_bytes: [1_000], data_bytes: [100], gets_per_second: gets }
   } as unknown as HostHistoryShown
 }
 
@@ -30,7 +57,7 @@ t.test('disks → whether they last the night, and which host needs space', asyn
     ],
     [
       [{ host: 'a', fullHours: 5 }, { host: 'b' }],
-      /^The disk of a will not last the night: .* full in 5 h\.$/,
+      /^The disk of a will not last the night: .* full in 5 h\. Its own files grow most\.$/,
       ['The disk of a will be full in about 5 h']
     ],
     [[{ host: 'a', fullHours: 50 }], /^The disks will last the night: .* the first is full in 2 days\./, []],
@@ -45,7 +72,7 @@ t.test('disks → whether they last the night, and which host needs space', asyn
       titles
     )
   }
-  t.match(diskSentence([{ ...historyOf({ host: 'a' }), seconds: [10] }]), /known after ten minutes/)
+  t.match(diskSentence([historyOf({ host: 'a' }), historyOf({ host: 'b', observed: 10 })]), /known after ten minutes/)
   const refusing = diskConcerns([{ ...historyOf({ host: 'a', share: 0.9 }), disk_refuses_writes: true }])
   t.match(refusing, [{ level: 'bad', title: 'The disk of a takes no new values', cause: /^It is 90 % full/ }])
 })
@@ -76,4 +103,45 @@ t.test('figures of hosts whose intervals end at different moments → one line, 
   t.strictSame(joinedFigure(histories, times, gets, 'sum'), [5, null, null, null, null, null, null, null, 11, 2])
   t.strictSame(joinedFigure(histories, times, gets, 'largest').slice(-2), [10, 2])
   t.strictSame(jointTimes([]), [])
+})
+
+t.test('forecast: a disk fills → whose files grow, for how long that was observed, and the remedy that fits', async t => {
+  t.match(diskConcerns([historyOf({ host: 'a', fullHours: 5, observed: 840, ownGrowth: 1 })]), [
+    {
+      cause: /, 100 B of them by this host\. Full in 5 h, at the pace of the last 14 min\. Other files grow most/,
+      next: /^Find what else writes/,
+      link: ['#/host?name=a']
+    }
+  ])
+  t.match(diskConcerns([historyOf({ host: 'a', fullHours: 5 })]), [{ cause: /last hour\. Its own files/, next: /add a host/ }])
+  t.match(diskConcerns([historyOf({ host: 'a', share: 0.9 })]), [{ next: 'Delete other files on that disk, or enlarge it.' }])
+  t.match(forecastWords(diskOf(historyOf({ host: 'a', observed: 130 }))!), /^No forecast yet: observed for 2 min /)
+  t.equal(forecastWords(diskOf(historyOf({ host: 'a', observed: 600 }))!), 'Not filling, at the pace of the last 10 min.')
+  t.same([0, 0.1, -0.1].map(growthText), ['steady', '+360 B an hour', '−360 B an hour'])
+})
+
+t.test('forecast: a host of an earlier release → nothing is claimed about its own files or the time observed', async t => {
+  const { disk_growth: _, figures, ...rest } = historyOf({ host: 'a', fullHours: 5 })
+  const { data_bytes: __, ...known } = figures
+  const earlier = { ...rest, figures: known } as HostHistoryShown
+  t.match(diskConcerns([earlier]), [{ cause: /are in use\. Full in 5 h, at its recent pace\. A full disk/ }])
+  t.equal(latestText(earlier, measures.data), '–')
+})
+
+t.test('charts: a range longer than the history, and more hosts than colours → the whole range, the highest lines', async t => {
+  const histories = [historyOf({ host: 'a', gets: [12] }), historyOf({ host: 'b', gets: [30] })]
+  t.same(rangeTimes(histories, 3), [580, 590, 600])
+  t.equal(rangeTimes(histories, 90)[0], 600 - 890)
+  t.same(rangeTimes([], 3), [])
+  const lines = [[1, 5], [null], [9, 0], [2, 2]].map(values => ({ values }))
+  t.same(highestLines(lines, 2), [lines[0], lines[2]])
+  t.equal(loadSentence(histories), '2 hosts serve 42 requests a second, and none fails.')
+  const failing = { ...histories[0]!, figures: { ...histories[0]!.figures, failed_per_second: [1.5] } }
+  t.equal(loadSentence([failing]), 'a serves 12 requests a second, and 1.5 a second fail.')
+})
+
+t.test('background work of a host → the kinds that take 1 % of a thread or more, and what holds them back', async t => {
+  const busy = { work: { transfer: 0.5, scrub: 0.002 }, held_back: { cpu: 0.2 } }
+  t.equal(backgroundSentence(busy), 'Share of a thread now: transfer 50 %; held back by a lack of CPU.')
+  t.match(backgroundSentence({ work: { scrub: 0.002 }, held_back: {} }), /^No kind/)
 })

@@ -165,3 +165,17 @@ t.test('history: the disk cannot be read for a moment → no value there, and th
   t.match(history.shown(3).figures, { disk_bytes: [1e11, null, 1e11], disk_used_bytes: [/./, null, /./] })
   t.ok(Math.abs(history.diskFullSeconds / before - 1) < 0.01, `${before} s, then ${history.diskFullSeconds} s`)
 })
+
+t.test('history: the disk grows by 1 MB a second, its own files by 1 kB → both rates after ten minutes, also live', async t => {
+  const { own, history, metrics, pass } = rig()
+  const startMs = own.now()
+  metrics.observe('disk_bytes', 'Help', () => 1e11)
+  metrics.observe('disk_used_bytes', 'Help', () => 5e9 + 1_000 * (own.now() - startMs))
+  metrics.observe('data_bytes', 'Help', () => 1e6 + own.now() - startMs)
+  await pass(60 * intervalMs)
+  t.same(history.shown(1).disk_growth, { observed_seconds: 590, used_bytes_per_second: null, data_bytes_per_second: null })
+  await pass(intervalMs)
+  const growth = { observed_seconds: 600, used_bytes_per_second: 1e6, data_bytes_per_second: 1e3 }
+  t.match(history.shown(1), { disk_growth: growth, figures: { data_bytes: [1_610_000] } })
+  t.same((await history.live()).disk_growth, growth)
+})

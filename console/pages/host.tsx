@@ -1,0 +1,235 @@
+import { Fragment } from 'preact'
+import { useContext, useState } from 'preact/hooks'
+import { bytesText } from '../../api/wording.ts'
+import type { CompactionShown } from '../../ops/admin.ts'
+import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
+import type { HostHistoryShown } from '../../ops/history/history.ts'
+import type { WorkShown } from '../../ops/repair/work.ts'
+import { WatchedCluster } from '../health.ts'
+import { useLogLines } from '../log-lines.ts'
+import { presentHosts } from '../model/attention.ts'
+import { diskOf, type DiskUse, forecastWords, measures } from '../model/host-figures.ts'
+import { mayOperate } from '../model/rights.ts'
+import { counted, durationText, grouped, oneLine } from '../model/text.ts'
+import { backgroundSentence, figureWords, waitWords, type WorkRow, workWords } from '../model/work-words.ts'
+import { Card, Empty, Tile } from '../parts/card.tsx'
+import { ConfirmButton } from '../parts/confirm-button.tsx'
+import { DiskBar, diskShares, ShareText } from '../parts/figure-table.tsx'
+import { HostCharts, minutesOf, RangeChoice, useHistories } from '../parts/host-charts.tsx'
+import { useHostColour } from '../parts/host-name.tsx'
+import { stateOf } from '../parts/host-table.tsx'
+import { Badge, Failure, PollNote } from '../parts/notes.tsx'
+import { type SortedColumn, SortedTable } from '../parts/table.tsx'
+import { MeasureTile } from '../parts/trends.tsx'
+import { clusterPath, workPath } from '../paths.ts'
+import { usePoll } from '../polling.ts'
+import { post } from '../requests.ts'
+import { useRights } from '../rights.ts'
+import { hashOf, type Route } from '../route.ts'
+import { LogList } from './log.tsx'
+import { ConcernItem } from './overview.tsx'
+
+const logLinesShown = 10
+
+/** Everything about one host, and what can be done with it. */
+export function HostPage({ route }: { readonly route: Route }) {
+  const cluster = usePoll<ClusterShown>(clusterPath)
+  const name = route.query.get('name') ?? ''
+  if (cluster.value === undefined) return <PollNote poll={cluster} what="the cluster" />
+  const host = presentHosts(cluster.value).find(each => each.name === name)
+  if (host !== undefined) return <Host key={name} host={host} route={route} />
+  return (
+    <Empty title={`The cluster has no host “${oneLine(name, 64)}”.`}>
+      It may have left. <a href={hashOf('')}>Show all hosts</a>
+    </Empty>
+  )
+}
+
+function Host({ host, route }: { readonly host: HostShown; readonly route: Route }) {
+  const { name, uptime_seconds: uptime } = host
+  const isOperator = mayOperate(useRights())
+  const isDown = host.state === 'down'
+  const minutes = minutesOf(route, 1)
+  const [{ value, failure } = {}] = useHistories(isDown ? [] : [name], minutes)
+  const histories = value === undefined ? [] : [value]
+  const current = failure === undefined ? histories : []
+  const concerns = useContext(WatchedCluster)?.health.concerns.filter(({ title }) => title.split(/[ ,:]/).includes(name)) ?? []
+  const [level, state] = stateOf(host)
+  return (
+    <div class="host-page" style={{ '--host': `var(${useHostColour()(name)})` }}>
+      <div class="heading">
+        <h1>
+          <span class="host">{oneLine(name, 64)}</span> <Badge level={level}>{state}</Badge>
+        </h1>
+        {isOperator && <Actions host={host} />}
+      </div>
+      {concerns.length > 0 && (
+        <section aria-label="Needs attention">
+          <ul class="concerns">
+            {concerns.map(concern => (
+              <ConcernItem key={concern.title} concern={concern} />
+            ))}
+          </ul>
+        </section>
+      )}
+      <Failure text={failure && `Can’t read its figures: ${failure}.`} />
+      {!isDown && (
+        <div class="tiles">
+          <Tile title="Uptime" value={uptime === undefined ? '–' : durationText(uptime * 1_000)}>
+            <small>of process {host.pid}</small>
+          </Tile>
+          <MeasureTile measure={measures.requests} histories={current} />
+          <MeasureTile measure={measures.latency} histories={current} />
+          <MeasureTile measure={measures.cores} histories={current} remark="without the nats-server" />
+          <MeasureTile measure={measures.memory} histories={current} remark="without the nats-server" />
+        </div>
+      )}
+      <div class="pair">
+        <Facts host={host} />
+        {!isDown && <Disk host={host} disk={value && diskOf(value)} />}
+      </div>
+      {!isDown && (
+        <>
+          <div class="heading">
+            <h2>Over time</h2>
+            <RangeChoice route={route} minutes={minutes} />
+          </div>
+          <HostCharts histories={histories} minutes={minutes} />
+          <Background name={name} />
+        </>
+      )}
+      {isOperator && <LatestLog name={name} isDown={isDown} />}
+    </div>
+  )
+}
+
+/** Changes of the ring lead to a plan, which shows their effect before anything moves. */
+function Actions({ host: { name: host, state } }: { readonly host: HostShown }) {
+  const plan = (change: string): string => hashOf('moves', { change, host })
+  const links =
+    state === 'down'
+      ? { 'Replace it': plan('replace') }
+      : {
+          'Its actors': hashOf('actors', { host }),
+          'Its clients': hashOf('load', { host }),
+          ...(state === 'up' && { 'Change its weight': plan('weight'), 'Let it leave': plan('leave') })
+        }
+  return (
+    <div class="host-actions">
+      {Object.entries(links).map(([text, hash]) => (
+        <a key={text} href={hash}>
+          {text}
+        </a>
+      ))}
+    </div>
+  )
+}
+
+function Facts({ host: { version, dc, zone, partitions, weight, http, nats } }: { readonly host: HostShown }) {
+  const facts = {
+    Version: version,
+    Place: `datacenter ${dc}, zone ${zone}`,
+    Owns: `${counted(partitions, 'replica')} of partitions, at weight ${weight}`,
+    HTTP: http,
+    NATS: nats
+  }
+  return (
+    <Card title="About">
+      <dl class="host-facts">
+        {Object.entries(facts).map(([term, text]) => (
+          <Fragment key={term}>
+            <dt>{term}</dt>
+            <dd>{oneLine(text)}</dd>
+          </Fragment>
+        ))}
+      </dl>
+    </Card>
+  )
+}
+
+function Disk({ host, disk }: { readonly host: HostShown; readonly disk: DiskUse | undefined }) {
+  const path = `api/v1/compact?host=${encodeURIComponent(host.name)}`
+  const [begun, setBegun] = useState<CompactionShown | undefined>()
+  const polled = usePoll<CompactionShown>(begun && path)
+  // The poll may still hold an earlier compaction.
+  const compaction = polled.value?.began_ms === begun?.began_ms ? polled.value : begun
+  const compact = (
+    <ConfirmButton label="Compact" act={async () => setBegun(await post<CompactionShown>(path))}>
+      <p>
+        {oneLine(host.name, 64)} copies its table while it serves, and returns the space that deleted values have left
+        {host.data_free_bytes === undefined ? '' : `: about ${bytesText(host.data_free_bytes)}`}. Its disk needs room for the
+        copy.
+      </p>
+    </ConfirmButton>
+  )
+  return (
+    <Card title="Disk" actions={compact}>
+      {disk === undefined ? (
+        <p class="muted">It has not reported its disk yet.</p>
+      ) : (
+        <>
+          <DiskBar disk={disk} />
+          <dl class="disk-shares">
+            {diskShares.map(([term, shareOf]) => (
+              <div key={term}>
+                <dt>{term}</dt>
+                <dd>
+                  <ShareText share={shareOf(disk)} />
+                </dd>
+              </div>
+            ))}
+          </dl>
+          <p>{forecastWords(disk)}</p>
+        </>
+      )}
+      <Failure text={polled.failure && `Can’t follow the compaction: ${polled.failure}.`} />
+      {compaction !== undefined && <p role="status">{compactionWords(compaction)}</p>}
+    </Card>
+  )
+}
+
+function compactionWords({ state, done_share: share, bytes_before: before, bytes_after: after, error }: CompactionShown): string {
+  if (state === 'running') return `Compacting: ${Math.floor(100 * share)} % done.`
+  return after === null
+    ? `The compaction failed: ${oneLine(error, 400)}`
+    : `Compacted: ${bytesText(before)} before, ${bytesText(after)} after.`
+}
+
+const jobColumns: readonly SortedColumn<WorkRow>[] = [
+  { heading: 'Job', by: ({ item }) => workWords(item), cell: ({ item }) => workWords(item) },
+  { heading: 'State', by: waitWords, cell: waitWords },
+  { heading: 'Current or last run', kind: 'wide', cell: ({ item }) => figureWords(item) },
+  { heading: 'Runs', kind: 'wide number', by: ({ item }) => item.runs, cell: ({ item }) => grouped(item.runs) }
+]
+
+function Background({ name }: { readonly name: string }) {
+  const live = usePoll<HostHistoryShown>(`api/v1/history?live=true&host=${encodeURIComponent(name)}`, { everyMs: 5_000 })
+  const work = usePoll<WorkShown>(workPath)
+  const items = work.value?.hosts.find(({ host }) => host === name)?.items ?? []
+  const rows = items.map(item => ({ host: name, item })).sort((one, other) => Number(one.item.ready) - Number(other.item.ready))
+  const background = live.failure === undefined ? live.value?.background : undefined
+  return (
+    <Card title="Background work">
+      {background !== undefined && <p>{backgroundSentence(background)}</p>}
+      <PollNote poll={work} what="its jobs" />
+      {rows.length > 0 && <SortedTable columns={jobColumns} rows={rows} keyOf={({ item }) => item.job} noun="job" first={8} />}
+    </Card>
+  )
+}
+
+function LatestLog({ name, isDown }: { readonly name: string; readonly isDown: boolean }) {
+  // A host that is down cannot be asked for its own lines.
+  const search = isDown ? { text: name } : { host: name }
+  const { lines, silent, failure } = useLogLines(new URLSearchParams(search).toString(), '', logLinesShown, true)
+  return (
+    <Card
+      title={isDown ? 'What the others logged about it' : 'Its log'}
+      actions={<a href={hashOf('log', search)}>Search all lines</a>}
+    >
+      <Failure text={failure && `Can’t read the log: ${failure}.`} />
+      {!isDown && silent.length > 0 && <Failure text="It does not answer, so its latest lines are missing." />}
+      {lines?.length === 0 && <p class="muted">There are no lines.</p>}
+      {lines !== undefined && <LogList lines={lines.slice(0, logLinesShown)} />}
+    </Card>
+  )
+}
