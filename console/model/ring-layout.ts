@@ -84,13 +84,15 @@ export function slotAt(x: number, y: number, slots: number): number {
 }
 
 /** Narrower slots get no gap between them, which would only pale their colour. */
-const gappedWidthMin = 2.5
-const gapWidth = 0.7
+const gappedWidthMin = 3.5
+const gapWidth = 0.6
+/** Slots without a gap overlap a little, so that no seam shows. */
+const overlapWidth = 0.2
 
 /** An SVG path with an arc for each of the chosen slots. */
 export function arcsOf(chosen: readonly number[], slots: number, radius: number): string {
   const length = 2 * Math.PI * radius
-  const gap = length / slots < gappedWidthMin ? 0 : gapWidth / 2 / length
+  const gap = (length / slots < gappedWidthMin ? -overlapWidth : gapWidth) / 2 / length
   const arc = (slot: number): string =>
     `M${pointAt(slot / slots + gap, radius)}A${radius} ${radius} 0 ${slots === 1 ? 1 : 0} 1 ${pointAt((slot + 1) / slots - gap, radius)}`
   return chosen.map(arc).join('')

@@ -47,5 +47,5 @@ t.test('1,024 slots → a point in the middle of each is found in that slot, and
     return slotAt(Number(x), Number(y), 1_024)
   })
   t.strictSame(found, slots)
-  t.equal(arcsOf([0], 1_024, 100), 'M0.00 -100.00A100 100 0 0 1 0.61 -100.00')
+  t.equal(arcsOf([0], 1_024, 100), 'M-0.10 -100.00A100 100 0 0 1 0.71 -100.00')
 })
