@@ -29,7 +29,7 @@ async function shop(carts, signal) {
     const cart = { items: ['milk', 'bread', 'tea'], note: 'x'.repeat(400) }
     // The tile of errors counts requests that fail.
     await (Math.random() < 0.3 ? carts.set(key, cart) : carts.get(key)).catch(() => {})
-    await wait(10)
+    await wait(20)
   }
 }
 
@@ -57,6 +57,8 @@ try {
   const screen = { viewport: { width: 1_360, height: 900 }, deviceScaleFactor: 1.5 }
   const page = await open(`http://127.0.0.1:${cluster.hosts[0].httpPort}/console`, screen)
   await page.getByRole('heading', { name: 'host-4 is down, but' }).waitFor()
+  // The console uses the system's font, which on a server is rarely one that users see.
+  await page.evaluate('document.documentElement.style.fontFamily = "Inter, system-ui, sans-serif"')
   await page.getByLabel('Find the place of a key').fill('customer-42')
   await page.getByLabel('In bucket').fill('carts')
   await page.getByLabel('In bucket').blur()
