@@ -135,6 +135,19 @@ const columns: readonly SortedColumn<ListedBucket>[] = [
   { heading: 'Time to live', kind: 'wide number', by: ({ properties }) => properties.ttl, cell: row => ttlText(row) || '–' }
 ]
 
+function ListHeading() {
+  return (
+    <div class="heading">
+      <h1>Data</h1>
+      {mayOperate(useRights()) && (
+        <button type="button" class="primary" onClick={() => go(hashOf('data', { view: 'properties' }))}>
+          New bucket
+        </button>
+      )}
+    </div>
+  )
+}
+
 /** @param known the buckets without their figures, which take longer */
 function Buckets({ known }: { readonly known: readonly ListedBucket[] }) {
   const rights = useRights()
@@ -151,14 +164,7 @@ function Buckets({ known }: { readonly known: readonly ListedBucket[] }) {
   }
   return (
     <>
-      <div class="heading">
-        <h1>Data</h1>
-        {mayOperate(rights) && (
-          <button type="button" class="primary" onClick={() => go(hashOf('data', { view: 'properties' }))}>
-            New bucket
-          </button>
-        )}
-      </div>
+      <ListHeading />
       <Card
         title="Buckets"
         actions={
