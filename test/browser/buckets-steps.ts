@@ -65,8 +65,8 @@ export const bucketsSteps: Steps = {
       await page.getByRole('dialog').getByRole('button', { name: 'Store' }).click()
       await page.getByText('"<b>"').waitFor()
       await page.getByText('All replicas agree.').waitFor()
-      const url = `http://127.0.0.1:${cluster.hosts[2]!.httpPort}/api/v1/buckets/default/keys/cart`
-      const stored = await fetch(url, { headers: { authorization: `Bearer ${token}` } })
+      const third = `http://127.0.0.1:${cluster.hosts[2]!.httpPort}/api/v1/buckets/default/keys/cart`
+      const stored = await fetch(third, { headers: { authorization: `Bearer ${token}` } })
       t.equal(await stored.text(), '["milk",12345678901234567890,"<b>"]')
       await page.getByLabel('Key, or its beginning').fill('note')
       await page.getByRole('button', { name: 'Open this key' }).click()
