@@ -49,6 +49,8 @@ export interface MembershipHost {
   version: string
   saved: ClusterState | undefined
   lives: number
+  /** Whether it has announced that it stops. */
+  isAside?: boolean
   running: { readonly clock: HostClock; readonly bus: MemoryBus } | undefined
   /** Last view that its ring keeper received. */
   view: readonly SeenMember[]
@@ -145,6 +147,7 @@ export class MembershipCluster {
     const host = this.host(name)
     if (host.running !== undefined) throw new Error(`${name} runs already`)
     host.lives++
+    host.isAside = false
     const address = threadAddressOf(name, 'system')
     const clock = this.clock.host(name)
     const bus = this.network.bus(address)
@@ -160,6 +163,7 @@ export class MembershipCluster {
           host.saved = state
         }
       },
+      isAside: () => host.isAside === true,
       gossip: { ...gossipDefaults, ...this.#options.settings }
     }
     const system = new ActorSystem<SystemResources>({

@@ -161,6 +161,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     farewellRounds: 0,
     settled: new Map(),
     logged: new Set(),
+    absences: new Map(),
     isClockApart: false,
     figures: figuresOf(context)
   }

@@ -216,10 +216,9 @@ export function reopen(state: GossipState, context: GossipContext): void {
 }
 
 /** Marks the removed host's row, which is final. This host keeps announcing the removal until all know, see `takeBack`. */
-export function endRemoval(state: GossipState, self: Member, subject: Member, context: GossipContext): void {
+export function endRemoval(state: GossipState, subject: Member, context: GossipContext): void {
   if (subject.state !== 'down') return
   setRow(state, withState(subject, 'removed'), undefined, context)
-  context.log.info({ member: subject.name, uid: subject.uid, by: self.uid }, 'a host was removed from the cluster')
 }
 
 /** The host's row without a removal in progress. */
@@ -289,7 +288,7 @@ export function proceedWithChange(state: GossipState, context: GossipContext): v
   else if (own.kind === 'leave') giveUpPlace(state, self, context)
   else if (own.kind === 'weight') takeWeight(state, self, context)
   else if (own.replaced !== undefined) takePlaceOf(state, self, own.replaced, context)
-  else endRemoval(state, self, own.subject, context)
+  else endRemoval(state, own.subject, context)
 }
 
 /**

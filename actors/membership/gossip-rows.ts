@@ -38,6 +38,7 @@ export function setRow(
     noteReturn(state, known, member, context)
     noteSuspicion(state, member, accuser, context)
   }
+  logChange(state, known, member, context)
   state.isViewStale = true
   if (
     known === undefined ||
@@ -60,6 +61,41 @@ export function setRow(
 export function setSelf(state: GossipState, self: Member, context: GossipContext): void {
   state.heartbeat++
   setRow(state, { ...self, heartbeat: state.heartbeat }, undefined, context)
+}
+
+/** Logs one line for each event in another host's life, whether this host has seen it or heard of it. */
+function logChange(state: GossipState, known: Member | undefined, member: Member, { log, host }: GossipContext): void {
+  const { absences } = state
+  const { uid, incarnation } = member
+  // Rows that this host remembers, or gets when it is let in, are not news. To a host that stops, all others seem to fail.
+  if (state.heartbeat === 0 || !state.isSettled || (uid !== state.uid && absences.has(state.uid))) return
+  const say = (level: 'info' | 'warn', text: string): void => {
+    if (member.name !== host) log[level]({ member: member.name, uid, incarnation }, text)
+  }
+  const absence = absences.get(uid)
+  if (isGone(member.state)) {
+    absences.delete(uid)
+    if (known === undefined || isGone(known.state)) return
+    say('info', member.state === 'left' ? 'a host has left the cluster' : 'a host was removed from the cluster')
+  } else if (known === undefined || (known.standing === 'joining' && member.state === 'up')) {
+    absences.delete(uid)
+    if (member.state === 'up') say('info', 'a host has joined the cluster')
+  } else if (member.state === 'down') {
+    if (absence?.isPlanned === false || absence?.incarnation === incarnation) return
+    absences.set(uid, { isPlanned: false, incarnation })
+    say('warn', 'a host is down')
+  } else if (known.seen !== '' && member.seen === '' && known.incarnation === incarnation) {
+    // Within one incarnation, only a clean stop takes back `seen`.
+    absences.set(uid, { isPlanned: true, incarnation })
+    say('info', 'a host is stopping cleanly')
+  } else if (member.state === 'suspect') {
+    log.debug({ member: member.name, uid, incarnation }, 'suspecting that a host is down')
+  } else if (absence === undefined) {
+    if (known.state === 'suspect') say('info', 'a host did not answer for a moment')
+  } else if (member.seen !== '') {
+    absences.delete(uid)
+    say('info', 'a host is back')
+  }
 }
 
 /** A host that was away, as seen by this host or others, may lack writes. A host that has just joined has all its data. */
@@ -105,7 +141,6 @@ export function suspect(state: GossipState, uid: number, accuser: number, contex
     context.after(leftMs, { kind: 'suspicion-over', uid, incarnation: suspicion.incarnation })
     return
   }
-  context.log.info({ member: member.name, uid, incarnation: member.incarnation, accuser }, 'suspecting that a host is down')
   setRow(state, withState(member, 'suspect'), state.members.row(uid)?.about, context, accuser)
 }
 
@@ -124,7 +159,6 @@ export function suspicionOver(state: GossipState, uid: number, incarnation: numb
     return
   }
   state.figures.downs.add()
-  context.log.info({ member: member.name, uid, incarnation }, 'a host is down')
   setRow(state, withState(member, 'down'), state.members.row(uid)?.about, context)
 }
 

@@ -164,6 +164,8 @@ export interface GossipState {
   readonly settled: Map<ThreadAddress, { readonly epoch: string; readonly resizes?: string }>
   /** Messages that were logged, so that each is logged only once. */
   readonly logged: Set<string>
+  /** Members that were logged as stopping or down and are not back yet, by uid. Includes this host while it stops. */
+  readonly absences: Map<number, { readonly isPlanned: boolean; readonly incarnation: number }>
   /** Whether this host's wall clock was too far from the others at the last check. */
   isClockApart: boolean
   readonly figures: GossipFigures

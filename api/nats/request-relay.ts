@@ -57,6 +57,9 @@ export class RequestRelay {
   #targetPrefixes: readonly string[]
   /** Number of calls of `begin`. Confirmations that threads sent before the last call are ignored. */
   #begins = 0
+  /** Forwarding is normal while the host starts and stops. In between it is a fault, whose start and end are logged. */
+  #hasServed = false
+  #level: 'debug' | 'info' = 'debug'
 
   constructor(options: RequestRelayOptions) {
     this.#options = options
@@ -107,6 +110,7 @@ export class RequestRelay {
     const begins = this.#begins
     const threadsAnswer = this.#state === 'watching' && (await this.#threadsAnswer())
     if (begins !== this.#begins) return false
+    this.#hasServed ||= threadsAnswer
     const others = threadsAnswer ? undefined : await this.#otherHosts()
     if (others !== undefined && this.#state !== 'closed') this.#startForwarding()
     else this.#stopForwarding()
@@ -118,7 +122,8 @@ export class RequestRelay {
   #startForwarding(): void {
     const { connection, cluster, requestPrefix, host, kinds, log } = this.#options
     if (this.isForwarding || connection.isClosed()) return
-    log.info({ kinds }, 'no thread of this host accepts requests of NATS clients: they are forwarded to other hosts')
+    this.#level = this.#hasServed && this.#state === 'watching' ? 'info' : 'debug'
+    log[this.#level]({ kinds }, 'no thread of this host accepts requests of NATS clients: they are forwarded to other hosts')
     const own = ownRequests(requestPrefix, host)
     const callback = (error: Error | null, message: Msg): void => {
       if (error === null) this.#forward(message.subject.slice(own.length), message)
@@ -136,7 +141,7 @@ export class RequestRelay {
     const subscriptions = this.#subscriptions
     this.#subscriptions = []
     for (const subscription of subscriptions) void subscription.drain().catch(() => {})
-    this.#options.log.info({ kinds: this.#options.kinds }, 'requests of NATS clients are no longer forwarded')
+    this.#options.log[this.#level]({ kinds: this.#options.kinds }, 'requests of NATS clients are no longer forwarded')
   }
 
   /** @param request the subject without its first tokens */

@@ -99,7 +99,7 @@ export async function silentHost(t: Test, cluster: DevCluster): Promise<void> {
 
         const log = await ask<LogShown>(port, '/api/v1/log?part=membership&text=down')
         t.match(log.hosts, [{ reached: true }, { host: 'host-2', reached: false }, { reached: true }])
-        t.match(log.lines[0], { level: 'info', text: 'a host is down', fields: { member: 'host-2', thread: 'system' } })
+        t.match(log.lines[0], { level: 'warn', text: 'a host is down', fields: { member: 'host-2', thread: 'system' } })
 
         t.match(await run('wait', '--within', '1'), { status: 1, out: '', err: /not yet safe to stop a host/ })
         const doctor = await run('doctor', '--json')
