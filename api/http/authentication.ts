@@ -22,7 +22,10 @@ export const routeNeeds: Readonly<Record<string, RouteNeed>> = Object.freeze({
   'GET /console/': 'open',
   'GET /console/:file': 'open',
   'GET /openapi.json': 'reader',
-  'GET /docs': 'reader',
+  'GET /docs': 'open',
+  'GET /docs/': 'open',
+  'GET /docs/static/:file': 'open',
+  'GET /docs/static/theme/token.js': 'open',
   'GET /docs/*': 'reader',
   'GET /api/v1/store/:key': 'keys',
   'POST /api/v1/store': 'keys',
@@ -48,8 +51,8 @@ declare module 'fastify' {
   }
 }
 
-/** The only paths that need no credentials: a probe, and the files of the console, which contain no data. */
-const openPath = /^\/(?:healthz|console(?:\/[\w.-]*)?)(?:\?|$)/
+/** The only paths that need no credentials: a probe, and the files of the console and the API page, which contain no data. */
+const openPath = /^\/(?:healthz|console(?:\/[\w.-]*)?|docs(?:\/|\/static\/(?:theme\/token\.js|\w[\w.-]*))?)(?:\?|$)/
 
 /** Routes that send server-sent events. */
 const streamPath = /\/(?:changes|events)$/

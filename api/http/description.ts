@@ -11,6 +11,26 @@ declare module 'fastify' {
 const uiPrefix = '/docs'
 /** Headers taken from the page's reply. All others keep the values that helmet and Fastify set. */
 const headersPassedOn = ['content-type', 'content-security-policy', 'location', 'cache-control', 'etag', 'last-modified']
+/** The plugin's own policy upgrades requests to HTTPS, which breaks the page on a host without TLS. */
+const securityPolicy = "default-src 'self'; img-src 'self' data:; base-uri 'self'; object-src 'none'; frame-ancestors 'self'"
+
+/**
+ * Runs in the page, before it loads the description. It adds the token that the console keeps for this tab to requests for this
+ * host. If the description is refused, the console asks for a token, and then returns here.
+ */
+const tokenScript = `{
+  const send = fetch
+  const page = location.origin + location.pathname.replace(/\\/$/, '')
+  window.fetch = async (url, options = {}) => {
+    const headers = new Headers(options.headers)
+    const token = sessionStorage.getItem('carillon-token')
+    const isOwn = new URL(url, page).origin === location.origin
+    if (token !== null && isOwn && !headers.has('authorization')) headers.set('authorization', 'Bearer ' + token)
+    const reply = await send(url, { ...options, headers })
+    if (reply.status === 401 && reply.url === page + '/json') location.replace(page.replace(/docs$/, 'console#/api'))
+    return reply
+  }
+}`
 
 /**
  * Documents the routes that are added afterwards, in `/openapi.json` and as pages below `/docs`. Call it before the first route.
@@ -44,8 +64,7 @@ export function describeApi(app: FastifyInstance, settings: HttpSettings, versio
     }
     return reply.code(answer.statusCode).send(answer.rawPayload)
   }
-  app.get(uiPrefix, hidden, page)
-  app.get(`${uiPrefix}/*`, hidden, page)
+  for (const path of ['', '/', '/static/:file', '/static/theme/token.js', '/*']) app.get(uiPrefix + path, hidden, page)
 }
 
 /** Builds an app that never listens. The swagger plugins read its routes and render its pages. */
@@ -69,7 +88,12 @@ async function descriptionOf(routes: readonly RouteOptions[], settings: HttpSett
         : { components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } } }, security: [{ token: [] }] })
     }
   })
-  await app.register(swaggerUi, { routePrefix: uiPrefix, staticCSP: true })
+  await app.register(swaggerUi, {
+    routePrefix: uiPrefix,
+    staticCSP: securityPolicy,
+    uiConfig: { layout: 'BaseLayout' },
+    theme: { title: 'Carillon API', js: [{ filename: 'token.js', content: tokenScript }] }
+  })
   for (const { method, url, schema: given, config } of routes) {
     const schema = config?.replies === undefined ? { ...given } : { ...given, response: config.replies() }
     app.route({ method, url, schema, handler: (_request, reply) => reply.code(404).send() })

@@ -57,12 +57,13 @@ async function statusesOf(answer: Promise<{ statusCode: number; body: string }>,
 t.test('I25: every HTTP route × role × grant × bucket → only what its declaration allows; a stranger gets 401', async t => {
   const { ask, app } = await httpRig(t, { settings: { token: clusterToken }, gate: gateFor(...everybody) })
   const strangers = allNeeds.filter(([, need]) => need === 'open').map(([route]) => route)
-  t.same(strangers, ['GET /healthz', 'GET /console', 'GET /console/', 'GET /console/:file'], 'a probe, and files without data')
+  const files = ['console', 'console/', 'console/:file', 'docs', 'docs/', 'docs/static/:file', 'docs/static/theme/token.js']
+  t.same(strangers, ['GET /healthz', ...files.map(path => `GET /${path}`)], 'a probe, and files without data')
   const checks = allNeeds.flatMap(([route, need]) => {
     const [method = '', path = ''] = route.split(' ')
     t.ok(app.hasRoute({ method, url: path }), `${route} exists: remove it from routeNeeds otherwise`)
     return (path.includes(':bucket') || need === 'keys' ? ['mine', 'other'] : ['mine']).map(async bucket => {
-      const url = path.replace(':bucket', bucket).replace(':key', key).replaceAll(/:\w+/g, 'zz').replace('*', '')
+      const url = path.replace(':bucket', bucket).replace(':key', key).replaceAll(/:\w+/g, 'zz').replace('*', 'json')
       const inQuery = need === 'range' || need === 'clear' ? '?prefix=eu-' : path.includes('/store') ? `?bucket=${bucket}` : ''
       const body = method === 'GET' ? undefined : (bodies[route] ?? {})
       t.equal((await ask(method, url + inQuery, body)).statusCode === 401, need !== 'open', `${route}, a stranger`)

@@ -12,10 +12,10 @@ const paths = [
   '/readyz',
   '/metrics',
   '/openapi.json',
-  '/docs',
-  '/docs/',
-  '/docs/static/swagger-ui.css',
   '/docs/json',
+  '/docs/yaml',
+  '/docs/static/..%2fjson',
+  '/docs/static/theme/other.js',
   '/console/a/b',
   '/consoles',
   '/console/..%2freadyz',
@@ -39,7 +39,7 @@ const paths = [
 ]
 
 t.test(
-  'I25: a token is set, the request has none → 401 for every path and method except GET of /healthz and the console',
+  'I25: a token is set, the request has none → 401 for every path and method except GET of /healthz and of static files',
   async t => {
     const { ask, store } = await httpRig(t, { settings: { token } })
     for (const path of paths) {
@@ -56,6 +56,11 @@ t.test(
     t.match(problemOf(refused), { code: 'unauthorized', detail: /Authorization: Bearer/ })
     t.match(refused.headers['www-authenticate'], /^Bearer/)
     t.equal((await ask('GET', '/healthz')).statusCode, 200)
+    for (const path of ['/docs', '/docs/', '/docs/static/swagger-ui.css', '/docs/static/theme/token.js']) {
+      const file = await ask('GET', path)
+      t.equal(file.statusCode, 200, path)
+      t.notMatch(file.headers['content-security-policy'], /upgrade-insecure-requests/, 'it also opens without TLS')
+    }
     t.equal((await ask('POST', '/healthz', {})).statusCode, 401)
     t.equal(store.requests.length, 0)
   }
@@ -77,7 +82,7 @@ t.test('I25: wrong credentials → 401; the right token → accepted', async t =
   }
   for (const authorization of [`Bearer ${token}`, `bearer ${token}`]) {
     t.equal((await ask('GET', '/api/v1/store/k', undefined, { authorization })).statusCode, 404)
-    t.equal((await ask('GET', '/docs/', undefined, { authorization })).statusCode, 200)
+    t.equal((await ask('GET', '/docs/json', undefined, { authorization })).statusCode, 200)
   }
 })
 

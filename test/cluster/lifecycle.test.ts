@@ -212,7 +212,7 @@ t.test('CARILLON_DEV_TOKEN is set → no request is served without it', async t 
     for (const path of [
       '/readyz',
       '/metrics',
-      '/docs/',
+      '/docs/json',
       '/openapi.json',
       '/api/v1/cluster',
       '/api/v1/actors',

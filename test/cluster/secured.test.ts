@@ -155,7 +155,7 @@ t.test('I25: a host with TLS and a token → its ports tell callers without cred
   if (host === undefined) throw new Error('no host')
   t.equal((await askTls(`${host.http}/healthz`, { ca })).status, 200)
   t.same(Object.keys(JSON.parse((await askTls(`${host.http}/healthz?ready`, { ca })).body)), ['status'], 'no details')
-  for (const path of ['/', '/readyz', '/metrics', '/docs/', '/openapi.json', '/api/v1/cluster', '/api/v1/store/k']) {
+  for (const path of ['/', '/readyz', '/metrics', '/docs/json', '/openapi.json', '/api/v1/cluster', '/api/v1/store/k']) {
     for (const method of ['GET', 'PUT', 'POST', 'DELETE']) {
       t.equal((await askTls(host.http + path, { ca, method })).status, 401, `${method} ${path}`)
       t.equal(
