@@ -1,4 +1,7 @@
-/** The token is stored for this tab only: the browser discards it when the tab closes, and it never appears in a link. */
+/**
+ * The token is stored for this tab only: the browser discards it when the tab closes, and it never appears in a link. The API page
+ * reads it too, see `api/http/description.ts`.
+ */
 const tokenName = 'carillon-token'
 
 /** Whether the page needs a token, and why it asks. */

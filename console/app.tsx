@@ -13,6 +13,7 @@ import { LoadPage } from './pages/load.tsx'
 import { LogPage } from './pages/log.tsx'
 import { MovesPage } from './pages/moves.tsx'
 import { OverviewPage } from './pages/overview.tsx'
+import { UsersPage } from './pages/users.tsx'
 import { Empty } from './parts/card.tsx'
 import { HostNames } from './parts/host-name.tsx'
 import { iconOf, Mark } from './parts/mark.tsx'
@@ -30,6 +31,7 @@ interface Page {
   readonly icon?: string
   /** Whether the page is hidden from users who are not operators. */
   readonly isForOperators?: true
+  readonly isForAdmins?: true
   readonly Content: FunctionComponent<{ readonly route: Route }>
 }
 
@@ -51,7 +53,15 @@ const pages: readonly Page[] = [
     Content: ActorsPage
   },
   { name: 'moves', title: 'Moves and repair', icon: 'M2 5h11l-3-3M14 11H3l3 3', Content: MovesPage },
-  { name: 'log', title: 'Log', icon: 'M2.5 4h11M2.5 8h11M2.5 12h7', isForOperators: true, Content: LogPage }
+  { name: 'log', title: 'Log', icon: 'M2.5 4h11M2.5 8h11M2.5 12h7', isForOperators: true, Content: LogPage },
+  {
+    name: 'users',
+    title: 'Users',
+    icon: 'M8 2a2.8 2.8 0 1 0 .01 0M2.5 14c0-5.3 11-5.3 11 0',
+    isForAdmins: true,
+    Content: UsersPage
+  },
+  { name: 'api', title: 'API', Content: ApiPage }
 ]
 
 const tabs: Readonly<Record<Level, { readonly sign: string; readonly colour: string }>> = {
@@ -67,7 +77,8 @@ export function App() {
   const cluster = usePoll<ClusterShown>(clusterPath)
   const watched = useWatched(cluster.value)
   const rights = useRights()
-  const isAllowed = ({ isForOperators }: Page): boolean => isForOperators === undefined || mayOperate(rights)
+  const isAllowed = ({ isForOperators, isForAdmins }: Page): boolean =>
+    isForAdmins === true ? rights?.role === 'admin' : isForOperators === undefined || mayOperate(rights)
   const page = pages.find(({ name }) => name === route.page) ?? pages[0]!
   const name = oneLine(cluster.value?.cluster ?? 'Carillon', 60)
   const worst = watched?.health.concerns.find(({ level }) => level !== 'good')
@@ -95,7 +106,11 @@ export function App() {
             {isAllowed(page) ? (
               <page.Content route={route} />
             ) : (
-              rights !== undefined && <Empty title="This page is for operators.">Ask an admin for that role.</Empty>
+              rights !== undefined && (
+                <Empty title={`This page is for ${page.isForAdmins === true ? 'admins' : 'operators'}.`}>
+                  Ask an admin for that role.
+                </Empty>
+              )
             )}
           </WatchedCluster.Provider>
         ) : (
@@ -130,16 +145,32 @@ function Pages({ shown, current }: { readonly shown: readonly Page[]; readonly c
   )
 }
 
-/** The user who is logged in, and a button to log out. */
+/** Continues to the API page, which uses the token of this tab, once the host has accepted that token. */
+function ApiPage() {
+  const isAccepted = useRights() !== undefined
+  useEffect(() => {
+    if (isAccepted) location.replace('docs/')
+  }, [isAccepted])
+  return null
+}
+
+/** The user who is logged in, a button to log out, and a link to the API page. */
 function Account() {
   const rights = useRights()
-  if (!hasToken()) return null
   return (
     <span class="account">
-      {rights !== undefined && `${rights.user === null ? 'the cluster’s token' : oneLine(rights.user, 32)}, ${rights.role} `}
-      <button type="button" class="link" onClick={forgetToken}>
-        Log out
-      </button>
+      {hasToken() && rights !== undefined && (
+        <small>{`${rights.user === null ? 'the cluster’s token' : oneLine(rights.user, 32)}, ${rights.role}`}</small>
+      )}
+      <a href="docs/">HTTP API</a>
+      {hasToken() && (
+        <>
+          {' · '}
+          <button type="button" class="link" onClick={forgetToken}>
+            Log out
+          </button>
+        </>
+      )}
     </span>
   )
 }

@@ -15,6 +15,11 @@ const nouns = [
   ['warn', 'warning']
 ] as const
 
+/** The text of a line, with the name of the host that it is about: `host-3 is down`. */
+export function lineText({ text, fields: { member } }: LogLineShown): string {
+  return typeof member === 'string' && text.startsWith('a host ') ? member + text.slice('a host'.length) : text
+}
+
 /** Describes the latest error or, if there is none, the latest warning. @param lines newest first */
 export function logSentence(lines: readonly LogLineShown[], nowMs: number): string {
   if (lines.length === 0) return 'No lines match.'
@@ -22,7 +27,7 @@ export function logSentence(lines: readonly LogLineShown[], nowMs: number): stri
     const latest = lines.find(line => line.level === level)
     if (latest === undefined) continue
     const where = `on ${oneLine(latest.host, 64)} at ${timeText(Date.parse(latest.at), nowMs)}`
-    return `The latest ${noun} was ${where}: ${oneLine(latest.text, 160)}`
+    return `The latest ${noun} was ${where}: ${oneLine(lineText(latest), 160)}`
   }
   return 'There are no errors or warnings among these lines.'
 }

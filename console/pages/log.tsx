@@ -1,4 +1,3 @@
-import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { listed } from '../../api/wording.ts'
 import { type LogLevel, logLevels } from '../../model/log/log-level.ts'
@@ -8,11 +7,12 @@ import { fieldsText } from '../../ops/log/fields-text.ts'
 import type { LogLineShown } from '../../ops/log/log.ts'
 import { useLogLines } from '../log-lines.ts'
 import { presentHosts } from '../model/attention.ts'
-import { logSentence, badgeOf } from '../model/log-words.ts'
-import { oneLine, timeText, visible } from '../model/text.ts'
-import { AuditView } from '../parts/audit-view.tsx'
+import { badgeOf, lineText, logSentence } from '../model/log-words.ts'
+import { oneLine, visible } from '../model/text.ts'
+import { AuditView, LogItem } from '../parts/audit-view.tsx'
+import { Card, Empty } from '../parts/card.tsx'
 import { NameOptions } from '../parts/name-options.tsx'
-import { Failure, Badge } from '../parts/notes.tsx'
+import { Failure } from '../parts/notes.tsx'
 import { clusterPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
 import { hostNow } from '../requests.ts'
@@ -24,21 +24,16 @@ const fieldsMax = 4_000
 const foldedFrom = 300
 
 export function LogList({ lines }: { readonly lines: readonly LogLineShown[] }) {
-  const nowMs = hostNow()
   return (
     <ol class="log">
       {lines.map(line => (
-        <li key={`${line.host} ${line.id}`}>
-          <time dateTime={line.at}>{timeText(Date.parse(line.at), nowMs)}</time>
-          <Badge level={badgeOf[line.level]}>{line.level}</Badge>
-          <span class="source">
-            {oneLine(line.host, 64)} <span class="muted">{line.part}</span>
-          </span>
+        <LogItem key={`${line.host} ${line.id}`} at={line.at} host={line.host} level={badgeOf[line.level]} badge={line.level}>
+          <span class="muted part">{line.part}</span>
           <div>
-            {oneLine(line.text, textMax)}
+            {oneLine(lineText(line), textMax)}
             <Fields line={line} />
           </div>
-        </li>
+        </LogItem>
       ))}
     </ol>
   )
@@ -51,7 +46,7 @@ function Fields({ line: { request, fields } }: { readonly line: LogLineShown }) 
   return (
     <details>
       <summary>{oneLine(text, foldedFrom / 2)}</summary>
-      <pre class="value">{visible(text.slice(0, fieldsMax))}</pre>
+      <pre>{visible(text.slice(0, fieldsMax))}</pre>
     </details>
   )
 }
@@ -111,27 +106,35 @@ function HostLog({ search }: { readonly search: Search }) {
     <>
       <h1>{lines === undefined ? 'Reading the log …' : logSentence(lines, hostNow())}</h1>
       <Views search={search} />
-      <SearchForm search={search}>
-        <label class="check">
-          <input type="checkbox" checked={isLive && until === ''} disabled={until !== ''} onChange={() => setLive(!isLive)} />
-          Add new lines
-        </label>
-      </SearchForm>
-      <Failure text={failure === undefined ? undefined : `Can’t read the log: ${failure}.`} />
-      {silent.length > 0 && (
-        <Failure
-          text={`${listed(silent)} ${silent.length === 1 ? 'does not answer, so its' : 'do not answer, so their'} lines are missing.`}
-        />
-      )}
-      {lines !== undefined && <LogList lines={lines} />}
-      {hasMore && limit < linesMax && (
-        <p class="buttons">
-          <button type="button" onClick={() => setLimit(linesMax)}>
+      <SearchForm search={search} />
+      <Card
+        title="Lines, newest first"
+        actions={
+          <label class="check">
+            <input type="checkbox" checked={isLive && until === ''} disabled={until !== ''} onChange={() => setLive(!isLive)} />
+            Add new lines
+          </label>
+        }
+      >
+        <Failure text={failure === undefined ? undefined : `Can’t read the log: ${failure}.`} />
+        {silent.length > 0 && (
+          <Failure
+            text={`${listed(silent)} ${silent.length === 1 ? 'does not answer, so its' : 'do not answer, so their'} lines are missing.`}
+          />
+        )}
+        {lines?.length === 0 && (
+          <Empty title="Nothing was found.">
+            <a href={hashOf('log')}>Search without filters</a>. A host keeps only its latest lines, and none from before its start.
+          </Empty>
+        )}
+        {lines !== undefined && <LogList lines={lines} />}
+        {hasMore && limit < linesMax && (
+          <button type="button" class="link more" onClick={() => setLimit(linesMax)}>
             Show older lines
           </button>
-        </p>
-      )}
-      {hasMore && limit >= linesMax && <p class="muted">There are older lines. Narrow the search to see them.</p>}
+        )}
+        {hasMore && limit >= linesMax && <p class="muted apart">There are older lines. Narrow the search to see them.</p>}
+      </Card>
     </>
   )
 }
@@ -143,7 +146,7 @@ const views = [
 
 function Views({ search }: { readonly search: Search }) {
   return (
-    <nav class="views" aria-label="What is shown">
+    <nav class="log-views" aria-label="What is shown">
       {views.map(([view, title]) => (
         <a key={view} href={hashOf('log', { ...search, view })} aria-current={search.view === view ? 'page' : undefined}>
           {title}
@@ -153,7 +156,7 @@ function Views({ search }: { readonly search: Search }) {
   )
 }
 
-function SearchForm({ search, children }: { readonly search: Search; readonly children?: ComponentChildren }) {
+function SearchForm({ search }: { readonly search: Search }) {
   const cluster = usePoll<ClusterShown>(clusterPath)
   const names = cluster.value === undefined ? [] : presentHosts(cluster.value).map(({ name }) => name)
   const change = (name: keyof Search) => (event: { readonly currentTarget: { readonly value: string } }) =>
@@ -187,7 +190,6 @@ function SearchForm({ search, children }: { readonly search: Search; readonly ch
         Until
         <TypedField type="datetime-local" value={search.until} onChange={change('until')} />
       </label>
-      {children}
     </form>
   )
 }

@@ -8,6 +8,8 @@ import { Failure } from './notes.tsx'
 interface ConfirmProps {
   /** Text of this button and of the dialog's confirm button. */
   readonly label: string
+  /** Heading of the dialog; default: the label as a question. */
+  readonly title?: string
   /** What will happen, in words. */
   readonly children: ComponentChildren
   readonly isPrimary?: boolean
@@ -23,6 +25,7 @@ interface ConfirmProps {
 /** A button whose action changes data or the cluster. It first says what will happen, and asks for confirmation. */
 export function ConfirmButton({
   label,
+  title = `${label}?`,
   children,
   isPrimary = false,
   isDanger = false,
@@ -48,7 +51,7 @@ export function ConfirmButton({
         {label}
       </button>
       {opened > 0 && (
-        <ConfirmDialog key={opened} label={label} isDanger={isDanger} act={act} close={close}>
+        <ConfirmDialog key={opened} label={label} title={title} isDanger={isDanger} act={act} close={close}>
           {children}
         </ConfirmDialog>
       )}
@@ -58,11 +61,12 @@ export function ConfirmButton({
 
 function ConfirmDialog({
   label,
+  title,
   children,
   isDanger,
   act,
   close
-}: Pick<ConfirmProps, 'label' | 'children' | 'isDanger' | 'act'> & { readonly close: () => void }) {
+}: Pick<ConfirmProps, 'label' | 'title' | 'children' | 'isDanger' | 'act'> & { readonly close: () => void }) {
   const dialog = useRef<HTMLDialogElement>(null)
   const heading = useId()
   const [isBusy, setBusy] = useState(false)
@@ -95,7 +99,7 @@ function ConfirmDialog({
   }
   return (
     <dialog ref={dialog} aria-labelledby={heading} onClose={close} onKeyDown={confirmOnEnter}>
-      <h2 id={heading}>{label}?</h2>
+      <h2 id={heading}>{title}</h2>
       {children}
       <Failure text={failure} />
       <p class="buttons">

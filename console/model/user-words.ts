@@ -1,0 +1,48 @@
+import { type Role, roles } from '../../model/access/role.ts'
+import type { UserChanged, UserShown } from '../../ops/users/users.ts'
+import { listed } from '../../api/wording.ts'
+import { counted } from './text.ts'
+
+type Grant = UserShown['grants'][number]
+
+export const roleRights: Readonly<Record<Role, string>> = Object.freeze({
+  reader: 'Sees the state of the cluster, and reads the keys of its grants.',
+  writer: 'Also writes those keys.',
+  operator: 'Also changes hosts, plans and buckets, and sees the log and all key names.',
+  admin: 'May do everything, with all keys and all users.'
+})
+
+export function hasExpired({ expires }: UserShown, nowMs: number): boolean {
+  return expires !== null && Date.parse(expires) <= nowMs
+}
+
+export function usersSentence(users: readonly UserShown[], nowMs: number): string {
+  if (users.length === 0) return 'This cluster has no users.'
+  const valid = users.filter(user => !hasExpired(user, nowMs))
+  const parts = roles.toReversed().flatMap(role => {
+    const { length } = valid.filter(user => user.role === role)
+    return length === 0 ? [] : [counted(length, role)]
+  })
+  const have = valid.length === 0 ? 'No user has' : `${listed(parts)} ${valid.length === 1 ? 'has' : 'have'}`
+  const expired = users.length - valid.length
+  return `${have} access.${expired === 0 ? '' : ` That of ${counted(expired, 'user')} has expired.`}`
+}
+
+/** @param text one grant a line: `BUCKET`, `BUCKET:PREFIX` or `*`. The host checks them */
+export function grantsIn(text: string, isReadOnly: boolean): readonly Grant[] {
+  return text.split('\n').flatMap(line => {
+    const [bucket = '', ...prefix] = line.trim().split(':')
+    return line.trim() === '' ? [] : [{ bucket, prefix: prefix.join(':'), read_only: isReadOnly }]
+  })
+}
+
+export function grantWords({ bucket, prefix, read_only }: Grant): string {
+  return `${bucket}${prefix === '' ? '' : `:${prefix}`}${read_only ? ' (read only)' : ''}`
+}
+
+/** Sentences about a change that has less effect than its author may expect. */
+export function caveatsOf({ unconfirmed, warnings = [] }: Pick<UserChanged, 'unconfirmed' | 'warnings'>): readonly string[] {
+  const sentences = warnings.map(text => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`)
+  if (unconfirmed.length === 0) return sentences
+  return [`${listed(unconfirmed)} did not confirm this. Until a host is reached, it accepts the user as before.`, ...sentences]
+}
