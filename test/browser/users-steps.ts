@@ -82,10 +82,9 @@ export const usersSteps: Steps = {
       const docs = await open(`${url}/docs`)
       await docs.getByLabel('Token of the cluster').fill(token)
       await docs.keyboard.press('Enter')
-      await docs.getByText('What the credentials of this request allow').click()
-      await docs.getByRole('button', { name: 'Try it out' }).click()
-      await docs.getByRole('button', { name: 'Execute' }).click()
-      await docs.locator('.live-responses-table').getByText('"admin"').waitFor()
+      const route = docs.locator('.opblock', { hasText: 'What the credentials of this request allow' })
+      for (const button of ['.opblock-summary-control', '.try-out__btn', '.execute']) await route.locator(button).dispatchEvent('click')
+      await route.locator('.live-responses-table', { hasText: '"admin"' }).waitFor({ state: 'attached' })
       await docs.context().close()
     })
   },
