@@ -124,7 +124,8 @@ function HostLog({ search }: { readonly search: Search }) {
         )}
         {lines?.length === 0 && (
           <Empty title="Nothing was found.">
-            <a href={hashOf('log')}>Search without filters</a>. A host keeps only its latest lines, and none from before its start.
+            <a href={hashOf('log')}>Search without filters</a>. A host keeps only its latest lines, and none from before its
+            start.
           </Empty>
         )}
         {lines !== undefined && <LogList lines={lines} />}

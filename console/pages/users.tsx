@@ -234,7 +234,15 @@ function AddUser({ change }: { readonly change: Change }) {
   )
 }
 
-function Actions({ user: shown, isSelf, change }: { readonly user: UserShown; readonly isSelf: boolean; readonly change: Change }) {
+function Actions({
+  user: shown,
+  isSelf,
+  change
+}: {
+  readonly user: UserShown
+  readonly isSelf: boolean
+  readonly change: Change
+}) {
   const { user, role, grants } = shown
   const path = `/${user}`
   const grant = async (field: Field): Promise<void> => {
@@ -260,7 +268,11 @@ function Actions({ user: shown, isSelf, change }: { readonly user: UserShown; re
           </select>
         </label>
       </FormButton>
-      <FormButton label="Change" title={`Change ${user}`} act={field => change('PUT', path, `${user} was changed.`, roleIn(field))}>
+      <FormButton
+        label="Change"
+        title={`Change ${user}`}
+        act={field => change('PUT', path, `${user} was changed.`, roleIn(field))}
+      >
         {isSelf && <p>This is your own user. With another role, you can no longer change users.</p>}
         <RoleFields initial={role} ifEmpty="as before" />
       </FormButton>

@@ -78,15 +78,19 @@ export const usersSteps: Steps = {
       t.notMatch(await (await api('GET', 'users')).text(), /till/)
     })
 
-    await t.test('the API page of a secured cluster → it asks for a token, and sends it with the requests that one tries', async () => {
-      const docs = await open(`${url}/docs`)
-      await docs.getByLabel('Token of the cluster').fill(token)
-      await docs.keyboard.press('Enter')
-      const route = docs.locator('.opblock', { hasText: 'What the credentials of this request allow' })
-      for (const button of ['.opblock-summary-control', '.try-out__btn', '.execute']) await route.locator(button).dispatchEvent('click')
-      await route.locator('.live-responses-table', { hasText: '"admin"' }).waitFor({ state: 'attached' })
-      await docs.context().close()
-    })
+    await t.test(
+      'the API page of a secured cluster → it asks for a token, and sends it with the requests that one tries',
+      async () => {
+        const docs = await open(`${url}/docs`)
+        await docs.getByLabel('Token of the cluster').fill(token)
+        await docs.keyboard.press('Enter')
+        const route = docs.locator('.opblock', { hasText: 'What the credentials of this request allow' })
+        for (const button of ['.opblock-summary-control', '.try-out__btn', '.execute'])
+          await route.locator(button).dispatchEvent('click')
+        await route.locator('.live-responses-table', { hasText: '"admin"' }).waitFor({ state: 'attached' })
+        await docs.context().close()
+      }
+    )
   },
 
   async restricted(t, { writer, url }) {

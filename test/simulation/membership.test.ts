@@ -273,51 +273,54 @@ t.test('I17: 3 hosts, gossip from another cluster and from an old incarnation �
   )
 })
 
-t.test('log: a host is killed, stops cleanly, stalls, returns or joins → one line on each other host, and one warning', async t => {
-  forEachSeed(t, seed => {
-    const lines: string[] = []
-    const log = (host: string): Log => {
-      const note = (level: string) => (fields: LogFields, text: string) => {
-        if (fields['member'] !== undefined) lines.push(`${host} ${level} ${text}: ${String(fields['member'])}`)
+t.test(
+  'log: a host is killed, stops cleanly, stalls, returns or joins → one line on each other host, and one warning',
+  async t => {
+    forEachSeed(t, seed => {
+      const lines: string[] = []
+      const log = (host: string): Log => {
+        const note = (level: string) => (fields: LogFields, text: string) => {
+          if (fields['member'] !== undefined) lines.push(`${host} ${level} ${text}: ${String(fields['member'])}`)
+        }
+        return { debug: () => {}, info: note('info'), warn: note('warn'), error: note('error') }
       }
-      return { debug: () => {}, info: note('info'), warn: note('warn'), error: note('error') }
-    }
-    const [cluster] = calmCluster(seed, 4, { log })
-    const expect = (line: string, hosts = ['h1', 'h2', 'h4']): void => {
-      cluster.run(20_000)
-      t.same(
-        lines.splice(0).sort(),
-        hosts.map(host => `${host} ${line}`),
-        `seed ${seed}: ${line}`
-      )
-    }
-    const announceStop = (): void => {
-      cluster.host('h3').isAside = true
-      cluster.host('h3').tells({ kind: 'publish' })
-      cluster.run(1_000)
-    }
-    expect('nothing after a start', [])
-    cluster.kill('h3')
-    expect('warn a host is down: h3')
-    cluster.start('h3')
-    expect('info a host is back: h3')
+      const [cluster] = calmCluster(seed, 4, { log })
+      const expect = (line: string, hosts = ['h1', 'h2', 'h4']): void => {
+        cluster.run(20_000)
+        t.same(
+          lines.splice(0).sort(),
+          hosts.map(host => `${host} ${line}`),
+          `seed ${seed}: ${line}`
+        )
+      }
+      const announceStop = (): void => {
+        cluster.host('h3').isAside = true
+        cluster.host('h3').tells({ kind: 'publish' })
+        cluster.run(1_000)
+      }
+      expect('nothing after a start', [])
+      cluster.kill('h3')
+      expect('warn a host is down: h3')
+      cluster.start('h3')
+      expect('info a host is back: h3')
 
-    announceStop()
-    cluster.network.partition([['h3'], ['h1', 'h2', 'h4']])
-    expect('info a host is stopping cleanly: h3')
-    cluster.kill('h3')
-    cluster.network.heal()
-    cluster.start('h3')
-    expect('info a host is back: h3')
+      announceStop()
+      cluster.network.partition([['h3'], ['h1', 'h2', 'h4']])
+      expect('info a host is stopping cleanly: h3')
+      cluster.kill('h3')
+      cluster.network.heal()
+      cluster.start('h3')
+      expect('info a host is back: h3')
 
-    cluster.kill('h3')
-    cluster.until(() => cluster.running.every(({ name }) => cluster.stateOf(name, 'h3') === 'suspect'), 5_000)
-    cluster.start('h3')
-    expect('info a host did not answer for a moment: h3')
+      cluster.kill('h3')
+      cluster.until(() => cluster.running.every(({ name }) => cluster.stateOf(name, 'h3') === 'suspect'), 5_000)
+      cluster.start('h3')
+      expect('info a host did not answer for a moment: h3')
 
-    cluster.add('h5', 1005)
-    cluster.start('h5')
-    expect('info a host has joined the cluster: h5', ['h1', 'h2', 'h3', 'h4'])
-    return cluster
-  })
-})
+      cluster.add('h5', 1005)
+      cluster.start('h5')
+      expect('info a host has joined the cluster: h5', ['h1', 'h2', 'h3', 'h4'])
+      return cluster
+    })
+  }
+)
