@@ -25,10 +25,10 @@ import { type DiskWatch, watchDisk } from './disk/disk-watch.ts'
 import { HostEncryption } from './disk/host-encryption.ts'
 import { HostCertificate } from './security/host-certificate.ts'
 import { gatewayOf } from './nats/host-gateway.ts'
-import { type HostInspection, mainTree, serverDescription } from './inspection/host-inspector.ts'
+import { type HostInspection, mainTree } from './inspection/host-inspector.ts'
 import { HostReports } from './inspection/host-reports.ts'
 import { dataThreadsOf } from './disk/host-room.ts'
-import { startHostNats } from './nats/host-nats.ts'
+import { ServerLives, startHostNats } from './nats/host-nats.ts'
 import { HostRoutes } from './nats/host-routes.ts'
 import { under } from './host-start-error.ts'
 import { withCertificates } from './security/host-secrets.ts'
@@ -96,6 +96,7 @@ export class RunningHost implements Host {
   readonly #store: HostStore
   readonly #users: HostUsers
   readonly #audit: HostAudit
+  readonly #natsLives = new ServerLives()
   #nats: NatsServer | undefined
   #monitor: MonitorDoor | undefined
   #routes: HostRoutes | undefined
@@ -187,6 +188,7 @@ export class RunningHost implements Host {
             metrics: this.#metrics,
             audit: this.#audit,
             users: this.#users.current,
+            lives: this.#natsLives,
             fail: error => this.#fail(error)
           })
         )
@@ -388,7 +390,7 @@ export class RunningHost implements Host {
   }
 
   #mainTree(): ActorDescription[] {
-    const nats = this.#nats && serverDescription(this.name, this.#nats.pid)
+    const nats = this.#nats && this.#natsLives.describe(this.name, this.#nats.pid)
     return [nats, this.#system?.describe()].filter(each => each !== undefined)
   }
 }

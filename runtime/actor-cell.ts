@@ -85,7 +85,8 @@ export class ActorCell implements Child, ContextOwner {
       else this.#actorState = started
     } catch (thrown) {
       const error = errorOf(thrown)
-      this.#report(error, null)
+      // A child whose first start fails is not restarted.
+      this.#report(error, null, this.#restarts > 0)
       this.#end(undefined)
       return error
     }
@@ -460,7 +461,7 @@ export class ActorCell implements Child, ContextOwner {
     this.resume()
   }
 
-  #report(error: Error, messageKind: string | null): void {
+  #report(error: Error, messageKind: string | null, mayRestart = true): void {
     const report: CrashReport = {
       at: new Date(this.#host.clock.wallMs()).toISOString(),
       actor: this.name,
@@ -470,6 +471,7 @@ export class ActorCell implements Child, ContextOwner {
       error: errorText(error),
       stack: error.stack ?? '',
       message_kind: messageKind,
+      restarted_by: mayRestart ? (this.#parent.restarterOf?.(this) ?? null) : null,
       summary: this.#summary()
     }
     this.#crashes ??= []

@@ -1,5 +1,6 @@
 import type { Message, Ref, ThreadAddress, UndeliveredReason } from '../bus/bus.ts'
 import type { Question, Reply } from './ask.ts'
+import type { CrashShown } from './crash.ts'
 import type { Log } from './log.ts'
 import type { Metrics } from './metrics.ts'
 
@@ -178,6 +179,8 @@ export interface ActorDescription {
   readonly restarts: number
   readonly mailbox: { readonly length: number; readonly limit: number; readonly handled: number; readonly refused: number }
   readonly last_crash: null | { readonly at: string; readonly error: string; readonly message_kind: string | null }
+  /** For a thread: the latest crashes of its actors, newest last. They outlast the actors, and restarts of the thread. */
+  readonly actor_crashes?: readonly CrashShown[]
   readonly summary?: Readonly<Record<string, unknown>>
   readonly children: readonly ActorDescription[]
 }

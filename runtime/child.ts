@@ -30,6 +30,8 @@ export interface Child {
 export interface Parent {
   /** A child has ended by itself, or has drained. */
   childEnded(child: Child, reason: EndReason): void
+  /** Name of the supervisor that would restart the child if it failed now; null if none on this thread would. */
+  restarterOf?(child: Child): string | null
 }
 
 /**

@@ -12,6 +12,8 @@ export interface CrashReport {
   readonly stack: string
   /** Kind of the message being handled; null in `start` or between messages. */
   readonly message_kind: string | null
+  /** The supervisor that restarts it: its own, or a higher one if that gives up. Null if none on its thread does. */
+  readonly restarted_by?: string | null
   /** The actor's own summary of its state. */
   readonly summary: Readonly<Record<string, unknown>> | null
 }
@@ -29,4 +31,13 @@ export function errorText(error: Error): string {
     cause = cause.cause
   }
   return text
+}
+
+/** A crash as a supervision tree lists it. */
+export type CrashShown = Pick<CrashReport, 'at' | 'actor' | 'kind' | 'error' | 'message_kind' | 'restarted_by'>
+
+const shownCharactersMax = 500
+
+export function crashShown({ at, actor, kind, error, message_kind, restarted_by = null }: CrashReport): CrashShown {
+  return { at, actor, kind, error: error.slice(0, shownCharactersMax), message_kind, restarted_by }
 }

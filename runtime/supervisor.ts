@@ -178,6 +178,12 @@ export class Supervisor implements Child, Parent {
     } else if (type === 'temporary' || !this.#own.has(child.spec)) this.#forget(child)
   }
 
+  restarterOf(child: Child): string | null {
+    if (this.state === 'draining' || this.#leaving.has(child) || restartTypeOf(child.spec) === 'temporary') return null
+    const givesUp = this.state !== 'running' || this.#window.restartsWithin(this.#host.clock.now()) >= this.spec.intensity
+    return givesUp ? (this.#parent.restarterOf?.(this) ?? null) : this.name
+  }
+
   describe(): ActorDescription {
     const children: ActorDescription[] = []
     for (const child of this.#children.values()) children.push(child.describe())

@@ -4,7 +4,7 @@ import { limits } from '../model/limits.ts'
 import type { LogLevel } from '../model/log/log-level.ts'
 import type { ActorDescription, RestartType } from './actor.ts'
 import type { Clock } from './clock.ts'
-import { type CrashReport, errorText } from './crash.ts'
+import { type CrashReport, crashShown, errorText } from './crash.ts'
 import type { Log } from './log.ts'
 import { mergedMetrics } from './merged-metrics.ts'
 import type { MetricSnapshot } from './metrics.ts'
@@ -243,6 +243,7 @@ export class WorkerHost {
       restarts: this.#restarts,
       mailbox: { length: 0, limit: 0, handled: 0, refused: 0 },
       last_crash: this.#lastCrash,
+      ...(this.#crashes.length > 0 && { actor_crashes: this.#crashes.map(crashShown) }),
       children
     }
   }

@@ -1,6 +1,6 @@
 import { isRunning, type Leasable, leasable, type LeaseTerms } from '../../model/lease.ts'
 import { limits } from '../../model/limits.ts'
-import { type WorkFigures, type WorkItem, type WorkKind, workLeaseMs } from './work-protocol.ts'
+import { type WorkFigures, type WorkItem, type WorkKind, workLeaseMs, type WorkLoss } from './work-protocol.ts'
 import type { WorkWanted } from './work-wanted.ts'
 
 /** A piece of work, as the work keeper tracks it. */
@@ -10,6 +10,7 @@ export interface KeptItem extends Leasable {
   readonly subject: string
   incarnation: number
   lost: number
+  loss: WorkLoss | undefined
   runs: number
   figures: WorkFigures
   totals: WorkFigures
@@ -83,6 +84,7 @@ export function itemOf({ job, kind, subject, isReady, incarnation }: WorkWanted,
     subject,
     incarnation,
     lost: 0,
+    loss: undefined,
     runs: 0,
     figures: {},
     totals: {},
@@ -100,7 +102,7 @@ export function settle(item: KeptItem): void {
 }
 
 export function shown(item: KeptItem): WorkItem {
-  const { job, kind, subject, isReady, fence, lost, runs, figures, totals } = item
+  const { job, kind, subject, isReady, fence, lost, loss, runs, figures, totals } = item
   return {
     job,
     kind,
@@ -109,6 +111,7 @@ export function shown(item: KeptItem): WorkItem {
     ready: isReady,
     fence,
     lost,
+    ...(loss !== undefined && { last_loss: loss }),
     runs,
     unfinished: item.mayHold,
     figures,

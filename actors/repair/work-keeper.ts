@@ -26,7 +26,7 @@ import type { TreeMessage } from '../vnode/merkle-protocol.ts'
 import { sharesOf } from './exchange-shares.ts'
 import { ResizeFill } from './resize-fill.ts'
 import { drawn, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'
-import { type WorkArguments, type WorkKind, type WorkMessage, type WorkReply, workLeaseMs } from './work-protocol.ts'
+import { type WorkArguments, type WorkKind, type WorkLoss, type WorkMessage, type WorkReply, workLeaseMs } from './work-protocol.ts'
 import { type WorkWanted, workWanted } from './work-wanted.ts'
 
 /** The worker for each kind of work. A kind without one is not run. */
@@ -233,10 +233,11 @@ function renewed(state: KeeperState, message: Extract<WorkMessage, { kind: 'rene
   const outcome = item === undefined ? 'lapsed' : renew(item, fence, replyTo.incarnation, context.now(), terms)
   if (item === undefined || outcome === 'lapsed') return context.signal(replyTo, { kind: 'lapsed' } satisfies WorkReply)
   if (outcome !== 'held') {
-    countLoss(state, item)
+    countLoss(state, item, 'crash', context)
     settle(item)
   }
   item.figures = figures
+  if (outcome === 'restarted') noteSuccessor(item, 'restarted')
   if (outcome !== 'exhausted') return
   giveUp(state, item, 'its worker crashed repeatedly', context)
 }
@@ -252,16 +253,24 @@ function done(state: KeeperState, message: Extract<WorkMessage, { kind: 'done' }
   if (isPart || !again) item.afterReturn = false
   item.mayHold ||= again
   state.runs[item.kind].add()
-  if (!again && !isPart) state.fill.completed(job, fence, context)
+  if (!again && !isPart) {
+    state.fill.completed(job, fence, context)
+    item.loss &&= { ...item.loss, completed: true }
+  }
   const orphan = item.mayHold ? undefined : [...state.orphans].find(uid => job === `handoff/${hexWord(uid)}`)
   if (orphan === undefined) return
   state.orphans.delete(orphan)
   state.items.delete(job)
 }
 
-function countLoss(state: KeeperState, item: KeptItem): void {
+function countLoss(state: KeeperState, item: KeptItem, cause: WorkLoss['cause'], context: KeeperContext): void {
   item.lost++
+  item.loss = { at_ms: Math.floor(context.wallMs()), cause, successor: null, completed: false }
   state.losses[item.kind].add()
+}
+
+function noteSuccessor(item: KeptItem, successor: WorkLoss['successor']): void {
+  if (item.loss?.successor === null) item.loss = { ...item.loss, successor }
 }
 
 function giveUp(state: KeeperState, item: KeptItem, why: string, context: KeeperContext): void {
@@ -278,7 +287,7 @@ function proceed(state: KeeperState, context: KeeperContext): void {
   const nowMs = context.now()
   for (const item of state.items.values()) {
     if (!hasLapsed(item, nowMs)) continue
-    countLoss(state, item)
+    countLoss(state, item, 'silence', context)
     settle(item)
     giveUp(state, item, `it did not renew the lease for ${workLeaseMs} ms`, context)
   }
@@ -312,10 +321,11 @@ function begin(state: KeeperState, item: KeptItem, context: KeeperContext): void
   })
   if (worker === undefined) {
     // The worker failed to start, the previous one is still stopping, or the supervisor itself is restarting.
-    countLoss(state, item)
+    countLoss(state, item, 'start', context)
     return giveUp(state, item, 'it could not be started', context)
   }
   state.leases++
+  noteSuccessor(item, 'new')
   item.mayHold = false
   grant(item, fence, context.now(), terms)
 }

@@ -78,6 +78,18 @@ export type WorkReply =
   /** Another worker holds the lease: stop, and change nothing more. */
   { readonly kind: 'lapsed' } | { readonly kind: 'work'; readonly host: string; readonly items: readonly WorkItem[] }
 
+/** How a piece of work lost its worker, and what took over. */
+export interface WorkLoss {
+  /** When the keeper noticed it, in milliseconds since 1970. */
+  readonly at_ms: number
+  /** The worker crashed, did not renew its lease, or could not be started. */
+  readonly cause: 'crash' | 'silence' | 'start'
+  /** `restarted`: the same worker, under its lease. `new`: another one, with a higher fence. Null: none yet. */
+  readonly successor: 'restarted' | 'new' | null
+  /** Whether a run has completed since, with nothing left to do. */
+  readonly completed: boolean
+}
+
 /** A piece of work, as `work` lists it. */
 export interface WorkItem {
   readonly job: string
@@ -89,6 +101,8 @@ export interface WorkItem {
   readonly fence: number
   /** How often a lease expired or a worker crashed since the host started. */
   readonly lost: number
+  /** The latest of these losses. */
+  readonly last_loss?: WorkLoss
   /** Number of full runs completed since the host started. A requested `run` has completed once this has increased. */
   readonly runs: number
   /** Whether work may be left, as after a run that ended early. Earlier releases leave it out. */

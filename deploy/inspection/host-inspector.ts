@@ -208,12 +208,6 @@ function refused(why: Fault): HostReply {
   return { kind: 'refused', fault: why, epoch: '' }
 }
 
-/** The host's nats-server in its supervision tree. */
-export function serverDescription(host: string, pid: number | undefined): ActorDescription {
-  const thread = `${host}.main.host`
-  return { ...leafFields, name: 'nats-server', kind: 'process', thread, incarnation: 0, summary: { pid: pid ?? null } }
-}
-
 export const mainTree: SupervisorSpec = {
   type: 'supervisor',
   name: 'main',

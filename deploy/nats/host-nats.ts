@@ -1,12 +1,14 @@
 import { tokenUser } from '../../api/client/client-options.ts'
 import { findNatsServer, isStoppable } from '../../bus/nats-binary.ts'
-import { NatsServer } from '../../bus/nats-server.ts'
+import { type NatsExit, NatsServer } from '../../bus/nats-server.ts'
 import type { User } from '../../model/access/user-table.ts'
 import { restartWindow } from '../../model/restart-window.ts'
 import { type Audit, noAudit } from '../../ops/audit/audit-trail.ts'
 import type { HostAudit } from '../../ops/audit/host-audit.ts'
 import type { HostLog } from '../../ops/log/host-log.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
+import type { ActorDescription } from '../../runtime/actor.ts'
+import { KindCounters } from '../../runtime/kind-figures.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
@@ -91,6 +93,39 @@ function withoutCredentials(text: string): string {
 const restartsMax = 10
 const restartsPeriodMs = 60_000
 
+/** The host's nats-server as a part of its supervision tree. */
+export class ServerLives {
+  #state: ActorDescription['state'] = 'running'
+  #restarts = 0
+  #lastCrash: ActorDescription['last_crash'] = null
+
+  ended({ code, signal }: NatsExit): void {
+    const error = `the process ${signal === null ? `exited with status ${code}` : `was ended by ${signal}`}`
+    this.#lastCrash = { at: new Date(systemClock.wallMs()).toISOString(), error, message_kind: null }
+    this.#state = 'restarting'
+  }
+
+  restarted(): void {
+    this.#restarts++
+    this.#state = 'running'
+  }
+
+  describe(host: string, pid: number | undefined): ActorDescription {
+    return {
+      name: 'nats-server',
+      kind: 'process',
+      thread: `${host}.main.host`,
+      state: this.#state,
+      incarnation: 0,
+      restarts: this.#restarts,
+      mailbox: { length: 0, limit: 0, handled: 0, refused: 0 },
+      last_crash: this.#lastCrash,
+      summary: { pid: pid ?? null },
+      children: []
+    }
+  }
+}
+
 export interface HostNatsOptions {
   readonly settings: HostSettings
   readonly certificate: HostCertificate | undefined
@@ -98,6 +133,7 @@ export interface HostNatsOptions {
   readonly metrics: Metrics
   readonly audit: HostAudit
   readonly users: readonly User[]
+  readonly lives: ServerLives
   /** Called if the server cannot be restarted, or keeps crashing. */
   fail(error: Error): void
 }
@@ -110,6 +146,7 @@ export async function startHostNats({
   metrics,
   audit,
   users,
+  lives,
   fail
 }: HostNatsOptions): Promise<NatsServer> {
   const { name, cluster, bind, advertise, natsPort, routePort, monitorPort, natsServer, token } = settings
@@ -139,13 +176,19 @@ export async function startHostNats({
     servesOwnClients: true,
     ...(token === '' ? {} : { application: { user: 'app', password: token }, users: withCertificates(settings, users) }),
     onLog: natsComplaints(busLog, metrics, audit.trail),
-    onExit: ({ code, signal, lines }) => {
+    onExit: exit => {
+      const { code, signal, lines } = exit
       // An error during the first start is reported by `start` instead.
       if (!hasStarted) return
+      lives.ended(exit)
+      new KindCounters(metrics).of('nats-server').crashes.add()
       busLog.error({ code, signal, lines: lines.slice(-3) }, 'nats-server ended')
       if (window.record(systemClock.now()) === 'escalate') return fail(new Error('nats-server keeps crashing'))
       server.restart().then(
-        () => busLog.info({ pid: server.pid }, 'nats-server was restarted'),
+        () => {
+          lives.restarted()
+          busLog.info({ pid: server.pid }, 'nats-server was restarted')
+        },
         (error: unknown) => fail(error instanceof Error ? error : new Error(String(error)))
       )
     }

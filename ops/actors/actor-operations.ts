@@ -61,6 +61,7 @@ const recording = json('The recording', {
 export const actorOperations = {
   actors: operation({
     summary: "A host's supervision tree",
+    notes: 'A thread lists the last 16 crashes of its actors as `actor_crashes`, each with the supervisor that restarted it.',
     route: 'GET /api/v1/actors',
     right: 'operator',
     effect: 'reads',

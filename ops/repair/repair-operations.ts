@@ -7,7 +7,7 @@ export const repairOperations = {
   work: operation({
     summary: 'The repair work of every host: running, waiting and completed',
     notes:
-      'An item is not `ready` while the other host is down, or for `clear` while any host is down, joining or leaving. `fence` rises with each lease, and `lost` counts expired leases and crashed workers. `figures` are of the current or last run, `totals` of all since the host started.',
+      'An item is not `ready` while the other host is down, or for `clear` while any host is down, joining or leaving. `fence` rises with each lease, and `lost` counts expired leases and crashed workers; `last_loss` says why, and which worker took over. `figures` are of the current or last run, `totals` of all since the host started.',
     route: 'GET /api/v1/work',
     right: 'reader',
     effect: 'reads',

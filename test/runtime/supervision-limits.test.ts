@@ -55,6 +55,10 @@ t.test('I21: a supervisor gives up → the one above restarts it with all its ch
   tell(r, 'b', { kind: 'crash' })
   t.equal(history.join(' '), '+sibling +a +b -a Error +a -b Error -a Shutdown +a +b')
   t.equal(r.gaveUp.length, 0)
+  t.strictSame(
+    r.crashes.map(crash => crash.restarted_by),
+    ['lower', 'root']
+  )
   const description = find(r.system.describe(), 'lower')
   t.match(description, { restarts: 1, state: 'running', last_crash: { error: /lower gave up.*because Error: b crashes/ } })
   t.match(

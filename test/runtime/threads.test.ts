@@ -127,6 +127,14 @@ t.test(
     await one.command('tell', { kind: 'crash' })
     await until('the replacement', () => replaced.length === 1)
     t.match(ends[0]!.error?.message, /supervisor root gave up/)
+    t.strictSame(
+      (await one.describe(10_000)).actor_crashes?.map(crash => [crash.actor, crash.restarted_by]),
+      [
+        ['worker', 'root'],
+        ['worker', null]
+      ],
+      'the new thread lists the crashes of the old one'
+    )
     await threads.stop()
   }
 )

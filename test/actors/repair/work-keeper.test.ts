@@ -144,8 +144,9 @@ t.test(
     t.equal(second!.end, 'done')
     t.match(
       workOf(cluster, 'h1').find(item => item.job === 'handoff/h2'),
-      { lost: 1 }
+      { lost: 1, last_loss: { cause: 'crash', successor: 'restarted', completed: true } }
     )
+    t.match(cluster.crashes, [{ actor: 'handoff-h2', restarted_by: 'work' }])
 
     crashesLeft = 1_000
     const from = runs.length
@@ -180,6 +181,8 @@ t.test('work keeper: a worker fails to start → retried from 5 to 12 times a mi
   cluster.clock.run(60_000)
   const attempts = runsOf('h1', 'handoff/h2').length
   t.ok(attempts >= 5 && attempts <= 12, `${attempts} attempts`)
+  t.match(workOf(cluster, 'h1')[0]!.last_loss, { cause: 'start', successor: null, completed: false })
+  t.equal(cluster.crashes[0]!.restarted_by, null)
   t.match(actorNamed(treeOf(cluster, 'h1'), 'work-keeper'), { restarts: 0 })
 })
 
@@ -195,6 +198,8 @@ t.test('work keeper: a worker hangs → stopped when its lease expires after 5 s
   t.ok(next!.fence > hung!.fence)
   t.equal(next!.end, 'done')
   t.ok(next!.startMs - hung!.endMs! <= 1_000)
+  const { last_loss: loss } = workOf(cluster, 'h1').find(item => item.job === 'handoff/h2')!
+  t.match(loss, { cause: 'silence', successor: 'new', completed: true })
   t.same(overlaps(runs), [])
 })
 
