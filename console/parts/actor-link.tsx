@@ -3,11 +3,15 @@ import { actorName } from '../model/actor-rows.ts'
 import { oneLine } from '../model/text.ts'
 import { hashOf } from '../route.ts'
 
-type Named = Pick<ActorDescription, 'thread' | 'name' | 'mailbox'>
-
-/** The actor's name, linked to its detail page if it has one. */
-export function ActorLink({ host, actor }: { readonly host: string; readonly actor: Named }) {
+/** The page of an actor; undefined if it has none. */
+export function actorHash(host: string, actor: ActorDescription): string | undefined {
   const name = actorName(actor)
+  return name === undefined ? undefined : hashOf('actors', { host, actor: name })
+}
+
+/** The actor's name, linked to its page if it has one. */
+export function ActorLink({ host, actor }: { readonly host: string; readonly actor: ActorDescription }) {
+  const href = actorHash(host, actor)
   const text = oneLine(actor.name, 64)
-  return name === undefined ? <>{text}</> : <a href={hashOf('actors', { host, actor: name })}>{text}</a>
+  return href === undefined ? <span>{text}</span> : <a href={href}>{text}</a>
 }

@@ -2,11 +2,12 @@ import { listed } from '../../api/wording.ts'
 import type { ActorNamed } from '../../ops/actors/actors.ts'
 import type { ActorShown } from '../../runtime/actor-order.ts'
 import { spreadJson } from '../model/json-layout.ts'
-import { counted, grouped, oneLine, timeText, visible } from '../model/text.ts'
+import { grouped, oneLine, timeText, visible } from '../model/text.ts'
 import { actorPath } from '../paths.ts'
 import { usePoll, refresh } from '../polling.ts'
 import { hostNow, ask, post } from '../requests.ts'
 import { hashOf } from '../route.ts'
+import { Card, Tile } from './card.tsx'
 import { ConfirmButton } from './confirm-button.tsx'
 import { MessageView } from './message-view.tsx'
 import { Badge, PollNote } from './notes.tsx'
@@ -65,60 +66,56 @@ export function ActorView({ host, actor }: { readonly host: string; readonly act
   const { value } = poll
   return (
     <>
-      <h1>
-        {oneLine(actor, 130)} on {oneLine(host, 64)}
-      </h1>
       <p>
         <a href={hashOf('actors', { host })}>All actors of {oneLine(host, 64)}</a>
       </p>
+      <h1>
+        {oneLine(actor, 130)} on {oneLine(host, 64)}{' '}
+        {value !== undefined && <Badge level={value.state === 'running' ? 'good' : 'warn'}>{value.state}</Badge>}
+      </h1>
       <PollNote poll={poll} what="the actor" />
-      {value !== undefined && <Facts shown={value} />}
       {value !== undefined && <ActorActions host={host} actor={actor} shown={value} />}
+      {value !== undefined && <Facts shown={value} />}
+      {value !== undefined && value.crashes.length > 0 && <Crashes shown={value} />}
       <MessageView key={`${host} ${actor}`} host={host} actor={actor} />
       {value !== undefined && <Contents shown={value} />}
-      {value !== undefined && value.crashes.length > 0 && <Crashes shown={value} />}
     </>
   )
 }
 
-function Facts({ shown: { kind, state, restarts, mailbox } }: { readonly shown: ActorShown }) {
+function Facts({ shown: { restarts, mailbox } }: { readonly shown: ActorShown }) {
   return (
-    <p>
-      <Badge level={state === 'running' ? 'good' : 'warn'}>{state}</Badge>{' '}
-      {[
-        oneLine(kind, 64),
-        `${grouped(mailbox.length)} of ${counted(mailbox.limit, 'message')} wait`,
-        `${grouped(mailbox.handled)} handled`,
-        `${grouped(mailbox.refused)} refused`,
-        counted(restarts, 'restart')
-      ].join(' · ')}
-    </p>
+    <div class="tiles">
+      <Tile title={`Waiting, of at most ${grouped(mailbox.limit)}`} value={grouped(mailbox.length)} />
+      <Tile title="Handled" value={grouped(mailbox.handled)} />
+      <Tile title="Refused" value={grouped(mailbox.refused)} />
+      <Tile title="Restarts" value={grouped(restarts)} />
+    </div>
   )
 }
 
 function Contents({ shown: { contents, summary } }: { readonly shown: ActorShown }) {
   return (
-    <section aria-labelledby="contents">
-      <h2 id="contents">State</h2>
+    <Card title="State">
       <p class="muted">A part of what the actor holds in memory. Values of users are shown by their size.</p>
       <pre>{visible(spreadJson(JSON.stringify(summary === undefined ? contents : { summary, contents })))}</pre>
-    </section>
+    </Card>
   )
 }
 
 function Crashes({ shown: { crashes } }: { readonly shown: ActorShown }) {
   return (
-    <section aria-labelledby="crashes">
-      <h2 id="crashes">Last crashes</h2>
-      {crashes.toReversed().map(({ at, error, stack, message_kind: message }) => (
+    <Card title="Last crashes">
+      {crashes.toReversed().map(({ at, error, stack, message_kind: message, restarted_by: restarter }) => (
         <details key={at}>
           <summary>
             <time dateTime={at}>{timeText(Date.parse(at), hostNow())}</time>
             {message !== null && <> on the message {oneLine(message, 60)}</>}: {oneLine(error, 300)}
+            {typeof restarter === 'string' && ` (restarted by ${oneLine(restarter, 64)})`}
           </summary>
           <pre>{visible(stack)}</pre>
         </details>
       ))}
-    </section>
+    </Card>
   )
 }

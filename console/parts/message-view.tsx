@@ -4,6 +4,7 @@ import { counted, grouped, oneLine } from '../model/text.ts'
 import { actorPath } from '../paths.ts'
 import { refresh, usePoll } from '../polling.ts'
 import { messageOf, post } from '../requests.ts'
+import { Card } from './card.tsx'
 import { Failure } from './notes.tsx'
 import { Table } from './table.tsx'
 
@@ -28,8 +29,7 @@ export function MessageView({ host, actor }: { readonly host: string; readonly a
   }
   const isRunning = value?.state === 'running'
   return (
-    <section aria-labelledby="messages">
-      <h2 id="messages">Messages</h2>
+    <Card title="Messages">
       <p class="buttons">
         <button type="button" disabled={isRunning} onClick={() => void begin()}>
           {isRunning ? `Watching for ${Math.ceil(value.left_ms / 1_000)} s more …` : `Watch for ${watchSeconds} s`}
@@ -37,7 +37,7 @@ export function MessageView({ host, actor }: { readonly host: string; readonly a
       </p>
       <Failure text={isRunning ? undefined : failure} />
       {value !== undefined && <Watched watch={value} />}
-    </section>
+    </Card>
   )
 }
 
