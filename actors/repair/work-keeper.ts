@@ -26,7 +26,14 @@ import type { TreeMessage } from '../vnode/merkle-protocol.ts'
 import { sharesOf } from './exchange-shares.ts'
 import { ResizeFill } from './resize-fill.ts'
 import { drawn, itemOf, type KeptItem, restMsOf, rhythms, settle, shown, terms } from './work-item.ts'
-import { type WorkArguments, type WorkKind, type WorkLoss, type WorkMessage, type WorkReply, workLeaseMs } from './work-protocol.ts'
+import {
+  type WorkArguments,
+  type WorkKind,
+  type WorkLoss,
+  type WorkMessage,
+  type WorkReply,
+  workLeaseMs
+} from './work-protocol.ts'
 import { type WorkWanted, workWanted } from './work-wanted.ts'
 
 /** The worker for each kind of work. A kind without one is not run. */

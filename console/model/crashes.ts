@@ -76,7 +76,11 @@ function withLoss(crashes: Crash[], host: string, item: WorkItem): Crash[] {
   if (crash !== undefined && crash.atMs > loss.at_ms) return crashes
   const titles = { restarted: 'it took its work up again', new: 'a new worker took over', none: 'work-keeper took its work back' }
   const progress = loss.completed ? 'completed' : waitWords({ host, item })
-  const work = { title: titles[loss.successor ?? 'none'], text: `Job: ${workWords(item)} (${progress})`, isTaken: loss.successor !== null }
+  const work = {
+    title: titles[loss.successor ?? 'none'],
+    text: `Job: ${workWords(item)} (${progress})`,
+    isTaken: loss.successor !== null
+  }
   const [event, reason] = {
     crash: ['crashed', 'the log has the error'],
     silence: ['fell silent', 'it did not renew its lease'],

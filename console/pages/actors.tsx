@@ -254,7 +254,12 @@ function ActorList({ host, tree, rates }: ListProps) {
   ]
   const search = (
     <label>
-      <input type="search" aria-label="Find an actor" placeholder="Find an actor" onInput={event => setText(event.currentTarget.value)} />
+      <input
+        type="search"
+        aria-label="Find an actor"
+        placeholder="Find an actor"
+        onInput={event => setText(event.currentTarget.value)}
+      />
     </label>
   )
   return (

@@ -28,8 +28,16 @@ export const treeSteps: Steps = {
       await page
         .getByRole('heading', { name: /^vnode-\d+ on host-2 crashed on the message .* the supervisor vnodes restarted it/ })
         .waitFor()
-      await page.getByRole('list', { name: 'Actors of host-2' }).getByRole('img', { name: /restart/ }).first().waitFor()
-      await crashes.filter({ hasText: 'an injected fault' }).getByRole('link', { name: /^vnode/ }).first().click()
+      await page
+        .getByRole('list', { name: 'Actors of host-2' })
+        .getByRole('img', { name: /restart/ })
+        .first()
+        .waitFor()
+      await crashes
+        .filter({ hasText: 'an injected fault' })
+        .getByRole('link', { name: /^vnode/ })
+        .first()
+        .click()
       await page.getByRole('heading', { name: 'Last crashes' }).waitFor()
       await page.getByRole('button', { name: 'Watch for 10 s' }).click()
       await page.getByRole('button', { name: /s more/ }).waitFor()

@@ -28,7 +28,9 @@ t.test('9 vnodes among other children → one group in their place; 8 stay apart
 
 t.test('two answers 2 s apart → messages a second, but none for an actor that is new or was replaced', async t => {
   const tree = (...counts: number[]) =>
-    actor('top', 'supervisor', { children: counts.map((handled, at) => actor(`${at}`, 'x', { mailbox: { ...mailbox, handled } })) })
+    actor('top', 'supervisor', {
+      children: counts.map((handled, at) => actor(`${at}`, 'x', { mailbox: { ...mailbox, handled } }))
+    })
   const after = tree(30, 1, 50)
   const rates = ratesOf(tree(10, 99), after, 2)
   t.strictSame(
