@@ -1,9 +1,10 @@
-import type { WorkItem } from '../../actors/repair/work-protocol.ts'
 import type { ActorDescription } from '../../runtime/actor.ts'
 import type { CrashShown } from '../../runtime/crash.ts'
 import { type ActorRow, actorRows, idOf, threadOf } from './actor-rows.ts'
 import { counted, oneLine, timeText } from './text.ts'
-import { waitWords, workWords } from './work-words.ts'
+import { waitWords, type WorkRow, workWords } from './work-words.ts'
+
+type WorkItem = WorkRow['item']
 
 /** The latest failure of an actor, supervisor, thread or nats-server, and what followed it. */
 export interface Crash {

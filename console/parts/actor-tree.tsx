@@ -8,6 +8,8 @@ import { Badge } from './notes.tsx'
 
 /** Maximum number of actors of a folded group that are also shown by name. */
 const namedMax = 3
+/** A mailbox with this many messages stands out. Fewer are usual under load. */
+const backlogMin = 10
 
 interface Drawn {
   readonly host: string
@@ -94,14 +96,14 @@ export function Restarts({ count, hasCrashed }: { readonly count: number; readon
 function Mail({ rate, waiting, fullness }: { readonly rate: number; readonly waiting: number; readonly fullness: number }) {
   return (
     <span class="tree-mail">
-      {waiting > 0 ? <b>{grouped(waiting)} waiting</b> : rate > 0 && `${grouped(Math.max(1, rate))}/s`}
+      {waiting >= backlogMin ? <b>{grouped(waiting)} waiting</b> : rate > 0 && `${grouped(Math.max(1, rate))}/s`}
       <Gauge fullness={fullness} />
     </span>
   )
 }
 
 function Gauge({ fullness }: { readonly fullness: number }) {
-  return <i class="gauge" style={{ '--full': `${Math.round(fullness * 100)}%` }} />
+  return <i class={`tree-gauge ${fullness < 0.3 ? '' : 'is-long'}`} style={{ '--full': `${Math.round(fullness * 100)}%` }} />
 }
 
 /** Many actors of one kind, as a dot each. They are one stop of the Tab key, and the arrow keys move between them. */
@@ -124,11 +126,11 @@ function Fold({ host, rates, actors }: Drawn & { readonly actors: readonly Actor
             fullness={Math.max(...actors.map(({ mailbox }) => fullnessOf(mailbox)))}
           />
         </div>
-        <div class="dots" role="toolbar" aria-label={title} onKeyDown={moveFocus}>
+        <div class="tree-dots" role="toolbar" aria-label={title} onKeyDown={moveFocus}>
           {actors.map((actor, index) => (
             <a
               key={actor.name}
-              href={actorHash(host, actor)}
+              href={actorHash(host, actor) ?? location.hash}
               class={actor.last_crash !== null ? 'is-crashed' : isHeld(actor) ? 'is-held' : undefined}
               style={{ '--heat': `${each[index] === 0 ? 0 : Math.round(45 + (55 * each[index]!) / most)}%` }}
               title={detailsOf(actor)}
@@ -147,7 +149,7 @@ function Fold({ host, rates, actors }: Drawn & { readonly actors: readonly Actor
 }
 
 function isHeld({ state, mailbox }: ActorDescription): boolean {
-  return state !== 'running' || mailbox.length > 0
+  return state !== 'running' || mailbox.length >= backlogMin
 }
 
 function moveFocus(event: KeyboardEvent): void {
