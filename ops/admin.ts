@@ -6,7 +6,6 @@ import { hostsOfAll, type HostView, ownersOf, type RingView } from '../actors/ri
 import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
 import type { StoreCore } from '../api/client/store-core.ts'
 import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../bus/bus.ts'
-import type { Access } from '../model/access/access.ts'
 import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
 import { fault } from '../model/fault.ts'
 import { bucketFault, keyFault, keyOf, partitionOf, positionOf } from '../model/key.ts'
