@@ -77,6 +77,8 @@ export type HostMessage =
    * before wire version 11 do not answer.
    */
   | { readonly kind: 'begin-compaction' | 'describe-compaction'; readonly replyTo: Ref<HostReply> }
+  /** A good backup that began at this time is complete. The reply is `backup-noted`. Earlier releases do not answer. */
+  | { readonly kind: 'note-backup'; readonly beganMs: number; readonly replyTo: Ref<HostReply> }
   /** Returns load figures of this host. The reply is `host-load`. */
   | { readonly kind: 'measure-load'; readonly replyTo: Ref<HostReply> }
   /** From the autoscaler of this host: a request to start or stop hosts. The reply is `scaled` or `refused`. */
@@ -112,6 +114,7 @@ export type HostReply =
   | ({ readonly kind: 'compaction-state'; readonly host: string } & CompactionState)
   | { readonly kind: 'host-load'; readonly sample: LoadSample }
   | { readonly kind: 'scaled' }
+  | { readonly kind: 'backup-noted' }
   | Refused
 
 /** How a host is connected to the others. */

@@ -6,17 +6,20 @@ import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
 import { Interrupted } from '../../ops/backup/part-backup.ts'
 import type { Damage } from '../../ops/backup/part-check.ts'
+import { planPrune, prune } from '../../ops/backup/prune.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, bucketName, type ConnectionFlags, wholeOption, withCluster } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 import { startProgress } from '../text/progress.ts'
+import { sentenceOf } from '../text/sentence.ts'
 import { tableOf } from '../text/table.ts'
 
 interface CreateFlags extends ConnectionFlags {
   readonly incremental?: boolean
   readonly resume?: boolean
   readonly partial?: boolean
+  readonly verify?: boolean
   readonly bucket?: string
   readonly users: boolean
   readonly inFlight: number
@@ -29,24 +32,36 @@ interface ReadFlags {
   readonly json?: boolean
 }
 
+interface PruneFlags {
+  readonly keep: number
+  readonly dryRun?: boolean
+  readonly json?: boolean
+}
+
 export const inFlightDefault = 4
 const rateDefault = 32
 const megabyte = 1024 * 1024
 
 export const notes = {
   create: `
-If a partition could not be read, or the command was interrupted, there is no cut, and the exit status is 1.
+If a partition could not be read, or the command was interrupted, there is no cut, and the exit status is 1. The hosts
+record the time of a cut for their metrics, unless it is partial, holds one bucket, or fails --verify.
 
 --json prints {id, parent, cluster, cluster_id, bucket, began, ended, partitions, records, tombstones, bytes, proven_partitions,
 unread, is_partial, users, unchanged_partitions, records_read, bytes_read}.`,
   verify: `
 --json prints {cuts, segments, records, bytes, unused_segments, damages: [{cut, partition, file, what}], interrupted}.`,
-  list: '--json prints {cuts}, each as carillon backup create prints it, without the counts of what was read.'
+  list: '--json prints {cuts}, each as carillon backup create prints it, without the counts of what was read.',
+  prune: `
+Each cluster and each --bucket has its own count. A cut that is partial or lacks a file does not count. While a backup is running,
+or if a manifest cannot be read, nothing is deleted and the exit status is 1. Files that no backup wrote always stay.
+
+--json prints {dry_run, kept, deleted, files, bytes}; kept and deleted are the ids of cuts.`
 }
 
-/** `backup DIR` means `backup create DIR`. `backup verify DIR` and `backup list DIR` only read the directory. */
+/** `backup DIR` means `backup create DIR`. The other subcommands need only the directory. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Back up the cluster to a directory, verify a backup, or list its cuts. The default subcommand is create.')
+  command.description('Back up the cluster to a directory, or verify, list or prune its cuts. The default subcommand is create.')
   defineCreate(command, terminal)
   const verify = command
     .command('verify')
@@ -63,6 +78,15 @@ export function define(command: Command, terminal: Terminal): void {
     .argument('DIR', 'directory of the backup')
     .option('--json', 'print JSON')
   list.action((path: string, flags: ReadFlags) => listCuts(terminal, new BackupDirectory(path), flags))
+  command
+    .command('prune')
+    .summary('delete old cuts of a backup')
+    .description('Delete all but the latest cuts, and the files that no remaining cut needs.')
+    .argument('DIR', 'directory of the backup')
+    .addOption(wholeOption('--keep <N>', 'good cuts to keep', 1, 100_000).makeOptionMandatory())
+    .option('--dry-run', 'report what would be deleted, and delete nothing')
+    .option('--json', 'print JSON')
+    .action((path: string, flags: PruneFlags) => pruneCuts(terminal, new BackupDirectory(path), flags))
 }
 
 function addReadOptions(command: Command): Command {
@@ -87,6 +111,7 @@ function defineCreate(command: Command, terminal: Terminal): void {
     )
     .argument('DIR', 'directory of the backup, created if missing')
     .option('-i, --incremental', 'add to the latest cut: read and write only what has changed')
+    .option('--verify', 'read the new cut back and check it, with the files that it shares with earlier cuts')
     .option('--resume', 'continue an interrupted backup')
     .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
     .option('--no-users', 'leave out the users, with their grants and the hashes of their tokens')
@@ -106,14 +131,21 @@ function defineCreate(command: Command, terminal: Terminal): void {
           patienceMs: flags.patience * 1_000
         }
         const directory = new BackupDirectory(path)
-        const work = new BackupRun(new CutRequests(cluster), directory, terminal.clock, options, line => progress.say(line))
+        const requests = new CutRequests(cluster)
+        const work = new BackupRun(requests, directory, terminal.clock, options, line => progress.say(line))
         const { figures } = work
         const progress = await startProgress(terminal, 'backup', 100, () => ({
           doneUnits: figures.partitions === 0 ? 0 : (100 * figures.done) / figures.partitions,
           text: figuresText(figures)
         }))
         try {
-          await printCut(terminal, flags, await work.run(signal), figures)
+          const cut = await work.run(signal)
+          if (flags.verify === true) await checkCut(directory, cut, signal, line => progress.say(line))
+          if (cut.bucket === null && !cut.isPartial)
+            await requests
+              .end(terminal.clock.wallMs() - Date.parse(cut.began))
+              .catch(error => progress.say(`warning: the cut is complete, but metrics will not show it: ${sentenceOf(error)}`))
+          await printCut(terminal, flags, cut, figures)
         } catch (error) {
           if (!(error instanceof Interrupted)) throw error
           throw new CommandFailure(
@@ -125,6 +157,14 @@ function defineCreate(command: Command, terminal: Terminal): void {
       })
     )
   )
+}
+
+async function checkCut(directory: BackupDirectory, { id }: Manifest, signal: AbortSignal, say: (line: string) => void) {
+  const check = new VerifyRun(directory, damage => say(damageText(damage)))
+  await check.verify([id], signal)
+  if (check.damages.length > 0)
+    throw new CommandFailure(`cut ${id} is damaged: check the disk, and back up without --incremental`)
+  if (signal.aborted) throw new CommandFailure(`cut ${id} is complete, but its check was interrupted: run carillon backup verify`)
 }
 
 function figuresText({ done, partitions, unchanged, read, readBytes }: BackupFigures): string {
@@ -235,6 +275,18 @@ async function listCuts(terminal: Terminal, directory: BackupDirectory, { json }
   await terminal.output.write(
     await tableOf(terminal.output, ['CUT', 'PARENT', 'CLUSTER', 'BUCKET', 'BEGAN', 'RECORDS', 'SIZE', 'STATE'], rows)
   )
+}
+
+async function pruneCuts(terminal: Terminal, directory: BackupDirectory, flags: PruneFlags): Promise<void> {
+  const plan = await planPrune(directory, flags.keep)
+  const isDry = flags.dryRun === true
+  if (!isDry) await prune(directory, plan)
+  const { kept, deleted } = plan
+  const [files, bytes] = [plan.files.length, plan.files.reduce((sum, file) => sum + file.bytes, 0)]
+  if (flags.json === true) return terminal.output.write(`${JSON.stringify({ dry_run: isDry, kept, deleted, files, bytes })}\n`)
+  const done = isDry ? 'would be deleted' : 'deleted'
+  const total = `${counted(deleted.length, 'cut')} and ${counted(files, 'file')} ${done} (${sizeText(bytes)}), ${counted(kept.length, 'cut')} kept`
+  await terminal.output.write(`${[...deleted.map(id => `cut ${id} ${done}`), total].join('\n')}\n`)
 }
 
 function sizeText(bytes: number): string {

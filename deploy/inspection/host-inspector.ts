@@ -49,6 +49,8 @@ export interface HostInspection {
   load(report: (sample: LoadSample) => void): void
   /** Requests that hosts are started or removed. @param report receives the reason for a refusal, or undefined on success */
   scale(order: ScaleOrder, report: (why: string | undefined) => void): void
+  /** Records when the last good backup began. */
+  noteBackup(beganMs: number): Promise<void>
   /** The host has left its cluster or was removed, so it stops cleanly. */
   left(): void
   readonly space: Pick<TableSpace, 'bytes' | 'compact' | 'state'>
@@ -130,6 +132,10 @@ const hostInspector: Behaviour<undefined, HostMessage, undefined, HostInspection
       case 'begin-compaction':
       case 'describe-compaction':
         return context.send(message.replyTo, compactionReply(host, message.kind === 'begin-compaction', context.resources.space))
+      case 'note-backup':
+        return void context.resources
+          .noteBackup(message.beganMs)
+          .then(() => context.send(message.replyTo, { kind: 'backup-noted' }))
       case 'measure-load':
         return context.resources.load(sample => context.send(message.replyTo, { kind: 'host-load', sample }))
       case 'scale':

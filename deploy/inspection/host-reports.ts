@@ -1,6 +1,7 @@
 import type { HostConnections } from '../../actors/membership/host-protocol.ts'
 import { type PeerConnection, worstOfPeers } from '../../model/peer-connection.ts'
 import type { HostAudit } from '../../ops/audit/host-audit.ts'
+import { LastBackup } from '../../ops/backup/last-backup.ts'
 import { BusiestWatch, type BusiestWatchOptions } from '../../ops/busiest/busiest-watch.ts'
 import { HostHistory } from '../../ops/history/host-history.ts'
 import { totalsOf } from '../../ops/history/total-metrics.ts'
@@ -131,6 +132,7 @@ export class HostReports {
     const { data } = settings
     const history = this.#history
     const startedMs = systemClock.now()
+    const lastBackup = new LastBackup(data, systemClock, log, this.#parts.metrics)
     return {
       profiles: this.#profiles,
       space,
@@ -149,6 +151,7 @@ export class HostReports {
       machine: () => machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver, space.bytes()),
       load: reply => void threads.metrics().then(snapshots => reply(loadSampleOf(snapshots, data, systemClock.now()))),
       scale: (order, reply) => void scaled(actuator, order).then(reply),
+      noteBackup: beganMs => lastBackup.note(beganMs),
       left: leave
     }
   }

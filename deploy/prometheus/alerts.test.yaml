@@ -154,3 +154,29 @@ tests:
             exp_annotations:
               summary: A thread of b (data) keeps stopping for more than a second
               do: Check whether the machine lacks CPU time or memory. If not, take a profile with `carillon profile`.
+
+  - name: backups that have stopped, that never ran, and that one host has missed
+    interval: 5m
+    input_series:
+      - { series: 'carillon_backup_last_success_timestamp_seconds{job="stopped",instance="a"}', values: 3600x460 }
+      - { series: 'carillon_backup_last_success_timestamp_seconds{job="never",instance="a"}', values: 0x460 }
+      - { series: 'carillon_backup_last_success_timestamp_seconds{job="well",instance="a"}', values: 3600x300 90000x159 }
+      - { series: 'carillon_backup_last_success_timestamp_seconds{job="well",instance="b"}', values: 3600x460 }
+      - { series: 'carillon_backup_last_success_timestamp_seconds{job="well",instance="c"}', values: 0x460 }
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 35h
+        exp_samples: []
+      - expr: count by (alertname, job) (ALERTS)
+        eval_time: 38h
+        exp_samples:
+          - { labels: '{alertname="CarillonBackupOld",job="stopped"}', value: 1 }
+          - { labels: '{alertname="CarillonBackupMissing",job="never"}', value: 1 }
+    alert_rule_test:
+      - alertname: CarillonBackupOld
+        eval_time: 38h
+        exp_alerts:
+          - exp_labels: { severity: warning, job: stopped }
+            exp_annotations:
+              summary: The last good backup began 1d 13h 0m 0s ago
+              do: See `journalctl -u carillon-backup`, or the log of the CronJob, and run the backup again.

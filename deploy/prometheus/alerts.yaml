@@ -104,7 +104,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has held hints for another host for an hour"
-          do: Start that host, or remove it if it is gone for good. `carillon status` names it.
+          do: Start that host, or replace it if it is gone for good. `carillon status` names it.
 
       - alert: CarillonDatacenterBehind
         expr: carillon_owed_age_seconds > 600
@@ -135,3 +135,20 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }}, or its authority, expires in {{ $value | humanizeDuration }}"
           do: Replace the certificate files. The host loads them without a restart.
+
+      # For a daily backup. A host that was away knows an earlier one, so the latest of all hosts counts.
+      - alert: CarillonBackupOld
+        expr: time() - (max by (job) (carillon_backup_last_success_timestamp_seconds) > 0) > 36 * 3600
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The last good backup began {{ $value | humanizeDuration }} ago
+          do: See `journalctl -u carillon-backup`, or the log of the CronJob, and run the backup again.
+
+      - alert: CarillonBackupMissing
+        expr: max by (job) (carillon_backup_last_success_timestamp_seconds) == 0
+        for: 36h
+        labels: { severity: warning }
+        annotations:
+          summary: No host knows of a good backup
+          do: Schedule one, as docs/backup.md describes. If the data needs no backup, delete this rule.

@@ -7,8 +7,9 @@ scrape_configs:
   - job_name: carillon
     scheme: https
     authorization:
-      credentials_file: secrets/token
+      # A reader's token: carillon user add prometheus --role reader --out prometheus.token
+      credentials_file: prometheus.token
     tls_config:
-      ca_file: secrets/ca.pem
+      ca_file: ca.pem
     static_configs:
       - targets: [a.example.org:7070, b.example.org:7070, c.example.org:7070]

@@ -89,6 +89,12 @@ export class BackupDirectory {
       .map(name => join(this.unfinished, name))
   }
 
+  /** Paths of segments that are being written, or whose backup was killed. */
+  async unfinishedSegments(): Promise<readonly string[]> {
+    const names = (await namesIn(this.segments)) ?? []
+    return names.filter(name => /^unfinished-[0-9a-f-]{36}$/.test(name)).map(name => join(this.segments, name))
+  }
+
   /** Whether all segments exist with their original sizes. */
   async has(segments: readonly WrittenSegment[]): Promise<boolean> {
     const sizes = await Promise.all(

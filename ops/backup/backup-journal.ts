@@ -1,4 +1,4 @@
-import { type FileHandle, open, readFile, unlink } from 'node:fs/promises'
+import { type FileHandle, open, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseJson } from '../../api/json-value.ts'
 import { WorkFailure } from '../work-failure.ts'
@@ -75,6 +75,6 @@ export class BackupJournal {
   /** Call after the manifest is written, when the journal is no longer needed. */
   async remove(): Promise<void> {
     await this.close()
-    await unlink(this.#path)
+    await rm(this.#path, { force: true })
   }
 }

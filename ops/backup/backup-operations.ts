@@ -9,7 +9,7 @@ const restore = { right: 'admin', effect: 'idempotent', audit: 'counted', checks
 export const backupOperations = {
   'backup-begin': operation({
     ...backup,
-    summary: 'Begin `carillon backup`, which also sends the next four',
+    summary: 'Begin `carillon backup`, which also sends the next five',
     // It exports all data.
     audit: 'always',
     handle: admin => admin.backup.begin()
@@ -29,6 +29,12 @@ export const backupOperations = {
     ...backup,
     summary: 'A page of users',
     handle: (admin, _, { body }) => admin.backup.users(body)
+  }),
+  'backup-end': operation({
+    ...backup,
+    summary: 'Record the time of a good cut',
+    effect: 'idempotent',
+    handle: (admin, _, { body }) => admin.backup.end(body)
   }),
   'restore-open': operation({
     ...restore,

@@ -1,14 +1,16 @@
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
 import { isUserTable } from '../../model/access/user-backup.ts'
-import { isFault } from '../../model/fault.ts'
+import { fault, isFault } from '../../model/fault.ts'
 import { ordinaryBucketFault, bucketOf, type Key, keyBase64Of, keyFault, keyLengthOf, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { MalformedBytes } from '../../model/dot-codec.ts'
 import { decodeWords } from '../../model/tree-codec.ts'
 import { isWhole } from '../../model/value-checks.ts'
-import { badRequest } from '../../api/client/errors.ts'
+import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
+import { answered, askHost } from '../host-questions.ts'
 import { flagOf, type Members, requiredTextOf, textOf } from '../request-members.ts'
 import type { UserAdmin, UsersRestored } from '../users/users.ts'
 import { beginCut, childrenOf, type CutBegun, openPartition, type PartitionOpened } from './backup.ts'
@@ -16,6 +18,8 @@ import { cutPage } from './cut-page.ts'
 import { closeRestore, openRestore, type RestoreRecord, restoreRecords } from './restore.ts'
 
 const hintSourcesMax = 4_096
+/** How long a host may take to record a backup. Earlier releases never answer. */
+const noteMs = 2_000
 
 /**
  * A host's part in `carillon backup` and `carillon restore`. It keeps no state between requests, so any host can answer the next
@@ -73,6 +77,17 @@ export class BackupAdmin {
 
   async users(request: Members) {
     return { users: await this.#users.rowsAfter(textOf(request, 'after') ?? '') }
+  }
+
+  /** The request has the cut's age, not its time, so that the clock of the command's machine does not matter. */
+  async end({ age_ms: ageMs }: Members): Promise<object> {
+    const nowMs = this.#core.wallMs()
+    if (!isWhole(ageMs, 0, nowMs)) throw badRequest('"age_ms" is not valid: expected the milliseconds since the cut began')
+    const note = { kind: 'note-backup', beganMs: nowMs - ageMs } as const
+    const hosts = hostsOfAll((await this.#describe()).view).filter(isReachable)
+    const replies = await Promise.all(hosts.map(({ name }) => answered(askHost(this.#core, name, note, 'backup-noted', noteMs))))
+    if (replies.some(reply => reply !== undefined)) return {}
+    throw errorOf(fault('unavailable', 'no host has confirmed the time of the backup: run carillon doctor'))
   }
 
   async openRestore(request: Members): Promise<object> {

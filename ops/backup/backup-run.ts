@@ -95,6 +95,8 @@ export class BackupRun {
     }
     if (signal.aborted) throw new Interrupted()
     const parts = Array.from({ length: begun.partitions }, (_, partition) => own.parts.get(partition)!)
+    if (!(await this.#directory.has(parts.flatMap(part => part.segments))))
+      throw new WorkFailure('files of this backup were deleted while it ran, so there is no cut: run it again')
     const cut: Manifest = {
       version: 1,
       id: own.head.id,

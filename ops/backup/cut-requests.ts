@@ -59,6 +59,17 @@ export class CutRequests {
     return shaped(await this.#cluster.admin('backup-begin', {}, requestMs), 'unread_max', 'backup-begin')
   }
 
+  /**
+   * Tells the hosts that a good cut is complete.
+   * @param ageMs time since the cut began
+   * @throws {WorkFailure} the host runs a release that does not record backups
+   */
+  async end(ageMs: number): Promise<void> {
+    const request = { age_ms: Math.max(0, Math.round(ageMs)) }
+    const reply = await this.#cluster.admin('backup-end', request, requestMs).catch(unlessUnknown)
+    if (reply === undefined) throw new WorkFailure('a host runs a release that does not record backups: upgrade it')
+  }
+
   async open(partition: number): Promise<PartitionOpened> {
     return shaped(await this.#cluster.admin('backup-open', { partition }, requestMs), 'owners', 'backup-open')
   }

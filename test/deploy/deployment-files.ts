@@ -2,6 +2,10 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Ajv } from 'ajv'
 import type { Test } from 'tap'
+import { leafCommands } from '../../cli/command-document.ts'
+import { wholeProgram } from '../../cli/command-line.ts'
+import { allCommands } from '../../cli/commands.ts'
+import type { Terminal } from '../../cli/terminal.ts'
 import { readConfiguration } from '../../deploy/configuration/configuration.ts'
 import type { HostSettings } from '../../deploy/configuration/configuration-schema.ts'
 import { root } from '../project/checkout.ts'
@@ -29,4 +33,13 @@ export function settingsOf(environment: Readonly<Record<string, string>>, file?:
   })
   if (ignoredVariables.length > 0) throw new Error(`${ignoredVariables.join()} is not a setting`)
   return host
+}
+
+/** Parses a command line without running it. @returns the command's name @throws {Error} the line is not valid */
+export async function checkCommand(words: readonly string[]): Promise<string> {
+  const program = await wholeProgram(allCommands, {} as Terminal)
+  let called = ''
+  for (const [name, command] of leafCommands(program)) command.exitOverride().action(() => void (called = name))
+  await program.parseAsync([...words], { from: 'user' })
+  return called
 }

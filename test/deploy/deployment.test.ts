@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import t from 'tap'
 import { parse } from 'yaml'
@@ -7,7 +7,7 @@ import { settings } from '../../deploy/configuration/configuration-schema.ts'
 import { releaseFor } from '../../deploy/nats/nats-setup.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { root } from '../project/checkout.ts'
-import { ajv, checked, folder, read, settingsOf, type Tree } from './deployment-files.ts'
+import { ajv, checkCommand, checked, folder, read, settingsOf, type Tree } from './deployment-files.ts'
 import { composeSchema } from './schemas/compose-schema.ts'
 import { unitOf } from './systemd-unit.ts'
 import { tool, unless } from './tool.ts'
@@ -103,10 +103,22 @@ t.test('systemd unit → valid for systemd 247, its settings exist, and it reads
   t.equal(unit.get('Service.ExecStart')?.[0], `/usr/bin/node /opt/carillon/${bin.carillon.replace('./', '')} host`)
 })
 
-t.test('systemd-analyze verify: the unit → no warnings', { skip: unless('systemd-analyze') }, async t => {
-  const unit = join(temporaryDirectory(t), 'carillon.service')
-  writeFileSync(unit, read('systemd/carillon.service').replace('/usr/bin/node', process.execPath))
-  const verified = await tool('systemd-analyze', ['verify', '--man=no', unit])
+t.test('systemd backup → valid for systemd 247; it backs up, then prunes the one directory that it may write', async t => {
+  const unit = unitOf(read('systemd/carillon-backup.service'))
+  t.same(unitOf(read('systemd/carillon-backup.timer')).get('Install.WantedBy'), ['timers.target'])
+  t.same(unit.get('Service.Type'), ['oneshot'], 'a failed backup keeps the prune from running')
+  const [backup, prune] = unit.get('Service.ExecStart')!.map(line => line.split(' ').slice(2))
+  t.same([await checkCommand(backup!), await checkCommand(prune!)], ['backup create', 'backup prune'])
+  for (const words of [backup!, prune!]) t.ok(words.includes(unit.get('Service.ReadWritePaths')![0]!))
+  t.equal(backup!.at(-1), `\${CREDENTIALS_DIRECTORY}/${unit.get('Service.LoadCredential')![0]!.split(':')[0]}`)
+})
+
+t.test('systemd-analyze verify: the units → no warnings', { skip: unless('systemd-analyze') }, async t => {
+  const copies = temporaryDirectory(t)
+  const names = readdirSync(join(folder, 'systemd'))
+  for (const name of names)
+    writeFileSync(join(copies, name), read(`systemd/${name}`).replaceAll('/usr/bin/node', process.execPath))
+  const verified = await tool('systemd-analyze', ['verify', '--man=no', ...names.map(name => join(copies, name))])
   t.same([verified?.status, verified?.err], [0, ''])
 })
 

@@ -8,7 +8,7 @@ import { parse, parseAllDocuments } from 'yaml'
 import { readConfigurationFile } from '../../deploy/configuration/configuration-file.ts'
 import { kubernetesOptions } from '../../deploy/scale/kubernetes-actuator.ts'
 import { httpRig } from '../api/http-rig.ts'
-import { ajv, checked, folder, read, settingsOf, type Tree } from './deployment-files.ts'
+import { ajv, checkCommand, checked, folder, read, settingsOf, type Tree } from './deployment-files.ts'
 import { kubernetesSchemas, kustomizationSchema } from './schemas/kubernetes-schema.ts'
 import { tool, unless } from './tool.ts'
 
@@ -96,10 +96,33 @@ t.test('Kubernetes probes: a host that requires a token → their paths answer w
   t.not(host['livenessProbe'].httpGet.path, host['readinessProbe'].httpGet.path, 'a host without a quorum is not restarted')
 })
 
+const backupManifests = parseAllDocuments(read('kubernetes/backup/job.yaml'), { version: '1.1' }).map(each => each.toJS() as Tree)
+
+t.test('backup CronJob → valid, may reach the hosts, gets no key of theirs, and prunes only after a backup', async t => {
+  for (const each of backupManifests) checked(t, kubernetesSchemas[each['kind']]!, each, each['kind'])
+  const [claim, job] = backupManifests as [Tree, Tree]
+  const { metadata, spec } = job['spec'].jobTemplate.spec.template
+  t.same(metadata.labels, ofKind('NetworkPolicy')['spec'].ingress[1].from[0].podSelector.matchLabels)
+  const [backup, prune] = [...spec.initContainers, ...spec.containers] as [Tree, Tree]
+  t.same([await checkCommand(backup['args']), await checkCommand(prune['args'])], ['backup create', 'backup prune'])
+  const volumeOf = ({ volumeMounts }: Tree, path: string): Tree => {
+    const { name } = volumeMounts.find((mount: Tree) => mount['mountPath'] === dirname(path))
+    return spec.volumes.find((volume: Tree) => volume['name'] === name)
+  }
+  t.equal(backup['args'][1], prune['args'][2])
+  for (const each of [backup, prune]) {
+    t.equal(each['image'], pod()['containers'][0].image)
+    t.equal(volumeOf(each, backup['args'][1])['persistentVolumeClaim'].claimName, claim['metadata'].name)
+  }
+  const variables = Object.fromEntries(backup['env'].map(({ name, value }: Tree) => [name, value]))
+  t.equal(volumeOf(backup, variables['CARILLON_TOKEN_FILE'])['secret'].secretName, 'carillon-backup')
+  t.same(volumeOf(backup, variables['CARILLON_TLS_CA'])['secret'].items, [{ key: 'ca.crt', path: 'ca.crt' }])
+})
+
 const overlays = readdirSync(join(folder, 'kubernetes'))
 
 t.test('kustomize: base and overlays → each lists exactly its files', async t => {
-  t.same(overlays.toSorted(), ['autoscale', 'base', 'birth'])
+  t.same(overlays.toSorted(), ['autoscale', 'backup', 'base', 'birth'])
   for (const name of overlays) {
     const kustomization = parse(read(`kubernetes/${name}/kustomization.yaml`)) as Tree
     checked(t, kustomizationSchema, kustomization, name)
@@ -130,7 +153,7 @@ async function builtBy(t: Test, name: string): Promise<ReadonlyMap<string, Tree>
 t.test('kubectl kustomize: base and overlays → builds valid objects', { skip: unless('kubectl') }, async t => {
   for (const name of overlays) {
     const built = await builtBy(t, name)
-    for (const { kind } of manifests) t.ok(built.has(kind), `${name}: ${kind}`)
+    for (const { kind } of name === 'backup' ? backupManifests : manifests) t.ok(built.has(kind), `${name}: ${kind}`)
     t.equal(built.get('StatefulSet')?.['spec'].replicas, undefined, `${name}: applying it does not reset the number of replicas`)
   }
 })

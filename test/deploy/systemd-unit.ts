@@ -3,7 +3,7 @@
  * See systemd.unit(5), systemd.service(5), systemd.exec(5), systemd.kill(5).
  */
 const known: Readonly<Record<string, readonly string[]>> = {
-  Unit: ['Description', 'Documentation', 'Wants', 'After', 'StartLimitIntervalSec'],
+  Unit: ['Description', 'Documentation', 'Wants', 'After', 'StartLimitIntervalSec', 'RequiresMountsFor'],
   Service: [
     ...[
       'Type',
@@ -23,8 +23,10 @@ const known: Readonly<Record<string, readonly string[]>> = {
     ...['ProtectSystem', 'ProtectHome', 'PrivateTmp', 'PrivateDevices', 'ProtectClock', 'ProtectHostname', 'ProtectKernelLogs'],
     ...['ProtectKernelModules', 'ProtectKernelTunables', 'ProtectControlGroups', 'ProtectProc', 'RestrictAddressFamilies'],
     ...['RestrictNamespaces', 'RestrictRealtime', 'RestrictSUIDSGID', 'LockPersonality', 'RemoveIPC', 'SystemCallArchitectures'],
-    ...['SystemCallFilter', 'SystemCallErrorNumber']
+    ...['SystemCallFilter', 'SystemCallErrorNumber', 'EnvironmentFile', 'LoadCredential', 'TimeoutStartSec', 'Nice'],
+    'ReadWritePaths'
   ],
+  Timer: ['OnCalendar', 'Persistent'],
   Install: ['WantedBy']
 }
 

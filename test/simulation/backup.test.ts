@@ -6,6 +6,7 @@ import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import { recordsOfPart } from '../../ops/backup/part-records.ts'
 import type { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
+import { planPrune, prune } from '../../ops/backup/prune.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
 import { SmallStore } from '../api/small-store.ts'
 import { servingCluster } from './serving-cluster.ts'
@@ -254,4 +255,31 @@ t.test('backup and restore: of all buckets → with the users; of one bucket, or
   t.strictSame(to.users, {})
   await operator.restore(directory, cut, { withUsers: true })
   t.strictSame(to.users['shop']?.secret, from.users['shop']!.secret)
+})
+
+t.test('prune: a chain of incremental cuts → the kept ones are whole, and the next builds on them', async t => {
+  const { cluster, client } = servingCluster({ seed: 320, hosts: 3, partitions, ...keepsTombstones })
+  const [directory, operator] = [backupDirectory(t), new BackupOperator(cluster)]
+  const cuts: Manifest[] = []
+  for (const [turn, isIncremental] of [false, true, false, true, true].entries()) {
+    for (let index = 0; index < 10; index++) client.put('h1', keyAt(5 * turn + index), `v${turn}`, undefined, { level: 'all' })
+    cuts.push(await operator.backUp(directory, { isIncremental }))
+  }
+  const latest = cuts.at(-1)!
+  const contents = await contentsOf(directory, latest)
+  const plan = await planPrune(directory, 1)
+  t.ok(plan.files.length > 0)
+  await prune(directory, plan)
+  t.same(await directory.cuts(), [latest.id])
+  t.same(await contentsOf(directory, latest), contents)
+  t.ok(await isSound(directory, latest))
+  t.match(await operator.backUpCounted(directory, { isIncremental: true }), { cut: { parent: latest.id }, figures: { read: 0 } })
+
+  let opened = 0
+  operator.before = name => {
+    if (name !== 'backup-open' || ++opened !== partitions) return
+    for (const folder of readdirSync(directory.segments)) rmSync(join(directory.segments, folder), { recursive: true })
+  }
+  await t.rejects(operator.backUp(directory, { inFlightMax: 1 }), /files of this backup were deleted while it ran/)
+  t.equal((await directory.cuts()).length, 2, 'a backup that has lost files leaves no cut')
 })

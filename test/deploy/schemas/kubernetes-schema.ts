@@ -44,21 +44,26 @@ const servicePort = object({ name: someText, port, targetPort: someText, protoco
 const peer = object({ podSelector: selector, namespaceSelector: selector })
 const policyPort = object({ protocol: oneOf('TCP'), port: anyOf(port, someText) }, 'port')
 
-const claim = object(
+const claimSpec = object(
   {
-    metadata: object({ name: objectName }, 'name'),
-    spec: object(
-      {
-        accessModes: listOf(oneOf('ReadWriteOnce', 'ReadWriteOncePod')),
-        storageClassName: objectName,
-        resources: object({ requests: object({ storage: matching('^[0-9]+(?:Mi|Gi|Ti)$') }, 'storage') }, 'requests')
-      },
-      'accessModes',
-      'resources'
-    )
+    accessModes: listOf(oneOf('ReadWriteOnce', 'ReadWriteOncePod')),
+    storageClassName: objectName,
+    resources: object({ requests: object({ storage: matching('^[0-9]+(?:Mi|Gi|Ti)$') }, 'storage') }, 'requests')
   },
-  'metadata',
-  'spec'
+  'accessModes',
+  'resources'
+)
+const claim = object({ metadata: object({ name: objectName }, 'name'), spec: claimSpec }, 'metadata', 'spec')
+const template = object({ metadata: object({ labels }, 'labels'), spec: podSpec }, 'metadata', 'spec')
+
+const cronJobSpec = object(
+  {
+    schedule: matching('^(?:[0-9*]+ ){4}[0-9*]+$'),
+    concurrencyPolicy: oneOf('Allow', 'Forbid', 'Replace'),
+    jobTemplate: object({ spec: object({ backoffLimit: whole, activeDeadlineSeconds: whole, template }, 'template') }, 'spec')
+  },
+  'schedule',
+  'jobTemplate'
 )
 
 const statefulSetSpec = object(
@@ -73,7 +78,7 @@ const statefulSetSpec = object(
       whenScaled: oneOf('Retain', 'Delete')
     }),
     selector,
-    template: object({ metadata: object({ labels }, 'labels'), spec: podSpec }, 'metadata', 'spec'),
+    template,
     volumeClaimTemplates: listOf(claim)
   },
   'serviceName',
@@ -163,6 +168,8 @@ export const kubernetesSchemas: Readonly<Record<string, Schema>> = {
     },
     'spec'
   ),
+  PersistentVolumeClaim: kind('v1', 'PersistentVolumeClaim', { spec: claimSpec }, 'spec'),
+  CronJob: kind('batch/v1', 'CronJob', { spec: cronJobSpec }, 'spec'),
   StatefulSet: kind('apps/v1', 'StatefulSet', { spec: statefulSetSpec }, 'spec')
 }
 

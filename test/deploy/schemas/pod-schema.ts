@@ -111,12 +111,16 @@ const projection = anyOf(
 
 const volume = anyOf(
   object({ name, emptyDir: object({ medium: oneOf('Memory'), sizeLimit: quantity }) }, 'name', 'emptyDir'),
+  object({ name, persistentVolumeClaim: object({ claimName: someText }, 'claimName') }, 'name', 'persistentVolumeClaim'),
   object({ name, configMap: object({ name: someText }, 'name') }, 'name', 'configMap'),
   object({ name, projected: object({ sources: listOf(projection) }, 'sources') }, 'name', 'projected'),
   object(
     {
       name,
-      secret: object({ secretName: someText, defaultMode: { type: 'integer', minimum: 0, maximum: 0o777 } }, 'secretName')
+      secret: object(
+        { secretName: someText, items: listOf(keyToPath), defaultMode: { type: 'integer', minimum: 0, maximum: 0o777 } },
+        'secretName'
+      )
     },
     'name',
     'secret'
@@ -139,6 +143,7 @@ const podSecurity = object(
 export const podSpec: Schema = object(
   {
     serviceAccountName: name,
+    restartPolicy: oneOf('Never'),
     automountServiceAccountToken: yesOrNo,
     enableServiceLinks: yesOrNo,
     terminationGracePeriodSeconds: whole,
