@@ -5,8 +5,9 @@ import { type Role, roles } from '../../model/access/role.ts'
 import { shaped } from '../../ops/reply-shape.ts'
 import type { UserChanged, UserShown } from '../../ops/users/users.ts'
 import type { Cluster } from '../connection/cluster.ts'
+import { TokenFile } from '../connection/token-file.ts'
 import { addConnectionOptions, oneMore, timeoutOption, withCluster, type AdminFlags } from '../options.ts'
-import type { Terminal } from '../terminal.ts'
+import { CommandFailure, type Terminal } from '../terminal.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { tableOf } from '../text/table.ts'
 
@@ -15,6 +16,7 @@ export interface UserFlags extends AdminFlags {
   readonly grant?: readonly string[]
   readonly readOnly?: readonly string[]
   readonly expires?: string
+  readonly out?: string
 }
 
 const timeoutMsDefault = 10_000
@@ -36,6 +38,7 @@ export function define(command: Command, terminal: Terminal): void {
     )
     .option('--read-only <KEYS>', 'the same, but only to read', oneMore)
     .option('--expires <WHEN>', expiresText)
+    .option('--out <FILE>', 'write the token to this new file, which only you can read, instead of printing it')
   addConnectionOptions(add).action((user: string, { role, grant, readOnly, expires, ...flags }: UserFlags) => {
     const grants = [...(grant ?? []), ...(readOnly ?? []).map(readOnlyGrant)]
     return change(terminal, flags, 'user-add', { user, role, grants, ...(expires === undefined ? {} : { expires }) })
@@ -52,6 +55,10 @@ export function define(command: Command, terminal: Terminal): void {
   )
   const rotate = subcommand(command, 'rotate', 'replace a user’s token and print the new one').argument('NAME', 'the user')
   rotate.description('Replace a user’s token and print the new one, once. The old one ends at once, at every host that is up.')
+  rotate.option(
+    '--out <FILE>',
+    'replace the token in this private file instead of printing it; a refusal leaves the file as it is'
+  )
   addConnectionOptions(rotate).action((user: string, flags: UserFlags) => change(terminal, flags, 'user-rotate', { user }))
   const remove = subcommand(command, 'remove', 'remove a user').argument('NAME', 'the user')
   remove.description('Remove a user. Its token ends at once, and its connections are closed, at every host that is up.')
@@ -72,7 +79,7 @@ export function readOnlyGrant(text: string): Readonly<Record<string, unknown>> {
   return { bucket: end < 0 ? text : text.slice(0, end), prefix: end < 0 ? '' : text.slice(end + 1), read_only: true }
 }
 
-/** Prints only the token on standard output, so that it can be written to a file. */
+/** Prints only the token on standard output, unless it goes to the file of `--out`. */
 export function change(
   terminal: Terminal,
   flags: UserFlags,
@@ -80,8 +87,8 @@ export function change(
   members: Readonly<Record<string, unknown>>
 ): Promise<void> {
   return withCluster(terminal, flags, async cluster => {
-    const reply = await cluster.admin(request, members, flags.timeout)
-    const changed = shaped<UserChanged>(reply, 'unconfirmed', request)
+    const ask = async () => shaped<UserChanged>(await cluster.admin(request, members, flags.timeout), 'unconfirmed', request)
+    const changed = await (flags.out === undefined ? ask() : savingToken(terminal, flags.out, request === 'user-rotate', ask))
     if (flags.json === true) return terminal.output.write(jsonLine(cluster, changed))
     const { user, token, unconfirmed, warnings = [] } = changed
     if (token !== undefined) await terminal.output.write(`${token}\n`)
@@ -91,6 +98,26 @@ export function change(
     if (unconfirmed.length > 0)
       await terminal.errors.write(`not confirmed by ${unconfirmed.join(', ')}: they learn of it when they are reached\n`)
   })
+}
+
+/** @returns the reply without its token */
+async function savingToken(
+  terminal: Terminal,
+  path: string,
+  mayReplace: boolean,
+  ask: () => Promise<UserChanged>
+): Promise<UserChanged> {
+  const file = await TokenFile.prepare(path, mayReplace)
+  try {
+    const { token, ...changed } = await ask()
+    await file.write(token!).catch(async (error: Error) => {
+      await terminal.output.write(`${token}\n`)
+      throw new CommandFailure(`the new token is valid, but ${path} cannot be written (${error.message}): save the printed token`)
+    })
+    return changed
+  } finally {
+    await file.close()
+  }
 }
 
 async function list(terminal: Terminal, cluster: Cluster, flags: UserFlags): Promise<void> {

@@ -6,14 +6,21 @@ import { isToken } from '../../bus/bus.ts'
 import { hostPort } from '../../bus/nats-tls.ts'
 import { makeCertificates } from './certificates.ts'
 
+/** The ports that a new cluster can be given, each for the setting `NAME.port`, with what a host uses beyond loopback otherwise. */
+export const usualPorts = Object.freeze({ http: 7070, nats: 7420, links: 7520, route: 7620, monitor: 7820 })
+export type Ports = Readonly<Partial<Record<keyof typeof usualPorts, number>>>
+
 export interface ClusterOrder {
   /** The directory must be empty or not exist yet. It is created with access for this user only. */
   readonly directory: string
   readonly cluster: string
   /** Addresses at which the hosts are reached. */
   readonly hosts: readonly string[]
+  /** The zone of each host, in the same order. */
+  readonly zones?: readonly string[] | undefined
   readonly days: number
-  readonly routePort: number
+  /** The same for all hosts. */
+  readonly ports: Ports
 }
 
 export interface HostFolder {
@@ -30,6 +37,11 @@ export interface ClusterSetUp {
   readonly authority: string
 }
 
+/** Private file in the directory that holds the admin's token. */
+export const adminTokenFile = 'admin.token'
+/** Variables that lead commands to the cluster, for a shell or a systemd unit. The directory and each host's folder have it. */
+export const clientFile = 'client.env'
+
 /** 256 bits. */
 const secretBytes = 32
 
@@ -38,7 +50,7 @@ const secretBytes = 32
  * and npm ignore the directory.
  * @throws {Error} with a message for the user
  */
-export async function setUpCluster({ directory, cluster, hosts, days, routePort }: ClusterOrder): Promise<ClusterSetUp> {
+export async function setUpCluster({ directory, cluster, hosts, zones, days, ports }: ClusterOrder): Promise<ClusterSetUp> {
   const present = await readdir(directory).catch(() => [])
   if (present.length > 0)
     throw new Error(
@@ -50,9 +62,13 @@ export async function setUpCluster({ directory, cluster, hosts, days, routePort 
   await makeCertificates({ directory: authority, hosts, names: [], days })
   await copyFile(join(authority, 'ca.pem'), join(directory, 'ca.pem'))
   const [token, clusterSecret] = [secretText(), secretText()]
+  const { nats, route } = { ...usualPorts, ...ports }
+  const client = `CARILLON_SERVERS=${hosts.map(each => `tls://${hostPort(each, nats)}`).join()}\nCARILLON_CLUSTER=${cluster}\n`
+  await writeSecret(join(directory, adminTokenFile), `${token}\n`)
+  await writeFile(join(directory, clientFile), client)
   const names = namesOf(hosts)
   const folders = hosts.map((address, index) => ({ address, name: names[index]!, folder: join(directory, names[index]!) }))
-  for (const { address, name, folder } of folders) {
+  for (const [index, { address, name, folder }] of folders.entries()) {
     await mkdir(folder, { mode: 0o700 })
     const made = join(authority, address.replaceAll(':', '_'))
     await rename(`${made}.pem`, join(folder, 'host.pem'))
@@ -60,11 +76,11 @@ export async function setUpCluster({ directory, cluster, hosts, days, routePort 
     await copyFile(join(authority, 'ca.pem'), join(folder, 'ca.pem'))
     await writeSecret(join(folder, 'token'), `${token}\n`)
     await writeSecret(join(folder, 'cluster-secret'), `${clusterSecret}\n`)
-    const others = hosts.filter(each => each !== address).map(each => hostPort(each, routePort))
-    const isFirst = address === hosts[0]
+    await writeFile(join(folder, clientFile), client)
+    const others = hosts.filter(each => each !== address).map(each => hostPort(each, route))
     await writeSecret(
       join(folder, 'carillon.yaml'),
-      settingsText({ cluster, name, address, others, isFirst, count: hosts.length })
+      settingsText({ cluster, name, address, zone: zones?.[index], ports, others, isFirst: index === 0 })
     )
   }
   return { token, hosts: folders, authority }
@@ -94,18 +110,23 @@ interface HostSettingsText {
   readonly address: string
   readonly others: readonly string[]
   readonly isFirst: boolean
-  readonly count: number
+  readonly zone: string | undefined
+  readonly ports: Ports
 }
 
-function settingsText({ cluster, name, address, others, isFirst, count }: HostSettingsText): string {
+function settingsText({ cluster, name, address, zone, ports, others, isFirst }: HostSettingsText): string {
   const list = `join: [${others.map(each => JSON.stringify(each)).join(', ')}]`
   const joins = isFirst ? `# This host founds the cluster. Remove the # below once all hosts run.\n# ${list}` : list
+  const place = [
+    ...(zone === undefined ? [] : [`zone: ${JSON.stringify(zone)}\n`]),
+    ...Object.entries(ports).map(([door, port]) => `${door}: { port: ${port} }\n`)
+  ]
   return `# Start the host in this folder: carillon host
 name: ${name}
 cluster: ${cluster}
 bind: ${JSON.stringify(isIP(address) === 0 ? '0.0.0.0' : address)}
 advertise: ${JSON.stringify(address)}
-${others.length === 0 ? '' : `${joins}\nfoundingHosts: ${count}\n`}data: data
+${place.join('')}${others.length === 0 ? '' : `${joins}\nfoundingHosts: ${others.length + 1}\n`}data: data
 tokenFile: token
 clusterSecretFile: cluster-secret
 tls:

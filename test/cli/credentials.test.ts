@@ -1,5 +1,15 @@
 import { X509Certificate } from 'node:crypto'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -7,7 +17,12 @@ import { tlsOf, tokenOf } from '../../cli/connection/credentials.ts'
 import { clientSettings } from '../../api/client/client-options.ts'
 import { concealedTitle } from '../../cli/process-terminal.ts'
 import { settings } from '../../deploy/configuration/configuration-schema.ts'
+import { fullAccess } from '../../model/access/access.ts'
+import { SmallStore } from '../api/small-store.ts'
+import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 import { shortenAuthority } from '../deploy/certificate-files.ts'
+import { settingsOf } from '../deploy/deployment-files.ts'
+import { AskedCluster } from './asked-cluster.ts'
 import { run, TestTerminal } from './test-terminal.ts'
 
 const empty = { servers: '', token: '', cluster: '' }
@@ -134,4 +149,76 @@ t.test('an address with a password, in any form → client and command refuse it
       t.notMatch(text, /app:|hunt|er2/)
     }
   }
+})
+
+const modeOf = (path: string): number => statSync(path).mode & 0o777
+
+t.test('carillon init: zones and ports → each host’s settings have them, and the admin’s token is in a private file', async t => {
+  const folder = join(temporaryDirectory(t), 'cluster')
+  const init = ['init', folder, '--hosts', 'a.example,b.example', '--cluster', 'shop']
+  for (const [words, why] of [
+    ['--zones r1', /1 zone for 2 hosts/],
+    ['--zones r1,r/2', /Expected names/],
+    ['--http-port 7420', /--http-port and --nats-port are both 7420/],
+    ['--route-port 0', /from 1 to 65535/]
+  ] as const) {
+    const refused = new TestTerminal()
+    t.equal(await run(refused, ...init, ...words.split(' ')), 2)
+    t.match(refused.err, why)
+  }
+  t.notOk(existsSync(folder))
+  const terminal = new TestTerminal()
+  const options = '--zones 1,r2 --http-port 8000 --nats-port 8100 --links-port 8200 --route-port 8300 --monitor-port 0'
+  t.equal(await run(terminal, ...init, ...options.split(' ')), 0, terminal.err)
+  const text = (name: string): string => readFileSync(join(folder, name), 'utf8')
+  const ports = { httpPort: 8000, natsPort: 8100, linksPort: 8200, routePort: 8300, monitorPort: 0, foundingHosts: 2 }
+  const [a, b] = ['a', 'b'].map(name => settingsOf({}, text(`${name}/carillon.yaml`)))
+  t.hasStrict(a, { ...ports, zone: '1' })
+  t.hasStrict(b, { ...ports, zone: 'r2' })
+  t.same([a!.join, b!.join], [[], ['a.example:8300']])
+  for (const name of ['client.env', 'b/client.env'])
+    t.equal(text(name), 'CARILLON_SERVERS=tls://a.example:8100,tls://b.example:8100\nCARILLON_CLUSTER=shop\n')
+  t.equal(await run(new TestTerminal(), ...init), 1, 'a second run changes nothing')
+  t.same([text('admin.token'), text('a/token'), modeOf(join(folder, 'admin.token'))], [terminal.out, terminal.out, 0o600])
+})
+
+t.test('carillon user add, rotate --out → a private file has the token; a refusal changes neither file nor user', async t => {
+  const store = new SmallStore()
+  t.teardown(() => store.close())
+  const folder = temporaryDirectory(t)
+  const file = join(folder, 'shop.token')
+  const cluster = new AskedCluster(fullAccess, store.admin)
+  const user = async (...words: string[]) => {
+    const terminal = new TestTerminal(cluster)
+    return { status: await run(terminal, 'user', ...words), out: terminal.out }
+  }
+  t.same(await user('add', 'shop', '--role', 'reader', '--out', file), { status: 0, out: '' })
+  const [first, users] = [readFileSync(file, 'utf8'), store.users]
+  t.match(first, /^\S{32,}\n$/)
+  t.equal(modeOf(file), 0o600)
+  t.equal((await user('rotate', 'unknown', '--out', file)).status, 1)
+  t.equal((await user('add', 'other', '--role', 'reader', '--out', file)).status, 2)
+  for (const path of ['', folder, join(folder, 'no', 'file')]) t.equal((await user('rotate', 'shop', '--out', path)).status, 2)
+  t.same([readFileSync(file, 'utf8'), store.users, readdirSync(folder)], [first, users, ['shop.token']])
+  for (const [before, after] of [
+    [0o644, 0o600],
+    [0o640, 0o640]
+  ] as const) {
+    chmodSync(file, before)
+    const { status, out } = await user('rotate', 'shop', '--out', file, '--json')
+    t.same([status, 'token' in JSON.parse(out), modeOf(file)], [0, false, after])
+  }
+  t.not(readFileSync(file, 'utf8'), first)
+
+  const admin = cluster.admin.bind(cluster)
+  cluster.admin = (name, request) => {
+    rmSync(file)
+    mkdirSync(file)
+    return admin(name, request)
+  }
+  t.match(
+    await user('rotate', 'shop', '--out', file),
+    { status: 1, out: /^\S{32,}\n$/ },
+    'a token that cannot be saved is printed'
+  )
 })
