@@ -42,7 +42,9 @@ t.test('the console, followed by what a user sees', { skip: path === undefined &
   for (const key of ['orders/keys/eu-1', 'orders/keys/us-1', 'prices/keys/tea']) await api('PUT', `buckets/${key}`, 7)
   const writer = await logIn(await open(`${url}/console`), added.token)
   const run = async (phase: Phase): Promise<void> => {
-    for (const steps of chosen) await steps[phase]?.(t, { cluster, page, writer, url, open, api })
+    // The tree's last steps kill parts of a host, so they come after those that look at what the freeze has left.
+    for (const steps of phase === 'thawed' ? chosen.toReversed() : chosen)
+      await steps[phase]?.(t, { cluster, page, writer, url, open, api })
   }
   const awaitHeadline = async (name: string): Promise<void> => {
     await visit(page, 'Overview')
