@@ -114,7 +114,7 @@ function optionsOf(target: HTMLElement, { textOf, least }: Measure, lines: reado
   return {
     width: target.clientWidth,
     height,
-    padding: [8, 14, 0, 0],
+    padding: [8, 18, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false }, points: { size: 7 }, sync: { key: 'time' } },
     scales: { y: { range: (_plot, _min, max) => [0, Math.max(least, (max ?? 0) * 1.1)] } },

@@ -13,7 +13,7 @@ export const hostSteps: Steps = {
         ['Requests', /^[\d.,]+\/s$/],
         ['Latency, p99', /^(?:[\d.,]+ ms|–)$/],
         ['Errors', /^[\d.,]+\/s$/],
-        ['Keys', /^[1-9]/],
+        ['Keys', /^(?:≥ )?[1-9]/],
         ['Data on disk', /^[\d.]+ [KMG]iB$/]
       ] as const)
         await tile(page, name).filter({ hasText: value }).waitFor()
