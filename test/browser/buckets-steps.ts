@@ -30,7 +30,7 @@ export const bucketsSteps: Steps = {
         [0, '["milk",12345678901234567890]'],
         [1, '["bread"]']
       ] as const) {
-        const url = `http://127.0.0.1:${cluster.hosts[host]!.httpPort}/api/v1/store/cart`
+        const url = `http://127.0.0.1:${cluster.hosts[host]!.httpPort}/api/v1/store/cart?w=3`
         const headers = {
           'content-type': 'application/json',
           authorization: `Bearer ${token}`,
