@@ -7,7 +7,7 @@ type Grant = UserShown['grants'][number]
 
 export const roleRights: Readonly<Record<Role, string>> = Object.freeze({
   reader: 'Sees the state of the cluster, and reads the keys of its grants.',
-  writer: 'Also writes those keys.',
+  writer: 'Also writes the keys of its grants.',
   operator: 'Also changes hosts, plans and buckets, and sees the log and all key names.',
   admin: 'May do everything, with all keys and all users.'
 })
@@ -44,5 +44,5 @@ export function grantWords({ bucket, prefix, read_only }: Grant): string {
 export function caveatsOf({ unconfirmed, warnings = [] }: Pick<UserChanged, 'unconfirmed' | 'warnings'>): readonly string[] {
   const sentences = warnings.map(text => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`)
   if (unconfirmed.length === 0) return sentences
-  return [`${listed(unconfirmed)} did not confirm this. Until a host is reached, it accepts the user as before.`, ...sentences]
+  return [`${listed(unconfirmed)} did not confirm this. The change applies there only once it arrives.`, ...sentences]
 }

@@ -54,8 +54,12 @@ export function UsersPage() {
       {users !== undefined && (
         <>
           <div class="tiles">
-            {roles.toReversed().map(role => (
-              <Tile key={role} title={`${role}s`} value={String(users.filter(user => user.role === role).length)}>
+            {roles.map(role => (
+              <Tile
+                key={role}
+                title={`${role[0]!.toUpperCase()}${role.slice(1)}s`}
+                value={String(users.filter(user => user.role === role).length)}
+              >
                 <small>{roleRights[role]}</small>
               </Tile>
             ))}
@@ -89,7 +93,8 @@ function columnsOf(self: string | null | undefined, change: Change): readonly So
           {user.user} {user.user === self && <span class="muted">(you)</span>}
           {hasExpired(user, hostNow()) && <Badge level="warn">expired</Badge>}
           <small class="slim">
-            {user.role}, expires {expiry(user)}
+            {user.role}
+            {user.expires !== null && ` until ${expiry(user)}`}
           </small>
         </>
       )

@@ -82,6 +82,8 @@ export const usersSteps: Steps = {
       'the API page of a secured cluster → it asks for a token, and sends it with the requests that one tries',
       async () => {
         const docs = await open(`${url}/docs`)
+        // The page draws all routes at once, which takes long on a busy machine.
+        docs.setDefaultTimeout(90_000)
         await docs.getByLabel('Token of the cluster').fill(token)
         await docs.keyboard.press('Enter')
         const route = docs.locator('.opblock', { hasText: 'What the credentials of this request allow' })
