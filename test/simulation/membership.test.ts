@@ -280,7 +280,7 @@ t.test(
       const lines: string[] = []
       const log = (host: string): Log => {
         const note = (level: string) => (fields: LogFields, text: string) => {
-          if (fields['member'] !== undefined) lines.push(`${host} ${level} ${text}: ${String(fields['member'])}`)
+          if (typeof fields['member'] === 'string') lines.push(`${host} ${level} ${text}: ${fields['member']}`)
         }
         return { debug: () => {}, info: note('info'), warn: note('warn'), error: note('error') }
       }
