@@ -101,9 +101,14 @@ const columns: readonly SortedColumn<ListedBucket>[] = [
   {
     heading: 'Bucket',
     by: ({ bucket }) => bucket,
-    cell: ({ bucket }) => <a href={hashOf('data', { bucket })}>{oneLine(bucket, 64)}</a>
+    cell: row => (
+      <>
+        <a href={hashOf('data', { bucket: row.bucket })}>{oneLine(row.bucket, 64)}</a>
+        <small class="slim">{typeOf(row)}</small>
+      </>
+    )
   },
-  { heading: 'Type', by: typeOf, cell: row => <span class="type">{typeOf(row)}</span> },
+  { heading: 'Type', kind: 'wide', by: typeOf, cell: row => <span class="type">{typeOf(row)}</span> },
   { heading: 'Keys', kind: 'number', by: ({ size }) => size?.keys ?? -1, cell: ({ size }) => (size ? grouped(size.keys) : '–') },
   {
     heading: 'Size',

@@ -44,7 +44,9 @@ export function ReplicaTable({ path, hasSiblings }: { readonly path: string; rea
                   <Holding replica={hasSiblings ? replica : { ...replica, siblings: 1 }} />
                 </td>
                 <td class="number">{replica.found ? bytesText(replica.bytes) : ''}</td>
-                <td class="wide">{replica.dots.map(([vnode, count]) => `${writerOf(vnode, hosts)} ${count}`).join(', ')}</td>
+                <td class="wide">
+                  {oneLine(replica.dots.map(([vnode, count]) => `${writerOf(vnode, hosts)} ${count}`).join(', '))}
+                </td>
                 <td class="wide">{oneLine(replica.digest, 32)}</td>
               </tr>
             ))}
