@@ -56,10 +56,11 @@ async function waited(moments: readonly Moment[], ...words: string[]) {
   })(cluster)
   let status: number | undefined
   void run(terminal, 'wait', '--within', '20', ...words).then(ended => (status = ended))
-  while (status === undefined) {
+  for (;;) {
     await new Promise(resolve => setImmediate(resolve))
+    if (status !== undefined) break
     // Time stands still until the command has been loaded.
-    if (status === undefined && terminal.connections.length > 0) cluster.clock.advance(1_000)
+    if (terminal.connections.length > 0) cluster.clock.advance(1_000)
   }
   return { status, second: cluster.second, out: terminal.out, err: terminal.err }
 }
