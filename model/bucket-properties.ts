@@ -162,7 +162,7 @@ export function hintOf(type: PropertyType): string {
   return [type.unit ?? [], type.zero === undefined ? [] : `0: ${type.zero}`].flat().join(', ')
 }
 
-function jsonSchemaOf({ type, about }: PropertyRow): object {
+function jsonSchemaOf({ type, about }: PropertyRow): Readonly<Record<string, unknown>> {
   if (type.kind !== 'whole') return { type: 'string', ...(type.kind === 'choice' && { enum: type.values }), description: about }
   const description = hintOf(type) === '' ? about : `${about} (${hintOf(type)})`
   return {
