@@ -1,4 +1,5 @@
-import { mkdirSync, rmdirSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { headers as natsHeaders, type NatsConnection } from 'nats'
 import type { Test } from 'tap'
@@ -9,9 +10,11 @@ import RateLimitStore from '../../api/adapters/rate-limit.ts'
 import { connect } from '../../api/client/client.ts'
 import { connectToNats } from '../../bus/nats-connect.ts'
 import { natsTls } from '../../bus/nats-tls.ts'
+import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import type { Host } from '../../deploy/host.ts'
 import { usersFileIn } from '../../deploy/security/users-file.ts'
-import { until } from './cluster-rig.ts'
+import { run, TestTerminal } from '../cli/test-terminal.ts'
+import { temporaryDirectory, until } from './cluster-rig.ts'
 import { askTls } from './secured-rig.ts'
 
 interface Place {
@@ -268,4 +271,35 @@ const closedToShop = [
 
 async function collect(connection: NatsConnection, errors: string[]): Promise<void> {
   for await (const status of connection.status()) if (status.type === 'error') errors.push(String(status.error))
+}
+
+/** An operator that may only read makes backups, and a reader without grants sees their time in the metrics. */
+export async function unattendedBackup(t: Test, { hosts, ca, token }: Place): Promise<void> {
+  const folder = temporaryDirectory(t)
+  const file = (name: string): string => join(folder, name)
+  writeFileSync(file('ca.pem'), ca)
+  writeFileSync(file('admin'), token)
+  const as = async (user: string, ...words: string[]): Promise<string> => {
+    const environment = { servers: hosts[0]!.nats, tlsCa: file('ca.pem'), tokenFile: file(user) }
+    const terminal = new TestTerminal(undefined, undefined, environment)
+    terminal.connect = connectCluster
+    t.equal(await run(terminal, ...words, '--connect-timeout', `${timeoutMs}`), 0, terminal.err)
+    return terminal.out
+  }
+  await as('admin', 'user', 'add', 'backup', '--role', 'operator', '--read-only', '*', '--out', file('backup'))
+  await as('admin', 'user', 'add', 'prometheus', '--role', 'reader', '--out', file('prometheus'))
+  const reader = { ca, token: readFileSync(file('prometheus'), 'utf8').trim() }
+  const times = (): Promise<number[]> =>
+    Promise.all(
+      hosts.map(async ({ http }) => {
+        const { body } = await askTls(`${http}/metrics`, reader)
+        return 1_000 * Number(/^carillon_backup_last_success_timestamp_seconds (.*)$/m.exec(body)?.[1])
+      })
+    )
+  await as('backup', 'backup', file('cuts'), '--bucket', 'none', '--in-flight', '16')
+  await until('a cut of one bucket does not count', async () => (await times()).every(ms => ms === 0), timeoutMs)
+  const cut = await as('backup', 'backup', file('cuts'), '--incremental', '--verify', '--json', '--in-flight', '16')
+  const beganMs = Date.parse((JSON.parse(cut) as { began: string }).began)
+  const isOfCut = (ms: number): boolean => ms > beganMs - 1_000 && ms <= Date.now()
+  await until('each host reports the cut', async () => (await times()).every(isOfCut), timeoutMs)
 }
