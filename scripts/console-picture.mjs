@@ -1,5 +1,5 @@
-// node scripts/console-picture.mjs [FILE]: photographs the console of a real cluster for the README. Five hosts serve requests,
-// and one of them is frozen. Needs Chromium, and takes about three minutes.
+// node scripts/console-picture.mjs [SECONDS]: photographs the console of a real cluster for the README. Five hosts serve requests
+// for that long, and one of them is frozen halfway. Needs Chromium, and an idle machine: the picture shows the latency.
 import './node-version.mjs'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,14 +7,15 @@ import { join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { build, buildIsCurrent, root } from './build.mjs'
-import { fail } from './set-up-error.mjs'
+import { fail, SetUpError } from './set-up-error.mjs'
 
-const [file = join(root, 'docs', 'console-overview.png')] = process.argv.slice(2)
+const file = join(root, 'docs', 'console-overview.png')
 /** Hosts record their figures every 10 s, and the tiles need a few of them for a line. */
-const loadMs = 120_000
+const loadMs = 1_000 * Number(process.argv[2] ?? 120)
 const keys = 20_000
 const clients = 4
 
+if (!(loadMs > 0)) fail(new SetUpError(`SECONDS is ${process.argv[2]}: expected a number above 0`))
 if (!buildIsCurrent()) await build().catch(fail)
 const built = path => import(pathToFileURL(join(root, 'build', path)).href)
 const { connect } = await built('index.js')
@@ -33,7 +34,7 @@ async function shop(carts, signal) {
   }
 }
 
-const browser = browserPath() ?? fail(new Error('no browser was found: install Chromium'))
+const browser = browserPath() ?? fail(new SetUpError('no browser was found: install Chromium'))
 const data = mkdtempSync(join(tmpdir(), 'carillon-picture-'))
 const options = { hosts: 5, data, basePort: await claimBasePort(5), threads: 1, token: '', logLevel: 'error', say: console.log }
 const cluster = new DevCluster(options)

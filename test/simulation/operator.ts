@@ -1,5 +1,5 @@
 import type { ChangeReply, DatacenterReply, GossipMessage, PlanReply } from '../../actors/membership/gossip-protocol.ts'
-import { addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
+import { addressOf, type Message, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 
 type OperatorReply = PlanReply | ChangeReply | DatacenterReply
@@ -26,11 +26,16 @@ export class Operator {
 
   /** @returns undefined if there was no reply */
   ask(host: string, message: (replyTo: OperatorRef) => GossipMessage): OperatorReply | undefined {
-    const to = { address: addressOf(threadAddressOf(host, 'system'), 'gossip-agent'), correlation: 0, incarnation: 0 }
+    return this.askActor(host, 'gossip-agent', message(operator)) as OperatorReply | undefined
+  }
+
+  /** Asks any actor of a host's system thread. The question must have `operator` as its `replyTo`. */
+  askActor(host: string, actor: string, question: Message): Message | undefined {
+    const to = { address: addressOf(threadAddressOf(host, 'system'), actor), correlation: 0, incarnation: 0 }
     const { simulation } = this.#cluster
     const { system } = simulation.host('operator').threads.get('main')!
     const before = this.#replies.length
-    system.signal<GossipMessage>(to, message(operator))
+    system.signal<Message>(to, question)
     simulation.runUntil(() => this.#replies.length > before, 2_000, 1)
     return this.#replies[before]
   }

@@ -1,15 +1,18 @@
 import { handoffAgent } from '../../actors/repair/handoff-agent.ts'
 import type { ChangeOrder, PlanOrder, WantedChange } from '../../actors/membership/gossip-protocol.ts'
+import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import type { TransferStatus } from '../../actors/moves/transfer-protocol.ts'
 import { preferenceOf } from '../../actors/ring/ring-view.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { isGone, type Member } from '../../model/membership.ts'
 import { type KeptPlan, planIn } from '../../model/plan.ts'
 import { atTurn } from '../../model/ring-change.ts'
 import { type Ring, ringOf } from '../../model/ring.ts'
+import { type MovesShown, movesShown } from '../../ops/plans/moves.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { rowOf } from './exchange-cluster.ts'
 import { type SimulatedClient, servingCluster } from './serving-cluster.ts'
-import { Operator } from './operator.ts'
+import { Operator, operator } from './operator.ts'
 
 export const partitions = 16
 export const keys = Array.from({ length: 40 }, (_, index) => keyOfText('b', `key-${index}`))
@@ -56,6 +59,16 @@ export class PlansRig {
       this.cluster.machine('h1').saved?.members.some(row => row.name === name && row.isWaiting === true) === true
     this.until(() => this.row(name)?.isWaiting === true && isKnown())
     return name
+  }
+
+  /** The moves, with the progress that `host` reports of its own. */
+  moves(host: string): MovesShown {
+    const ask = (actor: string, kind: string) => {
+      const question = { kind, replyTo: operator }
+      return this.#operator.askActor(host, actor, question)
+    }
+    const { view } = ask('ring-keeper', 'describe-cluster') as RingKeeperReply
+    return movesShown(view, [{ host, ...(ask('transfer-agent', 'describe-transfer') as TransferStatus) }])
   }
 
   /** A host's own row. */

@@ -312,3 +312,23 @@ t.test('plan: its keeper dies and is removed → changes in progress are undone'
   t.equal(rig.plan('h2'), undefined)
   for (const key of keys) t.ok((rig.client.values('h2', key, { level: 'quorum' })?.length ?? 0) > 0)
 })
+
+t.test('plan: a throttled join → some moves are shown as copied while it runs, and none remain', async t => {
+  const rig = new PlansRig(1, 3)
+  for (const key of keys) rig.client.put('h1', key, 'x'.repeat(1_000), undefined, { level: 'all' })
+  const name = rig.newcomer()
+  t.equal(rig.stage('h1', { kind: 'join', host: name }), '')
+  t.equal(rig.order('h1', { what: 'throttle', bytesPerSecond: 1_024 }), '')
+  t.equal(rig.order('h1', { what: 'commit' }), '')
+  const shares = new Set<number>()
+  for (let step = 0; step < 200 && rig.plan('h1') !== undefined; step++) {
+    rig.run(500)
+    const { moves } = rig.moves(name)
+    if (moves.length > 0) shares.add(moves.filter(({ copied }) => copied).length / moves.length)
+  }
+  t.ok(
+    [...shares].some(share => share > 0 && share < 1),
+    [...shares].join()
+  )
+  t.strictSame(rig.moves(name).moves, [])
+})
