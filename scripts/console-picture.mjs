@@ -38,6 +38,7 @@ const browser = browserPath() ?? fail(new SetUpError('no browser was found: inst
 const data = mkdtempSync(join(tmpdir(), 'carillon-picture-'))
 const options = { hosts: 5, data, basePort: await claimBasePort(5), threads: 1, token: '', logLevel: 'error', say: console.log }
 const cluster = new DevCluster(options)
+/** @type {(() => unknown)[]} */
 const cleanUps = [() => rmSync(data, { recursive: true, force: true }), () => cluster.stop()]
 try {
   await cluster.start()
