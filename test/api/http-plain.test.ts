@@ -52,9 +52,10 @@ async function door(t: Test, isFastifyOnly: boolean, options: Partial<HttpOption
     const length = body === undefined || headers?.['transfer-encoding'] ? {} : { 'content-length': Buffer.byteLength(body) }
     const sent = request({ host: '127.0.0.1', port, method, path, agent, headers: { ...length, ...headers } }).end(body)
     const [reply] = await once(sent, 'response')
-    const { date, 'last-modified': modified, 'retry-after': retry, ...others } = reply.headers
+    const { date, 'last-modified': modified, 'retry-after': retry, 'carillon-writers': writers, ...others } = reply.headers
     const text = (await buffer(reply)).toString('latin1').replaceAll(/"retry_after_ms":\d+|in \d+ ms/g, '')
-    return { status: reply.statusCode as number, ...others, times: [typeof date, typeof modified, typeof retry], text }
+    const times = [typeof date, typeof modified, typeof retry, writers?.replaceAll(/@\d+/g, '')]
+    return { status: reply.statusCode as number, ...others, times, text }
   }
   const counted = () =>
     metrics
