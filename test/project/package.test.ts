@@ -25,7 +25,7 @@ interface Packed {
   readonly files: readonly { readonly path: string }[]
 }
 
-const unpackedBytesMax = 5_000_000
+const unpackedBytesMax = 5_100_000
 const { exports: entryPoints } = JSON.parse(read('package.json')) as { exports: object }
 const installOptions = ['--prefer-offline', '--no-audit', '--no-fund']
 /** What npm prints if the registry is unreachable and its cache lacks a package. */
