@@ -1,3 +1,4 @@
+// test: seconds 90
 import t from 'tap'
 import { decodeFrame, encodeFrame } from '../../actors/vnode/record-frame.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
