@@ -66,7 +66,7 @@ export const hostSteps: Steps = {
         .getByText(/^\d+\.\d+\.\d+/)
         .waitFor()
       await region(page, 'Background work')
-        .getByRole('row', { name: /^compare replicas with host-1/ })
+        .getByRole('row', { name: /^deliver writes kept for host-1/ })
         .waitFor()
       await region(page, 'Its log').getByRole('listitem').first().waitFor()
       await page.getByRole('button', { name: 'Compact' }).click()
