@@ -1,5 +1,5 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
-import { withState } from '../../model/membership.ts'
+import { isGone, withState } from '../../model/membership.ts'
 import { membershipEpoch } from '../../model/ring-change.ts'
 import type { CoordinatorMessage, HintsListed } from '../coordinator/coordinator-protocol.ts'
 import { haveAllSeen, renewed } from './gossip-changes.ts'
@@ -50,7 +50,6 @@ export function takeHints({ drain }: GossipState, { hints, owed = 0 }: HintsList
 function leave(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
   setSelf(state, withState(renewed(self), 'left'), context)
-  save(state, context)
   context.log.info({ uid: self.uid }, 'this host has left the cluster')
 }
 
@@ -61,17 +60,24 @@ function leave(state: GossipState, context: GossipContext): void {
 export function sayFarewell(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
   // If it kept running, it and other removed hosts could acknowledge writes that no member ever receives.
-  if (self.state === 'removed') {
-    save(state, context)
-    return context.resources.left?.()
-  }
+  if (self.state === 'removed') return end(state, context)
   if (self.state !== 'left') return
-  const unaware = state.members.members.filter(({ uid }) => isLivingOther(state, uid, context) && !state.farewells.has(uid))
+  // Until one host has confirmed, those that seem down are told too: this host may be the one that is cut off.
+  const unaware = state.members.members.filter(member =>
+    state.farewells.size === 0
+      ? !isGone(member.state)
+      : isLivingOther(state, member.uid, context) && !state.farewells.has(member.uid)
+  )
   if (unaware.length === 0 || (state.farewells.size > 0 && ++state.farewellRounds >= farewellRoundsMax))
-    return context.resources.left?.()
+    return end(state, context)
   const start = Math.floor(context.random() * unaware.length)
   for (let step = 0; step < Math.min(farewellsPerRound, unaware.length); step++) {
     const { name } = unaware[(start + step) % unaware.length]!
     context.signal(gossipAgentOf(name), { kind: 'gossip-news', gist: gistOf(state, context, self.uid) })
   }
+}
+
+function end(state: GossipState, context: GossipContext): void {
+  save(state, context)
+  context.resources.left?.()
 }

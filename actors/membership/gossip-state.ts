@@ -6,7 +6,7 @@ import type { Fault } from '../../model/fault.ts'
 import type { HostRun } from '../../model/host-run.ts'
 import { limits } from '../../model/limits.ts'
 import { type Brief, briefOf, type MemberList } from '../../model/member-list.ts'
-import { isGone, type Member } from '../../model/membership.ts'
+import { isGone, type Member, withState } from '../../model/membership.ts'
 import type { ProbeOrder } from '../../model/probe-order.ts'
 import type { Promised } from '../../model/ring-change.ts'
 import type { Suspicion, LocalHealth } from '../../model/suspicion.ts'
@@ -266,14 +266,21 @@ export function speaks({ members }: GossipState, wire: number): boolean {
 }
 
 /** Saves the state that this host needs after a restart. */
-export function save({ cluster: own, members, table, promised, run }: GossipState, context: GossipContext): void {
+export function save(
+  { cluster: own, members, table, promised, run, farewells, present }: GossipState,
+  context: GossipContext
+): void {
   const cluster = own ?? run.held
   if (cluster === undefined) return
   // Ticks are not kept. If all hosts are put back to copies that were made minutes apart, they start as after a power failure.
   const runs = [...run.known]
     .filter(([uid]) => !isGone(members.get(uid)?.state ?? 'up'))
     .map(([uid, last]) => [uid, { ...last, ticks: 0 }] as const)
-  const state = { cluster, members: members.members, table, ...(runs.length === 0 ? {} : { runs }) }
+  // A host that has left never starts again. If it died before any other knew, they would wait for it for ever.
+  const isUnannounced = ({ uid, state, standing }: Member): boolean =>
+    uid === context.resources.self.uid && state === 'left' && standing === 'drained' && farewells.size === 0 && present > 0
+  const rows = members.members.map(member => (isUnannounced(member) ? withState(member, 'leaving') : member))
+  const state = { cluster, members: rows, table, ...(runs.length === 0 ? {} : { runs }) }
   context.resources.clusterFile.save(promised === undefined ? state : { ...state, promised })
 }
 

@@ -142,3 +142,25 @@ t.test('leave: another host joins at the same time → both changes complete, on
   t.same(rig.missingKeys(), [])
   t.same(crashesOf(rig.cluster), [])
 })
+
+t.test('I16: a host dies before any other hears that it has left → it starts again, and tells them', async t => {
+  const rig = new PlansRig(9, 4)
+  const { cluster } = rig
+  const others = ['h1', 'h3', 'h4']
+  const rows = () => others.map(host => cluster.machine(host).saved!.members.find(({ name }) => name === 'h2')!)
+  t.equal(rig.change('h2', { kind: 'leave' }), 'leaving')
+  t.ok(cluster.simulation.runUntil(() => rows().some(({ standing }) => standing === 'drained'), 60_000, 1))
+  for (const host of others) cluster.network.cut('h2', host)
+  rig.run(5_000)
+  for (const host of others) cluster.network.cut(host, 'h2')
+  rig.run(120_000)
+  t.notOk(cluster.machine('h2').hasLeft, 'it keeps running, although all others seem down')
+  cluster.kill('h2', false)
+  for (const host of others) cluster.network.mend(host, 'h2')
+  for (const host of others) cluster.network.mend('h2', host)
+  rig.run(10_000)
+  t.notOk(rows().some(({ state }) => state === 'left'))
+  cluster.start('h2')
+  t.ok(rig.until(() => cluster.machine('h2').hasLeft && rows().every(({ state }) => state === 'left')))
+  t.same(rig.missingKeys(), [])
+})
