@@ -175,7 +175,7 @@ function end({ args, run, messenger }: CheckState, again: boolean, why: Fault | 
   const facts = { source: args.source, arrival: args.arrival, ...run.figures, bytes: messenger.bytes }
   context.metrics.counter('transfer_checks_total', 'Comparisons with the hosts from which partitions were taken over').add()
   if (why !== undefined) context.log.info({ ...facts, code: why.code }, `repeating the check of a transfer: ${why.detail}`)
-  else context.log.info(facts, 'compared the transferred partitions with their source')
+  else context.log.debug(facts, 'compared the transferred partitions with their source')
   context.signal(agentOf(context), { kind: 'checked', id: args.id, again, pulled: facts.pulled })
   context.exit('normal')
 }
