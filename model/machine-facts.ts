@@ -1,3 +1,5 @@
+import type { DiskGrowth } from './history/figure-history.ts'
+
 /** State of the machine on which a host runs, as the host reports it. Unknown figures are null. Plain values. */
 export interface MachineFacts {
   /** The file system that holds the host's data. */
@@ -23,8 +25,10 @@ export interface DataBytes {
 export interface DiskFacts extends Partial<DataBytes> {
   readonly bytes: number
   readonly used_bytes: number
-  /** Seconds until the disk is full at the pace of the last hour; null if it is not filling, or not known yet. */
+  /** Seconds until the disk is full at the pace of up to an hour; null if it is not filling, or not known yet. */
   readonly full_in_seconds: number | null
+  /** What that forecast rests on. Earlier releases leave it out. */
+  readonly growth?: DiskGrowth
   /** Set while the disk is above its high-water mark, and clients may only delete. */
   readonly refuses_writes?: true
 }

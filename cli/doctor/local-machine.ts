@@ -5,6 +5,7 @@ import { findNatsServer } from '../../bus/nats-binary.ts'
 import { isAloneIn, renamingOf } from '../../deploy/disk/cluster-file.ts'
 import type { Configuration } from '../../deploy/configuration/configuration.ts'
 import { ConfigurationError } from '../../deploy/configuration/configuration-error.ts'
+import { defaultConfigurationPath } from '../../deploy/configuration/configuration-file.ts'
 import { settings } from '../../deploy/configuration/configuration-schema.ts'
 import { addressBytesOf, dataThreadsOf, takenPorts } from '../../deploy/disk/host-room.ts'
 import { machineFacts } from '../../deploy/machine/machine-facts.ts'
@@ -53,8 +54,14 @@ function dataFacts(configuration: Configuration): Pick<LocalFacts, 'data' | 'joi
 }
 
 function configurationFrom(config: string | undefined): Configuration | ConfigurationError {
+  const { CARILLON_TLS_CA: _, ...withoutAuthority } = process.env
+  // Commands need the authority without a certificate, which a host would refuse.
+  const isForCommands =
+    config === undefined &&
+    !existsSync(defaultConfigurationPath) &&
+    !['CARILLON_CONFIG', 'CARILLON_TLS_CERT', 'CARILLON_TLS_KEY'].some(name => process.env[name])
   try {
-    return configurationOf(config === undefined ? {} : { config })
+    return configurationOf(config === undefined ? {} : { config }, isForCommands ? withoutAuthority : process.env)
   } catch (error) {
     if (error instanceof ConfigurationError) return error
     throw error

@@ -54,12 +54,15 @@ function diskFindings({ disk }: MachineFacts): MachineFinding[] {
     })
   else if (level !== undefined) found.push({ severity: level, code: 'disk_full', detail: text, remedy })
   const soon = seconds === null ? undefined : severityBelow(seconds, diskSeconds)
+  const { observed_seconds: observed, used_bytes_per_second: all, data_bytes_per_second: own } = disk.growth ?? {}
+  const pace = observed === undefined ? 'its recent pace' : `the pace of the last ${durationText(observed)}`
+  const isByOthers = typeof all === 'number' && typeof own === 'number' && all > 2 * own
   if (seconds !== null && soon !== undefined)
     found.push({
       severity: soon,
       code: 'disk_filling',
-      detail: `at the pace of the last hour the disk will be full in ${durationText(seconds)}`,
-      remedy
+      detail: `at ${pace} the disk will be full in ${durationText(seconds)}`,
+      remedy: isByOthers ? 'other files grow faster than the host’s own: find what else writes to that disk, and stop it' : remedy
     })
   return found
 }

@@ -148,7 +148,11 @@ export class HostReports {
       connections: (includesAll, reply) => void connectionsOf(threads, routes(), includesAll).then(reply),
       readiness: reply => void threads.readiness().then(reply),
       uptimeSeconds: () => Math.floor((systemClock.now() - startedMs) / 1_000),
-      machine: () => machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver, space.bytes()),
+      machine: () =>
+        machineFacts(data, history.diskFullSeconds, certificateExpiresMs(), disk()?.isOver, {
+          growth: history.diskGrowth,
+          ...space.bytes()
+        }),
       load: reply => void threads.metrics().then(snapshots => reply(loadSampleOf(snapshots, data, systemClock.now()))),
       scale: (order, reply) => void scaled(actuator, order).then(reply),
       noteBackup: beganMs => lastBackup.note(beganMs),

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { freemem, totalmem } from 'node:os'
-import type { DataBytes, KernelFacts, MachineFacts, MemoryFacts } from '../../model/machine-facts.ts'
+import type { DataBytes, DiskFacts, KernelFacts, MachineFacts, MemoryFacts } from '../../model/machine-facts.ts'
 import { addressSpaceLeft } from '../../storage/address-space.ts'
 import { diskOf } from '../scale/load-sample.ts'
 
@@ -16,7 +16,7 @@ export function machineFacts(
   diskFullSeconds = Number.POSITIVE_INFINITY,
   certificateExpiresMs: number | null = null,
   refusesWrites = false,
-  own?: DataBytes
+  own?: Pick<DiskFacts, keyof DataBytes | 'growth'>
 ): MachineFacts {
   const disk = diskOf(data)
   const addresses = addressSpaceLeft()

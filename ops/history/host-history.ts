@@ -1,4 +1,4 @@
-import { FigureHistory, type HistoryShown } from '../../model/history/figure-history.ts'
+import { type DiskGrowth, FigureHistory, type HistoryShown } from '../../model/history/figure-history.ts'
 import { backgroundBetween, figuresBetween, type HostTotals, noTotals } from '../../model/history/host-totals.ts'
 import { limits } from '../../model/limits.ts'
 import type { Cancellable, Clock } from '../../runtime/clock.ts'
@@ -57,6 +57,10 @@ export class HostHistory {
   /** See `FigureHistory`. */
   get diskFullSeconds(): number {
     return this.#history.diskFullSeconds
+  }
+
+  get diskGrowth(): DiskGrowth {
+    return this.#history.forecast.disk_growth
   }
 
   close(): void {

@@ -2,6 +2,7 @@ import t from 'tap'
 import type { ClusterFacts } from '../../cli/doctor/cluster-findings.ts'
 import { type DoctorFacts, findingsOf } from '../../cli/doctor/findings.ts'
 import type { LocalFacts } from '../../cli/doctor/local-findings.ts'
+import { localFacts } from '../../cli/doctor/local-machine.ts'
 import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import type { HostShown } from '../../ops/cluster/cluster.ts'
@@ -169,6 +170,19 @@ t.test(
   }
 )
 
+t.test('doctor: a disk fills → it says how long it has observed, and advises more hosts only if the data grows', async t => {
+  for (const [own, remedy] of [
+    [9, /add hosts/],
+    [1, /^other files grow/]
+  ] as const) {
+    const growth = { observed_seconds: 660, used_bytes_per_second: 10, data_bytes_per_second: own }
+    const cluster = clusterWith({
+      checkups: { a: { machine: { ...machine, disk: { ...machine.disk, full_in_seconds: 9_000, growth } } } }
+    })
+    t.match(findingsOf({ nowMs, cluster, silent: [], local: undefined }), [{ detail: /the last 11 minutes/, remedy }])
+  }
+})
+
 t.test('doctor: a host is away → a removal is advised only if the cluster would accept it', async t => {
   const remedyOf = (hosts: NonNullable<Changes['hosts']>, needed?: number): string => {
     const facts = clusterWith({ hosts })
@@ -203,6 +217,14 @@ t.test(
     ])
   }
 )
+
+t.test('doctor: the environment names an authority for commands → no complaint, unless a host is configured too', async t => {
+  const folder = t.testdir({ 'host.yaml': 'name: a', 'ca.pem': '' })
+  process.env['CARILLON_TLS_CA'] = `${folder}/ca.pem`
+  t.teardown(() => delete process.env['CARILLON_TLS_CA'])
+  t.equal((await localFacts(undefined)).configuration, undefined)
+  t.match((await localFacts(`${folder}/host.yaml`)).configuration, /go together/)
+})
 
 t.test('doctor: a taken port here → a problem without a cluster, a warning if one answers', async t => {
   const taken = { ...local, ports: ['port 7070 (HTTP, --http-port) is taken by another program'] }
