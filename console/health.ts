@@ -4,9 +4,10 @@ import type { HostHistoryShown } from '../ops/history/history.ts'
 import type { ReachOfHosts } from '../ops/reach/reach.ts'
 import { useHostAnswers } from './host-answers.ts'
 import { useHostChanges } from './host-events.ts'
-import { type Health, healthOf, presentHosts } from './model/attention.ts'
+import { type Health, healthOf } from './model/attention.ts'
 import { diskConcerns, limitConcerns } from './model/host-figures.ts'
 import { reachConcerns } from './model/reach-table.ts'
+import { reachableHosts } from './model/ring-layout.ts'
 import { reachPath, reachPolling } from './parts/reach-view.tsx'
 import { usePoll } from './polling.ts'
 
@@ -18,7 +19,7 @@ const figuresPath = (host: string): string => `api/v1/history?samples=30&host=${
 /** What every page knows about the state of the cluster. */
 export interface Watched {
   readonly health: Health
-  /** The figures of the last five minutes of each host that is up. */
+  /** The figures of the last five minutes of each host that is up, joining or leaving. */
   readonly figures: readonly HostHistoryShown[]
 }
 
@@ -27,12 +28,8 @@ export const WatchedCluster = createContext<Watched | undefined>(undefined)
 
 export function useWatched(cluster: ClusterShown | undefined): Watched | undefined {
   const changes = useHostChanges()
-  const up = cluster === undefined ? [] : presentHosts(cluster).filter(({ state }) => state === 'up')
-  const figures = useHostAnswers<HostHistoryShown>(
-    up.map(({ name }) => name),
-    figuresPath,
-    figuresRoundMs
-  ).flatMap(({ value }) => value ?? [])
+  const names = cluster === undefined ? [] : [...reachableHosts(cluster)]
+  const figures = useHostAnswers<HostHistoryShown>(names, figuresPath, figuresRoundMs).flatMap(({ value }) => value ?? [])
   const reach = usePoll<ReachOfHosts>(reachPath, reachPolling)
   if (cluster === undefined) return undefined
   const others = [...diskConcerns(figures), ...limitConcerns(figures), ...reachConcerns(reach.value)]

@@ -7,12 +7,17 @@ export function shortText(value: number): string {
   return value === 0 || value >= 10 ? grouped(value) : value.toFixed(1)
 }
 
+/** Like `shortText`, for things that are counted. */
+export function countText(value: number): string {
+  return value < 10 ? grouped(value) : shortText(value)
+}
+
 export function rateText(value: number): string {
   return `${shortText(value)}/s`
 }
 
 export function millisecondsText(value: number): string {
-  return `${shortText(value)} ms`
+  return value < 1_000 ? `${shortText(value)} ms` : `${shortText(value / 1_000)} s`
 }
 
 export function percentText(value: number): string {

@@ -2,7 +2,7 @@ import { bytesText } from '../../api/wording.ts'
 import type { HistoryFigure } from '../../model/history/host-totals.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { Concern, Level } from './attention.ts'
-import { coresText, millisecondsText, percentText, rateText, shortText } from './figure-text.ts'
+import { coresText, countText, millisecondsText, percentText, rateText, shortText } from './figure-text.ts'
 import { counted, durationText, oneLine } from './text.ts'
 
 /** The alert `CarillonDiskFills` uses the same share. */
@@ -239,7 +239,7 @@ export const measures = {
   pauses: measure('Longest pause of a thread', millisecondsText, 10, { pause: figure('event_loop_delay_ms') }, 'largest'),
   data: measure('Data on disk', bytesText, 2 ** 20, { 'own files': figure('data_bytes') }),
   disk: measure('Disk in use', percentText, 100, { 'all files': diskPercent }, 'largest'),
-  hints: measure('Writes kept for other hosts', shortText, 10, { waiting: figure('hints_pending') })
+  hints: measure('Writes kept for other hosts', countText, 10, { waiting: figure('hints_pending') })
 }
 
 /** The latest value of a measure or of one of its parts, as text. */

@@ -10,7 +10,7 @@ import { oneLine, timeText, visible } from '../model/text.ts'
 import { Card, Empty } from '../parts/card.tsx'
 import { HostName } from '../parts/host-name.tsx'
 import { HostTable } from '../parts/host-table.tsx'
-import { Badge, PollNote, SinceText } from '../parts/notes.tsx'
+import { Badge, PollNote, SinceText, WithFlags } from '../parts/notes.tsx'
 import { reachPath, reachPolling, ReachView } from '../parts/reach-view.tsx'
 import { RingView } from '../parts/ring-view.tsx'
 import { Trends } from '../parts/trends.tsx'
@@ -66,10 +66,12 @@ export function ConcernItem({ concern: { level, title, since, cause, next, link 
     <li class={level}>
       <h2>{oneLine(title, 400)}</h2>
       {since !== undefined && <SinceText since={since} />}
-      <p>{visible(cause)}</p>
+      <p>
+        <WithFlags text={visible(cause)} />
+      </p>
       <p>
         <span class="muted">Next: </span>
-        {next} {link !== undefined && <a href={link[0]}>{link[1]}</a>}
+        <WithFlags text={next} /> {link !== undefined && <a href={link[0]}>{link[1]}</a>}
       </p>
     </li>
   )

@@ -86,7 +86,9 @@ export function ActorView({ host, actor }: { readonly host: string; readonly act
 function Facts({ shown: { restarts, mailbox } }: { readonly shown: ActorShown }) {
   return (
     <div class="tiles">
-      <Tile title={`Waiting, of at most ${grouped(mailbox.limit)}`} value={grouped(mailbox.length)} />
+      <Tile title="Waiting" value={grouped(mailbox.length)}>
+        <small>of at most {grouped(mailbox.limit)}</small>
+      </Tile>
       <Tile title="Handled" value={grouped(mailbox.handled)} />
       <Tile title="Refused" value={grouped(mailbox.refused)} />
       <Tile title="Restarts" value={grouped(restarts)} />
@@ -98,7 +100,7 @@ function Contents({ shown: { contents, summary } }: { readonly shown: ActorShown
   return (
     <Card title="State">
       <p class="muted">A part of what the actor holds in memory. Values of users are shown by their size.</p>
-      <pre>{visible(spreadJson(JSON.stringify(summary === undefined ? contents : { summary, contents })))}</pre>
+      <pre class="value">{visible(spreadJson(JSON.stringify(summary === undefined ? contents : { summary, contents })))}</pre>
     </Card>
   )
 }
@@ -113,7 +115,7 @@ function Crashes({ shown: { crashes } }: { readonly shown: ActorShown }) {
             {message !== null && <> on the message {oneLine(message, 60)}</>}: {oneLine(error, 300)}
             {typeof restarter === 'string' && ` (restarted by ${oneLine(restarter, 64)})`}
           </summary>
-          <pre>{visible(stack)}</pre>
+          <pre class="value">{visible(stack)}</pre>
         </details>
       ))}
     </Card>

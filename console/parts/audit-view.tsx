@@ -39,7 +39,11 @@ export function AuditView({ search, children }: { readonly search: string; reado
             <AuditItem key={`${entry.host} ${entry.at} ${entry.act} ${entry.count}`} entry={entry} />
           ))}
         </ol>
-        {more && <p class="muted apart">There are older entries: carillon audit shows them.</p>}
+        {more && (
+          <p class="muted apart">
+            There are older entries: <code>carillon audit</code> shows them.
+          </p>
+        )}
       </Card>
     </>
   )

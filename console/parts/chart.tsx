@@ -25,6 +25,8 @@ const height = 132
 /** Allowed steps of the time axis, in minutes. */
 const minutes = [1, 2, 5, 10, 15, 30, 60]
 const byteSteps = Array.from({ length: 50 }, (_, power) => 2 ** power)
+/** Without steps of 2.5, whose labels would be rounded to wrong values. */
+const roundSteps = Array.from({ length: 16 }, (_, power) => [1, 2, 5].map(step => (step * 10 ** power) / 100)).flat()
 const dashes: readonly (readonly number[])[] = [[], [6, 4], [2, 3]]
 const arrows: Readonly<Record<string, number>> = { ArrowLeft: -1, ArrowRight: 1 }
 
@@ -124,8 +126,8 @@ function optionsOf(target: HTMLElement, { textOf, least }: Measure, lines: reado
         ...axis,
         size: 60,
         space: 24,
-        ...(textOf === bytesText && { incrs: byteSteps }),
-        values: (_plot, values) => values.map(value => textOf(value).replace(/\.0(?!\d)/, ''))
+        incrs: textOf === bytesText ? byteSteps : roundSteps,
+        values: (_plot, values) => values.map(value => textOf(value).replace(/\.0+(?!\d)/, ''))
       }
     ],
     series: [

@@ -13,7 +13,7 @@ interface ConfirmProps {
   /** What will happen, in words. */
   readonly children: ComponentChildren
   readonly isPrimary?: boolean
-  /** Whether the action destroys something. Its dialog then confirms in the colour of failures. */
+  /** Whether the action destroys something. Its buttons then have the colour of failures. */
   readonly isDanger?: boolean
   readonly isDisabled?: boolean
   /** Whether the action changes only data. All other actions require an operator. */
@@ -43,7 +43,7 @@ export function ConfirmButton({
     <>
       <button
         type="button"
-        class={isPrimary ? 'primary' : ''}
+        class={isPrimary ? 'primary' : isDanger ? 'failure' : ''}
         disabled={isDisabled || !isAllowed}
         title={isAllowed ? undefined : 'Only operators may do this'}
         onClick={() => setOpened(++clicks.current)}

@@ -46,8 +46,8 @@ export function JoinPreview({ cluster }: { readonly cluster: ClusterShown }) {
         </p>
       )}
       <p class="muted">
-        A new host joins as soon as it starts. If you start it with --newcomers wait, its join can be staged above: then this page
-        shows the bytes and the time before anything moves.
+        A new host joins as soon as it starts. If you start it with <code>--newcomers wait</code>, its join can be staged above:
+        then this page shows the bytes and the time before anything moves.
       </p>
     </Card>
   )

@@ -10,6 +10,11 @@ export function Badge({ level, children }: { readonly level: Level | 'none'; rea
   return <span class={`badge ${level}`}>{children}</span>
 }
 
+/** A sentence whose flags are set as code, so that no line ends after their dashes. */
+export function WithFlags({ text }: { readonly text: string }) {
+  return <>{text.split(/(?<= )(--[a-z-]+(?: wait)?)/).map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}</>
+}
+
 export function SinceText({ since }: { readonly since: Since }) {
   const nowMs = hostNow()
   return (

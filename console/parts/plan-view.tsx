@@ -74,9 +74,7 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
         {by === 'autoscaler' ? 'The autoscaler made this plan. ' : ''}
         <span class={margin < 0 ? 'failure' : ''}>{marginWords(margin)}</span>
       </p>
-      {waits.slice(0, waitsShown).map(text => (
-        <p key={text}>Waits for {visible(text)}.</p>
-      ))}
+      {waits.length > 0 && <p class="muted">Waiting: {visible(waits.toSorted().slice(0, waitsShown).join('; '))}.</p>}
       <div class="plan">
         <BeforeAndAfter plan={plan} cluster={cluster} moves={moves} />
         <div class="tiles">

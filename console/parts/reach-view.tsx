@@ -47,7 +47,7 @@ export function ReachView({ poll, names, chosen }: ReachProps) {
       <label class="filter apart">
         All connections of
         <select value={chosen} onChange={event => go(hashOf('', { reach: event.currentTarget.value }))}>
-          <option value="">no host</option>
+          <option value="">Choose a host</option>
           <NameOptions names={names} />
         </select>
       </label>

@@ -41,11 +41,11 @@ export function ReplicaTable({ path, hasSiblings }: { readonly path: string; rea
                   <HostName name={replica.host} />
                 </th>
                 <td>
-                  <Holding replica={hasSiblings ? replica : { ...replica, siblings: 1 }} />
+                  <Holding replica={hasSiblings ? replica : { ...replica, siblings: 1 }} agree={value.agree} />
                 </td>
                 <td class="number">{replica.found ? bytesText(replica.bytes) : ''}</td>
                 <td class="wide">
-                  {oneLine(replica.dots.map(([vnode, count]) => `${writerOf(vnode, hosts)} ${count}`).join(', '))}
+                  {oneLine(replica.dots.map(([vnode, count]) => `${writerOf(vnode, hosts)} #${count}`).join(', '))}
                 </td>
                 <td class="wide">{oneLine(replica.digest, 32)}</td>
               </tr>
@@ -72,10 +72,11 @@ function verdictOf({ agree, preference, partition, tombstone_waits: waits }: Exp
   return `${text} The key is in partition ${partition}.${deleted}`
 }
 
-function Holding({ replica: { reached, found, tombstone, siblings, state } }: { readonly replica: ReplicaExplained }) {
+function Holding({ replica, agree }: { readonly replica: ReplicaExplained; readonly agree: boolean }) {
+  const { reached, found, tombstone, siblings, state } = replica
   if (!reached) return <Badge level="bad">{state === 'up' ? 'no answer' : `${state}, no answer`}</Badge>
   if (tombstone) return <Badge level="none">deleted</Badge>
-  if (!found) return <Badge level="warn">nothing</Badge>
+  if (!found) return <Badge level={agree ? 'none' : 'warn'}>nothing</Badge>
   return <Badge level={siblings > 1 ? 'warn' : 'good'}>{siblings > 1 ? `${siblings} values` : 'the value'}</Badge>
 }
 

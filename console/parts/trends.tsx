@@ -48,7 +48,7 @@ export function MeasureTile({ measure: { title, textOf, least, joining, parts, r
     const [value] = joinedFigure(histories, times.slice(-1), reading, joining)
     return typeof value === 'number' ? textOf(value) : '–'
   }
-  const named = Object.entries(parts).map(([name, part]) => `${name} ${now(part)}`)
+  const named = Object.entries(parts).flatMap(([name, part]) => (now(part) === '–' ? [] : `${name} ${now(part)}`))
   return (
     <Tile title={title} value={now(read)}>
       <small>{remark ?? named.slice(0, 2).join(' · ')}</small>

@@ -66,11 +66,11 @@ export interface Scene {
   readonly api: (method: string, path: string, body?: unknown) => Promise<Response>
 }
 
-export type Phase = 'healthy' | 'restricted' | 'frozen' | 'thawed'
+export type Phase = 'healthy' | 'restricted' | 'frozen' | 'thawed' | 'growing'
 
 /**
  * The steps of one area, by phase. `healthy` leaves all hosts up. host-3 is frozen and considered down during `frozen`, and up
- * again in `thawed`. Steps do not rely on those of another area.
+ * again in `thawed`. `growing` comes last, and may add hosts. Steps do not rely on those of another area.
  */
 export type Steps = { readonly [Name in Phase]?: (t: Test, scene: Scene) => Promise<void> }
 

@@ -46,7 +46,7 @@ t.test('the console, followed by what a user sees', { skip: path === undefined &
     for (const steps of phase === 'thawed' ? chosen.toReversed() : chosen)
       await steps[phase]?.(t, { cluster, page, writer, url, open, api })
   }
-  const awaitHeadline = async (name: string): Promise<void> => {
+  const awaitHeadline = async (name: string | RegExp): Promise<void> => {
     await visit(page, 'Overview')
     await page.getByRole('heading', { name }).first().waitFor()
   }
@@ -65,6 +65,7 @@ t.test('the console, followed by what a user sees', { skip: path === undefined &
     await awaitHeadline('All 3 hosts are up')
     await run('thawed')
   }
+  await run('growing')
   if (!isChosen('frame')) return
 
   await t.test('a user logs out → the page asks for a token', async () => {
@@ -108,12 +109,12 @@ t.test('the console, followed by what a user sees', { skip: path === undefined &
   })
 
   await t.test('the host that serves the page freezes → the page names it, and links to another one', async () => {
-    await awaitHeadline('All 3 hosts are up')
+    await awaitHeadline(/^All \d hosts are up/)
     const frozen = cluster.processOf('host-1')!
     frozen.kill('SIGSTOP')
     await page.getByText('host-1 does not answer').waitFor()
     await page.getByRole('alert').getByRole('link', { name: 'host-2' }).waitFor()
     frozen.kill('SIGCONT')
-    await page.getByRole('heading', { name: 'All 3 hosts are up' }).waitFor()
+    await page.getByRole('heading', { name: /^All \d hosts are up/ }).waitFor()
   })
 })

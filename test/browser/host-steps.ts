@@ -11,7 +11,7 @@ export const hostSteps: Steps = {
       await visit(page, 'Overview')
       for (const [name, value] of [
         ['Requests', /^[\d.,]+\/s$/],
-        ['Latency, p99', /^(?:[\d.,]+ ms|–)$/],
+        ['Latency, p99', /^(?:[\d.,]+ m?s|–)$/],
         ['Errors', /^[\d.,]+\/s$/],
         ['Keys', /^(?:≥ )?[1-9]/],
         ['Data on disk', /^[\d.]+ [KMG]iB$/]

@@ -1,7 +1,9 @@
 import type { Page } from 'playwright-core'
 import type { RingShown } from '../../ops/cluster/cluster.ts'
 import type { Explanation } from '../../ops/keys/explain.ts'
-import { type Steps, visit } from './browser-rig.ts'
+import { CarillonProcess } from '../cluster/carillon-process.ts'
+import { temporaryDirectory } from '../cluster/cluster-rig.ts'
+import { type Steps, token, visit } from './browser-rig.ts'
 
 const ringIn = (page: Page) => page.getByRole('region', { name: 'Ring', exact: true })
 
@@ -105,6 +107,49 @@ export const ringSteps: Steps = {
       await visit(page, 'Moves and repair')
       await page.getByText('Too few hosts would remain without host-3').waitFor()
       t.equal(await page.getByRole('button', { name: 'Remove host-3' }).count(), 0)
+    })
+  },
+
+  async growing(t, { cluster, page, writer, api }) {
+    const { httpPort, natsPort, routePort, monitorPort } = cluster.hosts.at(-1)!
+    const flags = {
+      name: 'host-4',
+      data: temporaryDirectory(t),
+      threads: 1,
+      newcomers: 'wait',
+      join: `127.0.0.1:${routePort}`,
+      'http-port': httpPort + 1,
+      'nats-port': natsPort + 1,
+      'route-port': routePort + 1,
+      'monitor-port': monitorPort + 1
+    }
+    const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
+    await new CarillonProcess(t, ['host', ...words], { CARILLON_TOKEN: token }).says(/the host runs/)
+
+    await t.test('a waiting host joins by a plan → the ring shows its moves while they run, and then its partitions', async t => {
+      for (let key = 0; key < 100; key++) await api('PUT', `buckets/moved/keys/${key}`, 'x'.repeat(9_000))
+      await visit(page, 'Moves and repair')
+      await page.getByLabel('Plan a change').selectOption('A waiting host joins')
+      await page.getByRole('button', { name: 'Show its effect' }).click()
+      await page
+        .getByRole('group', { name: 'Data to move' })
+        .getByText(/[KM]iB$/)
+        .waitFor()
+      // At this rate, the join stays unfinished for minutes.
+      t.ok((await api('POST', 'plan/throttle', { bytes_per_second: 2_048 })).ok)
+      await page.getByRole('button', { name: 'Commit the plan' }).click()
+      await page.getByRole('dialog').getByRole('button', { name: 'Commit the plan' }).click()
+      const progress = /^\d+ of \d+ moving replicas copied, [\d.]+ KiB so far/
+      await page.getByRole('region', { name: 'Moving now' }).getByText(progress).waitFor()
+      for (const each of [writer, page]) {
+        await visit(each, 'Overview')
+        await ringIn(each).getByText(progress).waitFor()
+      }
+      await page.getByText('all replicas on 4 hosts').waitFor()
+      t.ok((await api('POST', 'plan/throttle', { bytes_per_second: 0 })).ok)
+      await page.getByRole('row', { name: /^host-4 up / }).waitFor()
+      await ringIn(page).getByRole('progressbar').waitFor({ state: 'detached' })
+      await ringIn(page).getByRole('button', { name: 'host-4' }).waitFor()
     })
   }
 }

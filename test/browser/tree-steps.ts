@@ -20,7 +20,7 @@ export const treeSteps: Steps = {
       await page.getByRole('heading', { name: `.${second} on host-3` }).waitFor()
     })
 
-    await t.test('an actor crashes → the page names it, the message, the reason and its supervisor', async () => {
+    await t.test('an actor crashes → the page names it, the message, the reason and its supervisor', async t => {
       inject(cluster, 'host-2', 'data-0', { kind: 'throw', times: 2 })
       await visit(page, 'Actors')
       // Repair reads records too, but not soon.
@@ -38,7 +38,10 @@ export const treeSteps: Steps = {
         .getByRole('link', { name: /^vnode/ })
         .first()
         .click()
-      await page.getByRole('heading', { name: 'Last crashes' }).waitFor()
+      await page.getByRole('region', { name: 'Last crashes' }).locator('summary').first().click()
+      await page.setViewportSize({ width: 390, height: 844 })
+      t.equal(await page.evaluate('document.documentElement.scrollWidth'), 390, 'the stack fits a phone')
+      await page.setViewportSize({ width: 1_280, height: 900 })
       await page.getByRole('button', { name: 'Watch for 10 s' }).click()
       await page.getByRole('button', { name: /s more/ }).waitFor()
       await page.getByRole('button', { name: 'Suspend for 10 s' }).click()
