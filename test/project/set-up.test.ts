@@ -121,7 +121,7 @@ t.test('lockfile: any Node version that Carillon supports → every package acce
   }
   const refused = Object.entries(packages).flatMap(([path, { version, dev, engines }]) =>
     // Development tools may require later minor versions.
-    (dev === true ? ['20.19.0', '22.13.0', '24.0.0'] : ['20.0.0', '22.0.0', '24.0.0'])
+    (dev === true ? ['20.19.0', '22.13.0', '24.0.0'] : ['20.15.0', '22.2.0', '24.0.0'])
       .filter(node => !satisfies(node, engines?.node ?? '*'))
       .map(node => `${path} ${version} refuses Node ${node}`)
   )
@@ -189,5 +189,5 @@ t.test('node: the version is too old → one sentence says which is needed, exit
   )
   const { status, stderr } = await runScript(join(top, 'old.mjs'), [])
   t.equal(status, 1)
-  t.match(stderr, 'Carillon needs Node 20 or newer')
+  t.match(stderr, 'Carillon needs Node 20.15, or 22.2 or newer')
 })
