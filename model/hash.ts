@@ -48,16 +48,11 @@ export function hash32(bytes: Uint8Array, seed: number, start = 0, end = bytes.l
   let at = start
   let hash: number
   if (length >= 16) {
-    let a = (seed + prime1 + prime2) | 0
-    let b = (seed + prime2) | 0
-    let c = seed | 0
-    let d = (seed - prime1) | 0
-    for (const last = end - 16; at <= last; at += 16) {
-      a = lane(a, wordAt(bytes, at))
-      b = lane(b, wordAt(bytes, at + 4))
-      c = lane(c, wordAt(bytes, at + 8))
-      d = lane(d, wordAt(bytes, at + 12))
-    }
+    at = end - (length & 15)
+    const a = lane((seed + prime1 + prime2) | 0, bytes, start, at)
+    const b = lane((seed + prime2) | 0, bytes, start + 4, at)
+    const c = lane(seed | 0, bytes, start + 8, at)
+    const d = lane((seed - prime1) | 0, bytes, start + 12, at)
     hash = (rotate(a, 1) + rotate(b, 7) + rotate(c, 12) + rotate(d, 18)) | 0
   } else {
     hash = (seed + prime5) | 0
@@ -100,8 +95,11 @@ export function wordAt(bytes: Uint8Array, at: number): number {
   return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
 }
 
-function lane(accumulator: number, input: number): number {
-  return Math.imul(rotate((accumulator + Math.imul(input, prime2)) | 0, 13), prime1)
+/** Adds every fourth word. One loop for all four lanes would exceed what hosts let V8 inline, and make calls for each word. */
+function lane(first: number, bytes: Uint8Array, start: number, end: number): number {
+  let sum = first | 0
+  for (let at = start; at < end; at += 16) sum = Math.imul(rotate((sum + Math.imul(wordAt(bytes, at), prime2)) | 0, 13), prime1)
+  return sum
 }
 
 function rotate(value: number, bits: number): number {
