@@ -54,9 +54,9 @@ export const limits = Object.freeze({
   transferRunsMax: 8,
   /** Frames that a host requests from one data thread at once. */
   transferReadsMax: 2,
-  /** A frame ends with the record that reaches either limit. Each frame wakes several threads, so small ones cost more. */
+  /** A frame ends with the record that reaches either limit. Small frames cost more CPU, and large ones delay requests. */
   framePairsMax: 2_048,
-  frameBytes: 896 * 1024,
+  frameBytes: 320 * 1024,
   replicasMax: 16,
   partitionsMin: 8,
   partitionsMax: 65_536,

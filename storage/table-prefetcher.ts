@@ -43,7 +43,7 @@ const scansColdMs = 2_000
 /** Node's thread pool also writes the logs and the table, so prefetches leave two of its threads alone. */
 const poolThreads = (Number(process.env['UV_THREADPOOL_SIZE']) || 4) - 2
 /** How much of the file is read in order for each page that a scan had to wait for, and in which pieces. */
-const sweepBytesPerFault = 32 * 1024
+const sweepBytesPerFault = 512 * 1024
 const sweepPieceBytes = 256 * 1024
 
 /**
