@@ -86,15 +86,17 @@ export function StageForm({ cluster, change: first, host: firstHost, hasPlan }: 
         )}
         <button disabled={isBusy || (needsComer && waiting.length === 0)}>{isBusy ? 'Please wait …' : 'Show its effect'}</button>
       </div>
-      {needsComer && waiting.length === 0 ? (
-        <p>
-          No host is waiting. Start the new one with <code>--newcomers wait</code> and <code>--join</code>, then come back.
-        </p>
-      ) : (
-        <p class="muted">Nothing moves until you commit the plan.</p>
-      )}
+      {needsComer && waiting.length === 0 ? <NoneWaiting /> : <p class="muted">Nothing moves until you commit the plan.</p>}
       <Failure text={failure} />
     </form>
+  )
+}
+
+function NoneWaiting() {
+  return (
+    <p>
+      No host is waiting. Start the new one with <code>--newcomers wait</code> and <code>--join</code>, then come back.
+    </p>
   )
 }
 
