@@ -47,6 +47,8 @@ class Locker implements Pick<ClaimPorts, 'clock' | 'random' | 'ask'> {
   /** What to do when a timer fires or a reply arrives, by id. */
   readonly #calls = new Map<number, (reply: ClaimReply) => void>()
   #id = 0
+  /** Whether the client was paused, and has had no turn since. */
+  isStalled = false
 
   constructor(args: LockerArguments, context: LockerContext) {
     this.args = args
@@ -76,6 +78,7 @@ class Locker implements Pick<ClaimPorts, 'clock' | 'random' | 'ask'> {
   }
 
   call(id: number, reply: ClaimReply): void {
+    this.isStalled = false
     const run = this.#calls.get(id)
     this.#calls.delete(id)
     run?.(reply)
@@ -111,6 +114,7 @@ export class LockCrew {
   readonly #latest = new Map<Key, { readonly name: string; readonly fence: number; readonly isHeld: () => boolean }>()
   /** Locks whose last claim has not succeeded yet. */
   readonly #unfreed = new Set<Key>()
+  readonly #clients = new Map<string, Locker>()
   #claims = 0
 
   constructor(cluster: SimulatedCluster) {
@@ -158,6 +162,7 @@ export class LockCrew {
 
   #claim(client: Locker, name: string, key: Key, ttlSeconds: number, waitMs: number, holdMs: number): void {
     const host = this.#cluster.simulation.host(name)
+    this.#clients.set(name, client)
     let isHeld = false
     const holder = Buffer.from(`"${name}:${++this.#claims}"`)
     const claim: LockClaim = new LockClaim(
@@ -170,7 +175,7 @@ export class LockCrew {
         onHeld: fence => {
           isHeld = true
           // A paused client cannot abort its signal, but it has to find the lock lost when it continues.
-          this.#taken(key, name, fence, () => isHeld && !(host.isPaused && claim.isOverdue))
+          this.#taken(key, name, fence, () => isHeld && !((host.isPaused || client.isStalled) && claim.isOverdue))
           client.clock.after(holdMs, () => ((isHeld = false), claim.end()))
         },
         onEnded: () => {
@@ -198,7 +203,9 @@ export class LockCrew {
     const name = `l${1 + dice.below(clients)}`
     const kind = dice.below(3)
     const links = kind === 0 ? [] : hosts().map(host => (kind === 1 ? ([name, host] as const) : ([host, name] as const)))
+    const client = this.#clients.get(name)
     if (kind === 0) simulation.host(name).pause()
+    if (kind === 0 && client !== undefined) client.isStalled = true
     for (const [from, to] of links) network.cut(from, to)
     simulation.at(Math.min(untilMs, clock.now() + troubleMsMax * dice.next() ** 2), () => {
       if (kind === 0) simulation.host(name).resume()
