@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import type { Page } from 'playwright-core'
 import type { RingShown } from '../../ops/cluster/cluster.ts'
 import type { Explanation } from '../../ops/keys/explain.ts'
@@ -127,7 +128,7 @@ export const ringSteps: Steps = {
     await new CarillonProcess(t, ['host', ...words], { CARILLON_TOKEN: token }).says(/the host runs/)
 
     await t.test('a waiting host joins by a plan → the ring shows its moves while they run, and then its partitions', async t => {
-      for (let key = 0; key < 100; key++) await api('PUT', `buckets/moved/keys/${key}`, 'x'.repeat(9_000))
+      for (let key = 0; key < 100; key++) await api('PUT', `buckets/moved/keys/${key}`, randomBytes(6_000).toString('base64'))
       await visit(page, 'Moves and repair')
       await page.getByLabel('Plan a change').selectOption('A waiting host joins')
       await page.getByRole('button', { name: 'Show its effect' }).click()
