@@ -33,9 +33,8 @@ export async function build(top = root) {
   mkdirSync(out, { recursive: true })
   for (const folder of sourceFolders(top)) removeStale(join(out, folder), join(top, folder))
   // Imported on demand: this file is loaded before packages are installed.
-  const { bundleConsole, bundleThreads, compileThreads } = await import('./bundle.mjs')
+  const { bundleConsole, bundleThreads } = await import('./bundle.mjs')
   await Promise.all([bundleThreads(out), bundleConsole(join(top, consoleFolder), out)])
-  await compileThreads(out)
   writeFileSync(join(out, stampName), before)
 }
 

@@ -5,8 +5,6 @@ import { readFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { setFlagsFromString } from 'node:v8'
-import { Script } from 'node:vm'
 import { brotliCompressSync } from 'node:zlib'
 import { build, transform } from 'esbuild'
 
@@ -106,53 +104,6 @@ export async function bundleThreads(out, { mapsToSources = false } = {}) {
   })
   for (const name of programs.filter(name => name !== testHost))
     writeFileSync(join(outdir, `${name}.js`), `import '../named-stacks.js'\nexport * from './${name}-modules.js'\n`)
-}
-
-/** Packages that load files of their own, or that a start does not need. */
-const separatePackages = [
-  ...['lmdb', 'piscina', 'prom-client', 'yaml', 'light-my-request', '@opentelemetry/api'],
-  ...['ajv-compiler', 'cors', 'fast-json-stringify-compiler', 'swagger', 'swagger-ui'].map(name => `@fastify/${name}`)
-]
-
-/** Runs a script with its bytecode. V8 compiles it again if the bytecode is of another version, or was made with other flags. */
-const loaderOf = name => `const { readFileSync } = require('node:fs')
-const path = require('node:path').join(__dirname, '${name}.js')
-const url = require('node:url').pathToFileURL(path).href
-const options = { filename: url, cachedData: readFileSync(path + '.bytecode') }
-new (require('node:vm').Script)(readFileSync(path, 'latin1'), options).runInThisContext()(require, module, url)
-options.cachedData = undefined
-`
-
-/**
- * Makes one script for each thread of a host, with the packages that it needs, and compiles it to bytecode. This is too large for
- * the package, whose hosts use the bundles. Call it after `bundleThreads`.
- */
-export async function compileThreads(out) {
-  const outdir = join(out, 'deploy', 'bundles')
-  const programs = threads.filter(name => name !== 'embedded-thread' && existsSync(join(out, 'deploy', `${name}.js`)))
-  for (const name of programs) {
-    const outfile = join(outdir, `${name}-script.js`)
-    await build({
-      ...bundling,
-      stdin: { contents: `import './named-stacks.js'; export * from './${name}.js'`, resolveDir: join(out, 'deploy') },
-      outfile,
-      format: 'cjs',
-      external: name === 'api-thread' ? separatePackages : [...separatePackages, 'fastify'],
-      supported: { 'dynamic-import': false },
-      define: { 'import.meta.url': 'scriptUrl' },
-      banner: { js: "(function(require,module,scriptUrl){'use strict';" },
-      footer: { js: '})' },
-      legalComments: 'none',
-      plugins: [ownModules(outdir, false), importedGlobals]
-    })
-    // V8 would leave each function to its first call. The bytecode records the flags, so they are restored first.
-    setFlagsFromString('--no-lazy')
-    // The bytecode keeps this name, also if the checkout moves. `positionInModule` knows it.
-    const script = new Script(readFileSync(outfile, 'latin1'), { filename: `file:///deploy/bundles/${basename(outfile)}` })
-    setFlagsFromString('--lazy')
-    writeFileSync(`${outfile}.bytecode`, script.createCachedData())
-    writeFileSync(join(outdir, `${name}.cjs`), loaderOf(`${name}-script`))
-  }
 }
 
 /** A relative path of a module in an import or a URL. Declarations name each other by `.ts`. */

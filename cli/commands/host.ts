@@ -45,9 +45,8 @@ export function define(command: Command, terminal: Terminal): void {
 }
 
 /** The host's main thread has a bundle like the others. It holds its own copy of each class. */
-async function hostModule(): Promise<typeof MainThread> {
-  const loaded = await import(moduleOf('host').href)
-  return loaded.default ?? loaded
+function hostModule(): Promise<typeof MainThread> {
+  return import(moduleOf('host').href)
 }
 
 function startFailure(name: string, error: HostStartError): CommandFailure {

@@ -78,8 +78,8 @@ export function bucketDefaultsOf(host: HostSettings) {
   return { ...bucketDefaults, n: replicas, r: readQuorum, w: writeQuorum, resolver, durability }
 }
 
-/** The thread's compiled script or its bundle, if the build made one: see scripts/bundle.mjs. */
+/** The thread's bundle, if the build made one: see scripts/bundle.mjs. */
 export function moduleOf(thread: string): URL {
-  const built = ['cjs', 'js'].map(ending => new URL(`../bundles/${thread}.${ending}`, import.meta.url))
-  return built.find(url => existsSync(url)) ?? new URL(`../${thread}.js`, import.meta.url)
+  const bundle = new URL(`../bundles/${thread}.js`, import.meta.url)
+  return existsSync(bundle) ? bundle : new URL(`../${thread}.js`, import.meta.url)
 }

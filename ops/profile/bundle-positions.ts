@@ -21,10 +21,8 @@ const closeTraceHead = 'Error: close trace'
 const maps = new Map<string, SourceMap | undefined>()
 
 /** @returns undefined for code that is not in a bundle of this package */
-export function positionInModule(named: string, line: number, column: number): ModulePosition | undefined {
-  if (!named.includes('/deploy/bundles/')) return undefined
-  // A compiled script does not know where the build is.
-  const url = named.startsWith('file:///deploy/') ? new URL(`../..${named.slice('file://'.length)}`, import.meta.url).href : named
+export function positionInModule(url: string, line: number, column: number): ModulePosition | undefined {
+  if (!url.includes('/deploy/bundles/')) return undefined
   const entry = mapOf(url)?.findEntry(line, column)
   if (entry === undefined || !('originalSource' in entry)) return undefined
   return { url: new URL(entry.originalSource, url).href, line: entry.originalLine, column: entry.originalColumn }

@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { connect } from 'nats'
@@ -58,12 +57,4 @@ t.test('a NATS connection closes → the traces that the library takes need no s
   Error.prepareStackTrace = before
   await closed
   t.same(traces, [`Error: close trace\n    at ${frame}`])
-})
-
-t.test('the script of a thread → a new process accepts its bytecode', async t => {
-  const path = fileURLToPath(new URL('system-thread-script.js', bundles))
-  const program = `const [path] = process.argv.slice(1)
-    const cachedData = fs.readFileSync(path + '.bytecode')
-    String(new vm.Script(fs.readFileSync(path, 'latin1'), { cachedData }).cachedDataRejected)`
-  t.equal(execFileSync(process.execPath, ['-p', program, path], { encoding: 'utf8', env: {} }), 'false\n')
 })
