@@ -18,6 +18,7 @@ import { silentLog } from '../runtime/log.ts'
 import { silentMetrics } from '../runtime/metrics.ts'
 import { SeededRandom } from '../runtime/random.ts'
 import { type HostClock, VirtualClock } from '../runtime/virtual-clock.ts'
+import { watchCrashes } from './crash-watch.ts'
 
 export interface MembershipOptions {
   readonly seed: number
@@ -176,7 +177,7 @@ export class MembershipCluster {
       log: this.#options.log?.(name) ?? silentLog,
       metrics: silentMetrics,
       incarnationBase: host.lives * 1_000_000,
-      onCrash: report => this.crashes.push(report)
+      onCrash: watchCrashes(this.clock, this.crashes)
     })
     host.running = { clock, bus }
     host.tells = message => {

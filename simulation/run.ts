@@ -1,6 +1,7 @@
 import type { RingView } from '../actors/ring/ring-view.ts'
 import type { WorkMessage } from '../actors/repair/work-protocol.ts'
 import { addressOf, threadAddressOf } from '../bus/bus.ts'
+import { BrokenInvariant } from '../model/assertion.ts'
 import type { Key } from '../model/key.ts'
 import { playCalmPhase } from './calm-phase.ts'
 import { ClearCrew } from './clear-crew.ts'
@@ -140,8 +141,8 @@ class Run {
     try {
       healedMs = this.#play()
     } catch (error) {
-      if (!(error instanceof NeverRests)) throw error
-      this.#check.report('it comes to rest', undefined, error.message)
+      if (!(error instanceof NeverRests || error instanceof BrokenInvariant)) throw error
+      this.#check.report(error instanceof NeverRests ? 'it comes to rest' : 'assertions hold', undefined, error.message)
     }
     return this.#outcome(healedMs)
   }

@@ -3,6 +3,7 @@ import { type LinkWeather, MemoryNetwork } from '../bus/memory-bus.ts'
 import type { CrashReport } from '../runtime/crash.ts'
 import { SeededRandom } from '../runtime/random.ts'
 import { VirtualClock } from '../runtime/virtual-clock.ts'
+import { watchCrashes } from './crash-watch.ts'
 import { SimulatedHost } from './simulated-host.ts'
 import { TraceHash } from './trace-hash.ts'
 import type { SeenMessage, Watcher } from './watched-system.ts'
@@ -21,7 +22,6 @@ export interface WorldOptions {
   readonly encode?: boolean
 }
 
-const crashesMax = 1_000
 /** A hundred times what busy clusters need. A thread that handles more in a second of virtual time would never stop. */
 const eventsPerSecondMax = 1_000_000
 const secondMs = 1_000
@@ -44,6 +44,7 @@ export class Simulation {
   readonly crashes: CrashReport[] = []
   readonly hosts = new Map<string, SimulatedHost>()
   readonly #watcher: Watcher = { trace: new TraceHash(), onMessage: undefined }
+  readonly #crashed = watchCrashes(this.clock, this.crashes)
   #retired = 0
 
   constructor(options: WorldOptions) {
@@ -69,7 +70,7 @@ export class Simulation {
         network: this.network,
         random: this.random,
         watcher: this.#watcher,
-        crashed: report => void (this.crashes.length < crashesMax && this.crashes.push(report)),
+        crashed: this.#crashed,
         retired: handled => void (this.#retired += handled)
       })
       this.hosts.set(name, host)

@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import type { Message } from '../../bus/bus.ts'
 import { addressOf, threadAddressOf } from '../../bus/bus.ts'
+import { assert, costlyAssertions } from '../../model/assertion.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { NeverRests, Simulation, type WorldOptions } from '../../simulation/index.ts'
 import { rootTree } from './root-tree.ts'
@@ -155,3 +156,14 @@ t.test('examples/simulated-actors → prints the same in each run, as docs/runti
   t.equal(await run(), printed)
   t.ok(readFileSync('docs/runtime.md', 'utf8').includes(printed), 'the document shows what it prints')
 })
+
+t.test(
+  'simulation: an actor breaks a costly invariant → the run ends, although a supervisor would restart the actor',
+  async t => {
+    const simulation = new Simulation({ seed: 1 })
+    const receive = (): void => assert(!costlyAssertions.areOn, 'the books balance')
+    const tree = rootTree({ type: 'actor', name: 'clerk', behaviour: { ...journal, receive }, args: [] })
+    simulation.host('a').thread('main', { tree })
+    t.throws(() => simulation.run(1_000), { name: 'BrokenInvariant', message: /clerk crashed: .*the books balance/ })
+  }
+)
