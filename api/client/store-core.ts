@@ -21,7 +21,7 @@ import {
 import { type Fault, fault } from '../../model/fault.ts'
 import { positionOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import type { Clock } from '../../runtime/clock.ts'
+import { type Clock, pause } from '../../runtime/clock.ts'
 import { bytesType } from '../json-value.ts'
 import { type AttemptFigures, Attempts, type AttemptsOptions } from './attempts.ts'
 import type { ClientSpan } from './client-spans.ts'
@@ -110,6 +110,15 @@ export class StoreCore implements Receiver {
   /** Milliseconds since 1970, by this machine's clock. */
   wallMs(): number {
     return this.#clock.wallMs()
+  }
+
+  /** Monotonic milliseconds. Operations take their time from here, so that they also run in a simulation. */
+  now(): number {
+    return this.#clock.now()
+  }
+
+  pause(ms: number): Promise<void> {
+    return pause(this.#clock, ms)
   }
 
   /** Uses this ring for routing from now on. */

@@ -74,7 +74,7 @@ export async function testStore(options: TestStoreOptions = {}): Promise<TestSto
   const ports: StorePorts = {
     ...local,
     clock: time.program,
-    pause: ms => core.awaited(pause(time.program, ms)),
+    pause: ms => core.pause(ms),
     admin: (name, request, timeoutMs) => core.administered(local.admin(name, request, timeoutMs)),
     close: () => local.close().finally(() => time.close())
   }
@@ -112,6 +112,11 @@ class TestCore extends StoreCore {
       this.#calls--
       this.#time.wake()
     })
+  }
+
+  /** Unlike the host's timers, the program's also fire after a close. */
+  override pause(ms: number): Promise<void> {
+    return this.awaited(pause(this.#time.program, ms))
   }
 
   /** An admin request may wait in real time, for a module to load. An advance must not take it past its deadline. */

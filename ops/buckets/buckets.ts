@@ -1,4 +1,3 @@
-import { setTimeout as wait } from 'node:timers/promises'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { type RingKeeperReply, ringKeeperOf } from '../../actors/membership/ring-keeper-protocol.ts'
 import {
@@ -140,11 +139,11 @@ export class BucketAdmin {
 
   /** The bucket after a change. With little data a change of n takes moments, so it is worth waiting for. */
   async #shownAfter(bucket: string, hosts: readonly HostView[]): Promise<BucketShown> {
-    const untilMs = hosts.every(({ state }) => state === 'up') ? performance.now() + spreadMsMax : 0
+    const untilMs = hosts.every(({ state }) => state === 'up') ? this.#core.now() + spreadMsMax : 0
     for (;;) {
       const shown = await this.properties(bucket)
-      if (shown.resizing === undefined || performance.now() >= untilMs) return shown
-      await wait(spreadPauseMs)
+      if (shown.resizing === undefined || this.#core.now() >= untilMs) return shown
+      await this.#core.pause(spreadPauseMs)
     }
   }
 
@@ -165,7 +164,7 @@ export class BucketAdmin {
    * @throws {StoreError} a host has not confirmed that the bucket is consistent
    */
   async #waitUntilKnown(bucket: string, { type, writes }: Partial<BucketProperties>, hosts: readonly HostView[]): Promise<void> {
-    const untilMs = performance.now() + spreadMsMax
+    const untilMs = this.#core.now() + spreadMsMax
     const unconfirmed = new Set(hosts)
     const isConsistent = type === 'consistent'
     const isKnownBy = async (host: HostView): Promise<boolean> => {
@@ -176,9 +175,9 @@ export class BucketAdmin {
       return known.type === (type ?? known.type) && known.writes === (writes ?? known.writes)
     }
     const waitFor = async (host: HostView): Promise<void> => {
-      while (performance.now() < untilMs) {
+      while (this.#core.now() < untilMs) {
         if (await isKnownBy(host).catch(() => !isConsistent)) return void unconfirmed.delete(host)
-        await wait(spreadPauseMs)
+        await this.#core.pause(spreadPauseMs)
       }
     }
     await Promise.all(hosts.filter(isReachable).map(waitFor))

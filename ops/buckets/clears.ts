@@ -1,4 +1,3 @@
-import { setTimeout as wait } from 'node:timers/promises'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { clearPauseMs, type ClearProgress, clearStep, isCleared, noProgress } from '../../actors/repair/clear-progress.ts'
 import { clearPasses, type ClearReply, clearStepMsMax } from '../../actors/repair/clearer-protocol.ts'
@@ -59,7 +58,7 @@ export class ClearAdmin {
     const about = `${isDrop ? 'drop' : 'clear'} ${keyBase64Of(keys)}`
     let progress = cursor === undefined || cursor === '' ? noProgress : progressOf(cursor, about)
     for (;;) {
-      if (progress.failures > 0) await wait(clearPauseMs)
+      if (progress.failures > 0) await this.#core.pause(clearPauseMs)
       const step = valid(clearStep(progress, { keys, isDrop }, await this.#describe()))
       if (this.#core.isClosed || isAwaited?.() === false) throw errorOf(abandoned)
       if (step.removesProperties === true) await this.#removeProperties(bucket)

@@ -77,7 +77,7 @@ export async function listKeys(core: StoreCore, query: KeysQuery): Promise<KeysP
   const pairs: { key: Buffer; siblings: Uint8Array }[] = []
   let { partition, after, unanswered } = start
   let bytes = 0
-  const untilMs = performance.now() + pageTimeMsOf(query)
+  const untilMs = core.now() + pageTimeMsOf(query)
   const pages = new PartitionPages(core, query)
   const window = new Map<number, Promise<PartitionPage>>()
   let lastUnanswered = -1
@@ -96,7 +96,7 @@ export async function listKeys(core: StoreCore, query: KeysQuery): Promise<KeysP
       }
     }
     const hasAdvanced = partition !== start.partition || after !== start.after
-    if (hasAdvanced && performance.now() > untilMs) return pageUpTo({ partition, after, unanswered })
+    if (hasAdvanced && core.now() > untilMs) return pageUpTo({ partition, after, unanswered })
     const page = await window.get(partition)!
     window.delete(partition)
     let isPartitionDone = page.next === undefined

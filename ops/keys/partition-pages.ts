@@ -1,4 +1,3 @@
-import { setTimeout as wait } from 'node:timers/promises'
 import { type HostView, isReachable, ownersOf, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import type { Page, VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo } from '../../bus/bus.ts'
@@ -61,7 +60,7 @@ export class PartitionPages {
   async page(partition: number, after: Key, pairsMax: number): Promise<PartitionPage> {
     const { values, replicas, quorum = false } = this.#terms
     const scan: Scan = { kind: 'scan', after, pairsMax, keysOnly: !values }
-    const untilMs = performance.now() + this.#retryMs
+    const untilMs = this.#core.now() + this.#retryMs
     const pages = new Map<string, Page>()
     const whole = (): number => [...pages.values()].filter(({ corrupt }) => corrupt === 0).length
     for (let roundMs = replicaTimeoutMs; ; roundMs *= 2) {
@@ -69,7 +68,7 @@ export class PartitionPages {
       const owners = ownersOf(view, partition, replicas ?? view.replicas)
       const open = owners.filter(host => isReachable(host) && !pages.has(host.name))
       const ask = async (host: HostView): Promise<void> => {
-        const leftMs = Math.max(retryPauseMs, Math.ceil(untilMs - performance.now()))
+        const leftMs = Math.max(retryPauseMs, Math.ceil(untilMs - this.#core.now()))
         const page = await this.#ask(host, partition, scan, Math.min(roundMs, leftMs))
         if (page !== undefined) pages.set(host.name, page)
       }
@@ -77,9 +76,9 @@ export class PartitionPages {
       else for (const host of this.#inTurn(open)) if (whole() === 0) await ask(host)
       const isAnswered = quorum ? whole() >= quorumOf(owners.length) : pages.size > 0
       const mayAnswer = owners.some(host => !pages.has(host.name) && (isReachable(host) || host.state === 'suspect'))
-      if (isAnswered || !mayAnswer || this.#core.isClosed || performance.now() + retryPauseMs >= untilMs)
+      if (isAnswered || !mayAnswer || this.#core.isClosed || this.#core.now() + retryPauseMs >= untilMs)
         return { isAnswered, ...joined([...pages.values()]) }
-      await wait(retryPauseMs)
+      await this.#core.pause(retryPauseMs)
     }
   }
 
