@@ -1,10 +1,14 @@
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
+import { hostsOfAll } from '../../actors/ring/ring-view.ts'
 import type { BucketProperties, PropertyChanges } from '../../model/bucket-properties.ts'
 import { decodeContext, join, type CausalContext } from '../../model/causal-context.ts'
 import { fault, isFault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { live } from '../../model/siblings.ts'
+import { decodeSiblings } from '../../model/siblings-codec.ts'
+import { wireOfAll, wireOfEveryday } from '../../model/wire-version.ts'
 import type { AdminReply } from '../../ops/operations.ts'
 import { bytesType } from '../json-value.ts'
 import { abortable, type AbortOptions, abortableWrite, type CallOptions, checkAbort, signalOf } from './abort.ts'
@@ -18,6 +22,7 @@ import { foundOf, readingOf, storedOf, valueOf, type Found, type Reading, type S
 import { checkListing, type Entry, listedEntries } from './listed-keys.ts'
 import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
 import { type MergeTrial, pagesOf, type TrialOptions, trialOf, trialPageKeys } from './merge-trial.ts'
+import { mergedTtl } from './merged-expiry.ts'
 import {
   checkNames,
   flag,
@@ -90,7 +95,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const got = await this.#ask(name, options)
     const found = this.#found(name, got, readingOf(got, this.#ports.wallMs()))
     const isMergeable = found !== undefined && found.siblings.length > 1 && this.#ports.resolvers.isAny
-    return isMergeable ? this.#merged(key, found, options) : found
+    return isMergeable ? this.#merged(key, got, found, options) : found
   }
 
   /** Whether the key has a value. It costs as much as `get`, but decodes nothing. @throws {StoreError} */
@@ -266,7 +271,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       return bytes
     }
     for await (const keys of pagesOf(this.keys({ prefix, signal }), trialPageKeys)) {
-      const all = await together(keys, inFlightMax, async key => ({ key, found: await this.#siblings(key, { signal }) }))
+      const all = await together(keys, inFlightMax, async key => ({ key, ...(await this.#siblings(key, { signal })) }))
       for (const { key, found } of all) {
         if (found === undefined || found.siblings.length < 2) continue
         checkAbort(signal)
@@ -397,17 +402,29 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   }
 
   /** Reads concurrent values without resolving them. A coordinator merges the replicas, so that the ETag covers all of them. */
-  async #siblings(key: StoreKey, options?: ReadOptions): Promise<Found<T> | undefined> {
+  async #siblings(key: StoreKey, options?: ReadOptions): Promise<{ got: Got; found: Found<T> | undefined }> {
     const name = keyIn(this.name, key)
     const got = await this.#ask(name, { ...options, receipt: true })
     const receipt = options?.receipt === true ? got.receipt : undefined
-    return this.#found(name, { ...got, receipt }, readingOf(got, this.#ports.wallMs()))
+    return { got, found: this.#found(name, { ...got, receipt }, readingOf(got, this.#ports.wallMs())) }
   }
 
-  #merged(key: StoreKey, found: Found<T>, options: ReadOptions | undefined): Promise<Found<T> | undefined> {
+  #merged(key: StoreKey, got: Got, found: Found<T>, options: ReadOptions | undefined): Promise<Found<T> | undefined> {
     const { timeoutMs } = options ?? {}
-    const write = (value: T, { context, etag }: Found<T>) => this.put(key, value, { context, ifMatch: etag, timeoutMs })
-    const read = () => this.#siblings(key, { ...options, signal: undefined })
+    let record = got.siblings
+    const write = async (value: T, { context, etag, siblings }: Found<T>) => {
+      const ttl = mergedTtl(siblings, live(decodeSiblings(record)), this.#ports.wallMs())
+      const { view } = this.#ports.core
+      const knowsKeep = view === undefined || wireOfAll(hostsOfAll(view)) >= wireOfEveryday
+      if (ttl === undefined || (ttl !== 0 && !knowsKeep)) return false
+      await this.put(key, value, { context, ifMatch: etag, ttl, timeoutMs })
+      return true
+    }
+    const read = async () => {
+      const again = await this.#siblings(key, { ...options, signal: undefined })
+      record = again.got.siblings
+      return again.found
+    }
     return abortable(options ?? {}, () => this.#ports.resolvers.merge({ bucket: this.name, key, write, read }, found))
   }
 

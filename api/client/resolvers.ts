@@ -2,6 +2,7 @@ import { resolverNameFault } from '../../model/bucket-properties.ts'
 import { errorOf, type StoreError } from './errors.ts'
 import type { Found } from './found.ts'
 import { checkSource, MergeCalls, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
+import { mergedVersion } from './merged-expiry.ts'
 import { bad, checkNames, wholeNumber } from './operation-options.ts'
 import type { StoreKey } from './store-key.ts'
 
@@ -37,8 +38,8 @@ export interface Resolver {
 export interface MergedKey<T> {
   readonly bucket: string
   readonly key: StoreKey
-  /** Replaces exactly what was found. */
-  write(value: T, found: Found<T>): Promise<unknown>
+  /** Replaces exactly what was last read. @returns false if that would change an expiry, so nothing was written */
+  write(value: T, found: Found<T>): Promise<boolean>
   read(): Promise<Found<T> | undefined>
 }
 
@@ -97,8 +98,8 @@ export class Resolvers {
       try {
         const value = (await this.calls.call(resolver.source, values, resolver.timeoutMs)) as T
         const isWritten = await this.#write(target, value, found)
-        // Too few hosts can take the write: the next read merges again.
-        if (!isWritten) return { ...found, value, siblings: [{ ...found.siblings[0]!, value }] }
+        // The next read merges again.
+        if (!isWritten) return { ...found, value, siblings: [mergedVersion(value, found.siblings)] }
       } catch (error) {
         this.failed++
         resolver.onFailure?.({ resolver: resolver.name, bucket: target.bucket, key: target.key, error: error as Error })
@@ -109,10 +110,10 @@ export class Resolvers {
     return found
   }
 
-  /** @returns false if the cluster could not store it now @throws {StoreError} the value cannot be stored */
+  /** @returns false if the values stay apart for now @throws {StoreError} the value cannot be stored */
   async #write<T>(target: MergedKey<T>, value: T, found: Found<T>): Promise<boolean> {
     try {
-      await target.write(value, found)
+      if (!(await target.write(value, found))) return false
       this.merged++
       return true
     } catch (error) {
