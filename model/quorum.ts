@@ -181,3 +181,8 @@ export function strength(r: number, w: number, n: number, sloppy: boolean): 'str
   if (r + w <= n) return 'weak'
   return sloppy ? 'sloppy' : 'strong'
 }
+
+/** The guarantee of a request with two steps. */
+export function weakerOf(a: ReturnType<typeof strength>, b: ReturnType<typeof strength>): ReturnType<typeof strength> {
+  return a === 'strong' || b === 'weak' ? b : a
+}

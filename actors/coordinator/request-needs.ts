@@ -1,7 +1,8 @@
 import { fault, type Fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
-import { type QuorumAsked, type QuorumNeeds, quorumOf, resolveQuorum } from '../../model/quorum.ts'
+import { type QuorumAsked, type QuorumNeeds, quorumOf, resolveQuorum, strength } from '../../model/quorum.ts'
 import type { RingView } from '../ring/ring-view.ts'
+import type { Strength } from './coordinator-protocol.ts'
 import { type CoordinatorContext, quorumFault, type Route, type Taken } from './coordinator-state.ts'
 import { type GroupNeeds, ReplicaSlots } from './replica-slots.ts'
 
@@ -43,9 +44,14 @@ function foundingFault(kind: string, needed: number, { hosts, foundingHosts = 0 
   return fault('quorum_unavailable', detail, { needed, answered: 0, outcome: 'refused' })
 }
 
-/** What a read or write of the request asks for. A read before a write follows only its level. */
+/** What a read or write of the request asks for. A read before a write follows its level, and needs as many owners. */
 export function askedOf({ kind, options }: Taken['request'], step: 'read' | 'write'): QuorumAsked {
-  return step === 'read' && kind !== 'get' ? { level: options.level } : options
+  return step === 'read' && kind !== 'get' ? { level: options.level, primaries: options.primaries } : options
+}
+
+/** The guarantee of a read that needed so many answers. */
+export function readStrengthOf({ set, properties }: Route, needed: number, isStrict: boolean): Strength {
+  return strength(needed, properties.w || quorumOf(set.present), set.present, !isStrict)
 }
 
 /** The slots for one read or write of a request. @param id of the operation */

@@ -63,3 +63,21 @@ t.test('D3: a host joins one of two datacenters → the ring of the other does n
   for (const key of keys) t.same(rig.client.values('h5', key), [key])
   t.same(crashesOf(rig.cluster), [])
 })
+
+t.test(
+  'each_quorum: a delete of a key that only the other datacenter has → refused while that is cut off, then done',
+  async t => {
+    const rig = datacenters({ seed: 5, isRepairing: false })
+    const key = keysNamed(1)[0]!
+    const each = { level: 'each_quorum' } as const
+    rig.cut()
+    rig.run(30_000)
+    rig.client.put('h4', key, 'there')
+    t.match(rig.client.delete('h1', key, each), { fault: { code: 'quorum_unavailable', outcome: 'refused' } })
+    rig.reconnect()
+    rig.run(30_000)
+    t.same([rig.client.values('h1', key), rig.client.values('h4', key)], [[], ['there']])
+    t.match(rig.client.delete('h1', key, each), { strength: 'strong' })
+    t.same(rig.client.values('h4', key), [])
+  }
+)

@@ -168,6 +168,64 @@ t.test('touch: siblings → all are renewed, and a context from before still rep
   t.same(values(key), ['merged'])
 })
 
+t.test('keep: the value expires after it was read, in every kind of bucket → refused, also once it is erased', async t => {
+  const { cluster, client, write, set, values, wait } = rig({ seed: 5, hosts: 3 })
+  const keep = (key: Key, value: string) => {
+    const read = client.get('h1', key)
+    const context = read?.kind === 'got' && read.siblings.length > 0 ? contextOfBytes(read.siblings) : undefined
+    return () => write('h2', key, value, { context, ttlSeconds: keepTtl })
+  }
+  for (const [bucket, [properties, first, second]] of Object.entries(buckets)) {
+    client.setBucket(bucket, properties)
+    const key = keyOfText(bucket, 'k')
+    set('h1', key, first, 1)
+    const late = keep(key, second)
+    for (const ms of [1_100, 15_000]) {
+      wait(ms)
+      t.match(late(), { fault: { code: 'precondition_failed', outcome: 'refused' } }, `${bucket}, after ${ms} ms`)
+      t.same(values(key), [])
+    }
+    t.match(keep(key, second)(), { kind: 'written' }, 'a client that has seen the key absent writes a new value')
+  }
+  t.equal(sumOf(cluster, 'expired_erased_total'), Object.keys(buckets).length)
+})
+
+t.test('replies: writes that read first → no stronger than their read, and refused if it cannot know the key', async t => {
+  const { cluster, client, write, wait } = rig({ seed: 6, hosts: 5 })
+  client.setBucket('fast', { r: 1, w: 1 })
+  client.setBucket('sets', { type: 'set' })
+  const fast = keyOfText('fast', 'k')
+  const options = { replicas: 3 }
+  t.match(client.delete('h1', fast), { strength: 'weak' }, 'nothing to delete')
+  for (const terms of [{ mode: 'create' }, { ifMatch: '*' }, { mode: 'touch', ttlSeconds: 9 }, { ttlSeconds: keepTtl }] as const)
+    t.match(write('h1', fast, '', { options, ...terms }), { strength: 'weak' }, JSON.stringify(terms))
+  t.match(client.delete('h1', fast, options), { strength: 'weak' })
+  t.match(client.delete('h1', fast, all), { strength: 'strong' })
+
+  const refused = { fault: { code: 'quorum_unavailable', outcome: 'refused' } }
+  for (const bucket of ['plain', 'sets']) {
+    const key = keyOfText(bucket, 'k')
+    const read = client.get('h1', key, { receipt: true, ...all })
+    const owners = read?.kind === 'got' ? read.receipt!.acks.map(({ host }) => host) : []
+    const other = cluster.machines.find(({ name }) => !owners.includes(name))!.name
+    for (const owner of owners.slice(1)) cluster.network.isolate(owner)
+    wait(20_000)
+    t.match(client.delete(other, key), { strength: 'sloppy' })
+    t.match(write(other, key, '', { mode: 'touch', ttlSeconds: 9 }), { strength: 'sloppy' })
+    t.match(client.delete(other, key, { primaries: 2 }), refused)
+    cluster.network.isolate(owners[0]!)
+    wait(20_000)
+    t.match(client.delete(other, key), refused)
+    t.match(write(other, key, '', { mode: 'touch', ttlSeconds: 9 }), refused)
+    if (bucket === 'sets') t.match(write(other, key, '{"id":"x","remove":[1]}', { contentType: mutationType }), refused)
+    t.match(write(other, key, '[1]', { mode: 'set' }), { strength: 'sloppy' })
+    t.match(client.delete(other, key), { strength: 'sloppy' }, 'stand-ins delete what they hold')
+    cluster.network.heal()
+    wait(20_000)
+  }
+  t.same(cluster.crashes, [])
+})
+
 t.test('I35: the check of sets → a value that a later strong set or a delete has left is reported, and no other', async t => {
   const key = keyOfText('b', 'k')
   const event = (kind: SetEvent['kind'], value: string, startedMs: number, atMs: number, isStrong = true): SetEvent => ({

@@ -3,7 +3,7 @@ import type { Fault } from '../../../model/fault.ts'
 import { merge } from '../../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/siblings-codec.ts'
 import { gotFrom, startRead } from '../reads/client-read.ts'
-import type { Acknowledgement, CoordinatorMessage, GetReply, GetRequest } from '../coordinator-protocol.ts'
+import type { Acknowledgement, CoordinatorMessage, GetReply } from '../coordinator-protocol.ts'
 import {
   answer,
   begin,
@@ -24,11 +24,16 @@ import type { EndedRequest, RequestProgress } from '../tracing/kept-request.ts'
 import { datacenterSpan, missingDatacenter, missingFault } from './other-datacenters.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 
-/** Serves a get at `each_quorum`: reads from a quorum of every datacenter and merges the results. */
-export function readEach(state: CoordinatorState, taken: Taken<GetRequest>, context: CoordinatorContext): Fault | undefined {
+type OnRead = GetConsumer['got']
+
+/**
+ * A read at `each_quorum`: asks a quorum of every datacenter and merges the results.
+ * @param onRead continues a write with the result; without it, the client gets the result
+ */
+export function readEach(state: CoordinatorState, taken: Taken, context: CoordinatorContext, onRead?: OnRead): Fault | undefined {
   const missing = missingDatacenter(state, taken.request.options)
   if (missing !== undefined) return missing
-  const read = new EachRead(state.nextOperation++, taken, state.shipments.others)
+  const read = new EachRead(state.nextOperation++, taken, state.shipments.others, onRead)
   begin(read, state, context)
   read.start(context)
   startRead(state, taken, read, context)
@@ -39,7 +44,8 @@ class EachRead implements RequestInFlight, GetConsumer {
   readonly id: number
   readonly deadlineMs: number
   readonly bytes = 0
-  readonly #taken: Taken<GetRequest>
+  readonly #taken: Taken
+  readonly #onRead: OnRead | undefined
   readonly #others: readonly DatacenterView[]
   /** Replies by datacenter; undefined if it has not replied yet. */
   readonly #theirs: (Extract<GetReply, { kind: 'got' }> | undefined)[]
@@ -49,7 +55,8 @@ class EachRead implements RequestInFlight, GetConsumer {
   #ours: GetResult | undefined
   #isAnswered = false
 
-  constructor(id: number, taken: Taken<GetRequest>, others: readonly DatacenterView[]) {
+  constructor(id: number, taken: Taken, others: readonly DatacenterView[], onRead: OnRead | undefined) {
+    this.#onRead = onRead
     this.id = id
     this.#taken = taken
     this.deadlineMs = taken.deadlineMs
@@ -132,7 +139,9 @@ class EachRead implements RequestInFlight, GetConsumer {
         siblings.length === 0 ? their.siblings : encodeSiblings(merge(decodeSiblings(siblings), decodeSiblings(their.siblings)))
     }
     const differed = ours.differed || !Buffer.from(siblings).equals(ours.siblings)
-    const got = gotFrom(this.#taken, { ...ours, siblings, differed }, context)
+    const result = { hasSloppyDatacenter: this.#theirs.some(their => their?.strength === 'sloppy'), ...ours, siblings, differed }
+    if (this.#onRead !== undefined) return this.#onRead(result, state, context)
+    const got = gotFrom(this.#taken, result, context)
     const acks: Acknowledgement[] = this.#theirs.flatMap(their => their?.receipt?.acks ?? [])
     const receipt = got.receipt === undefined ? undefined : { ...got.receipt, acks: [...got.receipt.acks, ...acks] }
     answer(this.#taken.request.replyTo, { ...got, receipt, answered: got.answered + acks.length }, state, context)
@@ -141,9 +150,10 @@ class EachRead implements RequestInFlight, GetConsumer {
     if (ms >= state.slow.fromMs || ours.slots.trace !== undefined) noteEnded(this.#ended(ours.slots), ms, state, context)
   }
 
-  #refuse(why: Fault, state: CoordinatorState, context: CoordinatorContext, slots = this.#ours?.slots): void {
+  #refuse(given: Fault, state: CoordinatorState, context: CoordinatorContext, slots = this.#ours?.slots): void {
     if (this.#isAnswered) return
     this.#end(state)
+    const why: Fault = this.#onRead === undefined ? given : { ...given, outcome: 'refused' }
     noteRefused({ ...this.#ended(slots), fault: why }, state, context)
     refuse(this.#taken.request.replyTo, why, state, context)
   }

@@ -1,12 +1,12 @@
 import type { Fault } from '../../../model/fault.ts'
 import { isProbeKey } from '../../../model/probe-key.ts'
-import { quorumOf, strength } from '../../../model/quorum.ts'
 import type { Replica } from '../../ring/ring-index.ts'
 import type { GetRequest, Got } from '../coordinator-protocol.ts'
 import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type Taken } from '../coordinator-state.ts'
 import { endedRequest, noteEnded, refuseRequest, withPart } from '../tracing/ended-request.ts'
 import { type GetConsumer, GetOperation, type GetResult } from './get-operation.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
+import { readStrengthOf } from '../request-needs.ts'
 
 /** @param isUrgent the request has waited in a list already, so all replicas are asked at once */
 export function startRead(
@@ -21,7 +21,7 @@ export function startRead(
 
 /** The reply to the client of a read. @param acks set if the client wants a receipt */
 export function gotOf(
-  { route: { set, properties, view }, needs }: Taken,
+  { route, needs }: Taken,
   siblings: Uint8Array,
   answered: number,
   acks: readonly Replica[] | undefined,
@@ -29,16 +29,21 @@ export function gotOf(
   differed: boolean,
   context: CoordinatorContext
 ): Got {
-  const grade = strength(needs.needed, properties.w || quorumOf(set.present), set.present, !isStrict)
+  const { view } = route
+  const grade = readStrengthOf(route, needs.needed, isStrict)
   const receipt = acks && receiptOf(grade, needs.needed, acks, 'committed', view.epoch, context)
   return { kind: 'got', siblings, strength: grade, answered, epoch: view.epoch, receipt, differed }
 }
 
 /** The reply for the result of an operation. */
-export function gotFrom(taken: Taken, { siblings, slots, differed }: GetResult, context: CoordinatorContext): Got {
+export function gotFrom(
+  taken: Taken,
+  { siblings, slots, differed, hasSloppyDatacenter }: GetResult,
+  context: CoordinatorContext
+): Got {
   const counted = slots.counted()
   const acks = taken.request.options.receipt === true ? counted : undefined
-  return gotOf(taken, siblings, counted.length, acks, slots.isStrict, differed, context)
+  return gotOf(taken, siblings, counted.length, acks, slots.isStrict && hasSloppyDatacenter !== true, differed, context)
 }
 
 /** Answers a single get with its own read. */

@@ -33,6 +33,8 @@ export interface GetResult {
   readonly siblings: Uint8Array
   /** Whether the replicas that answered had different records. */
   readonly differed: boolean
+  /** Set if stand-ins answered in another datacenter. */
+  readonly hasSloppyDatacenter?: boolean
   /** When the deciding answer arrived. */
   readonly atMs: number
   /** How long the deciding replica took: less than the whole read if it was asked later, as a hedge. */

@@ -1,10 +1,11 @@
-import { nextModifiedMs, shownDigest, stampIn, stampOf } from '../../../model/consistent/shown-value.ts'
+import { nextModifiedMs, shownDigest, shownRecord, stampIn, stampOf } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
 import type { Sibling } from '../../../model/siblings.ts'
 import type { TypedValue } from '../../../model/value-coding.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
 import { keepTtl } from '../option-table.ts'
 import type { RequestProgress } from '../tracing/kept-request.ts'
+import { revivalFault } from '../writes/kept-expiry.ts'
 
 type Write = Exclude<StoreRequest, { kind: 'get' }>
 
@@ -47,7 +48,9 @@ function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: 
   if (request.kind === 'get') return unchanged(decided, before, undefined)
   if (decided.erasesByMs !== undefined) return erased(decided, before, decided.erasesByMs, wallMs)
   const isLive = before !== undefined && !before.tombstone && (before.expiresMs === 0 || before.expiresMs > wallMs)
-  const refusal = refusalOf(request, before, isLive)
+  const refusal =
+    refusalOf(request, before, isLive) ??
+    (isLive ? undefined : revivalFault(request, shownRecord(before), decided.expiresMs, wallMs))
   if (refusal !== undefined) return unchanged(decided, before, refusal)
   const isDelete = request.kind === 'delete'
   const isTouch = !isDelete && request.mode === 'touch'

@@ -2,16 +2,15 @@ import { type CausalContext, emptyContext, join } from '../../../model/causal-co
 import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { logOfDeleted } from '../../../model/mergeable/apply.ts'
 import { isMergeable } from '../../../model/mergeable/bucket-type.ts'
-import { hasValue } from '../../../model/mergeable/folded.ts'
+import { hasValue, shownVersions } from '../../../model/mergeable/folded.ts'
 import { assignmentOf, isRemoval, type Mutation, mutationOf, mutationType } from '../../../model/mergeable/mutation.ts'
-import { strength } from '../../../model/quorum.ts'
-import { emptySiblings, live, newest, type Siblings } from '../../../model/siblings.ts'
+import { emptySiblings, newest, type Siblings } from '../../../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../../../model/siblings-codec.ts'
 import { wireOfAnyIds } from '../../../model/wire-version.ts'
 import { emptyValueOf } from '../../vnode/value-update.ts'
 import type { WriteCondition } from '../../vnode/write-condition.ts'
 import { startRead } from '../reads/client-read.ts'
-import type { DeleteRequest, PutRequest } from '../coordinator-protocol.ts'
+import type { DeleteRequest, PutRequest, Strength } from '../coordinator-protocol.ts'
 import {
   answer,
   type CoordinatorContext,
@@ -20,16 +19,30 @@ import {
   type Route,
   type Taken
 } from '../coordinator-state.ts'
+import { readEach } from '../datacenters/each-read.ts'
+import { missingDatacenter } from '../datacenters/other-datacenters.ts'
 import { refuseRequest, withPart } from '../tracing/ended-request.ts'
 import type { GetConsumer } from '../reads/get-operation.ts'
 import { keepTtl } from '../option-table.ts'
+import { revivalFault } from './kept-expiry.ts'
 import { put, putAgain } from './put-operation.ts'
-import type { TakenWrite, WriteBasis, WriteRequest } from './put-terms.ts'
-import { askedOf, needsOf } from '../request-needs.ts'
+import { expiresMsOf, type TakenWrite, type WriteBasis, type WriteRequest } from './put-terms.ts'
+import { askedOf, needsOf, readStrengthOf } from '../request-needs.ts'
 import { isConditional, takeAgain } from '../request-route.ts'
 
 /** How many times to recheck a condition if the key was written between the check and the write. */
 const conditionTriesMax = 8
+
+/** What the read before a write has found. */
+interface Finding {
+  readonly known: Siblings
+  /** Whether the key has a value at `wallMs`. */
+  readonly exists: boolean
+  readonly wallMs: number
+  readonly strength: Strength
+  /** Only stand-ins answered, and they know nothing of the key. */
+  readonly isBlind: boolean
+}
 
 /**
  * Handles creates, touches, writes that have a condition or keep the expiry, and deletes without a context or of a mergeable value.
@@ -43,16 +56,17 @@ export function writeAfterRead(
   triesLeft = conditionTriesMax
 ): void {
   const { request } = taken
-  readFirst(state, taken, context, (known, exists) => {
+  readFirst(state, taken, context, found => {
+    const { known, exists } = found
     const isTouch = request.kind === 'put' && request.mode === 'touch'
-    if (isTouch ? !exists : request.kind === 'delete' && known === emptySiblings) return answerUnchanged(state, taken, context)
+    const deletesNothing = request.kind === 'delete' && request.context === undefined && known === emptySiblings
+    if (isTouch ? !exists : deletesNothing) return answerUnchanged(state, taken, found, context)
     const seen = seenBy(request, known.context)
-    const keeps = request.kind === 'put' && request.ttlSeconds === keepTtl
     return {
       seen,
       log: request.kind === 'delete' ? logOfDeleted(known, seen) : undefined,
       renews: isTouch ? known : undefined,
-      expiresMs: keeps ? newest({ ...known, versions: live(known, context.wallMs()) })?.expiresMs : undefined,
+      expiresMs: keptExpiry(request, found),
       condition: conditionOf(request, known.context),
       changed: again => {
         if (triesLeft > 0) writeAfterRead(state, again, context, triesLeft - 1)
@@ -60,6 +74,12 @@ export function writeAfterRead(
       }
     }
   })
+}
+
+/** @returns undefined unless the write keeps the expiry, and there is a value */
+function keptExpiry(request: WriteRequest, { known, wallMs }: Finding): number | undefined {
+  if (request.kind !== 'put' || request.ttlSeconds !== keepTtl) return undefined
+  return newest({ ...known, versions: shownVersions(known, wallMs) })?.expiresMs
 }
 
 /** What a write replaces. @param known the context of a quorum */
@@ -76,7 +96,7 @@ function seenBy(request: WriteRequest, known: CausalContext): CausalContext {
 export const setBasis: WriteBasis = Object.freeze<WriteBasis>({
   contested(state, taken, written, context) {
     state.figures.setsRepeated.add()
-    readFirst(state, taken, context, known => ({ seen: join(known.context, written) }), true)
+    readFirst(state, taken, context, ({ known }) => ({ seen: join(known.context, written) }), true)
   }
 })
 
@@ -88,13 +108,17 @@ export const setBasis: WriteBasis = Object.freeze<WriteBasis>({
 export function changeValue(state: CoordinatorState, taken: Taken<PutRequest>, context: CoordinatorContext): Fault | undefined {
   const mutation = mutationIn(taken.request, taken.route)
   if (isFault(mutation)) return { ...mutation, outcome: 'refused' }
-  const { mode, ttlSeconds } = taken.request
-  readFirst(state, taken, context, (known, exists) => {
-    if (!exists && mutation.id === undefined && isRemoval(mutation))
-      return answerUnchanged(state, taken, context, mode === 'touch' ? undefined : emptyValueOf(mutation))
+  const { mode, ttlSeconds, contentType } = taken.request
+  readFirst(state, taken, context, found => {
+    const { known, exists, isBlind } = found
+    // A removal that finds nothing still has its id remembered, unless it is refused.
+    if (!exists && isRemoval(mutation) && (mutation.id === undefined || isBlind))
+      return answerUnchanged(state, taken, found, context, mode === 'touch' ? undefined : emptyValueOf(mutation))
     const update = { mutation, known, hasEarlierHosts: state.ring!.wire < wireOfAnyIds, keepsExpiry: ttlSeconds === keepTtl }
-    if (mode === 'touch') return { update, changed: again => answerUnchanged(state, again, context) }
-    return { update, condition: mode === 'create' ? { kind: 'absent' } : undefined }
+    if (mode === 'touch') return { update, changed: again => answerUnchanged(state, again, found, context) }
+    // If the value expires before the vnode has its turn, a put expires with it. An operation begins a new value.
+    const expiresMs = contentType === mutationType ? undefined : keptExpiry(taken.request, found)
+    return { update, expiresMs, condition: mode === 'create' ? { kind: 'absent' } : undefined }
   })
   return undefined
 }
@@ -108,20 +132,25 @@ function readFirst(
   state: CoordinatorState,
   taken: TakenWrite,
   context: CoordinatorContext,
-  basisOf: (known: Siblings, exists: boolean) => WriteBasis | undefined,
+  basisOf: (found: Finding) => WriteBasis | undefined,
   hasWritten = false
 ): void {
   const { request } = taken
   const outcome = hasWritten ? 'indeterminate' : 'refused'
   const consumer: GetConsumer = {
-    got({ siblings, slots }) {
+    got({ siblings, slots, hasSloppyDatacenter }) {
       const read = withPart(taken, 'read', slots)
       const known = siblings.length === 0 ? emptySiblings : decodeSiblings(siblings)
-      const exists = hasValue(known, context.wallMs())
-      const unmet = unmetCondition(request, exists, siblings)
+      const wallMs = context.wallMs()
+      const exists = hasValue(known, wallMs)
+      const isBlind = known === emptySiblings && slots.present.primaries === 0
+      const unmet =
+        unmetCondition(request, exists, siblings) ??
+        (exists ? undefined : revivalFault(request, known, expiresMsOf(taken, context), wallMs))
       if (unmet !== undefined) return refuseRequest(request, unmet, state, context, read)
-      const found = basisOf(known, exists)
-      const basis = found && request.kind === 'put' && request.mode === 'set' ? { isSloppy: !slots.isStrict, ...found } : found
+      const strength = readStrengthOf(taken.route, slots.present.needed, slots.isStrict && hasSloppyDatacenter !== true)
+      const given = basisOf({ known, exists, wallMs, strength, isBlind })
+      const basis = given && { read: strength, ...given }
       if (hasWritten) return putAgain(state, read, basis!, context)
       const next = basis && takeAgain(read, state, context)
       if (next !== undefined) put(state, next, basis!, context)
@@ -129,7 +158,12 @@ function readFirst(
     refused: (why, slots) => refuseRequest(request, { ...why, outcome }, state, context, withPart(taken, 'read', slots))
   }
   const needs = needsOf(askedOf(request, 'read'), taken.route, 'read')
-  if ('code' in needs) refuseRequest(request, { ...needs, outcome }, state, context, taken)
+  if ('code' in needs) return refuseRequest(request, { ...needs, outcome }, state, context, taken)
+  const missing = missingDatacenter(state, request.options)
+  if (missing !== undefined) return refuseRequest(request, { ...missing, outcome }, state, context, taken)
+  const isEverywhere = request.options.level === 'each_quorum' && state.shipments.others.length > 0
+  if (isEverywhere && request.kind === 'delete' && !isConditional(request))
+    readEach(state, { ...taken, needs }, context, result => consumer.got(result, state, context))
   else startRead(state, { ...taken, needs }, consumer, context)
 }
 
@@ -147,6 +181,12 @@ function mutationIn(request: PutRequest, { bucket, properties }: Route): Mutatio
   if (request.mode === 'touch') return { type, id: undefined, steps: [] }
   return isMutation ? mutationOf(request.value, type) : assignmentOf(request.value, type)
 }
+
+const ownersAway = fault(
+  'quorum_unavailable',
+  'the request depends on what the key holds, but none of its owners answered: try again when one is back',
+  { needed: 1, answered: 0, outcome: 'refused' }
+)
 
 const keepsChanging = fault(
   'precondition_failed',
@@ -172,16 +212,22 @@ export function unmetCondition(request: PutRequest | DeleteRequest, exists: bool
   return fault('precondition_failed', detail, figures)
 }
 
-/** Answers a write that has nothing to do. @param value what an operation on a mergeable value returns */
+/**
+ * Answers a write for which the read has found nothing to do. If the read was blind, there may be something, and no hint would
+ * tell the owners.
+ * @param value what an operation on a mergeable value returns
+ */
 function answerUnchanged(
   state: CoordinatorState,
-  { request, route }: TakenWrite,
+  taken: TakenWrite,
+  { strength: grade, isBlind }: Finding,
   context: CoordinatorContext,
   value?: Uint8Array
 ): undefined {
+  const { request } = taken
   const epoch = state.ring?.view.epoch ?? ''
-  const grade = strength(1, route.set.present, route.set.present, false)
   const receipt = request.options.receipt === true ? receiptOf(grade, 0, [], 'committed', epoch, context) : undefined
   const reply = { kind: 'written', context: emptyContext, strength: grade, answered: 0, epoch, receipt, value } as const
-  answer(request.replyTo, reply, state, context)
+  if (isBlind) refuseRequest(request, ownersAway, state, context, taken)
+  else answer(request.replyTo, reply, state, context)
 }

@@ -337,13 +337,13 @@ export class PutOperation implements RequestInFlight {
 
   /** In a last-write-wins bucket, one of the first W owners has a version with a later stamp. The write is made again after it. */
   #isOutstamped(newerMs: number, state: CoordinatorState, context: CoordinatorContext): boolean {
-    const { seen = this.#taken.request.context ?? emptyContext, after, renews, expiresMs, isSloppy } = this.#basis
+    const { seen = this.#taken.request.context ?? emptyContext, after, renews, expiresMs, read } = this.#basis
     const triesLeft = after?.triesLeft ?? stampTriesMax
     // A touch has to lose against any later write.
     if (this.#taken.route.properties.resolver !== 'last-write-wins' || triesLeft === 0 || renews !== undefined) return false
     if (this.#isAnswered || this.#minted === undefined) return false
     if (this.#taken.request.kind === 'delete' && this.#taken.request.stampMs !== undefined) return false
-    const basis = { seen: join(seen, this.#minted.context), expiresMs, isSloppy, after: { newerMs, triesLeft: triesLeft - 1 } }
+    const basis = { seen: join(seen, this.#minted.context), expiresMs, read, after: { newerMs, triesLeft: triesLeft - 1 } }
     putAgain(state, this.#handOver(state), basis, context)
     return true
   }

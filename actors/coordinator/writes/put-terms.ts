@@ -4,7 +4,7 @@ import { limits } from '../../../model/limits.ts'
 import type { ValueUpdate } from '../../../model/mergeable/apply.ts'
 import { hasValue } from '../../../model/mergeable/folded.ts'
 import { isProbeKey } from '../../../model/probe-key.ts'
-import { quorumOf, strength } from '../../../model/quorum.ts'
+import { quorumOf, strength, weakerOf } from '../../../model/quorum.ts'
 import type { Siblings } from '../../../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../../../model/siblings-codec.ts'
 import { plainType, type TypedValue } from '../../../model/value-coding.ts'
@@ -14,9 +14,10 @@ import type { Replica } from '../../ring/ring-index.ts'
 import { valueAfter } from '../../vnode/value-update.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import type { WriteCondition } from '../../vnode/write-condition.ts'
-import type { Accepted, DeleteRequest, PutRequest, Written } from '../coordinator-protocol.ts'
+import type { Accepted, DeleteRequest, PutRequest, Strength, Written } from '../coordinator-protocol.ts'
 import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type Taken } from '../coordinator-state.ts'
 import { type OtherDatacenters, withOtherDatacenters } from '../datacenters/other-datacenters.ts'
+import { readStrengthOf } from '../request-needs.ts'
 import { isLedHere } from '../request-route.ts'
 
 /*
@@ -44,8 +45,8 @@ export interface WriteBasis {
   readonly expiresMs?: number | undefined
   /** Continues a set that may have missed a version. @param written the context of what it has written so far */
   readonly contested?: (state: CoordinatorState, taken: TakenWrite, written: CausalContext, context: CoordinatorContext) => void
-  /** Set if stand-ins answered the read of a set, which may therefore miss a value. */
-  readonly isSloppy?: boolean | undefined
+  /** The guarantee of the read on which the write rests. The reply claims no more. */
+  readonly read?: Strength | undefined
   /** Set if the request has sent a version already, so that no failure is certain to have had no effect. */
   readonly hasWritten?: true
   /** Set if the write was stamped before, and lost to a version with this stamp. */
@@ -123,7 +124,7 @@ interface WriteQuorum {
 /** Answers a write that has its quorum, counts it, and tells the event publisher. */
 export function acceptWrite(
   taken: TakenWrite,
-  { update, renews, isSloppy = false }: WriteBasis,
+  { update, renews, contested, read = 'strong' }: WriteBasis,
   { siblings, context: written }: Minted,
   { answered, acks, isStrict, others }: WriteQuorum,
   nowMs: number,
@@ -133,7 +134,11 @@ export function acceptWrite(
   const { request, route, needs } = taken
   const { view, wire } = state.ring!
   const { present } = route.set
-  const grade = strength(route.properties.r || quorumOf(present), needs.needed, present, isSloppy || !isStrict)
+  const grade = weakerOf(
+    // The acknowledgements of a set take the place of its read.
+    contested === undefined ? read : readStrengthOf(route, needs.needed, isStrict),
+    strength(route.properties.r || quorumOf(present), needs.needed, present, !isStrict)
+  )
   const isTouch = request.kind === 'put' && request.mode === 'touch'
   const isMutation = update !== undefined && !isTouch
   const isGone = (request.kind === 'delete' || isMutation) && !hasValue(decodeSiblings(siblings), context.wallMs())
