@@ -7,7 +7,7 @@ import { freeSeat } from '../../model/seat.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { bucketsWithProperties } from '../ring/bucket-table.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
-import { ageRemovals, markFilled, markKnown, setBucket } from './gossip-buckets.ts'
+import { ageRemovals, markFilled, markKnown, saveLockHome, setBucket, takeTable } from './gossip-buckets.ts'
 import { takeArrival } from './gossip-changes.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
@@ -39,7 +39,7 @@ import {
   spreadSoon,
   isDirect
 } from './gossip-state.ts'
-import { sendRows, setTable, spread, syncWith, takeRows, takeSync, takeTable, tellTable } from './gossip-sync.ts'
+import { sendRows, setTable, spread, syncWith, takeRows, takeSync, tellTable } from './gossip-sync.ts'
 import { forgetReturns, publish, shapeAfterRestart } from './gossip-view.ts'
 import type { ReachedMember } from './reach-protocol.ts'
 
@@ -264,6 +264,8 @@ function handle(state: GossipState, message: GossipMessage, context: GossipConte
       return suspicionOver(state, message.uid, message.incarnation, context)
     case 'set-bucket':
       return setBucket(state, message, context)
+    case 'save-lock-home':
+      return saveLockHome(state, message.home, context)
     case 'arrived':
       return takeArrival(state, message.epoch, context)
     case 'settled':

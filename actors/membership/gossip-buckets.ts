@@ -1,10 +1,11 @@
+import { assert } from '../../model/assertion.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isDoubted, isGone, type Member } from '../../model/membership.ts'
-import { wireOfResizes } from '../../model/wire-version.ts'
+import { wireOfRecovery, wireOfResizes } from '../../model/wire-version.ts'
+import { type BucketEntry, changesAfter, isBlend, mergeEntries } from '../ring/bucket-entry.ts'
 import {
-  type BucketEntry,
   type BucketTable,
   bucketsMax,
   bucketsWithProperties,
@@ -17,10 +18,10 @@ import {
   replicationsOf,
   resizesOf
 } from '../ring/bucket-table.ts'
-import { markOf, type Resize } from '../ring/resize.ts'
+import { markOf, type Resize, united } from '../ring/resize.ts'
 import { type Gossip, gossipAgentOf } from './gossip-protocol.ts'
 import { gistOf, type GossipContext, type GossipState, hasSettled, isLivingOther, refuse, speaks } from './gossip-state.ts'
-import { setTable } from './gossip-sync.ts'
+import { setTable, tellTable } from './gossip-sync.ts'
 import { publish } from './gossip-view.ts'
 
 type SetBucket = Gossip<'set-bucket'>
@@ -36,13 +37,24 @@ const notLetIn = fault('unavailable', 'this host has not joined its cluster yet:
 })
 
 export function setBucket(state: GossipState, message: SetBucket, context: GossipContext): void {
-  const { bucket, replyTo } = message
+  const why = change(state, message, context)
+  if (why === undefined) context.send(message.replyTo, { kind: 'bucket-set' })
+  else refuse(message.replyTo, why, context)
+}
+
+/** Idempotent: coordinators repeat their request until the table reaches them. */
+export function saveLockHome(state: GossipState, home: string, context: GossipContext): void {
+  if (entryOf(state.table, lockBucket)?.properties.home === home) return
+  change(state, { bucket: lockBucket, properties: { type: 'consistent', home } }, context)
+}
+
+/** @returns why nothing was changed */
+function change(state: GossipState, message: Omit<SetBucket, 'kind' | 'replyTo'>, context: GossipContext): Fault | undefined {
+  const { bucket } = message
   // Without the cluster's N and its table, a change of n would go unnoticed, and reads would miss the former owners.
   const cluster = state.cluster ?? state.run.held
-  if (cluster === undefined) return refuse(replyTo, notLetIn, context)
+  if (cluster === undefined) return notLetIn
   const known = entryOf(state.table, bucket)
-  // Coordinators repeat this until the table reaches them.
-  if (bucket === lockBucket && known?.properties.home === message.properties.home) return
   // A consistent bucket has the n of the cluster, whatever it had before.
   const cleared =
     message.properties.type === 'consistent' && message.cleared !== 'all'
@@ -50,20 +62,68 @@ export function setBucket(state: GossipState, message: SetBucket, context: Gossi
       : message.cleared
   const properties = { ...keptProperties(state.table, bucket, cleared ?? []), ...message.properties }
   const isRemoval = message.cleared !== undefined && Object.keys(properties).length === 0
-  if (isRemoval && (known === undefined || known.removal !== undefined)) return context.send(replyTo, { kind: 'bucket-set' })
+  if (isRemoval && (known === undefined || known.removal !== undefined)) return undefined
   const dropped = isRemoval ? removalsToDrop(state, context) : droppedOf(state.table)
   const why = typeof dropped === 'number' ? bucketLimitFault(state, known, isRemoval) : dropped
-  if (why !== undefined) return refuse(replyTo, why, context)
+  if (why !== undefined) return why
+  const version = Math.max((known?.version ?? 0) + 1, Math.floor(context.wallMs()))
+  // A reset removes only the properties that this host knows, and leaves those whose change it has missed.
+  const removed = cleared === 'all' ? Object.keys(known?.properties ?? {}) : (cleared ?? [])
   const entry: BucketEntry = {
-    version: (known?.version ?? 0) + 1,
+    version,
     writer: context.host,
     properties,
+    changed: changesAfter(known, [...removed, ...Object.keys(message.properties)], version),
+    ...(hasEras(state, known, properties, context) && { hasEras: true }),
     ...(isRemoval ? { removal: lastRemovalOf(state.table) + 1 } : {}),
     ...(dropped === 0 ? {} : { dropped: dropped as number }),
-    ...resizeFor(state, cluster.replicas, known, properties, context)
+    ...resizeFor(state, cluster.replicas, [known], properties, context)
   }
+  assert(known === undefined || !isBlend(known, entry), 'a change of properties includes all changes that its host knew')
   announce(state, { [bucket]: entry }, context)
-  context.send(replyTo, { kind: 'bucket-set' })
+  return undefined
+}
+
+/** Whether a host that misses this change, or has missed an earlier one, would discard values that the bucket keeps. */
+function hasEras(
+  state: GossipState,
+  known: BucketEntry | undefined,
+  properties: BucketEntry['properties'],
+  { resources: { defaults } }: GossipContext
+): boolean {
+  const before = { ...defaults, ...known?.properties }
+  const after = { ...defaults, ...properties }
+  const keepsMore =
+    (before.resolver !== 'siblings' && after.resolver === 'siblings') ||
+    (before.writes === 'replace' && after.writes !== 'replace')
+  return known?.hasEras ?? (keepsMore && speaks(state, wireOfRecovery))
+}
+
+/**
+ * Merges another host's table into this one's. If both have changed a bucket without knowing of each other, the result is
+ * announced as a new version. Hosts of earlier releases then take it, too, and the owners for each n that was in use are asked.
+ */
+export function learnTable(state: GossipState, theirs: BucketTable, context: GossipContext): void {
+  const cluster = state.cluster ?? state.run.held
+  const merged = mergeTables(state.table, theirs)
+  if (cluster === undefined || merged === state.table) return
+  const blends = Object.entries(theirs).flatMap(([bucket, other]): [string, BucketEntry][] => {
+    const own = entryOf(state.table, bucket)
+    if (own === undefined || !isBlend(own, other)) return []
+    const { removal: _removal, resize: _resize, ...blend } = mergeEntries(own, other)
+    const { properties, version } = blend
+    context.log.info({ bucket, properties }, "merged changes of a bucket's properties that were made at different hosts")
+    const removal = Object.keys(properties).length === 0 && { removal: lastRemovalOf(merged) + 1 }
+    const resize = resizeFor(state, cluster.replicas, [own, other], properties, context)
+    return [[bucket, { ...blend, version: version + 1, writer: context.host, ...removal, ...resize }]]
+  })
+  setTable(state, merged, context)
+  if (blends.length > 0) announce(state, Object.fromEntries(blends), context)
+}
+
+export function takeTable(state: GossipState, message: Gossip<'gossip-table'>, context: GossipContext): void {
+  learnTable(state, message.table, context)
+  if (message.wantsReply && state.tableDigest !== message.gist.table) tellTable(state, message.gist.from, false, context)
 }
 
 function announce(state: GossipState, entries: BucketTable, context: GossipContext): void {
@@ -79,14 +139,15 @@ function announce(state: GossipState, entries: BucketTable, context: GossipConte
 function resizeFor(
   state: GossipState,
   replicas: number,
-  known: BucketEntry | undefined,
+  before: readonly (BucketEntry | undefined)[],
   properties: BucketEntry['properties'],
   context: GossipContext
 ): Pick<BucketEntry, 'resize'> {
   if (properties.type === 'consistent' || !speaks(state, wireOfResizes)) return {}
   const defaults = defaultsIn(replicas, context.resources.defaults)
   const after = replicationsOf({ properties }, defaults)
-  const former = replicationsOf(known, defaults).filter(({ n }) => after.every(each => each.n !== n))
+  const inUse = united(before.flatMap(entry => replicationsOf(entry, defaults)))
+  const former = inUse.filter(({ n }) => after.every(each => each.n !== n))
   return former.length === 0 ? {} : { resize: { former, marks: [] } }
 }
 

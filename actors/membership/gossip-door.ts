@@ -6,8 +6,8 @@ import { type Gist, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
 import { setRow } from './gossip-rows.ts'
 import { claimOf, isAstray, judgeRun, metForeigner } from './gossip-runs.ts'
 import { everybody, type GossipContext, type GossipState, isFirst, publishSoon, selfOf } from './gossip-state.ts'
-import { setTable, syncWith } from './gossip-sync.ts'
-import { mergeTables } from '../ring/bucket-table.ts'
+import { syncWith } from './gossip-sync.ts'
+import { learnTable } from './gossip-buckets.ts'
 
 /** Approximate number of hosts that reply to a new host. */
 const answersWanted = 4
@@ -133,7 +133,7 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
     heartbeat: state.heartbeat
   }
   setRow(state, message.seat === undefined ? joining : { ...joining, seat: message.seat }, undefined, context)
-  setTable(state, mergeTables(state.table, message.table), context)
+  learnTable(state, message.table, context)
   state.nextSyncMs = 0
   state.welcomer = message.from
   syncWith(state, message.from, context)

@@ -58,6 +58,8 @@ export interface RunClaim {
   readonly stage: (typeof runStages)[number]
   /** Whether it is still waiting for verdicts, and sends no other gossip. */
   readonly isHeld: boolean
+  /** Digest of its bucket table; earlier releases send none. */
+  readonly table?: number
 }
 
 /** Proof that a member was alive when its heartbeat counter had this value. */
@@ -147,6 +149,8 @@ export type SwimMessage =
       readonly verdict: 'passed' | 'recorded' | 'outdated' | 'alive' | 'copy' | 'gone' | 'foreign'
       /** Uids of the members that the sender suspects or considers down. */
       readonly away: readonly number[]
+      /** For `passed`, if the host is held: the sender's table, so that the host does not begin with outdated properties. */
+      readonly table?: BucketTable | undefined
       /** For `outdated`: the run that the directory lacks. */
       readonly later?: HostRun | undefined
       /** For `outdated` the sender's row, and for `gone` the receiver's. */
@@ -184,6 +188,8 @@ export type GossipMessage =
       readonly cleared?: readonly (keyof BucketProperties)[] | 'all'
       readonly replyTo: Ref<BucketReply>
     }
+  /** From a coordinator of this host: saves the datacenter that decides locks. There is no reply. */
+  | { readonly kind: 'save-lock-home'; readonly home: string }
   /** Makes this host give up its place on the ring, hand over its data, and stop. The reply is `change-told` or `refused`. */
   | { readonly kind: 'leave'; readonly order: ChangeOrder; readonly replyTo: Ref<ChangeReply> }
   /** Removes a dead host; forwarded to the host that is already responsible for it. The reply is the same as for `leave`. */

@@ -1,6 +1,7 @@
 import { type HostRun, lacksRun } from '../../model/host-run.ts'
 import { isGone, type Member } from '../../model/membership.ts'
 import type { RunPort } from '../ring/system-resources.ts'
+import { learnTable } from './gossip-buckets.ts'
 import { type ClusterState, type Gossip, gossipAgentOf, type RunClaim, runStages } from './gossip-protocol.ts'
 import { takeRow } from './gossip-rows.ts'
 import {
@@ -95,7 +96,8 @@ export function claimOf(state: GossipState, context: GossipContext): RunClaim | 
     // All members have recorded a confirmed run, so the earlier ones no longer matter.
     history: stage === 'confirmed' ? history.slice(-1) : history,
     stage,
-    isHeld: held !== undefined
+    isHeld: held !== undefined,
+    table: state.tableDigest
   }
 }
 
@@ -169,7 +171,7 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
   const ours = own?.history.at(-1)
   const knocks = hello.isKnock === true
   if (own === undefined || ours === undefined || own.cluster === '' || theirs.id === ours.id) return !knocks
-  const answer = (verdict: Verdict['verdict'], more: Pick<Verdict, 'later' | 'members'> = {}): true => {
+  const answer = (verdict: Verdict['verdict'], more: Pick<Verdict, 'later' | 'members' | 'table'> = {}): true => {
     const gist = { ...gistOf(state, context), cluster: own.cluster }
     const away = own.isHeld ? [] : [...state.down, ...state.suspected.keys()]
     // A message to this host's own name would not leave the process.
@@ -192,7 +194,8 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
     state.figures.refused('old-directory').add()
     return answer('outdated', { later: isGoneHere ? undefined : known, members: [selfOf(state, context)] })
   }
-  if (claim.stage === 'asking') return answer('passed')
+  if (claim.stage === 'asking')
+    return answer('passed', claim.isHeld && claim.table !== state.tableDigest ? { table: state.table } : {})
   state.run.known.set(member.uid, theirs)
   if (known?.id !== theirs.id) save(state, context)
   return claim.stage === 'confirmed' || answer('recorded')
@@ -223,6 +226,7 @@ export function takeVerdict(state: GossipState, message: Verdict, context: Gossi
       return
     case 'recorded':
     case 'passed':
+      if (message.table !== undefined) learnTable(state, message.table, context)
       if (verdict === 'recorded') run.recorded.add(gist.uid)
       run.passed.add(gist.uid)
       for (const uid of message.away) run.away.add(uid)

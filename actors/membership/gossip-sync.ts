@@ -1,7 +1,7 @@
 import { hash32 } from '../../model/hash.ts'
 import { limits } from '../../model/limits.ts'
 import type { Member } from '../../model/membership.ts'
-import { type BucketTable, mergeTables } from '../ring/bucket-table.ts'
+import type { BucketTable } from '../ring/bucket-table.ts'
 import { type Gossip, gossipAgentOf, type RowDigest } from './gossip-protocol.ts'
 import { takeRow } from './gossip-rows.ts'
 import { gistOf, type GossipContext, type GossipState, isLivingOther, publishSoon, selfOf } from './gossip-state.ts'
@@ -97,12 +97,6 @@ function canonical(table: BucketTable): string {
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([bucket, { version, writer, resize }]) => [bucket, version, writer, ...(resize === undefined ? [] : [resize.marks])])
   )
-}
-
-export function takeTable(state: GossipState, message: Gossip<'gossip-table'>, context: GossipContext): void {
-  const merged = mergeTables(state.table, message.table)
-  if (merged !== state.table) setTable(state, merged, context)
-  if (message.wantsReply && state.tableDigest !== message.gist.table) tellTable(state, message.gist.from, false, context)
 }
 
 export function tellTable(state: GossipState, host: string, wantsReply: boolean, context: GossipContext): void {

@@ -1,10 +1,12 @@
 import { bucketDefaults, type BucketProperties } from '../../model/bucket-properties.ts'
+import type { Era } from '../../model/era.ts'
 import { hash32 } from '../../model/hash.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import { lockBucket } from '../../model/key.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
+import { type BucketEntry, changedAt, mergeEntries } from './bucket-entry.ts'
 import { classesFrom, type KeyClasses } from './key-classes.ts'
-import { joinResizes, type Replication, type Resize, united } from './resize.ts'
+import { type Replication, united } from './resize.ts'
 
 /**
  * The properties by which a bucket is served. While its n changes, `n`, `r` and `w` are those of the highest n in use, so that all
@@ -13,29 +15,12 @@ import { joinResizes, type Replication, type Resize, united } from './resize.ts'
 export interface ServedProperties extends BucketProperties {
   /** The other values of n in use, highest first. Requests need a quorum of that many first owners, too. */
   readonly smaller?: readonly Replication[] | undefined
+  /** Set if this release has changed the bucket's `resolver` or `writes`. */
+  readonly era?: Era | undefined
 }
 
-/**
- * One entry for each bucket that has properties of its own, or whose properties were removed. The higher version wins; if the
- * versions are equal, the writer's name decides.
- */
+/** One entry for each bucket that has properties of its own, or whose properties were removed. */
 export type BucketTable = Readonly<Record<string, BucketEntry>>
-
-export interface BucketEntry {
-  readonly version: number
-  readonly writer: string
-  /** Empty in a removal, so that releases that do not know removals see a bucket with the cluster's defaults. */
-  readonly properties: Partial<BucketProperties>
-  /**
-   * Set if the bucket's properties were removed. The entry is kept, or a host that was away would bring them back. Each removal
-   * has a higher number than any removal known to its writer.
-   */
-  readonly removal?: number
-  /** Removals up to this number are known to every host, and are dropped. */
-  readonly dropped?: number
-  /** Set until the owners for the bucket's new n are filled. It changes without a new version: see `joinResizes`. */
-  readonly resize?: Resize
-}
 
 /** Limit on buckets with their own properties, not counting removals. */
 export const bucketsMax = 1024
@@ -60,7 +45,10 @@ export function propertiesOf(table: BucketTable, bucket: string, defaults: Serve
   const known = served.get(entry)
   if (known?.defaults === defaults) return known.properties
   const [highest, ...smaller] = replicationsOf(entry, defaults)
-  const properties = { ...chosenProperties(entry, defaults), ...highest, ...(smaller.length > 0 && { smaller }) }
+  const chosen = chosenProperties(entry, defaults)
+  const version = entry.changed === undefined ? 0 : Math.max(changedAt(entry, 'resolver'), changedAt(entry, 'writes'))
+  const era = { version, resolver: chosen.resolver, isNamed: entry.hasEras === true }
+  const properties = { ...chosen, ...highest, ...(smaller.length > 0 && { smaller }), ...(version > 0 && { era }) }
   served.set(entry, { defaults, properties })
   return properties
 }
@@ -88,10 +76,13 @@ export function chosenProperties(
   entry: Pick<BucketEntry, 'properties'> | undefined,
   { smaller, ...defaults }: ServedProperties
 ): BucketProperties {
-  const properties = { ...defaults, ...entry?.properties }
+  if (entry === undefined) return defaults
+  const given = { ...defaults, ...entry.properties }
   // The number of votes must not change with a setting.
-  if (properties.type === 'consistent')
-    return { ...properties, n: smaller?.[0]?.n ?? defaults.n, resolver: 'siblings', durability: 'flushed' }
+  const n = given.type === 'consistent' ? (smaller?.[0]?.n ?? defaults.n) : given.n
+  // One host may have lowered n while another raised a quorum.
+  const properties = { ...given, n, r: Math.min(given.r, n), w: Math.min(given.w, n) }
+  if (properties.type === 'consistent') return { ...properties, resolver: 'siblings', durability: 'flushed' }
   // Replicas merge the parts of such values. If only the latest were kept, the others would be lost.
   return isMergeable(properties.type) ? { ...properties, resolver: 'siblings' } : properties
 }
@@ -187,7 +178,7 @@ export function mergeTables(a: BucketTable, b: BucketTable): BucketTable {
   let merged: Map<string, BucketEntry> | undefined
   for (const [bucket, entry] of Object.entries(b)) {
     const known = entryOf(a, bucket)
-    const later = known === undefined ? entry : laterOf(known, entry)
+    const later = known === undefined ? entry : mergeEntries(known, entry)
     if (later === known || (known === undefined && isDropped(entry, dropped))) continue
     merged ??= new Map(Object.entries(a))
     merged.set(bucket, later)
@@ -198,12 +189,4 @@ export function mergeTables(a: BucketTable, b: BucketTable): BucketTable {
 
 function isDropped({ removal }: BucketEntry, dropped: number): boolean {
   return removal !== undefined && removal <= dropped
-}
-
-/** @returns `a` itself if `b` adds nothing */
-function laterOf(a: BucketEntry, b: BucketEntry): BucketEntry {
-  if (a.version !== b.version) return a.version > b.version ? a : b
-  if (a.writer !== b.writer) return a.writer > b.writer ? a : b
-  const resize = joinResizes(a.resize, b.resize)
-  return resize === a.resize ? a : resize === undefined ? b : { ...a, resize }
 }

@@ -1,5 +1,6 @@
 import type { CoordinatorMessage, HintsListed } from '../../actors/coordinator/coordinator-protocol.ts'
-import { type BucketEntry, bucketsWithProperties, keyClassesOf, propertiesOf } from '../../actors/ring/bucket-table.ts'
+import type { BucketEntry } from '../../actors/ring/bucket-entry.ts'
+import { bucketsWithProperties, keyClassesOf, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type HostView, isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import { classesHash, classesIn } from '../../actors/ring/key-classes.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { BucketTable } from '../../actors/ring/bucket-table.ts'
+import { bucketsWithProperties, type BucketTable } from '../../actors/ring/bucket-table.ts'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import type { Ref } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
@@ -104,3 +104,32 @@ t.test(
     t.same(cluster.crashes, [])
   }
 )
+
+t.test('bucket: both sides of a partition change it → each property has its latest change, under one version', async t => {
+  const stored = { version: 3, writer: 'h3', properties: { ttl: 60, rate: 5 } }
+  const cluster = new Rig(5, 4, { changed: stored, dropped: stored, reset: stored, emptied: stored, resized: stored })
+  cluster.network.isolate('h4')
+  for (const rate of [6, 7, 8]) cluster.set('h1', 'changed', { rate, type: 'map' }, ['ttl'])
+  cluster.remove('h1', 'dropped')
+  cluster.set('h2', 'reset', { type: 'counter' })
+  cluster.set('h2', 'emptied', {}, ['ttl'])
+  cluster.set('h2', 'resized', { n: 1 })
+  cluster.run(20_000)
+  cluster.set('h4', 'changed', { rate: 9, w: 1 })
+  cluster.set('h4', 'dropped', { w: 1 })
+  cluster.remove('h4', 'reset')
+  cluster.set('h4', 'emptied', {}, ['rate'])
+  cluster.set('h4', 'resized', { ttl: 1 })
+  cluster.run(1_000)
+  cluster.network.heal()
+  cluster.run(60_000)
+  const { table } = cluster.host('h1')
+  t.strictSame(table['changed']?.properties, { rate: 9, type: 'map', w: 1 })
+  t.strictSame(table['dropped']?.properties, { w: 1 })
+  t.strictSame(table['reset']?.properties, { type: 'counter' })
+  t.same(bucketsWithProperties(table).sort(), ['changed', 'dropped', 'reset', 'resized'])
+  t.match(table['resized'], { properties: { n: 1, ttl: 1 }, resize: { former: [{ n: 3 }] } })
+  cluster.run(10_000)
+  for (const name of cluster.names) t.same(cluster.host(name).table, table, name)
+  t.same(cluster.crashes, [])
+})

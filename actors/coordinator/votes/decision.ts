@@ -9,6 +9,7 @@ import { quorumOf } from '../../../model/quorum.ts'
 import { emptySiblings, type Sibling, type Siblings } from '../../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../../model/siblings-codec.ts'
 import { CorruptRecord } from '../../../storage/record-store.ts'
+import { gossipAgentOf } from '../../membership/gossip-protocol.ts'
 import type { ReplicaSet } from '../../ring/ring-index.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import {
@@ -367,7 +368,11 @@ export function decide(
 ): Fault | undefined {
   const { request, route, startedMs, deadlineMs } = taken
   if (route.properties.type !== 'consistent') return fault('unavailable', 'the type of the bucket has changed')
-  const misuse = misuseOf(taken, state, context, erasesByMs !== undefined)
+  const isForLock = route.bucket === lockBucket && erasesByMs === undefined
+  const lockMisuse = isForLock ? lockMisuseOf(request, state.ring!) : undefined
+  let { home } = route.properties
+  if (isForLock && lockMisuse === undefined) home = settleLockHome(home, state, context)
+  const misuse = lockMisuse ?? misuseOf(taken, home, state)
   if (misuse !== undefined) return fault('bad_request', `the bucket ${route.bucket} ${misuse}`, { outcome: 'refused' })
   const decided: DecidedRequest = {
     request,
@@ -385,18 +390,19 @@ export function decide(
   return undefined
 }
 
-function misuseOf(
-  { request, route }: Taken,
-  state: CoordinatorState,
-  context: CoordinatorContext,
-  isErasure: boolean
-): string | undefined {
-  let { home } = route.properties
-  if (route.bucket === lockBucket && !isErasure) {
-    const misuse = lockMisuseOf(request, state.ring!)
-    if (misuse !== undefined) return misuse
-    home = lockHomeOf(home, state.ring!, context)
-  }
+/**
+ * Has the datacenter that decides locks saved with their bucket, so that a datacenter that is added later changes nothing. From
+ * then on, joins follow the rules for clusters with a consistent bucket.
+ * @returns that datacenter
+ */
+function settleLockHome(saved: string | undefined, state: CoordinatorState, context: CoordinatorContext): string {
+  const home = lockHomeOf(saved, state.ring!)
+  if (home !== saved) context.signal(gossipAgentOf(context.host), { kind: 'save-lock-home', home })
+  return home
+}
+
+/** @param home the datacenter that decides the bucket's keys */
+function misuseOf({ request }: Taken, home: string | undefined, state: CoordinatorState): string | undefined {
   if (request.kind === 'put' && request.contentType === mutationType)
     return 'holds consistent values, which have no operations: put the whole value, with If-Match to be sure that it has not changed'
   if (home !== undefined && home !== state.ring?.self?.dc)

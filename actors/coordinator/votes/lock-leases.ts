@@ -1,11 +1,8 @@
-import { addressOf, refTo } from '../../../bus/bus.ts'
 import { stampOf } from '../../../model/consistent/shown-value.ts'
-import { type Key, lockBucket } from '../../../model/key.ts'
+import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Sibling } from '../../../model/siblings.ts'
 import { wireOfAll, wireOfEveryday } from '../../../model/wire-version.ts'
-import { type BucketReply, gossipAgentOf } from '../../membership/gossip-protocol.ts'
-import type { Context } from '../../../runtime/actor.ts'
 import type { RingIndex } from '../../ring/ring-index.ts'
 import { hostsOfAll } from '../../ring/ring-view.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
@@ -83,24 +80,11 @@ export function lockMisuseOf(request: StoreRequest, { view }: RingIndex): string
 }
 
 /**
- * The datacenter that decides locks. The first request chooses the first one by name, and has it saved with the bucket, so that a
- * datacenter that is added later changes nothing. From then on, joins follow the rules for clusters with a consistent bucket.
+ * The datacenter that decides locks: the saved one, unless it was removed; otherwise the first one by name.
  * @param saved the home in the bucket's properties
  */
-export function lockHomeOf(
-  saved: string | undefined,
-  { view, self }: RingIndex,
-  context: Pick<Context<never, unknown>, 'signal' | 'host' | 'thread'>
-): string {
+export function lockHomeOf(saved: string | undefined, { view, self }: RingIndex): string {
   if (saved !== undefined && view.gone?.includes(saved) !== true) return saved
   const founded = (view.others ?? []).filter(({ owners }) => owners.some(hosts => hosts.length > 0))
-  const home = [self!.dc, ...founded.map(({ dc }) => dc)].sort()[0]!
-  const replyTo = refTo<BucketReply>(addressOf(context.thread, 'nobody'))
-  context.signal(gossipAgentOf(context.host), {
-    kind: 'set-bucket',
-    bucket: lockBucket,
-    properties: { type: 'consistent', home },
-    replyTo
-  })
-  return home
+  return [self!.dc, ...founded.map(({ dc }) => dc)].sort()[0]!
 }

@@ -1,8 +1,9 @@
+import { deepStrictEqual } from 'node:assert'
 import t from 'tap'
 import { bucketChangeOf, bucketDefaults, propertyRows } from '../../../model/bucket-properties.ts'
 import { isFault } from '../../../model/fault.ts'
+import { type BucketEntry, changedAt, isBlend, mergeEntries } from '../../../actors/ring/bucket-entry.ts'
 import {
-  type BucketEntry,
   bucketsWithProperties,
   type BucketTable,
   defaultsIn,
@@ -18,35 +19,77 @@ const marks = fc
     selector: ([uid]) => uid
   })
   .map(list => list.toSorted(([a], [b]) => a - b))
-// As in a cluster, entries with the same version and writer differ only in how far their change of n has come.
-const entry = fc
-  .record({ version: fc.integer({ min: 1, max: 5 }), writer: fc.constantFrom('h1', 'h2', 'h3'), marks: fc.option(marks) })
-  .map(
-    ({ version, writer, marks }): BucketEntry => ({
-      version,
-      writer,
-      ...((version + writer.length) % 2 === 0 ? { properties: {}, removal: version } : { properties: { ttl: version } }),
-      ...(marks !== null && { resize: { former: [{ n: 1, r: 0, w: 0 }], marks } })
-    })
+const names = ['ttl', 'n', 'type', 'home', 'later-release']
+const stamp = fc.integer({ min: 1, max: 4 })
+const content = fc.record(
+  {
+    properties: fc.dictionary(fc.constantFrom(...names), fc.integer({ min: 1, max: 2 })),
+    // Missing in the entries of earlier releases.
+    changed: fc.dictionary(fc.constantFrom('*', ...names.filter(name => name !== 'home')), stamp),
+    hasEras: fc.constant(true as const)
+  },
+  { requiredKeys: ['properties'] }
+)
+const entry = fc.tuple(stamp, fc.constantFrom('h1', 'h2'), fc.option(marks), content).map(
+  ([version, writer, marks, content]): BucketEntry => ({
+    version,
+    writer,
+    ...content,
+    ...(version === 2 && { properties: {}, removal: version }),
+    ...(marks !== null && { resize: { former: [{ n: 1, r: 0, w: 0 }], marks } })
+  })
+)
+const table: fc.Arbitrary<BucketTable> = fc.dictionary(fc.constantFrom('a', '__proto__'), entry)
+
+/** A table without the differences in how `changed` is written. */
+const meaningOf = (table: BucketTable) =>
+  new Map(
+    Object.entries(table).map(([bucket, entry]) => [
+      bucket,
+      { ...entry, properties: { ...entry.properties }, changed: [...names, 'other'].map(name => changedAt(entry, name)) }
+    ])
   )
-const table: fc.Arbitrary<BucketTable> = fc.dictionary(fc.constantFrom('a', 'b', 'c', '__proto__'), entry)
 
 t.test(
-  'bucket tables: any tables with removals and changes of n → merging is commutative, associative and idempotent',
+  'bucket tables: removals, changes of n, earlier releases → merging is commutative, associative and idempotent',
   async () => {
-    const areSame = (a: BucketTable, b: BucketTable) => {
-      t.strictSame(Object.entries(a).toSorted(), Object.entries(b).toSorted())
-    }
     fc.assert(
       fc.property(table, table, table, (a, b, c) => {
-        areSame(mergeTables(a, b), mergeTables(b, a))
-        areSame(mergeTables(mergeTables(a, b), c), mergeTables(a, mergeTables(b, c)))
-        return mergeTables(a, a) === a && mergeTables(mergeTables(a, b), b) !== undefined
+        const both = mergeTables(a, b)
+        deepStrictEqual(meaningOf(both), meaningOf(mergeTables(b, a)))
+        deepStrictEqual(meaningOf(mergeTables(both, c)), meaningOf(mergeTables(a, mergeTables(b, c))))
+        return mergeTables(a, a) === a && mergeTables(both, a) === both && mergeTables(both, b) === both
       }),
-      { numRuns: 50 }
+      { numRuns: 2_000 }
     )
   }
 )
+
+t.test('bucket entries: two hosts give the same merge a new version → no further version is needed', async () => {
+  fc.assert(
+    fc.property(entry, entry, (a, b) => {
+      const renewed = { ...mergeEntries(a, b), version: 5, writer: 'h1' }
+      const others = [a, b, { ...mergeEntries(b, a), version: 5, writer: 'h2' }]
+      return !isBlend(a, b) || others.every(other => !isBlend(renewed, other))
+    })
+  )
+})
+
+t.test('bucket entries: an earlier release changes one → it replaces what it knew, but no change that it missed', async t => {
+  const known: BucketEntry = { version: 100, writer: 'h1', properties: { ttl: 5, r: 1 }, changed: { ttl: 100, r: 100 } }
+  const missed: BucketEntry = { version: 200, writer: 'h1', properties: { ttl: 9, r: 1 }, changed: { ttl: 200, r: 100 } }
+  const earlier: BucketEntry = { version: 101, writer: 'h2', properties: { ttl: 5, w: 3 } }
+  t.equal(mergeEntries(known, earlier), earlier)
+  t.strictSame(mergeEntries(missed, earlier).properties, { ttl: 9, w: 3 })
+})
+
+t.test('bucket properties: merged changes do not fit together → the bucket is served by valid ones', async t => {
+  const served = (properties: BucketEntry['properties']) =>
+    propertiesOf({ a: { version: 1, writer: 'h1', properties } }, 'a', bucketDefaults)
+  t.match(served({ n: 1, r: 3, w: 2 }), { n: 1, r: 1, w: 1 })
+  t.match(served({ type: 'set', resolver: 'last-write-wins' }), { resolver: 'siblings' })
+  t.match(served({ type: 'consistent', n: 5, w: 5, durability: 'committed' }), { n: 3, w: 3, durability: 'flushed' })
+})
 
 t.test(
   'bucket tables: a removal → wins over earlier properties, loses to later ones, and is dropped once all hosts know it',
