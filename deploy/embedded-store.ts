@@ -94,7 +94,7 @@ export async function openStore(options: OpenOptions): Promise<Store> {
 }
 
 /** The program's thread takes the place of the host's api thread. */
-async function storeOn(thread: HostThread, { host, busPort }: Opened & { kind: 'open' }, data: string): Promise<Store> {
+async function storeOn(thread: HostThread, { host, opening, busPort }: Opened & { kind: 'open' }, data: string): Promise<Store> {
   const clock = systemClock
   const core = new StoreCore({ bus: new EmbeddedBus(threadAddressOf(host, 'api'), busPort), clock, random: Math.random })
   const ports = localPorts({ core, clock, host, note: act => thread.tell({ kind: 'note', act }) })
@@ -115,7 +115,7 @@ async function storeOn(thread: HostThread, { host, busPort }: Opened & { kind: '
     const error = await thread.stop()
     if (error !== undefined) throw failed(error)
   }
-  return new Store({ ...ports, close: () => (closing ??= close()) }, clientDefaults)
+  return new Store({ ...ports, opening, close: () => (closing ??= close()) }, clientDefaults)
 }
 
 /** Waits until the data thread knows the ring. It may learn it after the program, and refuses requests until then. */

@@ -31,7 +31,7 @@ export type EmbeddedOrder =
 
 /** The only message to the program. Errors would lose their class and members on the way. */
 export type Opened =
-  | { readonly kind: 'open'; readonly host: string; readonly busPort: MessagePort }
+  | { readonly kind: 'open'; readonly host: string; readonly opening: string; readonly busPort: MessagePort }
   | { readonly kind: 'refused'; readonly code: HostStartCode; readonly message: string }
   | { readonly kind: 'invalid'; readonly problems: readonly ConfigurationProblem[] }
 
@@ -53,7 +53,7 @@ async function start(): Promise<void> {
     host = await runHost({ ...settings, name: given.name ?? name, cluster }, noOutput, 'name', exchange)
     void host.ended.then(stop)
     const busPort = exchange.attach(threadAddressOf(host.name, 'api'))
-    program.postMessage({ kind: 'open', host: host.name, busPort } satisfies Opened, [busPort])
+    program.postMessage({ kind: 'open', host: host.name, opening: exchange.id, busPort } satisfies Opened, [busPort])
   } catch (error) {
     if (error instanceof ConfigurationError) program.postMessage({ kind: 'invalid', problems: error.problems } satisfies Opened)
     else if (error instanceof HostStartError)

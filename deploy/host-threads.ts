@@ -94,6 +94,7 @@ export class HostThreads {
   readonly #metrics = new MetricRegistry()
   readonly #log: Log
   readonly #isEmbedded: boolean
+  readonly #opening: string | undefined
   readonly #runId = randomBytes(8).toString('hex')
   /** The start of the threads, or their start under a new identity. A stop waits for it. */
   #starting: Promise<void> | undefined
@@ -116,6 +117,7 @@ export class HostThreads {
     exchange?: PortExchange
   ) {
     this.#isEmbedded = exchange !== undefined
+    this.#opening = exchange?.id
     this.#host = host
     this.#threads = threads
     this.#identity = identity
@@ -395,6 +397,7 @@ export class HostThreads {
       defaults: bucketDefaultsOf(host),
       pairBytesMax: host.pairBytesMax,
       requestTimeoutMs: host.requestTimeoutMs,
+      opening: this.#opening,
       hedgeMs: 50,
       readRepairChance: 1 / 16,
       slowRequestMs: host.slowRequestMs,

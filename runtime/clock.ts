@@ -4,6 +4,11 @@ export interface Clock {
   now(): number
   /** Milliseconds since 1970, according to this host. May jump. */
   wallMs(): number
+  /**
+   * Rises by the time that the machine sleeps, which `now` and timers may miss. It has an arbitrary start, and also follows jumps
+   * of the wall clock. If missing, the machine never sleeps.
+   */
+  sleptMs?(): number
   /** Calls `run` once, after `delayMs` or slightly later. */
   after(delayMs: number, run: () => void): Cancellable
   /** Calls `run` soon: after the current work, and after events that are already waiting. */

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import type { Address, Bus, BusFigures, Envelope, Message, Receiver, ThreadAddress } from '../bus/bus.ts'
 import { threadOf } from '../bus/bus.ts'
@@ -33,6 +34,8 @@ interface Attached {
  * bypass it.
  */
 export class PortExchange {
+  /** Tells this group of threads from any other, in this process or a later one. */
+  readonly id: string = randomUUID()
   readonly #threads = new Map<ThreadAddress, Attached>()
 
   /**

@@ -24,6 +24,7 @@ class Timeout implements Cancellable {
 export const systemClock: Clock = Object.freeze({
   now: () => performance.now(),
   wallMs: () => Date.now(),
+  sleptMs: () => Date.now() - performance.now(),
   after: (delayMs: number, run: () => void) => new Timeout(delayMs, run),
   defer: (run: () => void) => {
     setImmediate(run)

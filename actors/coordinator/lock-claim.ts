@@ -23,7 +23,7 @@ export interface ClaimTerms {
 }
 
 export interface ClaimPorts {
-  readonly clock: Pick<Clock, 'now' | 'after'>
+  readonly clock: Pick<Clock, 'now' | 'after' | 'sleptMs'>
   random(): number
   /** Sends a request once. Calls `onReply` exactly once, and not before it has returned. */
   ask(request: ClaimRequest, timeoutMs: number, onReply: (reply: ClaimReply) => void): void
@@ -46,6 +46,8 @@ const requestMsMin = 250
 /** Longest pause after a first failure. It doubles with each further one, up to `pauseMsMax`. */
 const pauseMsFirst = 20
 const pauseMsMax = 1_000
+/** How often a holder checks whether its machine has slept. Timers stand still during a sleep. */
+const sleepCheckMs = 1_000
 const finalCodes: readonly FaultCode[] = ['bad_request', 'unauthorized', 'forbidden', 'too_large']
 
 /**
@@ -59,6 +61,8 @@ export class LockClaim {
   #state: 'taking' | 'held' | 'releasing' | 'over' = 'taking'
   /** When the present state ends, on the monotonic clock. */
   #untilMs: number
+  /** What `Clock.sleptMs` showed when the latest successful write was sent. */
+  #sleptMs = 0
   /** ETag of this claim's latest known version; '' if it knows none. */
   #etag = ''
   /** Whether any write of this claim may have been stored. */
@@ -88,7 +92,13 @@ export class LockClaim {
 
   /** Whether the lock was held, and its time is up. */
   get isOverdue(): boolean {
-    return this.#state === 'held' && this.#ports.clock.now() >= this.#untilMs
+    return this.#state === 'held' && this.#nowWithSleep() >= this.#untilMs
+  }
+
+  /** The monotonic time, plus what it has missed since the latest successful write was sent. */
+  #nowWithSleep(): number {
+    const { clock } = this.#ports
+    return clock.now() + Math.max(0, (clock.sleptMs?.() ?? 0) - this.#sleptMs)
   }
 
   /** Ends a claim whose time is up. In a process that was paused, other code can run before the timer that does this. */
@@ -123,6 +133,7 @@ export class LockClaim {
   #ask(request: ClaimRequest, leftMs = 0): void {
     const { ttlSeconds, timeoutMs } = this.#terms
     const sentMs = this.#ports.clock.now()
+    const sleptMs = this.#ports.clock.sleptMs?.() ?? 0
     const renewalMs = Math.min(timeoutMs, Math.max(requestMsMin, Math.ceil(ttlSeconds * 1000 * requestShare)))
     this.#isAsking = true
     this.#ports.ask(request, this.#state === 'held' ? renewalMs : timeoutMs, reply => {
@@ -131,36 +142,48 @@ export class LockClaim {
       if ('code' in reply) this.#refused(request, reply)
       else if (reply.kind === 'got') this.#read(reply, leftMs)
       else if (request.kind === 'delete') this.#finish()
-      else this.#written(reply, sentMs)
+      else this.#written(reply, sentMs, sleptMs)
     })
   }
 
-  #written({ digest, context }: Written, sentMs: number): void {
-    const { clock } = this.#ports
+  #written({ digest, context }: Written, sentMs: number, sleptMs: number): void {
     const ttlMs = this.#terms.ttlSeconds * 1000
     const untilMs = sentMs + ttlMs * trustedShare
     this.#etag = hexOf(digest!)
+    this.#sleptMs = sleptMs
     this.#mayOwn = true
     this.#failures = 0
     if (this.#state === 'releasing') return this.#next()
     const renewsMs = sentMs + ttlMs * renewalShare
     const isNew = this.#state === 'taking'
-    if (clock.now() >= untilMs) return this.#retry(0, this.#fault('timeout', 'took longer to write than it lasts: raise its ttl'))
+    if (this.#nowWithSleep() >= untilMs)
+      return this.#retry(0, this.#fault('timeout', 'took longer to write than it lasts: raise its ttl'))
     this.#state = 'held'
     this.#untilMs = untilMs
     this.#expireOnTime()
-    this.#pause = clock.after(renewsMs - clock.now(), () => this.#next())
+    this.#pause = this.#at(renewsMs, () => this.#next())
     if (isNew) this.#ports.onHeld(stampIn(context))
   }
 
   #expireOnTime(): void {
-    const { clock } = this.#ports
     this.#expiry?.cancel()
-    this.#expiry = clock.after(this.#untilMs - clock.now(), () => {
+    this.#expiry = this.#at(this.#untilMs, () => {
       // A timer may fire a little before the clock shows its time.
       this.#untilMs = Number.NEGATIVE_INFINITY
       this.check()
     })
+  }
+
+  /** Calls `run` when `#nowWithSleep` reaches this time. */
+  #at(atMs: number, run: () => void): Cancellable {
+    const { clock } = this.#ports
+    let timer: Cancellable
+    const wait = (): void => {
+      const leftMs = Math.max(0, atMs - this.#nowWithSleep())
+      timer = clock.sleptMs === undefined || leftMs <= sleepCheckMs ? clock.after(leftMs, run) : clock.after(sleepCheckMs, wait)
+    }
+    wait()
+    return { cancel: () => timer.cancel() }
   }
 
   /** Finds out whether the lock's value comes from a write of this claim whose reply was lost. */

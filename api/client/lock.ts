@@ -4,6 +4,7 @@ import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { holderOf } from '../../model/lock-holder.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { abortError, checkAbort, onAbort, signalOf } from './abort.ts'
 import { errorOf, StoreError } from './errors.ts'
@@ -34,6 +35,7 @@ export interface Lock extends AsyncDisposable {
 interface LockPorts {
   readonly core: KeyStore
   readonly clock: Clock
+  readonly opening?: string
   random(): number
   watch(bucket: string, eventsMax: number, options: WatchOptions): AsyncIterable<StoreEvent>
 }
@@ -77,10 +79,10 @@ export class Locks {
     checkAbort(signal)
     if (this.#isClosed) throw errorOf(closed)
     const held = new AbortController()
-    const { clock } = this.#ports
+    const { clock, opening } = this.#ports
     const turn = this.#recentlyReleased().get(key)
     const delayMs = turn !== undefined && turn.atMs - turn.sinceMs >= turnMs ? yieldMs : 0
-    const terms = { key, holder: Buffer.from(`"${randomUUID()}"`), ttlSeconds: ttl, waitMs, delayMs, timeoutMs: this.#timeoutMs }
+    const terms = { key, holder: holderOf(randomUUID(), opening), ttlSeconds: ttl, waitMs, delayMs, timeoutMs: this.#timeoutMs }
     return await new Promise((resolve, reject) => {
       let sinceMs: number | undefined
       let onOver: () => void

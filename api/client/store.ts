@@ -38,6 +38,8 @@ export interface BucketOptions<T> {
 export interface StorePorts {
   readonly core: StoreCore
   readonly clock: Clock
+  /** Set for an embedded store: the id by which its host tells this program's locks from those of earlier ones. */
+  readonly opening?: string
   /** The hosts' wall clock; default: that of `clock`. */
   wallMs?(): number
   random(): number

@@ -26,7 +26,8 @@ const written = (atMs: number): ClaimReply => {
 
 /** A claim with a ttl of 10 s, whose requests the test answers. */
 function scripted() {
-  const clock = new VirtualClock()
+  let sleptMs = 77
+  const clock = Object.assign(new VirtualClock(), { sleptMs: () => sleptMs })
   const asked: { request: ClaimRequest; onReply(reply: ClaimReply): void }[] = []
   const events: string[] = []
   const terms = { key: keyOfText(lockBucket, 'a'), holder: Buffer.from('me'), ttlSeconds: 10, waitMs: 60_000, timeoutMs: 2_000 }
@@ -47,7 +48,7 @@ function scripted() {
     onReply(reply)
     return request
   }
-  return { claim, clock, events, answer }
+  return { claim, clock, events, answer, sleep: (ms: number) => (sleptMs += ms) }
 }
 
 t.test('lock: the replies to a take and a renewal are lost, but both were stored → it is held, without waiting', async t => {
@@ -77,6 +78,36 @@ t.test('lock: the reply to a take comes after its ttl → it counts only once it
   t.same(events, [])
   answer(written(2))
   t.same(events, ['held'])
+})
+
+t.test('lock: the machine sleeps for longer than the ttl → it is overdue at once, and ends within a second', async t => {
+  const { answer, events, clock, claim, sleep } = scripted()
+  answer(written(1))
+  sleep(9_000)
+  t.ok(claim.isOverdue)
+  clock.advance(1_000)
+  t.same(events, ['held', 'timeout at 1000'])
+})
+
+t.test('lock: the machine sleeps for half of the ttl, several times → it is renewed early, and stays held', async t => {
+  const { answer, events, clock, sleep } = scripted()
+  for (const round of [0, 1, 2, 3]) {
+    answer(written(round + 1))
+    t.equal(clock.now(), round * 1_000)
+    sleep(5_000)
+  }
+  t.same(events, ['held'])
+})
+
+t.test('lock: the machine sleeps while a take is in flight → it is not held; the wall clock goes back → no longer', async t => {
+  const { answer, events, clock, sleep } = scripted()
+  sleep(20_000)
+  answer(written(1))
+  t.same(events, [])
+  answer(written(2))
+  sleep(-3_600_000)
+  clock.advance(60_000)
+  t.same(events, ['held', 'timeout at 9000'])
 })
 
 t.test('lock: the caller gives up, and the reply to its take is lost → its own lock is deleted, but no other', async t => {

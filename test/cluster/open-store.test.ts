@@ -163,3 +163,19 @@ t.test(
     }
   }
 )
+
+t.test(
+  'openStore: a run is killed while it holds locks → the next gets an expired one at its first attempt, but no other',
+  async t => {
+    const data = temporaryDirectory(t)
+    const takes = `await store.lock('long', { ttl: 3600 })\nawait store.lock('short', { ttl: 1 })`
+    t.same(await program(t, data, `${takes}\nprocess.kill(process.pid, 'SIGKILL')`).ended, [null, 'SIGKILL'])
+    const killedMs = Date.now()
+    const store = await openStore({ data })
+    t.teardown(() => store.close())
+    await until('the ttl is over', () => Date.now() > killedMs + 1_100)
+    await t.resolves(store.lock('short', { waitMs: 0 }))
+    await t.rejects(store.lock('long', { waitMs: 0 }), { code: 'timeout' })
+    await store.close()
+  }
+)

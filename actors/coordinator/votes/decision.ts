@@ -28,7 +28,7 @@ import type { RequestPart } from '../tracing/request-spans.ts'
 import { expiresMsOf, noValue } from '../writes/put-terms.ts'
 import { type DecidedRequest, type Effect, effectsOf } from './decided-request.ts'
 import { answerEffect, refuseDecided, release } from './decision-reply.ts'
-import { lockHomeOf, lockMisuseOf } from './lock-leases.ts'
+import { type LeaseTime, lockHomeOf, lockMisuseOf } from './lock-leases.ts'
 import { SentValues } from './sent-values.ts'
 import { VoteRound } from './vote-round.ts'
 
@@ -171,7 +171,7 @@ export class Decision {
   }
 
   #effectsOn(value: Sibling | undefined, round: number, state: CoordinatorState, context: CoordinatorContext): readonly Effect[] {
-    if (this.#isLock) return state.decisions.leases.effectsOf(this.#requests, value, round, context.now())
+    if (this.#isLock) return state.decisions.leases.effectsOf(this.#requests, value, round, leaseTimeOf(context))
     return effectsOf(this.#requests, value, context.wallMs())
   }
 
@@ -319,7 +319,7 @@ export class Decision {
 
   #answer({ slots }: VoteRound, state: CoordinatorState, context: CoordinatorContext): void {
     for (const effect of this.#effects) {
-      const shown = this.#isLock ? state.decisions.leases.confirmed(effect, context.now(), context.wallMs()) : effect
+      const shown = this.#isLock ? state.decisions.leases.confirmed(effect, leaseTimeOf(context)) : effect
       answerEffect(shown, slots, this.#parts, state, context)
     }
     this.#decideNext(state, context)
@@ -388,6 +388,10 @@ export function decide(
   state.bytes += decided.stored.value.length
   if (state.decisions.begin(decided)) new Decision([decided], route).start(state, context)
   return undefined
+}
+
+function leaseTimeOf(context: CoordinatorContext): LeaseTime {
+  return { nowMs: context.now(), wallMs: context.wallMs(), opening: context.resources.settings.opening }
 }
 
 /**

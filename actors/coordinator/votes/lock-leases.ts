@@ -1,6 +1,7 @@
 import { stampOf } from '../../../model/consistent/shown-value.ts'
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
+import { hasEnded } from '../../../model/lock-holder.ts'
 import type { Sibling } from '../../../model/siblings.ts'
 import { wireOfAll, wireOfEveryday } from '../../../model/wire-version.ts'
 import type { RingIndex } from '../../ring/ring-index.ts'
@@ -11,6 +12,15 @@ import { type DecidedRequest, type Effect, effectsOf } from './decided-request.t
 /** An expiry that has passed on every host's clock. */
 const longAgoMs = 1
 
+/** The time at which locks are judged. */
+export interface LeaseTime {
+  /** Monotonic. */
+  readonly nowMs: number
+  readonly wallMs: number
+  /** See `StoreSettings.opening`. */
+  readonly opening: string | undefined
+}
+
 /**
  * Applies requests to the keys of the bucket of locks. A lock expires once this coordinator has known the same version for its
  * whole time to live, on the monotonic clock. The holder sent that version earlier, so its own count ends first.
@@ -20,15 +30,12 @@ export class LockLeases {
   /** For each held lock, the stamp of the latest version that a majority has confirmed, and since when it is known here. */
   readonly #known = new Map<Key, { readonly stamp: number; readonly sinceMs: number }>()
 
-  /**
-   * As `effectsOf`, but the round serves as the time of new versions. Rounds also rise across a purge, so stamps do.
-   * @param nowMs the monotonic time
-   */
-  effectsOf(requests: readonly DecidedRequest[], before: Sibling | undefined, round: number, nowMs: number): readonly Effect[] {
+  /** As `effectsOf`, but the round serves as the time of new versions. Rounds also rise across a purge, so stamps do. */
+  effectsOf(requests: readonly DecidedRequest[], before: Sibling | undefined, round: number, time: LeaseTime): readonly Effect[] {
     let value = before
     return requests.map(decided => {
       const { request } = decided
-      const judged = value && { ...value, expiresMs: this.#leftMs(request.key, value, nowMs) > 0 ? 0 : longAgoMs }
+      const judged = value && { ...value, expiresMs: this.#leftMs(request.key, value, time) > 0 ? 0 : longAgoMs }
       const effect = effectsOf([decided], judged, round)[0]!
       if (effect.isChange) {
         const after = effect.value!
@@ -41,7 +48,7 @@ export class LockLeases {
   }
 
   /** Call once a majority has confirmed an effect. @returns the effect as its client sees it, with the time that is left */
-  confirmed(effect: Effect, nowMs: number, wallMs: number): Effect {
+  confirmed(effect: Effect, time: LeaseTime): Effect {
     const { value, refusal } = effect
     const { key } = effect.decided.request
     if (value === undefined || value.tombstone) {
@@ -52,17 +59,21 @@ export class LockLeases {
       this.#known.delete(key)
       // Forgetting a lock only makes it expire later.
       if (this.#known.size >= limits.locksTimedMax) this.#known.delete(this.#known.keys().next().value!)
-      this.#known.set(key, { stamp: stampOf(value), sinceMs: nowMs })
+      this.#known.set(key, { stamp: stampOf(value), sinceMs: time.nowMs })
     }
-    const leftMs = Math.ceil(this.#leftMs(key, value, nowMs))
-    const shown = { ...value, expiresMs: leftMs > 0 ? Math.floor(wallMs) + leftMs : longAgoMs }
+    const leftMs = Math.ceil(this.#leftMs(key, value, time))
+    const shown = { ...value, expiresMs: leftMs > 0 ? Math.floor(time.wallMs) + leftMs : longAgoMs }
     return { ...effect, value: shown, refusal: refusal && { ...refusal, retryAfterMs: leftMs } }
   }
 
-  #leftMs(key: Key, value: Sibling, nowMs: number): number {
+  #leftMs(key: Key, value: Sibling, { nowMs, wallMs, opening }: LeaseTime): number {
     const known = this.#known.get(key)
     const ageMs = known?.stamp === stampOf(value) ? nowMs - known.sinceMs : 0
-    return Math.max(0, value.expiresMs - Math.floor(value.modifiedMs) - ageMs)
+    const takenMs = Math.floor(value.modifiedMs)
+    const leftMs = Math.max(0, value.expiresMs - takenMs - ageMs)
+    if (!hasEnded(value.value, opening)) return leftMs
+    // A program with short runs would never finish the count. No holder is left that a wrong clock could harm.
+    return wallMs < takenMs ? 0 : Math.max(0, Math.min(leftMs, value.expiresMs - wallMs))
   }
 }
 
