@@ -4,7 +4,7 @@ import { addressOf, refTo, threadAddressOf } from '../bus/bus.ts'
 import type { BucketProperties } from '../model/bucket-properties.ts'
 import type { CausalContext } from '../model/causal-context.ts'
 import { isErased, nextExpiryOf } from '../model/erasure.ts'
-import { bucketOf, type Key, keyOfText, keyText } from '../model/key.ts'
+import { bucketOf, type Key, keyOfText, keyText, lockBucket } from '../model/key.ts'
 import { mutationType } from '../model/mergeable/mutation.ts'
 import { decodeSiblings } from '../model/siblings-codec.ts'
 import type { Behaviour, Context } from '../runtime/actor.ts'
@@ -94,10 +94,9 @@ export class ExpiryCrew {
       this.#check.report('I32', key, `${machine.name} erased ${keyText(key)} before it had expired`)
   }
 
-  /** Waits until nothing is left of expired values. @param quietMs for this long afterwards, no further value expires */
+  /** Waits until nothing is left of expired values and locks. @param quietMs for this long afterwards, no further value expires */
   awaitErasure(quietMs: number): void {
-    if (this.#writes.size === 0 || this.#cluster.simulation.runUntil(() => this.#left(quietMs).length === 0, erasedMsMax, 1_000))
-      return
+    if (this.#cluster.simulation.runUntil(() => this.#left(quietMs).length === 0, erasedMsMax, 1_000)) return
     for (const [host, key] of this.#left(0)) this.#check.report('I32', key, `${host} still stores the expired ${keyText(key)}`)
   }
 
@@ -133,9 +132,10 @@ export class ExpiryCrew {
     return this.#cluster.present.flatMap(({ name, disk }) =>
       [...disk.partitions()].flatMap(partition =>
         [...(disk.pairs(partition) ?? [])].flatMap(([key, record]) => {
-          if (!this.#writes.has(key)) return []
+          const isOwn = this.#writes.has(key)
+          if (!isOwn && bucketOf(key) !== lockBucket) return []
           const siblings = decodeSiblings(record)
-          return nextExpiryOf(siblings) <= byMs || siblings.versions.every(isErased) ? [[name, key] as const] : []
+          return nextExpiryOf(siblings) <= byMs || (isOwn && siblings.versions.every(isErased)) ? [[name, key] as const] : []
         })
       )
     )

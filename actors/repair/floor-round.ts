@@ -141,7 +141,7 @@ export class FloorRound {
           askMs
         )
       case 'sweep':
-        return context.send(to, { kind: 'sweep', replyTo }, askMs * 6)
+        return context.send(to, { kind: 'sweep', n, replyTo }, askMs * 6)
     }
   }
 

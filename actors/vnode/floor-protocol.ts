@@ -43,8 +43,11 @@ export type FloorMessage =
       readonly floor: VersionVector
       readonly replyTo: Ref<FloorReply | Settlement>
     }
-  /** Erases the tombstones that the floor covers, because all owners keep it. The reply is `swept`, after the last one. */
-  | { readonly kind: 'sweep'; readonly replyTo: Ref<FloorReply | Settlement> }
+  /**
+   * Erases the tombstones that the floor of class `n` covers, because all owners keep it. Earlier releases name no class, and mean
+   * all. The reply is `swept`, after the last one.
+   */
+  | { readonly kind: 'sweep'; readonly n?: number; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Timer of the vnode: continue a sweep. */
   | { readonly kind: 'sweep-slice' }
 

@@ -54,8 +54,8 @@ interface Prepared {
 }
 
 interface Sweep {
-  /** Whether to erase tombstones, because every owner keeps the floor. If false, they are only counted. */
-  purges: boolean
+  /** The classes whose floors every owner keeps. Other tombstones are only counted: repair would bring them back. */
+  readonly agreed: Set<number>
   /** The listed keys that are left to check. */
   readonly keys: Key[]
   /** Set once the summary has shown that the list lacks tombstones: the buckets that are scanned instead, up to `after`. */
@@ -249,7 +249,7 @@ export class VnodeFloors {
       case 'raise-floor':
         return this.#raise(message, context)
       case 'sweep':
-        return this.#startSweep(true, message.replyTo, context)
+        return this.#startSweep(message.n === undefined ? this.#kept.map(({ n }) => n) : [message.n], message.replyTo, context)
       case 'sweep-slice':
         return this.#slice(message, context)
     }
@@ -286,7 +286,7 @@ export class VnodeFloors {
     // Tombstones are counted by class.
     if (this.#classes !== undefined && classesHash(this.#classes) !== classesHash(classes)) this.#left = undefined
     this.#classes = classes
-    if (this.#left === undefined && this.#sweep === undefined) this.#startSweep(false, undefined, context)
+    if (this.#left === undefined && this.#sweep === undefined) this.#startSweep([], undefined, context)
     const wanted = new Set<number>()
     for (const [n, count] of this.#left ?? []) if (count > 0) wanted.add(n)
     if (this.#left !== undefined && this.#tombstones > this.#tombstonesAtSweep) for (const n of classesIn(classes)) wanted.add(n)
@@ -371,17 +371,17 @@ export class VnodeFloors {
     this.#store.write(this.#partition, second, record, 'flushed', new SettledWrites(this.#partition, context, settled))
   }
 
-  #startSweep(purges: boolean, replyTo: FloorRef | undefined, context: VnodeContext): void {
+  #startSweep(classes: readonly number[], replyTo: FloorRef | undefined, context: VnodeContext): void {
     const running = this.#sweep
     if (running === undefined) context.background('floors', { kind: 'sweep-slice' })
     // A sweep in progress may have passed keys that can now be purged, so it starts over. A scan does not, or it might never end.
     if (running?.buckets === undefined) {
-      const { waiting = [] } = running ?? {}
+      const { waiting = [], agreed = new Set<number>() } = running ?? {}
       const keys = [...this.#deleted]
-      this.#sweep = { purges, keys, buckets: undefined, after: systemKeysEnd, purged: 0, left: new Map(), waiting }
+      this.#sweep = { agreed, keys, buckets: undefined, after: systemKeysEnd, purged: 0, left: new Map(), waiting }
       this.#tombstonesAtSweep = this.#tombstones
     }
-    this.#sweep!.purges ||= purges || running?.purges === true
+    for (const n of classes) this.#sweep!.agreed.add(n)
     if (replyTo !== undefined) this.#sweep!.waiting.push(replyTo)
   }
 
@@ -424,8 +424,9 @@ export class VnodeFloors {
     // A tombstone or an intent beside a value stays until the next write replaces it.
     if (!siblings.versions.every(({ tombstone }) => tombstone)) return
     const n = lookup.nOf(key)
-    const floor = this.vectorFor(key)
-    const isCovered = sweep.purges && floor !== undefined && isPurgeable(floor, siblings)
+    const agreed = this.#kept.filter(kept => sweep.agreed.has(kept.n))
+    const floor = vectorIn(agreed, key)
+    const isCovered = floor !== undefined && isPurgeable(floor, siblings)
     if (isCovered && (!siblings.versions.some(holdsLog) || this.#hasAged(siblings, n, floor, context.now()))) {
       const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.tombstoneCame(key))
       this.#erase(key, record, new SettledWrites(this.#partition, context, settled), context)

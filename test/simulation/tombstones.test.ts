@@ -67,6 +67,20 @@ t.test('tombstones: buckets with different n in one partition → one attempt pu
   calm(t, cluster)
 })
 
+t.test('I15: one owner alone has the floor of a class → the sweep of another class leaves its tombstones', async t => {
+  const { client } = servingCluster({ seed: 30, hosts: 3, partitions })
+  const key = keyOfText('b', 'k')
+  client.put('h1', key, 'x')
+  const deleted = client.delete('h1', key, { level: 'all' })
+  const prepared = client.vnode('h2', key, replyTo => ({ kind: 'prepare-floor', n: 3, replyTo }))
+  if (deleted?.kind !== 'written' || prepared?.kind !== 'floor-prepared') throw new Error('no floor can be raised')
+  const raised = { n: 3, classes: { replicas: 3, others: [] }, token: prepared.token, floor: [deleted.context.vector[0]!, 1_000] }
+  client.vnode('h2', key, replyTo => ({ kind: 'raise-floor', ...raised, replyTo }))
+  const sweep = (n: number) => client.vnode('h2', key, replyTo => ({ kind: 'sweep', n, replyTo }))
+  t.match(sweep(2), { purged: 0, left: 1 })
+  t.match(sweep(3), { purged: 1, left: 0 })
+})
+
 t.test('I12: a key is deleted, purged and written again → the new value stays', async t => {
   const { cluster, client } = servingCluster({ seed: 22, hosts: 3, ...quick })
   const key = keyOfText('b', 'k')
