@@ -13,6 +13,7 @@ import { jsonLine } from './text/silent-host.ts'
 interface Flags extends AdminFlags, WaitFlags {
   readonly abort?: boolean
   readonly now?: boolean
+  readonly acceptLoss?: boolean
   readonly datacenter?: string
 }
 
@@ -28,6 +29,8 @@ export interface HostChange {
   readonly now?: string
   /** Help text of `--datacenter`, which names a whole datacenter instead of a host. */
   readonly datacenter?: string
+  /** Help text of `--accept-loss`. */
+  readonly acceptLoss?: string
 }
 
 const pollMs = 500
@@ -40,6 +43,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
   else command.argument('[HOST]', 'name of the host').option('--datacenter <NAME>', change.datacenter)
   command.option('--abort', change.abort)
   if (change.now !== undefined) command.option('--now', change.now)
+  if (change.acceptLoss !== undefined) command.option('--accept-loss', change.acceptLoss)
   addWaitOptions(command, 'wait until the change is complete, and report what it waits for', withinSecondsDefault)
   addAdminOptions(command).action((named: string | undefined, flags: Flags) => {
     const { datacenter } = flags
@@ -49,6 +53,7 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
       throw new UsageError('the host is missing: give its name, or --datacenter NAME')
     if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
     if (flags.abort === true) refuseUnused(command, ['--wait'], 'with --abort')
+    if (flags.acceptLoss === true) refuseUnused(command, ['--abort', '--datacenter'], 'with --accept-loss')
     const host = named ?? ''
     return withCluster(terminal, flags, async cluster => {
       if (datacenter !== undefined) return removeDatacenter(terminal, flags, cluster, datacenter)
@@ -57,8 +62,9 @@ export function defineChange(command: Command, terminal: Terminal, change: HostC
           throw new UsageError('--wait and --abort need --now: for a staged change use carillon commit --wait or carillon abort')
         return stageChange(terminal, flags, cluster, { change: 'leave', host })
       }
-      const ask = (order: ChangeOrder) => requestChange(cluster, change, host, order, flags.timeout)
+      const ask = (order: ChangeOrder) => requestChange(cluster, change, host, order, flags)
       let shown = await ask(flags.abort === true ? 'give-up' : 'begin')
+      if (shown.warning !== undefined && flags.json !== true) await terminal.output.write(`warning: ${shown.warning}\n`)
       if (flags.wait !== true) return print(terminal, flags, cluster, shown)
       const endMs = terminal.clock.now() + flags.within * 1_000
       let lastText = ''
@@ -99,10 +105,16 @@ async function requestChange(
   { request, done }: HostChange,
   host: string,
   order: ChangeOrder,
-  timeoutMs: number
+  { timeout: timeoutMs, acceptLoss }: Flags
 ): Promise<ChangeShown> {
   try {
-    return await askAdmin(cluster, request, { host, order }, timeoutMs, 'stands')
+    return await askAdmin(
+      cluster,
+      request,
+      { host, order, ...(acceptLoss === true && { accept_loss: true }) },
+      timeoutMs,
+      'stands'
+    )
   } catch (error) {
     if (order !== 'tell' || request !== 'leave') throw error
     const { hosts } = await describeCluster(cluster, timeoutMs)

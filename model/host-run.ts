@@ -33,3 +33,8 @@ export function lacksRun(history: RunHistory, known: HostRun): boolean {
   if (known.number < (history[0]?.number ?? 0)) return false
   return !history.some(({ id, ticks }) => id === known.id && ticks >= known.ticks)
 }
+
+/** The run with the most ticks that are known of it. */
+export function withTicksOf(witnessed: readonly HostRun[], run: HostRun): HostRun {
+  return witnessed.find(({ id, ticks }) => id === run.id && ticks > run.ticks) ?? run
+}

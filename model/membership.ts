@@ -11,6 +11,19 @@ export type HostState = (typeof hostStates)[number]
 export const standings = Object.freeze(['joining', 'up', 'leaving', 'drained'] as const)
 export type Standing = (typeof standings)[number]
 
+/**
+ * What an operator has ordered for a dead host. `replace`: a plan replaces it. `remove`: it is removed if enough hosts remain.
+ * `force`: it is removed in any case.
+ */
+export const deathOrders = Object.freeze(['replace', 'remove', 'force'] as const)
+
+/** An operator's word that a member is gone for good. It is void once that member has a higher incarnation. */
+export interface Death {
+  readonly uid: number
+  readonly incarnation: number
+  readonly order: (typeof deathOrders)[number]
+}
+
 /** What gossip spreads about one host. Plain values only. */
 export interface Member {
   readonly name: string
@@ -38,6 +51,8 @@ export interface Member {
   readonly ticket?: number | undefined
   /** Uid of a permanently failed member whose removal this host carries out. */
   readonly removing?: number | undefined
+  /** The members that were declared dead at this host, in the order of their removal. Never empty; no uid is listed twice. */
+  readonly dead?: readonly Death[] | undefined
   /**
    * Uid of the member that this host replaces while it joins. Once the host is up, the value stays until the replaced member is
    * gone.
@@ -188,12 +203,13 @@ export function changeWords(member: Partial<Member>): readonly unknown[] {
   if (saysMore(member)) {
     const { replaces, nextWeight, isWaiting, place, asksFirst, planned, plan } = member
     const words = [replaces ?? 0, nextWeight ?? 0, isWaiting === true, place ?? '', asksFirst === true, planned ?? 0]
-    return [ticket ?? 0, removing ?? 0, ...words, plan === undefined ? null : planText(plan)]
+    const dead = member.dead?.map(({ uid, incarnation, order }) => [uid, incarnation, order]) ?? []
+    return [ticket ?? 0, removing ?? 0, ...words, plan === undefined ? null : planText(plan), ...dead]
   }
   return ticket === undefined && removing === undefined ? [] : [ticket ?? 0, removing ?? 0]
 }
 
-/** Whether a row has any of the fields that were added with plans. */
+/** Whether a row has any of the fields that were added with plans, or later. */
 export function saysMore(member: Partial<Member>): boolean {
   const { replaces, nextWeight, isWaiting, place, asksFirst, planned, plan } = member
   return (
@@ -203,7 +219,8 @@ export function saysMore(member: Partial<Member>): boolean {
     place !== undefined ||
     asksFirst === true ||
     planned !== undefined ||
-    plan !== undefined
+    plan !== undefined ||
+    member.dead !== undefined
   )
 }
 

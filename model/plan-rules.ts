@@ -2,7 +2,7 @@ import { type Fault, fault } from './fault.ts'
 import { limits } from './limits.ts'
 import { displacedOf, isGone, type Member, ringMembers } from './membership.ts'
 import { afterChange, namedIn } from './plan.ts'
-import { atTurn } from './ring-change.ts'
+import { atTurn, beingRemoved } from './ring-change.ts'
 import { isWeight, type StagedChange } from './staged-plan.ts'
 
 /** What a plan is checked against. */
@@ -104,7 +104,11 @@ function whyNotReplace(member: Member, replaced: number, members: readonly Membe
     return bad(
       `${name} is in zone ${member.zone} of ${member.dc}, ${old.name} in zone ${old.zone} of ${old.dc}: use a host in the same zone`
     )
-  return whyNotSteady(old, members)
+  const why = whyNotSteady(old, members)
+  if (why === undefined || old.state !== 'down' || beingRemoved(members).has(old.uid)) return why
+  return bad(
+    `${old.name} went down during another change: run carillon remove ${old.name}, then carillon join ${name} and carillon commit`
+  )
 }
 
 /** A host can take only one change at a time, because the outcome of a change in progress is not known yet. */

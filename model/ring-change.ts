@@ -1,7 +1,7 @@
 import { hash32, mix32 } from './hash.ts'
 import { hexWord } from './hex-word.ts'
 import { displacedOf, isGone, type Member, placeOf, ringMembers, successorOf } from './membership.ts'
-import { wireOfAttempts, wireSpoken } from './wire-version.ts'
+import { wireOfAttempts, wireOfRecovery, wireSpoken } from './wire-version.ts'
 
 /**
  * A change of one host's place on the ring. It is announced and ended in the row of the host that carries it out. So no other
@@ -38,17 +38,20 @@ export interface Promised {
 
 /**
  * All announced changes, in the order in which they run. Hosts that replace a failed host of the same name come first, because no
- * other change can complete while the failed one is a member. The others are ordered by ticket. A host that started to leave and
- * then died is removed at its original turn.
+ * other change can complete while the failed one is a member. The others are ordered by ticket. Changes of the same host share the
+ * earliest turn. A host that was declared dead carries out nothing, so promises to it end.
  */
 export function changesOf(members: readonly Member[]): readonly Change[] {
   // Fast path: there is almost never a change, and every host calls this whenever it hears of another host.
   if (!members.some(announcesChange)) return []
   const changes: (Change & { readonly rank: number; turn: number })[] = []
-  const condemned = new Set(members.flatMap(({ state, removing }) => (removing === undefined || isGone(state) ? [] : removing)))
+  const dead = declaredDead(members)
+  const condemned = new Set(
+    members.flatMap(({ uid, state, removing }) => (isGone(state) || dead.has(uid) ? [] : (removing ?? [])))
+  )
   const displaced = displacedOf(members)
   for (const by of members) {
-    if (isGone(by.state)) continue
+    if (isGone(by.state) || dead.has(by.uid)) continue
     const ticket = by.ticket ?? by.incarnation
     const change = { subject: by, by, ticket, turn: ticket, rank: 1 }
     if (by.standing === 'joining' && by.isWaiting !== true && by.replaces === undefined)
@@ -138,8 +141,13 @@ export function promisedChange(members: readonly Member[], promised: Promised): 
       subject.uid === promised.subject &&
       (promised.announced?.some(([uid, then]) => uid === by.uid && then === (kind === 'join' ? by.incarnation : ticket)) ??
         ticket <= promised.ticket) &&
-      ((kind !== 'leave' && kind !== 'weight') || subject.state !== 'down' || successorOf(subject, members) === undefined)
+      !hasLostDisk(by, members)
   )
+}
+
+/** Whether the member is down, and a successor is taking its name and place. */
+export function hasLostDisk(member: Member, members: readonly Member[]): boolean {
+  return member.state === 'down' && successorOf(member, members) !== undefined
 }
 
 /**
@@ -188,13 +196,26 @@ export function inPlaceOf<M extends Member>(member: M, replaced: Member): M {
   return { ...(rest as M), weight, place: placeOf(replaced), ...(seat === undefined ? {} : { seat }) }
 }
 
+/** Uids of the members that a row lists as dead, and that have not shown themselves since. */
+export function declaredDead(members: readonly Member[]): ReadonlySet<number> {
+  const uids = new Set<number>()
+  for (const { state, dead } of members) {
+    if (dead === undefined || isGone(state)) continue
+    for (const { uid, incarnation } of dead)
+      if (members.some(each => each.uid === uid && each.incarnation <= incarnation && !isGone(each.state))) uids.add(uid)
+  }
+  return uids
+}
+
 /** Members that an operator has declared dead, so that nothing waits for them. */
 export function beingRemoved(members: readonly Member[]): ReadonlySet<number> {
-  return new Set(
-    changesOf(members).flatMap(({ kind, subject, by, replaced }) =>
-      kind === 'remove' ? subject.uid : replaced !== undefined && by.removing === replaced.uid ? replaced.uid : []
-    )
-  )
+  const uids = new Set(declaredDead(members))
+  // With earlier releases in the cluster, the removal itself is the only declaration.
+  for (const { kind, subject, by, replaced } of changesOf(members)) {
+    const uid = kind === 'remove' ? subject.uid : replaced?.uid
+    if (uid !== undefined && by.removing === uid && by.dead?.some(death => death.uid === uid) !== true) uids.add(uid)
+  }
+  return uids
 }
 
 /**
@@ -235,7 +256,9 @@ export function membershipEpoch(members: readonly Member[]): string {
           ...(kind === 'weight' ? [subject.nextWeight] : [])
         ])
       )
-  return hash32(new TextEncoder().encode([...rows, ...turns, ...attemptsOf(changes, members)].join('\n')), 0)
+  // A dead host is no source, so its death and its return both start the copying over.
+  const dead = [...declaredDead(members)].sort((a, b) => a - b).map(uid => `dead ${uid}`)
+  return hash32(new TextEncoder().encode([...rows, ...turns, ...dead, ...attemptsOf(changes, members)].join('\n')), 0)
     .toString(16)
     .padStart(8, '0')
 }
@@ -245,9 +268,12 @@ export function membershipEpoch(members: readonly Member[]): string {
  * such writes, so the refutation begins a new epoch, for which everything is copied and compared again.
  */
 function attemptsOf(changes: readonly Change[], members: readonly Member[]): readonly string[] {
-  const joins = changes.filter(({ kind }) => kind === 'join')
-  if (joins.length === 0) return []
+  return changes.filter(change => hasAttempts(change, members)).map(({ by }) => `${by.uid} ${by.incarnation}`)
+}
+
+/** Whether the change brings in a new host, and starts over whenever that host refutes a suspicion. */
+export function hasAttempts({ kind }: Change, members: readonly Member[]): boolean {
+  if (kind !== 'join' && kind !== 'replace') return false
   const versions = members.flatMap(({ state, version }) => (isGone(state) ? [] : version))
-  if ((wireSpoken(versions) ?? 0) < wireOfAttempts) return []
-  return joins.map(({ by }) => `${by.uid} ${by.incarnation}`)
+  return (wireSpoken(versions) ?? 0) >= (kind === 'join' ? wireOfAttempts : wireOfRecovery)
 }

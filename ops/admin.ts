@@ -53,6 +53,8 @@ export interface ChangeShown {
   readonly stands: string
   /** What the change waits for, as sentences; empty if no change is in progress. */
   readonly waits_for: readonly string[]
+  /** What a removal in progress may lose; absent if other hosts have every write that a quorum has acknowledged. */
+  readonly warning?: string
 }
 
 export type CompactionShown = CompactionState & { readonly host: string }
@@ -259,16 +261,17 @@ export class Admin {
   async leave(host: string, order: ChangeOrder): Promise<ChangeShown> {
     const name = this.hostNamed(host)
     if (hostsOfAll(this.#view()).some(one => one.name === name && one.state === 'down'))
-      throw badRequest(`${name} is down: start it so that it can leave, or remove it`)
+      throw badRequest(`${name} is down: start it so that it can leave, or remove it (carillon remove ${name})`)
     return this.#change(name, { kind: 'leave', order })
   }
 
   /**
    * Removes a host that is down for good. Others take over its partitions, with data from the remaining replicas. The host must
    * not come back.
+   * @param acceptsLoss removes it even if writes may be lost, or fewer hosts remain than a bucket has replicas
    */
-  remove(host: string, order: ChangeOrder): Promise<ChangeShown> {
-    return this.#change(this.#host, { kind: 'remove', name: host, order })
+  remove(host: string, order: ChangeOrder, acceptsLoss = false): Promise<ChangeShown> {
+    return this.#change(this.#host, { kind: 'remove', name: host, order, acceptsLoss })
   }
 
   /** Removes a datacenter that is lost for good. Its hosts must not come back. */
@@ -282,7 +285,8 @@ export class Admin {
   async #change(host: string, message: WithoutReply<GossipMessage>): Promise<ChangeShown> {
     const reply = await this.#ask<GossipMessage, ChangeReply>(host, 'system', 'gossip-agent', message, this.#timeoutMs)
     if (reply.kind !== 'change-told') throw unexpected(reply)
-    return { host: reply.host, stands: reply.stands, waits_for: reply.waitsFor }
+    const { stands, waitsFor, warning } = reply
+    return { host: reply.host, stands, waits_for: waitsFor, ...(warning !== undefined && { warning }) }
   }
 
   /** One page of keys for a request over NATS: see `listOverNats`. */

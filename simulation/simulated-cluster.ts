@@ -10,7 +10,7 @@ import { wireCodecs } from '../actors/wire.ts'
 import { codecRegistry } from '../bus/codec.ts'
 import type { LinkWeather, MemoryNetwork } from '../bus/memory-bus.ts'
 import { bucketDefaults, type BucketProperties } from '../model/bucket-properties.ts'
-import { type RunHistory, withRun, withTick } from '../model/host-run.ts'
+import { type HostRun, type RunHistory, withRun, withTick } from '../model/host-run.ts'
 import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import { isGone } from '../model/membership.ts'
@@ -85,6 +85,7 @@ export interface Machine {
   saved: ClusterState | undefined
   identity: IdentityFile | undefined
   runs: RunHistory
+  witnessed: readonly HostRun[]
   /** The lists of changes that its last run saved, by thread. */
   changes: Map<number, SavedChanges>
   /** Number of epochs that its threads have taken. */
@@ -113,6 +114,7 @@ export interface MachineSnapshot {
   readonly uid: number
   readonly identity: IdentityFile | undefined
   readonly runs: RunHistory
+  readonly witnessed: readonly HostRun[]
   readonly changes: ReadonlyMap<number, SavedChanges>
 }
 
@@ -189,6 +191,7 @@ export class SimulatedCluster {
       saved: undefined,
       identity: undefined,
       runs: [],
+      witnessed: [],
       changes: new Map(),
       epochs: 0,
       isRunning: false,
@@ -292,8 +295,8 @@ export class SimulatedCluster {
   }
 
   backUp(name: string): MachineSnapshot {
-    const { disk, saved, uid, identity, runs, changes } = this.machine(name)
-    return { disk: disk.snapshot(), saved, uid, identity, runs, changes: new Map(changes) }
+    const { disk, saved, uid, identity, runs, witnessed, changes } = this.machine(name)
+    return { disk: disk.snapshot(), saved, uid, identity, runs, witnessed, changes: new Map(changes) }
   }
 
   /** Puts the whole disk back, with the host's identity. The host must not be running, and is not told. */
@@ -301,8 +304,8 @@ export class SimulatedCluster {
     const machine = this.machine(name)
     if (machine.isRunning) throw new Error(`${name} runs: kill it before its disk is restored`)
     machine.disk.restore(snapshot.disk)
-    const { saved, uid, identity, runs } = snapshot
-    Object.assign(machine, { saved, uid, identity, runs, changes: new Map(snapshot.changes) })
+    const { saved, uid, identity, runs, witnessed } = snapshot
+    Object.assign(machine, { saved, uid, identity, runs, witnessed, changes: new Map(snapshot.changes) })
     this.#outdated.add(machine)
   }
 
@@ -320,6 +323,7 @@ export class SimulatedCluster {
     machine.saved = undefined
     machine.identity = undefined
     machine.runs = []
+    machine.witnessed = []
     machine.changes.clear()
     this.#takeUid(machine)
   }
@@ -339,8 +343,9 @@ export class SimulatedCluster {
     const process = this.#processes.get(machine)
     return {
       history: () => machine.runs,
-      tick() {
-        if (!machine.disk.full && !machine.disk.failing) machine.runs = withTick(machine.runs)
+      witnessed: machine.witnessed,
+      tick(witnessed) {
+        if (!machine.disk.full && !machine.disk.failing) Object.assign(machine, { runs: withTick(machine.runs), witnessed })
       },
       outdated: () =>
         this.simulation.at(this.clock.now(), () => {

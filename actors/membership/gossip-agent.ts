@@ -144,6 +144,8 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     isFounder,
     isSettled: isFounder || isMember,
     formerly: isMember ? 0 : formerUid(known, context),
+    remembered: isMember ? undefined : known,
+    knockedMs: context.now(),
     welcomer: '',
     isRingStale: true,
     isViewStale: true,
@@ -243,8 +245,8 @@ function firstMembers(known: ClusterState | undefined, context: GossipContext): 
  */
 function keptFieldsOf(before: Member | undefined): Partial<Member> {
   if (before === undefined) return {}
-  const { weight, ticket, removing, replaces, nextWeight, isWaiting, place, planned, plan } = before
-  const kept = { weight, ticket, removing, replaces, nextWeight, isWaiting, place, planned, plan }
+  const { weight, ticket, removing, dead, replaces, nextWeight, isWaiting, place, planned, plan } = before
+  const kept = { weight, ticket, removing, dead, replaces, nextWeight, isWaiting, place, planned, plan }
   return Object.fromEntries(Object.entries(kept).filter(([, value]) => value !== undefined))
 }
 

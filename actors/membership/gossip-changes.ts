@@ -1,5 +1,7 @@
+import { assert } from '../../model/assertion.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { isGone, type Member, ringMembers, successorOf, withStanding, withState, displacedOf } from '../../model/membership.ts'
+import { isOwner, remainingWithout } from '../../model/lost-hosts.ts'
+import { isDoubted, isGone, type Member, ringMembers, withStanding, displacedOf } from '../../model/membership.ts'
 import { planIn } from '../../model/plan.ts'
 import {
   arrivalOf,
@@ -7,6 +9,9 @@ import {
   beingRemoved,
   type Change,
   changesOf,
+  declaredDead,
+  hasAttempts,
+  hasLostDisk,
   inPlaceOf,
   membershipEpoch,
   movingNow,
@@ -17,8 +22,9 @@ import {
 import { wireOfJoinPromises } from '../../model/wire-version.ts'
 import { hasVotes, highestN } from '../ring/bucket-table.ts'
 import type { TransferPace } from '../ring/ring-view.ts'
-import { foundingChange, isUnfounded } from './gossip-datacenter.ts'
-import { setRow, setSelf } from './gossip-rows.ts'
+import { foundingChange, isToBeRefilled, isUnfounded } from './gossip-datacenter.ts'
+import { deathIn, proceedWithDeaths, withoutDeaths } from './gossip-dead.ts'
+import { removeRow, setSelf } from './gossip-rows.ts'
 import {
   type GossipContext,
   type GossipState,
@@ -30,9 +36,28 @@ import {
   speaks
 } from './gossip-state.ts'
 
+/*
+ * Invariants of ring changes. Each is asserted where a host relies on it.
+ *
+ * - A change ends only at its turn, at the host that announced it, and when each owner that is not lost has arrived for this epoch.
+ * - A host that has promised a change writes to both rings. A host that writes without a silent newcomer never promises that attempt.
+ * - Only a host that is down loses its place without its own word, and no change leaves the ring without a host.
+ * - A host that is gone never returns (`setRow`).
+ */
+
 /** The ring change in progress, as this host sees it. */
 export function movingIn(state: GossipState): Change | undefined {
   return isUnfounded(state) ? foundingChange(state) : movingNow(ringRowsOf(state), state.promised, hasVotes(state.table))
+}
+
+/**
+ * Whether the change brings in a host that has gone silent before this host has promised anything. That attempt can never end, since
+ * it needs this host's promise and a refutation begins the next. So requests go by the present ring alone.
+ */
+export function isStalled(state: GossipState, moving: Change): boolean {
+  const members = ringRowsOf(state)
+  const isPromised = state.promised !== undefined && promisedChange(members, state.promised) !== undefined
+  return isDoubted(moving.subject.state) && !isPromised && hasAttempts(moving, members)
 }
 
 /**
@@ -45,11 +70,8 @@ export function takeArrival(state: GossipState, arrival: string, context: Gossip
   const moving = movingIn(state)
   // The report is about an earlier change; one for the current members will follow.
   if (moving === undefined || arrival !== arrivalOf(membershipEpoch(members), moving.subject.uid)) return
-  // If the host to be removed looks alive from here, do not help to remove it: it will hear of the removal and refute it.
-  if (moving.kind === 'remove' && moving.subject.state !== 'down') return
-  const { replaced } = moving
-  if (replaced !== undefined && moving.by.removing === replaced.uid && replaced.state !== 'down') return
-  if (replaced?.uid === context.resources.self.uid || isAheadOfJoiner(moving, arrival, context)) {
+  if (!mayPromise(state, moving)) return
+  if (moving.replaced?.uid === context.resources.self.uid || isAheadOfJoiner(moving, arrival, context)) {
     // Other hosts must arrive first, see `closeForSuccessor` and `followJoiner`.
     if (state.ownArrival !== arrival) publishSoon(state, context)
     state.ownArrival = arrival
@@ -58,8 +80,15 @@ export function takeArrival(state: GossipState, arrival: string, context: Gossip
   promise(state, moving, arrival, context)
 }
 
-function isAheadOfJoiner({ kind, subject }: Change, arrival: string, context: GossipContext): boolean {
-  return kind === 'join' && subject.uid !== context.resources.self.uid && subject.arrived !== arrival
+/** If a host that was declared dead looks alive from here, do not go on without it: it will hear of that and refute it. */
+function mayPromise(state: GossipState, moving: Change): boolean {
+  const { by, subject, replaced = subject } = moving
+  if (isStalled(state, moving) || (by.removing === replaced.uid && replaced.state !== 'down')) return false
+  return [...declaredDead(ringRowsOf(state))].every(uid => state.members.get(uid)?.state === 'down')
+}
+
+function isAheadOfJoiner({ subject }: Change, arrival: string, context: GossipContext): boolean {
+  return subject.standing === 'joining' && subject.uid !== context.resources.self.uid && subject.arrived !== arrival
 }
 
 /**
@@ -67,7 +96,8 @@ function isAheadOfJoiner({ kind, subject }: Change, arrival: string, context: Go
  * join, and a host that dies while it copies holds nothing up.
  */
 export function followJoiner(state: GossipState, moving: Change | undefined, context: GossipContext): void {
-  if (moving?.kind !== 'join' || state.ownArrival !== moving.subject.arrived) return
+  if (moving?.subject.standing !== 'joining' || state.ownArrival !== moving.subject.arrived) return
+  if (moving.replaced?.uid === state.uid || !mayPromise(state, moving)) return
   const arrival = arrivalOf(membershipEpoch(ringRowsOf(state)), moving.subject.uid)
   if (state.ownArrival === arrival) promise(state, moving, arrival, context)
 }
@@ -78,6 +108,7 @@ function promisesJoins(state: GossipState): boolean {
 
 /** Announces the arrival, after saving the promise that goes with it. */
 export function promise(state: GossipState, moving: Change, arrival: string, context: GossipContext): void {
+  assert(!isStalled(state, moving), 'a host that writes without a newcomer does not promise its change')
   const members = ringRowsOf(state)
   const promised = promiseOf(moving, members, promisesJoins(state))
   if (promised !== undefined && JSON.stringify(promised) !== JSON.stringify(state.promised)) {
@@ -124,9 +155,10 @@ export function takeTurn(state: GossipState, context: GossipContext): void {
   const hasStarted = state.ledTicket < 0
   if (hasStarted) state.ledTicket = 0
   if (own === undefined) return
-  if (!hasStarted && movingNow(ringRowsOf(state), undefined, bindsJoins)?.subject === own.subject) {
+  const yields = own.kind === 'leave' && comesBeforeRemoval(own, ringRowsOf(state))
+  if (!hasStarted && !yields && movingNow(ringRowsOf(state), undefined, bindsJoins)?.subject === own.subject) {
     state.ledTicket = own.ticket
-  } else if (hasStarted || state.ledTicket === own.ticket) {
+  } else if (hasStarted || yields || state.ledTicket === own.ticket) {
     state.ledTicket = 0
     // A joining host takes a new incarnation with each start.
     const row = own.kind === 'join' ? renewed(self) : self
@@ -134,22 +166,27 @@ export function takeTurn(state: GossipState, context: GossipContext): void {
   }
 }
 
+/** A leaving host must not hand its partitions to a dead one, so it lets that host's removal or replacement go first. */
+function comesBeforeRemoval(own: Change, members: readonly Member[]): boolean {
+  const removed = beingRemoved(members)
+  const changes = changesOf(members)
+  const later = changes.slice(changes.findLastIndex(({ subject }) => subject === own.subject) + 1)
+  return !removed.has(own.by.uid) && later.some(({ subject, replaced = subject }) => removed.has(replaced.uid))
+}
+
 /**
  * The hosts that a change is waiting for: each must have the data that it gains, and write to the new ring. A host that is away
  * holds the change up, because it may be gaining data. Exceptions are hosts that an operator has declared dead, and hosts whose
- * place and name another has taken.
+ * place and name another has taken. A leave waits until those are out of the ring, since its host takes its copies with it.
  */
 export function unready({ kind, subject, by }: Change, members: readonly Member[]): readonly Member[] {
   const wanted = arrivalOf(membershipEpoch(members), subject.uid)
   const removed = beingRemoved(members)
-  const isReplaced = (member: Member): boolean => member.state === 'down' && successorOf(member, members) !== undefined
-  // Several hosts that return at once would otherwise wait for each other's former selves. If all do, see `buryDatacenter`.
-  const skipsReplaced = kind === 'join' && !ringMembers(members).every(isReplaced)
   const isExempt = (member: Member): boolean =>
-    (skipsReplaced && isReplaced(member)) ||
+    (kind === 'join' && hasLostDisk(member, members)) ||
     isGone(member.state) ||
     member.standing === 'drained' ||
-    removed.has(member.uid) ||
+    (removed.has(member.uid) && kind !== 'leave') ||
     (member.standing === 'joining' && member !== by) ||
     (kind === 'join' && member.name === by.name && member !== by && member.state === 'down')
   return members.filter(member => !isExempt(member) && member.arrived !== wanted)
@@ -184,7 +221,7 @@ export function takePlace(state: GossipState, self: Member, context: GossipConte
   const before = ringRowsOf(state).filter(member => member.name === self.name && member !== self && !isGone(member.state))
   if (before.some(member => member.state !== 'down')) return
   setSelf(state, withStanding(renewed(withoutPlan(self)), 'up'), context)
-  for (const member of before) setRow(state, withState(member, 'removed'), undefined, context)
+  for (const member of before) removeRow(state, member, context)
   context.log.info({ uid: self.uid, replaces: before.map(member => member.uid) }, 'this host has taken its place on the ring')
 }
 
@@ -218,12 +255,12 @@ export function reopen(state: GossipState, context: GossipContext): void {
 /** Marks the removed host's row, which is final. This host keeps announcing the removal until all know, see `takeBack`. */
 export function endRemoval(state: GossipState, subject: Member, context: GossipContext): void {
   if (subject.state !== 'down') return
-  setRow(state, withState(subject, 'removed'), undefined, context)
+  removeRow(state, subject, context)
 }
 
 /** The host's row without a removal in progress. */
 export function withoutRemoval(self: Member): Member {
-  const { removing: _, ...rest } = self
+  const { removing: _, ...rest } = withoutDeaths(self, ({ uid }) => uid === self.removing)
   return rest
 }
 
@@ -266,6 +303,7 @@ export function proceedWithChange(state: GossipState, context: GossipContext): v
   if (isGone(selfOf(state, context).state)) return
   outliveFormerSelf(state, context)
   takeBack(state, context)
+  proceedWithDeaths(state, context)
   yieldPlace(state, context)
   endReplacement(state, context)
   takeTurn(state, context)
@@ -275,20 +313,40 @@ export function proceedWithChange(state: GossipState, context: GossipContext): v
   const moving = movingIn(state)
   const own =
     moving === undefined ? undefined : changesOf(members).find(each => each.by === self && each.subject === moving.subject)
-  if (
-    (own?.kind === 'leave' || own?.kind === 'remove') &&
-    ringMembers(atTurn(members, own), 'future').length < hostsNeeded(state)
-  )
-    return giveUp(state, self, own, context)
+  if (own !== undefined && leavesTooFew(state, own)) return giveUp(state, self, own, context)
   const isReady = own !== undefined && paceOf(state, own)?.isPaused !== true && unready(own, members).length === 0
   const closes = closeForSuccessor(state, self, moving, context)
   if (!closes && (!isReady || own.kind !== 'leave')) reopen(state, context)
-  if (!isReady) return
+  if (!isReady || isToBeRefilled(state)) return
+  assertMayEnd(state, own)
   if (own.kind === 'join') takePlace(state, self, context)
   else if (own.kind === 'leave') giveUpPlace(state, self, context)
   else if (own.kind === 'weight') takeWeight(state, self, context)
   else if (own.replaced !== undefined) takePlaceOf(state, self, own.replaced, context)
   else endRemoval(state, own.subject, context)
+}
+
+function leavesTooFew(state: GossipState, change: Change): boolean {
+  const { kind, by, subject } = change
+  if (kind !== 'leave' && (kind !== 'remove' || deathIn(by, subject.uid)?.order === 'force')) return false
+  const members = ringRowsOf(state)
+  return isOwner(subject, members) && ringMembers(atTurn(members, change), 'future').length < hostsNeeded(state)
+}
+
+function assertMayEnd(state: GossipState, change: Change): void {
+  const members = ringRowsOf(state)
+  const arrival = arrivalOf(membershipEpoch(members), change.subject.uid)
+  const removed = beingRemoved(members)
+  const future = ringMembers(atTurn(members, change), 'future')
+  assert(
+    change.by.uid === state.uid && movingIn(state)?.subject === change.subject,
+    'a host ends only its own change, at its turn'
+  )
+  assert(future.length > 0, 'a change leaves a host on the ring')
+  assert(
+    future.every(owner => owner.arrived === arrival || removed.has(owner.uid) || hasLostDisk(owner, members)),
+    'a change ends only when each future owner has its data, or is lost'
+  )
 }
 
 /**
@@ -363,7 +421,7 @@ function endReplacement(state: GossipState, context: GossipContext): void {
   const unaware = unseen(members, membershipEpoch(members))
   if (replaced !== undefined && !isGone(replaced.state)) {
     const isDead = self.removing === replaced.uid && replaced.state === 'down'
-    if (isDead && unaware.every(member => member === replaced)) setRow(state, withState(replaced, 'removed'), undefined, context)
+    if (isDead && unaware.every(member => member === replaced)) removeRow(state, replaced, context)
     return
   }
   if (unaware.length > 0) return
@@ -373,7 +431,7 @@ function endReplacement(state: GossipState, context: GossipContext): void {
 
 /** The row of a new host that waits for an operator. */
 export function waiting(self: Member): Member {
-  const { replaces: _, ...rest } = withoutPlan(withoutRemoval(self))
+  const { replaces: _, ...rest } = withoutPlan(withoutRemoval(withoutDeaths(self, () => true)))
   return renewed({ ...rest, isWaiting: true, arrived: '' })
 }
 
@@ -396,7 +454,8 @@ export function paceOf(state: GossipState, change: Change | undefined): Transfer
 export function whyNotLeave(state: GossipState, self: Member): Fault | undefined {
   if (state.cluster === undefined || !state.isSettled)
     return fault('unavailable', `${self.name} does not know the other hosts yet: try again`)
-  if (self.removing !== undefined) return fault('bad_request', `${self.name} is removing another host: wait for that first`)
+  if (self.removing !== undefined || self.dead !== undefined)
+    return fault('bad_request', `${self.name} is removing another host: wait for that first`)
   if (self.nextWeight !== undefined)
     return fault('bad_request', `${self.name} is changing its weight: wait for that first, or abort the plan`)
   const successor = changesOf(ringRowsOf(state)).find(({ replaced }) => replaced === self)?.by
@@ -407,15 +466,9 @@ export function whyNotLeave(state: GossipState, self: Member): Fault | undefined
 
 /** At least as many hosts must remain as the highest n of any bucket. */
 export function tooFew(state: GossipState, subject: Member): Fault | undefined {
-  const members = ringRowsOf(state)
-  const going = new Set(
-    changesOf(members).flatMap(change => (change.kind === 'leave' || change.kind === 'remove' ? change.subject.uid : []))
-  )
-  const left = members.filter(
-    ({ uid, standing, state }) => !isGone(state) && standing === 'up' && uid !== subject.uid && !going.has(uid)
-  )
+  const left = remainingWithout(subject, ringRowsOf(state))
   const needed = hostsNeeded(state)
-  if (left.length >= needed) return undefined
-  const detail = `without ${subject.name} only ${left.length} hosts would remain, but buckets need ${needed} replicas: add another host first`
-  return fault('bad_request', detail, { limit: needed, size: left.length })
+  if (left >= needed) return undefined
+  const detail = `without ${subject.name} only ${left} hosts would remain, but buckets need ${needed} replicas: add another host first`
+  return fault('bad_request', detail, { limit: needed, size: left })
 }

@@ -1,8 +1,9 @@
+import { membersIn, otherDatacenters } from '../../model/datacenter.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { isGone, type Member, ringMembers, successorOf, withState } from '../../model/membership.ts'
-import { type Change, changesOf } from '../../model/ring-change.ts'
+import { isGone, type Member, ringMembers } from '../../model/membership.ts'
+import { type Change, changesOf, hasLostDisk } from '../../model/ring-change.ts'
 import { gossipAgentOf, type GossipMessage } from './gossip-protocol.ts'
-import { setRow } from './gossip-rows.ts'
+import { removeRow } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, isLivingOther, ringRowsOf, selfOf } from './gossip-state.ts'
 
 /** Whether other datacenters have members, but no host in this one owns anything yet: its ring has to be founded. */
@@ -22,17 +23,25 @@ export function foundingChange(state: GossipState): Change | undefined {
 }
 
 /**
+ * Whether every owner of this datacenter has lost its disk, while another datacenter still has one. Without such a datacenter, the
+ * successors take their places with the records that they have.
+ */
+export function isToBeRefilled(state: GossipState): boolean {
+  const { members } = state.members
+  const hasDisk = (dc: string): boolean => ringMembers(membersIn(members, dc)).some(owner => !hasLostDisk(owner, members))
+  return !isUnfounded(state) && !hasDisk(state.dc) && otherDatacenters(members, state.dc).some(hasDisk)
+}
+
+/**
  * If every host of this datacenter has lost its disk and come back with a new identity, there is nothing left to wait for. The
  * old hosts are removed, and the ring is founded again with the data of the other datacenters.
  */
 export function buryDatacenter(state: GossipState, context: GossipContext): void {
   if (!state.founds || !state.isSettled || selfOf(state, context).standing !== 'joining') return
+  if (!isToBeRefilled(state)) return
   const rows = ringRowsOf(state)
-  const owners = ringMembers(rows)
-  if (rows.length === state.members.size || owners.length === 0) return
-  if (!owners.every(owner => owner.state === 'down' && successorOf(owner, rows) !== undefined)) return
   const dead = rows.filter(row => !isGone(row.state) && row.standing !== 'joining' && row.state === 'down')
-  for (const member of dead) setRow(state, withState(member, 'removed'), undefined, context)
+  for (const member of dead) removeRow(state, member, context)
   context.log.warn(
     { dc: state.dc, hosts: dead.map(({ name }) => name) },
     'all hosts of this datacenter have lost their disks: restoring it from the other datacenters'

@@ -3,21 +3,26 @@ import { freeSeat } from '../../model/seat.ts'
 import { ticketOf } from '../../model/ring-change.ts'
 import { wireRefusal } from '../../model/wire-version.ts'
 import { type Gist, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
-import { setRow } from './gossip-rows.ts'
+import { removeRow, setRow } from './gossip-rows.ts'
 import { claimOf, isAstray, judgeRun, metForeigner } from './gossip-runs.ts'
-import { everybody, type GossipContext, type GossipState, isFirst, publishSoon, selfOf } from './gossip-state.ts'
 import { syncWith } from './gossip-sync.ts'
 import { learnTable } from './gossip-buckets.ts'
+import { everybody, type GossipContext, type GossipState, isFirst, isLivingOther, publishSoon, selfOf } from './gossip-state.ts'
 
 /** Approximate number of hosts that reply to a new host. */
 const answersWanted = 4
 /** How long a lone founder keeps asking whether it belongs to another cluster. */
 const founderMs = 60_000
+/** Periods after which a host stops waiting for the members to let it in, or for the one that did to list the others. */
+const patiencePeriods = 20
 
 /** Asks to be let in, in every round until there is a reply. */
 export function knockAtDoor(state: GossipState, context: GossipContext): void {
   if (state.isFounder && (state.members.size > 1 || context.now() - state.startedMs > founderMs)) state.isFounder = false
-  if ((state.cluster !== undefined && !state.isFounder) || state.run.held !== undefined || state.run.isOver) return
+  if (state.run.held !== undefined || state.run.isOver) return
+  const isOverdue = context.now() - state.knockedMs > patiencePeriods * context.resources.gossip.periodMs
+  if (isOverdue) letSelfIn(state, context)
+  if (state.cluster !== undefined && !state.isFounder && (state.isSettled || !isOverdue)) return
   context.signal(everybody, {
     kind: 'gossip-hello',
     member: selfOf(state, context),
@@ -26,6 +31,28 @@ export function knockAtDoor(state: GossipState, context: GossipContext): void {
     run: claimOf(state, context),
     isKnock: true
   })
+}
+
+/**
+ * If all hosts that run have taken new identities, no member is left to let them in. A host then joins in its former place by what
+ * its directory remembers. As always, it takes that place only when each other member has agreed, or is lost.
+ */
+function letSelfIn(state: GossipState, context: GossipContext): void {
+  const { remembered, uid } = state
+  const former = remembered?.members.find(member => member.uid === state.formerly)
+  if (remembered === undefined || former === undefined || state.isSettled) return
+  const { cluster, members, table } = remembered
+  if ((state.cluster ?? cluster).id !== cluster.id) return
+  const { seat, weight, place, isWaiting: waits } = former
+  context.log.warn({ uid, formerly: former.uid }, 'no member answers: this host joins the members that its directory lists')
+  const ticket = ticketOf(members)
+  takeWelcome(
+    state,
+    { kind: 'gossip-welcome', cluster, from: context.host, uid, ticket, seat, weight, place, waits, table },
+    context
+  )
+  for (const member of members) if (state.members.get(member.uid) === undefined) setRow(state, member, undefined, context)
+  state.isSettled = true
 }
 
 /**
@@ -102,7 +129,9 @@ function turnAway(state: GossipState, { name, uid, version }: Member, why: strin
 export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'>, context: GossipContext): void {
   const { uid } = context.resources.self
   const own = state.cluster ?? state.run.held
-  if (message.uid !== uid || state.run.isOver || own?.id === message.cluster.id) return
+  if (message.uid !== uid || state.run.isOver) return
+  state.welcomer = message.from
+  if (own?.id === message.cluster.id) return
   if (own !== undefined && !state.isFounder)
     return isAstray(state, context) ? metForeigner(state, message.from, message.cluster.id, context) : undefined
   const self = selfOf(state, context)
@@ -135,12 +164,13 @@ export function takeWelcome(state: GossipState, message: Gossip<'gossip-welcome'
   setRow(state, message.seat === undefined ? joining : { ...joining, seat: message.seat }, undefined, context)
   learnTable(state, message.table, context)
   state.nextSyncMs = 0
-  state.welcomer = message.from
   syncWith(state, message.from, context)
 }
 
 export function takeUnwelcome(state: GossipState, message: Gossip<'gossip-unwelcome'>, context: GossipContext): void {
-  if (message.uid !== context.resources.self.uid || !isFirst(state, `unwelcome ${message.why}`)) return
+  if (message.uid !== context.resources.self.uid) return
+  state.knockedMs = context.now()
+  if (!isFirst(state, `unwelcome ${message.why}`)) return
   const { name } = context.resources.self
   const advice = message.holder === 0 ? '' : '. Start it under another name, or with the data of the other host'
   context.log.error({ name, holder: message.holder, why: message.why }, `this host was not let in: ${message.why}${advice}`)
@@ -172,11 +202,22 @@ export function refused(state: GossipState, reason: string, context: GossipConte
  */
 export function settleNames(state: GossipState, context: GossipContext): void {
   const self = selfOf(state, context)
-  if (isGone(self.state) || self.standing === 'joining') return
-  // The place is not free, so a successor that is down will not be needed.
+  if (isGone(self.state)) return
+  if (self.standing === 'joining') missFormerSelves(state, context)
+  // The place is not free, so a successor that is down will not be needed. Nor will a former self that only waited.
   for (const member of state.members.members) {
     if (member.name !== self.name || member.uid === self.uid || isGone(member.state)) continue
-    if (member.standing === 'joining' && member.state === 'down') setRow(state, withState(member, 'removed'), undefined, context)
+    const isNeedless = member.standing === 'joining' && (self.standing !== 'joining' || member.isWaiting === true)
+    if (isNeedless && member.state === 'down') removeRow(state, member, context)
   }
   publishSoon(state, context)
+}
+
+/** A host cannot probe its former identities, and trusts the others. If none of them runs, it considers them down by itself. */
+function missFormerSelves(state: GossipState, context: GossipContext): void {
+  const { members } = state.members
+  if (!state.isSettled || members.some(({ uid }) => isLivingOther(state, uid, context))) return
+  for (const member of members)
+    if (member.name === context.host && member.uid !== state.uid && member.state !== 'down' && !isGone(member.state))
+      setRow(state, withState(member, 'down'), undefined, context)
 }

@@ -1,13 +1,25 @@
 import type { Ref } from '../../bus/bus.ts'
 import { membersIn, otherDatacenters } from '../../model/datacenter.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { isDoubted, isGone, type Member, withStanding, withState, ringMembers } from '../../model/membership.ts'
+import { isOwner, lossOf, removalCommandOf } from '../../model/lost-hosts.ts'
+import { isDoubted, isGone, type Member, successorOf, withStanding, ringMembers } from '../../model/membership.ts'
 import { planIn } from '../../model/plan.ts'
-import { type Change, changesOf, membershipEpoch, ticketOf } from '../../model/ring-change.ts'
-import { movingIn, renewed, unready, unseen, withoutRemoval, tooFew, whyNotLeave } from './gossip-changes.ts'
+import { beingRemoved, type Change, changesOf, membershipEpoch, ticketOf } from '../../model/ring-change.ts'
+import {
+  hostsNeeded,
+  movingIn,
+  renewed,
+  unready,
+  unseen,
+  withoutPlan,
+  withoutRemoval,
+  tooFew,
+  whyNotLeave
+} from './gossip-changes.ts'
 import { passToDatacenter } from './gossip-datacenter.ts'
+import { beginRemoval, canDeclare, deathIn, declareDead, isFreeToRemove, withoutDeaths } from './gossip-dead.ts'
 import { type ChangeReply, type Gossip, gossipAgentOf } from './gossip-protocol.ts'
-import { setRow, setSelf } from './gossip-rows.ts'
+import { removeRow, setSelf } from './gossip-rows.ts'
 import { type GossipContext, type GossipState, refuse, ringRowsOf, selfOf } from './gossip-state.ts'
 import { publish } from './gossip-view.ts'
 
@@ -49,11 +61,10 @@ function isStartedByPlan(state: GossipState, { planned }: Member): boolean {
 
 /** Starts or cancels the removal of a host that is down for good. */
 export function takeRemove(state: GossipState, message: Gossip<'remove'>, context: GossipContext): void {
-  const { name, order, isPassedOn, replyTo } = message
+  const { name, order, acceptsLoss = false, replyTo } = message
   const { members } = state.members
   const self = selfOf(state, context)
-  const ofName = members.filter(member => member.name === name)
-  const subject = ofName.find(member => !isGone(member.state)) ?? ofName.at(-1)
+  const subject = subjectNamed(name, members)
   if (subject === undefined || state.cluster === undefined) {
     const known = members
       .filter(member => !isGone(member.state))
@@ -65,64 +76,110 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
     const why = passToDatacenter(state, subject, message, context)
     return why === undefined ? undefined : refuse(replyTo, why, context)
   }
+  if (isGone(subject.state)) return replyWithStatus(state, subject.uid, replyTo, context)
   const responsible = responsibleHostFor(members, self, subject)
-  if (responsible !== undefined) {
-    // Two hosts that each consider the other responsible would forward the request for ever.
-    if (isPassedOn === true)
-      return refuse(
-        replyTo,
-        fault('unavailable', `${responsible.name} is responsible for removing ${name}: try again when gossip has spread`),
-        context
-      )
-    return context.signal(gossipAgentOf(responsible.name), { ...message, isPassedOn: true })
-  }
-  const isOwn = self.removing === subject.uid && !isGone(subject.state)
-  if (order === 'give-up') {
-    if (isOwn) {
-      setSelf(state, withoutRemoval(self), context)
-      publish(state, context)
-    }
-  } else if (order === 'begin' && !isOwn && !isGone(subject.state)) {
-    const why = whyNotRemove(state, self, subject)
+  if (responsible !== undefined && responsible !== self) return passOn(message, responsible, context)
+  if (order === 'give-up' && responsible === self) {
+    const row = withoutDeaths(self, ({ uid }) => uid === subject.uid)
+    setSelf(state, self.removing === subject.uid ? withoutRemoval(row) : row, context)
+  } else if (order === 'begin') {
+    const why =
+      whyNotDead(subject, members) ?? (responsible === self ? undefined : whyNotRemove(state, self, subject, acceptsLoss))
     if (why !== undefined) return refuse(replyTo, why, context)
-    // A host that owns nothing is removed at once.
-    if (self.standing === 'joining' && self.replaces === subject.uid)
-      setSelf(state, { ...self, ticket: ticketOf(members), removing: subject.uid, arrived: '' }, context)
-    else if (subject.standing === 'joining' || subject.standing === 'drained')
-      setRow(state, withState(subject, 'removed'), undefined, context)
-    else {
-      setSelf(state, { ...self, ticket: ticketOf(members), removing: subject.uid, arrived: '' }, context)
-      context.log.warn({ member: subject.name, uid: subject.uid }, 'a host was declared dead and will be removed')
-    }
-    publish(state, context)
+    const remover = responsible ?? removerOf(ringRowsOf(state), self, subject)
+    if (remover === undefined) return refuse(replyTo, noOwnerRuns, context)
+    if (remover !== self) return passOn(message, remover, context)
+    remove(state, subject, acceptsLoss, context)
   }
+  if (order !== 'tell') publish(state, context)
   replyWithStatus(state, subject.uid, replyTo, context)
 }
 
-/**
- * The other host that must handle the request to remove `subject`; undefined if this one does. Two hosts may have announced the
- * same removal before they heard of each other; both then continue with it.
- */
-function responsibleHostFor(members: readonly Member[], self: Member, subject: Member): Member | undefined {
-  const changes = changesOf(members)
-  // If another host is about to replace the subject, that host is responsible for declaring it dead.
-  const successor = changes.find(({ kind, replaced }) => kind === 'replace' && replaced === subject)?.by
-  if (successor !== undefined && successor.state !== 'down') return successor === self ? undefined : successor
-  const by = changes.filter(({ kind, subject: moved }) => kind === 'remove' && moved === subject).map(change => change.by)
-  return by.includes(self) ? undefined : by.find(({ state }) => state !== 'down')
+const noOwnerRuns = fault(
+  'bad_request',
+  'no host that has data is running: start one, or found a new cluster and fill it with carillon restore'
+)
+
+/** Of several identities with this name, the one that owns partitions is meant, then one that is down. */
+function subjectNamed(name: string, members: readonly Member[]): Member | undefined {
+  const ofName = members.filter(member => member.name === name)
+  const present = ofName.filter(member => !isGone(member.state))
+  const down = present.filter(member => member.state === 'down')
+  return down.find(({ standing }) => standing !== 'joining') ?? down[0] ?? present[0] ?? ofName.at(-1)
 }
 
-function whyNotRemove(state: GossipState, self: Member, subject: Member): Fault | undefined {
-  if (subject.state !== 'down') {
-    const detail = `${subject.name} is ${subject.state}: stop it first, or let it leave`
-    return fault('bad_request', detail)
+function passOn(message: Gossip<'remove'>, { name }: Member, context: GossipContext): void {
+  if (message.isPassedOn !== true) return context.signal(gossipAgentOf(name), { ...message, isPassedOn: true })
+  // Two hosts that each consider the other responsible would forward the request for ever.
+  const detail = `${name} is responsible for removing ${message.name}: try again when gossip has spread`
+  refuse(message.replyTo, fault('unavailable', detail), context)
+}
+
+function remove(state: GossipState, subject: Member, acceptsLoss: boolean, context: GossipContext): void {
+  if (subject.standing === 'joining' || subject.standing === 'drained') return beginRemoval(state, subject, context)
+  declareDead(state, subject, acceptsLoss ? 'force' : 'remove', context)
+  const self = selfOf(state, context)
+  // No other host is left to do it, so this one has to stay.
+  if (self.standing === 'leaving') setSelf(state, withStanding(renewed(withoutPlan(self)), 'up'), context)
+  else if (isFreeToRemove(self) || (self.replaces === subject.uid && self.removing === undefined))
+    beginRemoval(state, subject, context)
+}
+
+/**
+ * The running host that already deals with `subject`; undefined if none does. Two hosts may have announced the same removal
+ * before they heard of each other; both then continue with it.
+ */
+function responsibleHostFor(members: readonly Member[], self: Member, subject: Member): Member | undefined {
+  // If another host is about to replace the subject, that host is responsible for declaring it dead.
+  const successor = changesOf(members).find(({ kind, replaced }) => kind === 'replace' && replaced === subject)?.by
+  if (successor !== undefined && successor.state !== 'down') return successor
+  const removes = (member: Member): boolean =>
+    member.removing === subject.uid || (deathIn(member, subject.uid)?.order ?? 'replace') !== 'replace'
+  return [self, ...members].find(member => member.state !== 'down' && !isGone(member.state) && removes(member))
+}
+
+/** The host to carry out a new removal: one that is up, or else one that can be once the dead no longer hold it up. */
+function removerOf(members: readonly Member[], self: Member, subject: Member): Member | undefined {
+  if (subject.standing === 'joining' || subject.standing === 'drained' || self.replaces === subject.uid) return self
+  const running = [self, ...members].filter(({ state }) => state !== 'down' && !isGone(state))
+  const owners = running.filter(member => isOwner(member, members))
+  const joiner = running.find(({ standing, isWaiting }) => standing === 'joining' && isWaiting !== true)
+  return owners.find(({ standing }) => standing === 'up') ?? owners[0] ?? joiner
+}
+
+function whyNotDead(subject: Member, members: readonly Member[]): Fault | undefined {
+  const { name, state } = subject
+  if (state !== 'down') return fault('bad_request', `${name} is ${state}: stop it first, or let it leave`)
+  const running = members.filter(member => member.state !== 'down')
+  if (successorOf(subject, running) === undefined) return undefined
+  const detail = `another host is replacing ${name}, which will be removed then: wait for that; carillon doctor names what holds it up`
+  return fault('bad_request', detail)
+}
+
+/** A host that is free for a removal takes it without a confirmation, if enough hosts remain. Its reply warns of a loss. */
+function whyNotRemove(state: GossipState, self: Member, subject: Member, acceptsLoss: boolean): Fault | undefined {
+  const { name, standing } = subject
+  if (standing === 'joining' || standing === 'drained' || self.replaces === subject.uid) return undefined
+  const few = isOwner(subject, ringRowsOf(state)) ? tooFew(state, subject) : undefined
+  if (few === undefined && isFreeToRemove(self)) return undefined
+  if (!canDeclare(state)) {
+    const why = few?.detail ?? `${self.name} is busy with another ring change: send the request to another host`
+    return { ...few, ...fault('bad_request', `${why}; or upgrade all running hosts, and then remove it with --accept-loss`) }
   }
-  if (subject.standing === 'joining' || subject.standing === 'drained' || self.replaces === subject.uid) return undefined
-  if (state.members.members.some(other => other.name === subject.name && other !== subject && other.standing === 'joining'))
-    return fault('bad_request', `another host is replacing ${subject.name}, which will be removed then: wait for that`)
-  if (self.standing !== 'up' || self.removing !== undefined)
-    return fault('bad_request', `${self.name} is busy with another ring change: send the request to another host`)
-  return tooFew(state, subject)
+  const loss = isOwner(subject, ringRowsOf(state)) ? lossIn(state) : undefined
+  if (acceptsLoss || (few === undefined && loss === undefined)) return undefined
+  const reasons = [
+    few === undefined
+      ? []
+      : `${few.detail} (start it with --newcomers wait, then run carillon replace ${name} NEW and carillon commit)`,
+    loss ?? []
+  ]
+  const detail = `${reasons.flat().join('. ')}. To go on without it anyway, make sure that it stays off, and run carillon remove ${name} --accept-loss`
+  return few === undefined ? fault('bad_request', detail) : { ...few, detail }
+}
+
+function lossIn(state: GossipState): string | undefined {
+  return state.cluster === undefined ? undefined : lossOf(ringRowsOf(state), state.cluster)
 }
 
 function replyWithStatus(state: GossipState, uid: number, replyTo: Ref<ChangeReply>, context: GossipContext): void {
@@ -131,35 +188,48 @@ function replyWithStatus(state: GossipState, uid: number, replyTo: Ref<ChangeRep
   const own = changesOf(members).find(
     ({ kind, subject, replaced }) => kind !== 'join' && (subject.uid === uid || replaced?.uid === uid)
   )
-  const isDead = own?.kind === 'remove' || (own?.replaced?.uid === uid && own.by.removing === uid)
+  const isDead = beingRemoved(members).has(uid)
+  const warning = isDead ? lossIn(state) : undefined
   const stands = isGone(member.state) ? member.state : isDead ? 'removing' : member.standing
-  context.send(replyTo, { kind: 'change-told', host: member.name, stands, waitsFor: waitsOfChange(state, member, own) })
+  const waitsFor = isDead && own === undefined ? waitsOfTurn(state) : waitsOfChange(state, member, own)
+  context.send(replyTo, { kind: 'change-told', host: member.name, stands, waitsFor, ...(warning !== undefined && { warning }) })
 }
 
 /** Lists what the change is waiting for, in sentences that tell an operator what to do. */
 export function waitsOfChange(state: GossipState, member: Member, own: Change | undefined): readonly string[] {
   const members = ringRowsOf(state)
   if (own !== undefined) {
-    const moving = movingIn(state)
-    if (moving?.subject.uid !== own.subject.uid) {
-      const first = moving ?? changesOf(members)[0]
-      return first === undefined
-        ? []
-        : [
-            `${first.subject.name} has to finish first: it ${verbs[first.kind]}${first.subject.state === 'down' ? ' and is down' : ''}`
-          ]
-    }
-    return unready(own, members).map(({ name, state }) =>
-      isDoubted(state) ? `${name} is ${state}` : `${name} does not have its new data yet`
-    )
+    if (movingIn(state)?.subject.uid !== own.subject.uid) return waitsOfTurn(state)
+    const awaited = new Set([...unready(own, members), ...missedIn(members).filter(member => member === own.by)])
+    return [...awaited].map(each => waitFor(state, each, 'does not have its new data yet'))
   }
   if (member.standing !== 'drained' || isGone(member.state)) return []
-  const late = unseen(members, membershipEpoch(members)).map(({ name, state }) =>
-    isDoubted(state) ? `${name} is ${state}` : `${name} does not use the new ring yet`
-  )
+  const late = unseen(members, membershipEpoch(members)).map(each => waitFor(state, each, 'does not use the new ring yet'))
   return late.length > 0 || state.drain.hints === 0
     ? late
     : [`${state.drain.hints} hints on ${member.name} are not delivered yet`]
+}
+
+/** What a change waits for before its turn: the change ahead of it, and the hosts that hold that one up. */
+function waitsOfTurn(state: GossipState): readonly string[] {
+  const members = ringRowsOf(state)
+  const first = movingIn(state) ?? changesOf(members)[0]
+  const ahead = first === undefined ? [] : [`${first.subject.name} has to finish first: it ${verbs[first.kind]}`]
+  return [...ahead, ...missedIn(members).map(member => waitFor(state, member, ''))]
+}
+
+/** The members that are down, and that neither an operator nor a successor has given up. */
+function missedIn(members: readonly Member[]): readonly Member[] {
+  const removed = beingRemoved(members)
+  return members.filter(
+    each => each.state === 'down' && each.isWaiting !== true && !removed.has(each.uid) && successorOf(each, members) === undefined
+  )
+}
+
+/** A sentence about a host that a change waits for. @param lack what is missing if the host runs */
+export function waitFor(state: GossipState, { name, state: seen }: Member, lack: string): string {
+  if (seen !== 'down') return isDoubted(seen) ? `${name} is ${seen}` : `${name} ${lack}`
+  return `${name} is down (start it, or if it is gone for good, run ${removalCommandOf(name, ringRowsOf(state), hostsNeeded(state))})`
 }
 
 const verbs = {
@@ -184,7 +254,7 @@ export function takeRemoveDatacenter(
   if (why !== undefined) return refuse(replyTo, why, context)
   const dead = membersIn(state.members.members, dc).filter(member => !isGone(member.state))
   const hosts = dead.map(({ name }) => name).sort()
-  for (const member of dead) setRow(state, withState(member, 'removed'), undefined, context)
+  for (const member of dead) removeRow(state, member, context)
   context.log.warn({ dc, hosts }, 'removed a datacenter: do not restart its hosts with their data')
   // The removal is on this host's disk before the reply is sent.
   publish(state, context)

@@ -1,14 +1,16 @@
 import type { Ref } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
+import { removalCommandOf } from '../../model/lost-hosts.ts'
 import { isDoubted, isGone, type Member } from '../../model/membership.ts'
 import { planIn, progressOf, turnIn } from '../../model/plan.ts'
 import { type PlanSetting, whyNotPlanned } from '../../model/plan-rules.ts'
-import { changesOf, ticketOf } from '../../model/ring-change.ts'
+import { beingRemoved, changesOf, ticketOf } from '../../model/ring-change.ts'
 import type { Plan, StagedChange } from '../../model/staged-plan.ts'
 import { wireOfPlans, wireSpoken } from '../../model/wire-version.ts'
 import { hostsNeeded, whyNotLeave } from './gossip-changes.ts'
-import { waitsOfChange } from './gossip-orders.ts'
+import { declareDead } from './gossip-dead.ts'
+import { waitFor, waitsOfChange } from './gossip-orders.ts'
 import { dropPlan } from './gossip-plan.ts'
 import { type Gossip, gossipAgentOf, type PlanOrder, type PlanReply, type WantedChange } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
@@ -32,7 +34,7 @@ export function takePlanOrder(state: GossipState, message: Gossip<'plan'>, conte
     const isSubmitted = order.what === 'submit'
     const keeper = isSubmitted ? self : (kept?.keeper ?? keeperToBe(state, self, message, context))
     if (keeper !== self) {
-      if (keeper.state === 'down') return refuse(keeperIsDown(keeper))
+      if (keeper.state === 'down') return refuse(keeperIsDown(state, keeper))
       // Two hosts that each consider the other the keeper would forward the request for ever.
       if (message.isPassedOn === true)
         return refuse(fault('unavailable', `the plan is kept by ${keeper.name}: try again when gossip has spread`))
@@ -59,10 +61,10 @@ function tellOthers(state: GossipState, { uid }: Member, context: GossipContext)
   for (const { name } of others.slice(0, planFanOut)) sendRows(state, name, [uid], [], context)
 }
 
-function keeperIsDown({ name }: Member): Fault {
+function keeperIsDown(state: GossipState, { name }: Member): Fault {
   return fault(
     'bad_request',
-    `${name} keeps the plan and is down: restart it, or remove it together with the plan (carillon remove ${name})`
+    `${name} keeps the plan and is down: restart it, or remove it together with the plan (${removalCommandOf(name, ringRowsOf(state), hostsNeeded(state))})`
   )
 }
 
@@ -102,7 +104,13 @@ function carryOut(
       const why = whyNotPlanned(changes, settingOf(state))
       if (why !== undefined) return why
       context.log.info({ plan: plan.id, changes: changes.length }, 'committed a plan')
-      return keep({ isCommitted: true, changes: changes.length === 0 ? plan.changes : changes })
+      const isUrgent = (change: StagedChange): number => deadIn(state, change).length
+      keep({
+        isCommitted: true,
+        changes: changes.length === 0 ? plan.changes : changes.sort((a, b) => isUrgent(b) - isUrgent(a))
+      })
+      for (const member of changes.flatMap(change => deadIn(state, change))) declareDead(state, member, 'replace', context)
+      return undefined
     }
     case 'pause':
       return keep({ isPaused: true })
@@ -128,6 +136,12 @@ function carryOut(
   }
 }
 
+/** The dead host that a change replaces, if any. Such changes go first, since a dead host cannot take data over. */
+function deadIn(state: GossipState, change: StagedChange): readonly Member[] {
+  const replaced = change.kind === 'replace' && change.isDead ? state.members.get(change.replaced) : undefined
+  return replaced?.state === 'down' ? [replaced] : []
+}
+
 function settingOf(state: GossipState): PlanSetting {
   return { members: ringRowsOf(state), hostsNeeded: hostsNeeded(state) }
 }
@@ -145,7 +159,10 @@ function stage(
     return fault('bad_request', detail)
   }
   if (plan === undefined && self.standing !== 'up')
-    return fault('bad_request', `${self.name} is ${self.standing} and cannot keep a plan: send the request to a host that is up`)
+    return fault(
+      'bad_request',
+      `${self.name} is ${self.standing} and cannot keep a plan: send the request to a host that is up; if none is, carillon doctor names the way back`
+    )
   const change = changeOf(state, wanted)
   if ('code' in change) return change
   const changes = [...(plan?.changes ?? []).filter(staged => isOpen(state, staged)), change]
@@ -208,7 +225,13 @@ function changeOf(state: GossipState, wanted: WantedChange): StagedChange | Faul
     case 'weight':
       return { kind: 'weight', uid, weight: wanted.weight }
     case 'replace': {
-      const old = named(ringRowsOf(state), wanted.replaced)
+      // If the host died while it came back without its disk, its former self still has the place.
+      const rows = ringRowsOf(state)
+      const old =
+        named(
+          rows.filter(row => row.standing !== 'joining' || row.state !== 'down'),
+          wanted.replaced
+        ) ?? named(rows, wanted.replaced)
       if (old === undefined) return unknownHostFault(state, wanted.replaced)
       return { kind: 'replace', uid, replaced: old.uid, isDead: old.state === 'down' }
     }
@@ -254,7 +277,7 @@ function waitsFor(state: GossipState): readonly string[] {
   const member = state.members.get(turn.uid)
   if (member === undefined) return []
   if (progressOf(turn, members) === 'waiting') {
-    if (isDoubted(member.state)) return [`${member.name} is ${member.state}`]
+    if (isDoubted(member.state)) return [waitFor(state, member, '')]
     const why = turn.kind === 'leave' ? whyNotLeave(state, member)?.detail : undefined
     return [why ?? `${member.name} is about to start`]
   }
@@ -266,7 +289,9 @@ function waitsOfEnding(state: GossipState, plan: Plan): readonly string[] {
   const members = ringRowsOf(state)
   return plan.changes.flatMap(change => {
     if (progressOf(change, members) !== 'ending') return []
-    const name = state.members.get(change.kind === 'replace' ? change.replaced : change.uid)?.name
-    return `${name} is handing over the data that it keeps for others`
+    const member = state.members.get(change.kind === 'replace' ? change.replaced : change.uid)
+    if (member === undefined) return []
+    if (beingRemoved(members).has(member.uid)) return `${member.name} is removed once all hosts use the new ring`
+    return waitFor(state, member, 'is handing over the data that it keeps for others')
   })
 }

@@ -197,6 +197,8 @@ export type GossipMessage =
       readonly kind: 'remove'
       readonly name: string
       readonly order: ChangeOrder
+      /** The operator accepts that writes may be lost, and that fewer hosts may remain than a bucket has replicas. */
+      readonly acceptsLoss?: boolean
       readonly isPassedOn?: true
       readonly replyTo: Ref<ChangeReply>
     }
@@ -244,6 +246,8 @@ export type ChangeReply =
       readonly stands: string
       /** What the change is waiting for, in sentences; empty if there is no change. */
       readonly waitsFor: readonly string[]
+      /** What a removal in progress may lose. */
+      readonly warning?: string
     }
   | Refused
 

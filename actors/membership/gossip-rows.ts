@@ -1,3 +1,4 @@
+import { assert } from '../../model/assertion.ts'
 import type { Brief } from '../../model/member-list.ts'
 import { memberOf } from '../../model/member-list.ts'
 import { compareMembers, isDoubted, isGone, type Member, withStanding, withState } from '../../model/membership.ts'
@@ -26,6 +27,7 @@ export function setRow(
 ): void {
   const before = state.members.row(member.uid)
   const known = before?.member
+  assert(known === undefined || !isGone(known.state) || isGone(member.state), 'a host that is gone never returns')
   state.members.set(member, about)
   const isSelf = member.uid === context.resources.self.uid
   const wasThere = known !== undefined && !isGone(known.state)
@@ -43,15 +45,15 @@ export function setRow(
   if (
     known === undefined ||
     known.standing !== member.standing ||
-    // The epoch includes the attempts of joining hosts.
-    (member.standing === 'joining' && known.incarnation !== member.incarnation) ||
+    // The epoch includes the attempts of joining hosts, and a new incarnation ends a declared death.
+    known.incarnation !== member.incarnation ||
     wasThere !== isThere ||
     before?.about !== state.members.row(member.uid)?.about
   )
     state.isRingStale = true
   // Writes go on without a suspected joining host, so a restart must not make it look as if it had them all.
   const isJoinerSuspected = member.standing === 'joining' && known?.state !== member.state
-  if (state.isRingStale || known?.incarnation !== member.incarnation || isJoinerSuspected) state.isFileStale = true
+  if (state.isRingStale || isJoinerSuspected) state.isFileStale = true
   state.news.add(member.uid)
   publishSoon(state, context)
   spreadSoon(state, context)
@@ -61,6 +63,12 @@ export function setRow(
 export function setSelf(state: GossipState, self: Member, context: GossipContext): void {
   state.heartbeat++
   setRow(state, { ...self, heartbeat: state.heartbeat }, undefined, context)
+}
+
+/** Takes another host out of the cluster for good. */
+export function removeRow(state: GossipState, member: Member, context: GossipContext): void {
+  assert(member.state === 'down' && member.uid !== state.uid, 'only another host that is down is removed')
+  setRow(state, withState(member, 'removed'), undefined, context)
 }
 
 /** Logs one line for each event in another host's life, whether this host has seen it or heard of it. */
@@ -249,6 +257,8 @@ function takeSelf(state: GossipState, claimed: Member, context: GossipContext): 
     state.health.add(1)
     state.figures.refutations.add()
   }
+  // The others may have declared this host dead and dropped their promises, so its change starts over.
+  if (claimed.state === 'down') state.ledTicket = -1
   if (!isClaim && claimed.incarnation > self.incarnation && isFirst(state, 'outbid'))
     context.log.warn(
       { uid: self.uid, theirs: claimed.incarnation, ours: self.incarnation },

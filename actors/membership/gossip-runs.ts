@@ -1,4 +1,4 @@
-import { type HostRun, lacksRun } from '../../model/host-run.ts'
+import { type HostRun, lacksRun, withTicksOf } from '../../model/host-run.ts'
 import { isGone, type Member } from '../../model/membership.ts'
 import type { RunPort } from '../ring/system-resources.ts'
 import { learnTable } from './gossip-buckets.ts'
@@ -60,7 +60,7 @@ export function beginRun(state: GossipState, known: ClusterState | undefined, co
   const { run: port, joins } = context.resources
   const { run } = state
   if (port === undefined) return
-  for (const [uid, last] of known?.runs ?? []) run.known.set(uid, last)
+  for (const [uid, last] of known?.runs ?? []) run.known.set(uid, withTicksOf(port.witnessed, last))
   // Only this actor or its thread has restarted.
   if (run.known.get(state.uid)?.id === currentOf(port).id) return
   run.stage = 'asking'
@@ -73,7 +73,7 @@ export function runRound(state: GossipState, context: GossipContext): void {
   const { run: port, gossip } = context.resources
   const { run } = state
   if (port === undefined || run.isOver) return
-  if (++run.rounds % roundsPerTick === 0) port.tick()
+  if (++run.rounds % roundsPerTick === 0) port.tick([...run.known.values()])
   run.rivalRounds = run.hasRival ? run.rivalRounds + 1 : 0
   run.hasRival = false
   if (run.rivalRounds >= rivalRoundsMax) return refuseCopy(state, port, context)

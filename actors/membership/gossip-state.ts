@@ -19,6 +19,7 @@ import type { SystemResources } from '../ring/system-resources.ts'
 import {
   type Beat,
   type ClusterShape,
+  type ClusterState,
   type Gist,
   gossipAgentOf,
   type GossipMessage,
@@ -135,6 +136,10 @@ export interface GossipState {
   isSettled: boolean
   /** Uid of this host before it lost its data; 0 if it did not, or does not know. */
   readonly formerly: number
+  /** What a host with a new identity remembers of its cluster. */
+  readonly remembered: ClusterState | undefined
+  /** Since when this host has asked to be let in without being refused. */
+  knockedMs: number
   /** The host that let this one in; '' if it did not have to ask. */
   welcomer: string
   /** Whether a change affects the ring. */
@@ -152,7 +157,7 @@ export interface GossipState {
    * otherwise ''.
    */
   ownArrival: string
-  /** Ticket of this host's own change when its turn came; 0 if no change has had its turn; −1 if not checked since startup. */
+  /** Ticket of this host's own change when its turn came; 0 if no change has had its turn; −1 if it has to start over. */
   ledTicket: number
   /** While this host gives up its place: the epoch under which its threads stop serving reads; otherwise ''. */
   closing: string
@@ -272,10 +277,7 @@ export function save(
 ): void {
   const cluster = own ?? run.held
   if (cluster === undefined) return
-  // Ticks are not kept. If all hosts are put back to copies that were made minutes apart, they start as after a power failure.
-  const runs = [...run.known]
-    .filter(([uid]) => !isGone(members.get(uid)?.state ?? 'up'))
-    .map(([uid, last]) => [uid, { ...last, ticks: 0 }] as const)
+  const runs = [...run.known].filter(([uid]) => !isGone(members.get(uid)?.state ?? 'up'))
   // A host that has left never starts again. If it died before any other knew, they would wait for it for ever.
   const isUnannounced = ({ uid, state, standing }: Member): boolean =>
     uid === context.resources.self.uid && state === 'left' && standing === 'drained' && farewells.size === 0 && present > 0

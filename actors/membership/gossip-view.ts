@@ -2,7 +2,7 @@ import { membersIn } from '../../model/datacenter.ts'
 import { type HostState, isGone, type Member, successorOf, ringMembers } from '../../model/membership.ts'
 import { beingRemoved, membershipEpoch } from '../../model/ring-change.ts'
 import { freeSeat, seatsOverlap } from '../../model/seat.ts'
-import { movingIn, proceedWithChange, paceOf } from './gossip-changes.ts'
+import { isStalled, movingIn, proceedWithChange, paceOf } from './gossip-changes.ts'
 import { buryDatacenter } from './gossip-datacenter.ts'
 import { proceedWithPlan } from './gossip-plan.ts'
 import type { SeenMember, ClusterShape, ClusterState } from './gossip-protocol.ts'
@@ -34,7 +34,11 @@ export function publish(state: GossipState, context: GossipContext): void {
     const moving = change?.subject.uid ?? 0
     const pace = paceOf(state, change)
     const members = seenMembers(state, context)
-    const more = { ...(pace && { pace }), ...(state.run.stage !== 'confirmed' && { isUnconfirmed: true as const }) }
+    const more = {
+      ...(pace && { pace }),
+      ...(change !== undefined && isStalled(state, change) && { isStalled: true as const }),
+      ...(state.run.stage !== 'confirmed' && { isUnconfirmed: true as const })
+    }
     context.signal(keeper, { kind: 'members', members, cluster, moving, closing: state.closing, ...more })
   }
   if (state.isFileStale || state.isTableStale) save(state, context)

@@ -2,7 +2,7 @@ import type { Ref } from '../../bus/bus.ts'
 import type { MessageCodec, Reader, Writer } from '../../bus/codec.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import type { Brief } from '../../model/member-list.ts'
-import { type HostState, hostStates, type Member, saysMore, standings } from '../../model/membership.ts'
+import { type Death, deathOrders, type HostState, hostStates, type Member, saysMore, standings } from '../../model/membership.ts'
 import { planOfText, planText } from '../../model/staged-plan.ts'
 import type { Beat, Gist, Gossip, RowDigest, SwimMessage } from './gossip-protocol.ts'
 
@@ -21,6 +21,7 @@ const briefBytesMin = 11
 const beatBytesMin = 6
 const digestBytes = 8
 const rowBytesMin = 30
+const deathBytesMin = 6
 const noReplyTo = undefined as unknown as Ref<SwimMessage>
 
 type Condition = Pick<Member, 'incarnation' | 'state' | 'standing' | 'heartbeat' | 'seen' | 'arrived'>
@@ -118,6 +119,7 @@ function writeMember(member: Member, writer: Writer): void {
     writer.u32(member.removing ?? 0)
   }
   if (saysMore(member)) writeChange(member, writer)
+  if (member.dead !== undefined) writeList(member.dead, writer, writeDeath)
   writer.patchVarint3(start, writer.position - start - 3)
 }
 
@@ -152,6 +154,18 @@ function readChange(reader: Reader): Partial<Member> {
   }
 }
 
+function writeDeath({ uid, incarnation, order }: Death, writer: Writer): void {
+  writer.u32(uid)
+  writer.varint(incarnation)
+  writer.u8(deathOrders.indexOf(order))
+}
+
+function readDeath(reader: Reader): Death {
+  const uid = reader.u32()
+  const incarnation = reader.varint()
+  return { uid, incarnation, order: deathOrders[reader.u8()] ?? reader.fail('unknown order for a dead host') }
+}
+
 function readMember(reader: Reader): Member {
   const length = reader.varint()
   const end = reader.position + length
@@ -172,6 +186,7 @@ function readMember(reader: Reader): Member {
   const ticket = hasChange ? reader.varint() : 0
   const removing = hasChange ? reader.u32() : 0
   const more = reader.position < end ? readChange(reader) : {}
+  const dead = reader.position < end ? readList(reader, deathBytesMin, readDeath) : []
   if (reader.position > end) reader.fail('a row exceeds its length')
   reader.raw(end - reader.position)
   const row = { name, uid, ...condition, dc, zone, weight, threads, http, nats, route, version, pid }
@@ -180,6 +195,7 @@ function readMember(reader: Reader): Member {
     ...(seat === 0 ? {} : { seat: seat - 1 }),
     ...(ticket === 0 ? {} : { ticket }),
     ...(removing === 0 ? {} : { removing }),
+    ...(dead.length === 0 ? {} : { dead }),
     ...more
   }
 }

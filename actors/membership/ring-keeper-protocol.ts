@@ -18,6 +18,8 @@ export type RingKeeperMessage =
       readonly cluster: ClusterShape
       /** Uid of the host whose place on the ring is changing; 0 if there is none. */
       readonly moving: number
+      /** Set if that host is a newcomer whose attempt has failed. It keeps its turn, but the future ring is the present one. */
+      readonly isStalled?: true
       /** While this host gives up its place: the epoch of the view in which it stops serving reads; otherwise ''. */
       readonly closing: string
       /** See `RingView.pace`. */

@@ -81,7 +81,7 @@ function warnOfReplicas({ replicas }: ClusterShape, { resources, log }: KeeperCo
 }
 
 function takeMembers(state: KeeperState, message: Of<'members'>, context: KeeperContext): void {
-  const { cluster, moving, closing, pace } = message
+  const { cluster, moving, closing, pace, isStalled = false } = message
   const { dc } = context.resources.self
   const members = membersIn(message.members, dc)
   const takingPart = atTurn(
@@ -92,7 +92,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   if (ringMembers(takingPart).length === 0 && moving !== context.resources.self.uid) return
   const hosts = members.filter(member => !isGone(member.state)).sort(byName)
   const epoch = membershipEpoch(members)
-  const owned = `${membershipEpoch(takingPart)} ${moving} ${hosts.map(host => host.uid).join()}`
+  const owned = `${membershipEpoch(takingPart)} ${moving} ${isStalled} ${hosts.map(host => host.uid).join()}`
   const shape = { partitions: cluster.partitions, replicas: cluster.replicas }
   const isSame = state.view !== undefined && state.owned === owned
   const ringAt = (when: 'present' | 'future'): readonly (readonly number[])[] => {
@@ -114,10 +114,11 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
       // A host whose place another has taken gets no more writes, so it must not serve reads either.
       if (displaced.has(host.uid))
         return hostViewOf({ ...host, standing: 'drained', seenState: host.seenState === 'up' ? 'leaving' : host.seenState })
+      if (host.isReplaced) return { ...hostViewOf(host), successor: hosts.find(({ name }) => name === host.name)!.uid }
       return hostViewOf(closing !== '' && host.uid === context.resources.self.uid ? { ...host, standing: 'drained' } : host)
     }),
     owners: isSame && state.view !== undefined ? state.view.owners : ringAt('present'),
-    future: isSame && state.view !== undefined ? state.view.future : moving === 0 ? [] : ringAt('future'),
+    future: isSame && state.view !== undefined ? state.view.future : moving === 0 ? [] : ringAt(isStalled ? 'present' : 'future'),
     moving,
     ...(pace === undefined ? {} : { pace }),
     ...(message.isUnconfirmed && { isUnconfirmed: message.isUnconfirmed }),

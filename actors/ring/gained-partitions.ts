@@ -1,3 +1,5 @@
+import { quorumOf } from '../../model/quorum.ts'
+import { wireOfAll, wireOfRecovery } from '../../model/wire-version.ts'
 import { type BucketTable, replicaCountsIn } from './bucket-table.ts'
 import { hostsOfAll, type HostView, isReachable, preferenceOf, type RingView } from './ring-view.ts'
 
@@ -5,7 +7,8 @@ import { hostsOfAll, type HostView, isReachable, preferenceOf, type RingView } f
  * The hosts from which `gainer` takes the partition over in the current ring change. These are the owners that it displaces,
  * because the quorum of a write may consist of a displaced owner and one that stays. If a displaced owner has lost its data or is
  * dead for good, all other owners are sources. A source that is away must not be skipped. It may have the only copy of a write,
- * and no host will ask it once the ring has changed.
+ * and no host will ask it once the ring has changed. If most owners are lost, their successors are sources too, since an old copy
+ * of a directory may be all that is left.
  * @param gainer index into `view.hosts`
  * @param n number of replicas
  * @returns empty if the host does not gain the partition
@@ -17,7 +20,13 @@ export function sourcesOf(view: RingView, partition: number, gainer: number, n: 
   const hostsOf = (indices: readonly number[]) => indices.flatMap(index => view.hosts[index] ?? [])
   const displaced = hostsOf(present.filter(index => !future.includes(index)))
   const areSound = displaced.length > 0 && !displaced.some(isLost)
-  return areSound ? displaced : hostsOf(present).filter(host => !isLost(host))
+  if (areSound) return displaced
+  const sound = hostsOf(present).filter(host => !isLost(host))
+  if (present.length - sound.length < quorumOf(present.length)) return sound
+  const uids = hostsOf(present).map(({ successor }) => successor)
+  const successors = view.hosts.filter(({ uid }, index) => index !== gainer && uids.includes(uid))
+  // Both sides of a transfer have to agree on what they compare.
+  return [...sound, ...successors.filter(host => wireOfAll([host, ...hostsOf([gainer])]) >= wireOfRecovery)]
 }
 
 /** Whether the host's data is lost, so that nothing can be read from it. */

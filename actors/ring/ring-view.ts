@@ -28,6 +28,8 @@ export interface HostView {
   readonly isDirect: boolean
   /** Whether it has lost its data and is being replaced by a new identity, so that nothing can be read from it. */
   readonly isReplaced: boolean
+  /** If it is replaced: the uid of its latest identity. Only set for hosts of this datacenter. */
+  readonly successor?: number
   /** Whether an operator has declared it dead. It is leaving the ring, and nothing can be read from it. */
   readonly isRemoving: boolean
   /** Epoch of the ring to which all its data threads write. */

@@ -1,7 +1,7 @@
 import type { UserTable } from '../../model/access/user-table.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { Fault } from '../../model/fault.ts'
-import type { RunHistory } from '../../model/host-run.ts'
+import type { HostRun, RunHistory } from '../../model/host-run.ts'
 import type { Member } from '../../model/membership.ts'
 import type { ScaleSettings } from '../moves/autoscaler-protocol.ts'
 import type { ClusterShape, ClusterState } from '../membership/gossip-protocol.ts'
@@ -81,8 +81,10 @@ export interface ClusterFile {
 export interface RunPort {
   /** As it is on disk. The last run is the current one. */
   history(): RunHistory
-  /** Starts to save a tick of the current run. It may fail. */
-  tick(): void
+  /** The runs of the members, as they were saved with the last tick before this start. */
+  readonly witnessed: readonly HostRun[]
+  /** Starts to save a tick of the current run, together with the runs of the members. It may fail. */
+  tick(witnessed: readonly HostRun[]): void
   /** The directory is an old copy: the host's threads must start over under a new uid. */
   outdated(): void
   /** The host must stop. @param why the cause, and what to do */

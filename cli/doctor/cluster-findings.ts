@@ -2,7 +2,7 @@ import { counted } from '../../api/wording.ts'
 import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
-import { mayRemove } from '../../ops/cluster/host-remedies.ts'
+import { costOfRemoval } from '../../ops/cluster/host-remedies.ts'
 import type { ReachOfHosts } from '../../ops/reach/reach.ts'
 import { reachTroubles } from '../../ops/reach/reach-words.ts'
 import { durationText } from '../quantity.ts'
@@ -97,9 +97,15 @@ function awayFindings(about: ClusterShown, silent: readonly SilentHost[]): Findi
 
 function awayRemedy(about: ClusterShown, host: HostShown): string {
   if (host.state === 'suspect') return 'it may only be slow: run carillon doctor again in a few seconds'
-  const { name, zone } = host
+  const { name, zone, successor } = host
+  if (successor !== undefined)
+    return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
   const replacing = `start a new host in zone ${zone} with --newcomers wait, then run carillon replace ${name} NEW and carillon commit`
-  const ways = mayRemove(about, host) ? `run carillon remove ${name}, or ${replacing}` : replacing
+  const cost = costOfRemoval(about, host)
+  const ways =
+    cost === undefined
+      ? `run carillon remove ${name}${host.partitions === 0 ? '' : `, or ${replacing}`}`
+      : `${replacing}; or run carillon remove ${name} --accept-loss, which ${cost}`
   return `start it again, or restart it if it hangs. Only if it will never return: ${ways}`
 }
 

@@ -117,6 +117,7 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
           labelled(output, 'margin    ', `${marginText}: some keys cannot be read or written during the plan`)
         )
       : labelled(output, 'margin    ', marginText),
+    ...(plan.warning === undefined ? [] : [painted(output, 'red', labelled(output, 'warning   ', plan.warning))]),
     ...plan.waits_for.map(text => labelled(output, 'waiting   ', text)),
     ...(plan.state === 'staged' ? ['', 'Run carillon commit to carry it out, or carillon abort to drop it.'] : [])
   ]

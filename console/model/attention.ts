@@ -153,6 +153,10 @@ function awayConcern(cluster: ClusterShown, name: string | null, about: Pick<Con
     const cause = 'The other hosts get no answer from it in time. It may only be slow.'
     return { ...about, level: 'warn', cause, next: 'Wait a few seconds: it will be up again, or considered down.' }
   }
+  if (host?.successor !== undefined) {
+    const cause = `It is the former identity of ${host.successor}, which has lost its disk or was started with an old copy.`
+    return { ...about, level: 'warn', cause, next: 'Start or remove all other hosts that are down: it then goes by itself.' }
+  }
   const isRemovable = host !== undefined && mayRemove(cluster, host)
   const replacing = 'start a new host in its zone with --newcomers wait, and let that replace it'
   return {

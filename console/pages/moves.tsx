@@ -1,6 +1,6 @@
 import { listed } from '../../api/wording.ts'
-import type { ClusterShown } from '../../ops/cluster/cluster.ts'
-import { mayRemove } from '../../ops/cluster/host-remedies.ts'
+import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
+import { costOfRemoval, mayRemove } from '../../ops/cluster/host-remedies.ts'
 import type { PlanShown } from '../../ops/plans/plan.ts'
 import { mayOperate } from '../model/rights.ts'
 import { counted, oneLine } from '../model/text.ts'
@@ -64,10 +64,9 @@ export function MovesPage({ route: { query } }: { readonly route: Route }) {
 
 /** Offers to remove hosts that are down, for when there is no new host to replace them. */
 function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
-  const down = cluster.hosts.filter(({ state }) => state === 'down')
+  const down = cluster.hosts.filter(({ state, successor }) => state === 'down' && successor === undefined)
   if (down.length === 0) return null
-  const removable = down.filter(host => mayRemove(cluster, host))
-  const needed = down.filter(host => !removable.includes(host)).map(({ name }) => oneLine(name, 64))
+  const needed = down.filter(host => !mayRemove(cluster, host)).map(({ name }) => oneLine(name, 64))
   return (
     <Card title="Hosts that are down">
       <p>If a host returns, it catches up by itself. Replace or remove it only if it is gone for good.</p>
@@ -78,23 +77,29 @@ function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
         </p>
       )}
       <div class="buttons">
-        {removable.map(({ name, uid, partitions }) => (
-          <ConfirmButton
-            key={uid}
-            isDanger
-            label={`Remove ${oneLine(name, 64)}`}
-            act={async () => {
-              await post(`api/v1/hosts/${encodeURIComponent(name)}/removal`)
-              refresh(clusterPath)
-            }}
-          >
-            <p>
-              The other hosts take over its {counted(partitions, 'replica')} of partitions, and copy the data from each other. It
-              must not come back with its old data.
-            </p>
-          </ConfirmButton>
+        {down.map(host => (
+          <RemoveButton key={host.uid} host={host} cost={costOfRemoval(cluster, host)} />
         ))}
       </div>
     </Card>
+  )
+}
+
+function RemoveButton({ host: { name, partitions }, cost }: { readonly host: HostShown; readonly cost: string | undefined }) {
+  return (
+    <ConfirmButton
+      isDanger
+      label={`${cost === undefined ? 'Remove' : 'Go on without'} ${oneLine(name, 64)}`}
+      act={async () => {
+        await post(`api/v1/hosts/${encodeURIComponent(name)}/removal${cost === undefined ? '' : '?accept_loss=true'}`)
+        refresh(clusterPath)
+      }}
+    >
+      <p>
+        The other hosts take over its {counted(partitions, 'replica')} of partitions, and copy the data from each other. It must
+        not come back with its old data.
+      </p>
+      {cost !== undefined && <p class="failure">This {cost}. Make sure that the host stays off.</p>}
+    </ConfirmButton>
   )
 }

@@ -147,6 +147,7 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
           <p>
             {amountWords(plan)} {marginWords(margin)}
           </p>
+          {plan.warning !== undefined && <p class="failure">{visible(plan.warning)}.</p>}
         </ConfirmButton>
       )}
       {state === 'under way' && (

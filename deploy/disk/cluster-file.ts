@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
 import type { ClusterFile, RunPort } from '../../actors/ring/system-resources.ts'
-import { type RunHistory, withRun, withTick } from '../../model/host-run.ts'
+import { type HostRun, type RunHistory, withRun, withTick } from '../../model/host-run.ts'
 import { isGone } from '../../model/membership.ts'
 import { versionWithRange, wireRefusal } from '../../model/wire-version.ts'
 import { replaceFile, replaceFileLater } from '../../storage/durable-file.ts'
@@ -140,24 +140,28 @@ export const runOutdated = 'run-outdated'
 export const runRefused = 'run-refused'
 
 /**
- * `runs.json` in the data directory: the host's last runs. Adds the run `id`, unless an earlier life of the thread has.
+ * `runs.json` in the data directory: the host's last runs, and those of the members.
+ * Adds the run `id`, unless an earlier life of the thread has.
  * @throws {VersionedFileError} if the file is damaged, or of an unknown version
  */
 export function runPortIn(directory: string, id: string, tell: (name: string, why?: string) => void): RunPort {
   const path = join(directory, 'runs.json')
-  const textOf = (runs: RunHistory): string => `${JSON.stringify({ version: formatVersion, runs })}\n`
-  const before = existsSync(path) ? versionedContent(readFileSync(path, 'utf8'), path, formatVersion)['runs'] : []
-  let history = withRun(before as RunHistory, id)
-  replaceWithReserve(path, textOf(history))
+  const textOf = (runs: RunHistory, witnessed: readonly HostRun[]): string =>
+    `${JSON.stringify({ version: formatVersion, runs, witnessed })}\n`
+  const before = existsSync(path) ? versionedContent(readFileSync(path, 'utf8'), path, formatVersion) : {}
+  const witnessed = (before['witnessed'] ?? []) as readonly HostRun[]
+  let history = withRun((before['runs'] ?? []) as RunHistory, id)
+  replaceWithReserve(path, textOf(history, witnessed))
   let isSaving = false
   return {
     history: () => history,
+    witnessed,
     // A slow disk must not delay gossip. If the tick cannot be saved, it is not announced either.
-    tick() {
+    tick(known) {
       if (isSaving) return
       isSaving = true
       const next = withTick(history)
-      void replaceFileLater(path, textOf(next))
+      void replaceFileLater(path, textOf(next, known))
         .then(() => (history = next))
         .catch(() => {})
         .finally(() => (isSaving = false))

@@ -25,6 +25,8 @@ export interface HostShown extends ClockShown {
   readonly nats: string
   /** Number of partition replicas that the host owns. */
   readonly partitions: number
+  /** Set for the former identity of a host that lost its disk or was put back: the name of the host that takes its place. */
+  readonly successor?: string
   /** Release of the host, and the versions of the wire protocol that it supports. */
   readonly version: string
   readonly wire: WireRange
@@ -96,7 +98,7 @@ export async function clusterShown(
     epoch: view.epoch,
     datacenters: [...new Set(hosts.map(host => host.dc))].sort(),
     wire: wireSpoken(hosts.map(({ version }) => version)) ?? null,
-    hosts: hosts.map(({ name, uid, incarnation, state, dc, zone, weight, pid, http, nats, version }) => ({
+    hosts: hosts.map(({ name, uid, incarnation, state, dc, zone, weight, pid, http, nats, version, successor }) => ({
       name,
       uid,
       incarnation,
@@ -108,6 +110,7 @@ export async function clusterShown(
       http,
       nats,
       partitions: owned.get(uid) ?? 0,
+      ...(successor !== undefined && { successor: hosts.find(host => host.uid === successor)!.name }),
       version: releaseOf(version),
       wire: wireRangeOf(version),
       ready: readiness.get(name)?.ready ?? null,

@@ -36,24 +36,31 @@ const changeOrder: Parameter<ChangeOrder | undefined, ChangeOrder> = {
   }
 }
 
+const removalParameters = {
+  accept_loss: parameter.flag('Remove the host even if writes may be lost, or fewer hosts remain than a bucket has replicas')
+}
+
 /** A change of one host without a plan. Over HTTP the method is the order. */
 function hostChange(change: 'leave' | 'remove', path: string, summary: string, summaries: Readonly<Record<ChangeOrder, string>>) {
   const host = parameter.requiredText('Name of the host')
+  // A leave loses nothing, and so has no such parameter.
+  const confirmation = (change === 'remove' ? removalParameters : {}) as typeof removalParameters
   const routeOf = (method: 'POST' | 'DELETE' | 'GET', order: ChangeOrder, description: string, status?: number) =>
     route({
       route: `${method} /api/v1/hosts/:host/${path}`,
       summary: summaries[order],
-      parameters: { host },
+      ...(change === 'remove' && { notes: 'If the removal may lose writes, the reply also has a `warning`.' }),
+      parameters: { host, ...((order === 'begin' ? confirmation : {}) as typeof confirmation) },
       reply: json(description, { host: text(), stands: text(), waits_for: texts() }, status),
       errors,
-      handle: (admin, values) => admin[change](values.host, order)
+      handle: (admin, values) => admin[change](values.host, order, values.accept_loss)
     })
   return operation({
     summary: `${summary}, without a plan (\`order\` is begin, give-up or tell)`,
     right: 'operator',
     effect: ({ order }) => (order === 'tell' ? 'reads' : 'changes'),
-    parameters: { host, order: changeOrder },
-    handle: (admin, values) => admin[change](values.host, values.order),
+    parameters: { host, order: changeOrder, ...confirmation },
+    handle: (admin, values) => admin[change](values.host, values.order, values.accept_loss),
     routes: [
       routeOf('POST', 'begin', 'Started', 202),
       routeOf('DELETE', 'give-up', 'Cancelled'),

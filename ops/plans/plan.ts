@@ -4,6 +4,7 @@ import type { RingView } from '../../actors/ring/ring-view.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
+import { lossOf } from '../../model/lost-hosts.ts'
 import type { Member } from '../../model/membership.ts'
 import { planIn, type Progress, progressOf, turnsOf } from '../../model/plan.ts'
 import { type Gain, type Preview, previewOf } from '../../model/plan-preview.ts'
@@ -39,6 +40,8 @@ export interface PlanBrief {
   readonly changes: readonly ChangeStaged[]
   /** What the current change waits for, as sentences; empty if nothing. */
   readonly waits_for: readonly string[]
+  /** What the replacement of dead hosts may lose; absent if other hosts have every write that a quorum has acknowledged. */
+  readonly warning?: string
 }
 
 export interface StepShown {
@@ -152,10 +155,11 @@ export class PlanAdmin {
   }
 }
 
-function briefOf({ members, waitsFor }: PlanState): PlanBrief | null {
+function briefOf({ members, waitsFor, cluster }: PlanState): PlanBrief | null {
   const kept = planIn(members)
   if (kept === undefined) return null
   const { plan, keeper } = kept
+  const warning = plan.changes.some(change => change.kind === 'replace' && change.isDead) ? lossOf(members, cluster) : undefined
   return {
     id: plan.id,
     keeper: keeper.name,
@@ -163,7 +167,8 @@ function briefOf({ members, waitsFor }: PlanState): PlanBrief | null {
     state: plan.isPaused ? 'paused' : plan.isCommitted ? 'under way' : 'staged',
     throttle: plan.bytesPerSecond,
     changes: turnsOf(kept).map(change => changeShown(change, members)),
-    waits_for: waitsFor
+    waits_for: waitsFor,
+    ...(warning !== undefined && { warning })
   }
 }
 

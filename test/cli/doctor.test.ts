@@ -183,7 +183,7 @@ t.test('doctor: a disk fills → it says how long it has observed, and advises m
   }
 })
 
-t.test('doctor: a host is away → a removal is advised only if the cluster would accept it', async t => {
+t.test('doctor: a host is away → the removal is named in the form that the cluster accepts', async t => {
   const remedyOf = (hosts: NonNullable<Changes['hosts']>, needed?: number): string => {
     const facts = clusterWith({ hosts })
     const cluster = { ...facts, about: { ...facts.about, ...(needed === undefined ? {} : { hosts_needed: needed }) } }
@@ -199,8 +199,10 @@ t.test('doctor: a host is away → a removal is advised only if the cluster woul
     remedyOf({ b: down, c: { dc: 'dc2' } }, 3)
   ]) {
     t.match(remedy, /^start it again.*carillon replace b NEW/)
-    t.notMatch(remedy, /remove/)
+    t.match(remedy, /carillon remove b --accept-loss, which/)
   }
+  t.match(remedyOf({ b: down, c: down }, 2), /--accept-loss, which loses the writes/)
+  t.match(remedyOf({ b: { ...down, successor: 'c' } }, 3), /^this is the former identity of c/)
   t.match(remedyOf({ b: { state: 'suspect' } }, 3), /^it may only be slow/)
 })
 

@@ -103,7 +103,7 @@ t.test('remove: two of six hosts are dead → both removals together complete; a
     'removing',
     'the change waits for h6, which may gain partitions'
   )
-  t.match(rig.change('h1', { kind: 'remove', name: 'h6' }), /h1 is busy with another ring change/)
+  t.match(rig.change('h1', { kind: 'remove', name: 'h6' }), /carillon remove h6 --accept-loss$/)
   rig.cluster.start('h5')
   t.ok(rig.until(() => rig.change('h1', { kind: 'remove', name: 'h5' }, 'tell') === 'up'))
   rig.cluster.kill('h5', false)
