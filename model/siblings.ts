@@ -120,6 +120,21 @@ function laterRenewed(a: Sibling, b: Sibling): Sibling {
 /** The smallest step between two stamps that a double holds exactly. */
 export const stampStepMs = 1 / 1024
 
+/** Where a touch has to make a new version, its stamp is an odd number of steps. That of a write never is. */
+export function isStampOfTouch(modifiedMs: number): boolean {
+  return (modifiedMs / stampStepMs) % 2 === 1
+}
+
+/** The first stamp from `modifiedMs` on that a write may have. */
+export function stampOfWrite(modifiedMs: number): number {
+  return isStampOfTouch(modifiedMs) ? modifiedMs + stampStepMs : modifiedMs
+}
+
+/** The stamp of a version after a touch: two or three steps later. */
+export function stampOfTouch({ modifiedMs }: Pick<Sibling, 'modifiedMs'>): number {
+  return (2 * Math.floor(modifiedMs / stampStepMs / 2) + 3) * stampStepMs
+}
+
 /**
  * `local` after a touch, which gives its live values another expiry. They keep their dots, so any write or delete that has seen
  * them still replaces them. The dot of the touch joins only the context, by which replicas notice that they differ.
@@ -139,7 +154,7 @@ export function renewed(
 ): Siblings | undefined {
   const { versions } = keptBy(resolver, local)
   if (!versions.some(version => isLive(version, nowMs))) return undefined
-  const copy = resolver === 'last-write-wins' ? { vnode, counter } : {}
+  const copy = resolver === 'last-write-wins' ? { vnode, counter, modifiedMs: stampOfTouch(versions[0]!) } : {}
   return {
     context: (hasNoGaps ? contexts.withCounter : contexts.withDot)(local.context, vnode, counter),
     versions: versions.map(version =>

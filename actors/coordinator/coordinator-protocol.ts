@@ -1,5 +1,6 @@
 import type { Ref } from '../../bus/bus.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
+import type { Clearing } from '../../model/clearing.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import type { Durability } from '../../storage/record-store.ts'
@@ -66,7 +67,7 @@ export interface DeleteRequest {
   readonly context: CausalContext | undefined
   readonly ifMatch: string
   /** See `ClearRequest`. It is not sent to other threads. */
-  readonly stampMs?: number | undefined
+  readonly clears?: Clearing | undefined
   readonly options: QuorumOptions
   readonly hops: number
   readonly timeoutMs?: number | undefined
@@ -85,15 +86,13 @@ export interface EraseRequest {
 }
 
 /**
- * Handled by the coordinator: deletes the versions of a key that `seen` covers, at all reachable owners. Comes from the clearer of
+ * Handled by the coordinator: deletes what a clear has found under a key, at all reachable owners. Comes from the clearer of
  * the same thread only.
  */
 export interface ClearRequest {
   readonly kind: 'clear-key'
   readonly key: Key
-  readonly seen: CausalContext
-  /** In a last-write-wins bucket: the tombstone's timestamp. It is not raised, or a late delete would win over later writes. */
-  readonly stampMs: number | undefined
+  readonly clears: Clearing
   readonly replyTo: Ref<PutReply>
 }
 

@@ -48,15 +48,15 @@ export function erase(state: CoordinatorState, { key, byMs, replyTo }: EraseRequ
  */
 export function clearKey(
   state: CoordinatorState,
-  { key, seen, stampMs, replyTo }: ClearRequest,
+  { key, clears, replyTo }: ClearRequest,
   context: CoordinatorContext
 ): void {
   const request: DeleteRequest = {
     kind: 'delete',
     key,
-    context: seen,
+    context: clears.seen,
     ifMatch: '',
-    stampMs,
+    clears,
     options: noOptions,
     hops: hopsMax,
     replyTo

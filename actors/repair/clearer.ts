@@ -235,7 +235,7 @@ class Clearer {
     }
     const others = listedOwners(job, partition, context.host)
     if (others === undefined) {
-      context.send(this.#coordinator, { kind: 'clear-key', key, seen: found.seen, stampMs: found.stampMs, replyTo }, askMs)
+      context.send(this.#coordinator, { kind: 'clear-key', key, clears: found.clears, replyTo }, askMs)
       return { job, found: [found] }
     }
     const listed = [found]
@@ -333,8 +333,8 @@ function note(job: Job, partition: number, key: Key, record: Uint8Array, context
     return
   }
   const seen = order.type === 'consistent' ? shownContext(decided) : siblings.context
-  const stampMs = properties.resolver === 'last-write-wins' ? Math.floor(newest(siblings)!.modifiedMs) + 1 : undefined
-  found.push({ key, partition, seen, stampMs, hadValue: hasValue(siblings, context.wallMs()) })
+  const winner = decided ?? (properties.resolver === 'last-write-wins' ? newest(siblings) : undefined)
+  found.push({ key, partition, clears: { seen, winner }, hadValue: hasValue(siblings, context.wallMs()) })
 }
 
 /** In a plain bucket, the tombstones of its earlier types go as well: a vote would hide later values, and a log later operations. */

@@ -7,7 +7,7 @@ import { dataThreadOf, type HostView, vnodeNameOf } from '../ring/ring-view.ts'
 import { type ListReply, listServerName, type Replicated, type ReplicateList } from '../vnode/list-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
-export type Deletion = Pick<ClearRequest, 'key' | 'seen' | 'stampMs'>
+export type Deletion = Pick<ClearRequest, 'key' | 'clears'>
 
 export interface ListTerms extends Pick<BucketProperties, 'resolver' | 'durability'> {
   readonly partition: number
@@ -45,16 +45,16 @@ export class TombstoneList {
     this.#owed = Array.from({ length: 1 + others.length }, () => (1 << deletions.length) - 1)
     const vnode = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
     const wallMs = context.wallMs()
-    for (const [place, { key, seen, stampMs }] of deletions.entries()) {
+    for (const [place, { key, clears }] of deletions.entries()) {
       const write: VnodeMessage = {
         kind: 'write',
         key,
         value: noBytes,
         contentType: '',
         tombstone: true,
-        context: seen,
-        modifiedMs: stampMs ?? wallMs,
-        keepsStamp: true,
+        context: clears.seen,
+        modifiedMs: wallMs,
+        clears,
         expiresMs: 0,
         resolver,
         durability,

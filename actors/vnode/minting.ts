@@ -1,9 +1,10 @@
 import { type CausalContext, counterSeen, covers, emptyContext, join } from '../../model/causal-context.ts'
+import { clearedIn } from '../../model/clearing.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { writeStandIn } from '../../model/hint.ts'
 import { limits } from '../../model/limits.ts'
 import { applied, nothingToRenew } from '../../model/mergeable/apply.ts'
-import { contextAfterWrite, keptBy, merge, newest, renewed, type Sibling, type Siblings, write } from '../../model/siblings.ts'
+import { contextAfterWrite, keptBy, merge, newest, renewed, type Sibling, type Siblings, stampOfWrite, write } from '../../model/siblings.ts'
 import { contextOfBytes, decodeSiblings } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
 import type { VnodeContext } from './store-resources.ts'
@@ -60,7 +61,7 @@ export function isCrowded(before: KeySize, after: KeySize): boolean {
  */
 export function stampOf(modifiedMs: number, known: Siblings, resolver: Resolver): number {
   if (resolver !== 'last-write-wins') return modifiedMs
-  return Math.max(modifiedMs, (newest(known)?.modifiedMs ?? -1) + 1)
+  return stampOfWrite(Math.max(modifiedMs, (newest(known)?.modifiedMs ?? -1) + 1))
 }
 
 /**
@@ -106,6 +107,10 @@ export function withVersion(
     return renewed(merge(local, message.renews), sibling, message.resolver, context.wallMs(), hasNoGaps) ?? nothingToRenew
   const replaced = message.replacesAll === true ? join(local.context, seen) : seen
   const add = message.standIn === undefined ? write : writeStandIn
+  if (message.clears !== undefined) {
+    const { seen: cleared, modifiedMs } = clearedIn(local, message.clears, message.modifiedMs)
+    return keptBy(message.resolver, add(local, cleared, { ...sibling, modifiedMs }, hasNoGaps))
+  }
   if (message.update === undefined) return keptBy(message.resolver, add(local, replaced, sibling, hasNoGaps))
   const { dots } = context.resources
   const written = applied(local, message.update, { hasNoGaps, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })

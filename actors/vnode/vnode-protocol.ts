@@ -1,6 +1,7 @@
 import type { Ref } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
+import type { Clearing } from '../../model/clearing.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import type { ValueUpdate } from '../../model/mergeable/apply.ts'
@@ -57,8 +58,8 @@ export type VnodeMessage =
       /** Set by a touch: what a quorum holds. Its values get the new expiry; `value` is empty. */
       readonly renews?: Siblings | undefined
       readonly modifiedMs: number
-      /** Whether `modifiedMs` stays as it is, even if the key has a later one: see `stampOf`. */
-      readonly keepsStamp?: boolean | undefined
+      /** Set by a clear. It decides what the tombstone replaces, and its stamp. */
+      readonly clears?: Clearing | undefined
       readonly expiresMs: number
       /**
        * False if another host is the first reachable owner. The reply is then `crowded` if the key already has many versions and

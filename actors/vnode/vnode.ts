@@ -283,7 +283,7 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   const counter = dots.next()
   const { value, contentType, expiresMs, tombstone } = message
   const modifiedMs =
-    message.keepsStamp === true || isErased(message) ? message.modifiedMs : stampOf(message.modifiedMs, local, message.resolver)
+    isErased(message) ? message.modifiedMs : stampOf(message.modifiedMs, local, message.resolver)
   const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
   const resolved = withVersion(message, local, sibling, dots.hasNoGaps, context)
   if ('code' in resolved) return refuse(message.replyTo, resolved, context)

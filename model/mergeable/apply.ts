@@ -205,7 +205,7 @@ class Change {
       totalEntry(field, {
         sum: sum - amount + by,
         ids: id === undefined ? rest : withId(rest, id, by),
-        since: since === 0 && id !== undefined ? this.#first : since,
+        since: since || (own?.version.counter ?? (id === undefined ? 0 : this.#first)),
         undone
       })
     )

@@ -41,7 +41,10 @@ export type EntryKind = 'total' | 'element' | 'value' | 'flag' | 'ids' | 'empty'
 export interface Total {
   readonly sum: number
   readonly ids: AppliedIds
-  /** The sum has all logged increments of its vnode from this counter on; 0 if it has none. */
+  /**
+   * The sum has all increments of its vnode from this counter on, so it continues the total with that dot. 0 if it has no logged
+   * increment and continues no total, or if an earlier release wrote it without one.
+   */
   readonly since: number
   /** Logged increments that were taken out again because another total has them, by the counter of their first dot. */
   readonly undone: readonly number[]

@@ -3,6 +3,8 @@ import type { ClearOrder } from '../../actors/repair/clearer-protocol.ts'
 import type { Message } from '../../bus/bus.ts'
 import { descends } from '../../model/causal-context.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
+import { shownVersions } from '../../model/mergeable/folded.ts'
+import { mutationType } from '../../model/mergeable/mutation.ts'
 import { decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
 import { clearing, type Script, scripted } from '../../simulation/clear-crew.ts'
 import { treeOf } from '../../simulation/client-crew.ts'
@@ -10,7 +12,7 @@ import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 import { areEqual } from './exchange-cluster.ts'
-import { servingCluster } from './serving-cluster.ts'
+import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
 
 const partitions = 8
 const all = { level: 'all' } as const
@@ -37,6 +39,51 @@ function clear(cluster: SimulatedCluster, bucket: string, host = 'h1', isDrop = 
 function wait({ clock }: SimulatedCluster, ms: number): void {
   clock.run(clock.now() + ms)
 }
+
+function shown(client: SimulatedClient, key: Key): string {
+  const read = client.get('h3', key, all)
+  if (read?.kind !== 'got') throw new Error('the read failed')
+  return shownVersions(decodeSiblingsOrEmpty(read.siblings), 0).map(({ value }) => Buffer.from(value).toString()).join()
+}
+
+function* once(step: Exclude<ReturnType<Script['next']>, { done: true }>['value']): Script<readonly (Message | undefined)[]> {
+  return yield step
+}
+
+t.test('I34: keys are touched or counted at all hosts between the steps of a clear or drop → nothing old stays', async t => {
+  const { cluster, client } = servingCluster({ seed: 4, hosts: 3, threads: 1, partitions })
+  const touch = ['', { mode: 'touch', ttlSeconds: 900 }] as const
+  const operation = (text: string) => [text, { contentType: mutationType }] as const
+  const kinds = {
+    plain: [{}, '7000', () => touch],
+    latest: [{ resolver: 'last-write-wins' }, '7000', () => touch],
+    votes: [{ type: 'consistent' }, '7000', () => touch],
+    sets: [{ type: 'set' }, '[7000]', () => operation('{"add":[1]}')],
+    registers: [{ type: 'register' }, '7000', () => touch],
+    counts: [{ type: 'counter' }, '7000', () => operation('{"increment":1}')],
+    ids: [{ type: 'counter' }, '7000', () => operation(`{"id":"c:${++scripts}","increment":1}`)]
+  } as const
+  for (const isDrop of [false, true])
+    for (const [bucket, [properties, old, use]] of Object.entries(kinds)) {
+      client.setBucket(bucket, properties)
+      const key = keyOfText(bucket, 'a:busy')
+      client.put('h1', key, old, undefined, all)
+      if (bucket === 'counts' || bucket === 'ids')
+        for (const { name } of cluster.machines) client.put(name, key, '{"increment":7000}', undefined, all, use()[1])
+      const script = clearing(keyOfText(bucket, ''), isDrop, () => 'h1')
+      let step = script.next([])
+      for (; step.done !== true; step = script.next(play(cluster, once(step.value))))
+        // 512 touches move a stamp by a millisecond.
+        for (let count = bucket === 'latest' && !isDrop ? 520 : 3; count > 0; count--) {
+          const [value, terms] = use()
+          const reply = client.put(`h${1 + (count % 3)}`, key, value, undefined, all, terms)
+          if (reply?.kind === 'written' && reply.digest === undefined) break
+        }
+      t.type(step.value, 'number')
+      t.notMatch(shown(client, key), isDrop ? /./ : /\d{4}/, bucket)
+    }
+  t.same(cluster.crashes, [])
+})
 
 t.test('I34: a host dies, unnoticed at first → the clear succeeds, and the host brings no key back', async t => {
   const { cluster, client } = servingCluster({ seed: 1, hosts: 3, partitions, isRepairing: true })
@@ -82,11 +129,18 @@ t.test('I34: values that only hints hold → they are cleared too', async t => {
 
 t.test('I34: the orders of an abandoned clear arrive after another has answered → later writes stay', async t => {
   const { cluster, client } = servingCluster({ seed: 3, hosts: 3, threads: 1, partitions })
-  const buckets = { plain: {}, latest: { resolver: 'last-write-wins' }, votes: { type: 'consistent' } } as const
+  const buckets = { plain: {}, latest: { resolver: 'last-write-wins' }, votes: { type: 'consistent' }, counts: { type: 'counter' } } as const
   for (const [bucket, properties] of Object.entries(buckets)) {
     client.setBucket(bucket, properties)
     const keys = keysOf(bucket, 8)
-    for (const key of keys) client.put('h1', key, 'old', undefined, all)
+    // The later writes have the same values as the cleared ones.
+    const write = (key: Key): void => {
+      for (const { name } of cluster.machines)
+        for (const by of [0, 1])
+          if (bucket === 'counts') client.put(name, key, `{"increment":${by}}`, undefined, all, { contentType: mutationType })
+      if (bucket !== 'counts') client.put('h1', key, '3', undefined, all)
+    }
+    keys.forEach(write)
     const abandoned = clearing(keyOfText(bucket, 'a:'), false, () => 'h1')
     const late = play(
       cluster,
@@ -100,7 +154,7 @@ t.test('I34: the orders of an abandoned clear arrive after another has answered 
       })()
     )
     t.equal(clear(cluster, bucket), 8)
-    for (const key of keys) client.put('h2', key, 'new')
+    keys.forEach(write)
     wait(cluster, 100)
     const replies = play(
       cluster,
@@ -110,8 +164,8 @@ t.test('I34: the orders of an abandoned clear arrive after another has answered 
     )
     t.ok(replies.every(reply => reply?.kind === 'clear-stepped'))
     t.same(
-      keys.map(key => client.values('h3', key, all)),
-      keys.map(() => ['new']),
+      keys.map(key => shown(client, key)),
+      keys.map(() => '3'),
       bucket
     )
   }

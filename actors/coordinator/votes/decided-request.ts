@@ -1,6 +1,8 @@
+import { isTouched } from '../../../model/clearing.ts'
 import { nextModifiedMs, shownDigest, shownRecord, stampIn, stampOf } from '../../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
-import type { Sibling } from '../../../model/siblings.ts'
+import { bucketOf, lockBucket } from '../../../model/key.ts'
+import { type Sibling, stampOfTouch, stampOfWrite } from '../../../model/siblings.ts'
 import type { TypedValue } from '../../../model/value-coding.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
 import { keepTtl } from '../option-table.ts'
@@ -54,10 +56,14 @@ function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: 
   if (refusal !== undefined) return unchanged(decided, before, refusal)
   const isDelete = request.kind === 'delete'
   const isTouch = !isDelete && request.mode === 'touch'
-  if ((isDelete || isTouch) && !isLive) return unchanged(decided, before, undefined)
+  // A clear also deletes an expired value, which a host with a slower clock would still show.
+  const isCleared = isDelete && request.clears !== undefined && before?.tombstone === false && !hasOutdatedContext(request, before, true)
+  if ((isDelete || isTouch) && !isLive && !isCleared) return unchanged(decided, before, undefined)
   const { value, contentType } = isTouch ? before! : decided.stored
   const { expiresMs } = !isDelete && isLive && request.ttlSeconds === keepTtl ? before : decided
-  const modifiedMs = nextModifiedMs(before, wallMs)
+  // The stamp of a lock is its fence, and follows its round.
+  const isRenewal = isTouch && bucketOf(request.key) !== lockBucket
+  const modifiedMs = isRenewal ? stampOfTouch(before!) : stampOfWrite(nextModifiedMs(before, wallMs))
   const after: Sibling = { vnode: 0, counter: 0, value, contentType, modifiedMs, expiresMs, tombstone: isDelete }
   return { decided, value: after, isChange: true, refusal: undefined }
 }
@@ -98,6 +104,7 @@ function hasOutdatedContext(request: Write, before: Sibling | undefined, isLive:
   const { context, ifMatch } = request
   if (context === undefined || before === undefined || (ifMatch !== '' && ifMatch !== '*')) return false
   if (request.kind === 'put' && request.isContextImplied === true) return false
+  if (request.kind === 'delete' && isTouched(before, request.clears?.winner)) return false
   const stamp = stampIn(context)
   if (stamp === stampOf(before)) return false
   return isLive || (request.kind === 'put' && request.mode === 'put' && stamp !== 0)

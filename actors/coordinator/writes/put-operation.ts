@@ -342,7 +342,7 @@ export class PutOperation implements RequestInFlight {
     // A touch has to lose against any later write.
     if (this.#taken.route.properties.resolver !== 'last-write-wins' || triesLeft === 0 || renews !== undefined) return false
     if (this.#isAnswered || this.#minted === undefined) return false
-    if (this.#taken.request.kind === 'delete' && this.#taken.request.stampMs !== undefined) return false
+    if (this.#taken.request.kind === 'delete' && this.#taken.request.clears !== undefined) return false
     const basis = { seen: join(seen, this.#minted.context), expiresMs, read, after: { newerMs, triesLeft: triesLeft - 1 } }
     putAgain(state, this.#handOver(state), basis, context)
     return true

@@ -73,7 +73,6 @@ export function writeOf(
   const { request, route } = taken
   const { compression, resolver } = route.properties
   const tombstone = request.kind === 'delete'
-  const stampMs = tombstone ? request.stampMs : undefined
   const stored =
     tombstone || renews !== undefined
       ? noValue
@@ -91,8 +90,8 @@ export function writeOf(
     update,
     replacesAll: !tombstone && request.mode === 'set',
     renews,
-    modifiedMs: stampMs ?? Math.max(context.wallMs(), (after?.newerMs ?? -1) + 1),
-    keepsStamp: stampMs !== undefined,
+    modifiedMs: Math.max(context.wallMs(), (after?.newerMs ?? -1) + 1),
+    clears: tombstone ? request.clears : undefined,
     isFirst: isLedHere(state, request, route, context),
     expiresMs: expiresMs ?? expiresMsOf(taken, context),
     owes: isProbeKey(request.key) ? undefined : state.shipments.tags,
