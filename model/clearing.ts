@@ -31,7 +31,11 @@ export function isTouched(version: Sibling | undefined, found: Sibling | undefin
  * What the tombstone of a clear replaces in `local`, and its stamp. If the last write wins, that is just after the value's, so a
  * late tombstone loses against later writes.
  */
-export function clearedIn(local: Siblings, { seen, winner }: Clearing, wallMs: number): { seen: CausalContext; modifiedMs: number } {
+export function clearedIn(
+  local: Siblings,
+  { seen, winner }: Clearing,
+  wallMs: number
+): { seen: CausalContext; modifiedMs: number } {
   const latest = newest(local)
   const last = isTouched(latest, winner) ? latest : winner
   let replaced = seen

@@ -97,6 +97,7 @@ export interface CoordinatorFigures {
   readonly put: Histogram
   readonly deleted: Counter
   readonly setsRepeated: Counter
+  readonly expiredDropped: Counter
   readonly buckets: BucketRequests
   readonly peeked: Counter
   readonly directGets: Counter

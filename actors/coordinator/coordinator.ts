@@ -95,6 +95,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         get: metrics.histogram('request_seconds', seconds, durationBounds, { operation: 'get' }),
         put: metrics.histogram('request_seconds', seconds, durationBounds, { operation: 'put' }),
         deleted: metrics.counter('deletes_total', 'Deletes, which request_seconds counts as puts'),
+        expiredDropped: metrics.counter('expired_dropped_total', 'Expired values that writes dropped from full keys'),
         setsRepeated: metrics.counter('sets_repeated_total', 'Sets that read a quorum and were written again'),
         buckets: new BucketRequests(metrics),
         peeked: metrics.counter('peeks_total', 'Replicas that clients read directly'),

@@ -46,11 +46,7 @@ export function erase(state: CoordinatorState, { key, byMs, replyTo }: EraseRequ
  * Deletes a key for the clearer. The limits of its bucket do not apply, and it is never forwarded. It waits for every reachable
  * owner, so that none falls behind.
  */
-export function clearKey(
-  state: CoordinatorState,
-  { key, clears, replyTo }: ClearRequest,
-  context: CoordinatorContext
-): void {
+export function clearKey(state: CoordinatorState, { key, clears, replyTo }: ClearRequest, context: CoordinatorContext): void {
   const request: DeleteRequest = {
     kind: 'delete',
     key,

@@ -4,7 +4,17 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { writeStandIn } from '../../model/hint.ts'
 import { limits } from '../../model/limits.ts'
 import { applied, nothingToRenew } from '../../model/mergeable/apply.ts'
-import { contextAfterWrite, keptBy, merge, newest, renewed, type Sibling, type Siblings, stampOfWrite, write } from '../../model/siblings.ts'
+import {
+  contextAfterWrite,
+  keptBy,
+  merge,
+  newest,
+  renewed,
+  type Sibling,
+  type Siblings,
+  stampOfWrite,
+  write
+} from '../../model/siblings.ts'
 import { contextOfBytes, decodeSiblings } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
 import type { VnodeContext } from './store-resources.ts'
@@ -14,6 +24,8 @@ import type { Resolver, Write } from './vnode-protocol.ts'
 export interface KeySize {
   readonly versions: number
   readonly bytes: number
+  /** How many of the versions do not count. */
+  readonly expired?: number
 }
 
 export const noSize: KeySize = Object.freeze({ versions: 0, bytes: 0 })
@@ -27,13 +39,20 @@ export function sizeOf({ versions }: Siblings, recordBytes: number): KeySize {
   return { versions: versions.length, bytes: plainRecordLength(versions, recordBytes) }
 }
 
+/** The size that counts against the limits after a write: see `unexpired` of `Write`. */
+export function sizeAfter({ unexpired, modifiedMs }: Write, written: Siblings, recordBytes: number): KeySize {
+  const size = sizeOf(written, recordBytes)
+  if (unexpired === undefined) return size
+  return { ...size, expired: written.versions.filter(({ expiresMs }) => expiresMs !== 0 && expiresMs <= modifiedMs).length }
+}
+
 /**
  * The fault for a write that would take the key over its limits. A write that makes the key smaller is always accepted.
  * Replicas that were cut off from each other may exceed the limits together, and clients must be able to resolve such a key.
  */
 export function roomFault(before: KeySize, after: KeySize): Fault | undefined {
   const remedy = 'read it and write a merged value with the context of that read, or delete it'
-  if (after.versions > limits.siblingsMax && after.versions > before.versions) {
+  if (after.versions - (after.expired ?? 0) > limits.siblingsMax && after.versions > before.versions) {
     const detail = `the key has reached its limit of ${limits.siblingsMax} concurrent values: ${remedy}`
     return fault('too_many_siblings', detail, { limit: limits.siblingsMax, size: before.versions, outcome: 'refused' })
   }
@@ -111,7 +130,8 @@ export function withVersion(
     const { seen: cleared, modifiedMs } = clearedIn(local, message.clears, message.modifiedMs)
     return keptBy(message.resolver, add(local, cleared, { ...sibling, modifiedMs }, hasNoGaps))
   }
-  if (message.update === undefined) return keptBy(message.resolver, add(local, replaced, sibling, hasNoGaps))
+  const kept = message.unexpired === undefined ? local : merge(local, message.unexpired)
+  if (message.update === undefined) return keptBy(message.resolver, add(kept, replaced, sibling, hasNoGaps))
   const { dots } = context.resources
   const written = applied(local, message.update, { hasNoGaps, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })
   return 'code' in written ? written : keptBy(message.resolver, written)

@@ -15,7 +15,7 @@ import { updateFault } from './value-update.ts'
 import type { VnodeOwed } from './vnode-owed.ts'
 import type { HintInspected, HintMessage, VnodeReply, Write } from './vnode-protocol.ts'
 import { conditionFault } from './write-condition.ts'
-import { stampOf, withVersion, writtenContext, noSize, roomFault, sizeOf } from './minting.ts'
+import { stampOf, withVersion, writtenContext, noSize, roomFault, sizeAfter, sizeOf } from './minting.ts'
 
 const scanPairs = 1_000
 const pageBytesMax = 256 * 1024
@@ -77,7 +77,7 @@ export class VnodeHints {
     if ('code' in resolved) return refuse(message.replyTo, resolved, context)
     const siblings = encodeSiblings(resolved)
     const sizeBefore = local === emptySiblings ? noSize : sizeOf(local, encodeSiblings(local).length)
-    const size = sizeOf(resolved, siblings.length)
+    const size = sizeAfter(message, resolved, siblings.length)
     const room = message.update === undefined ? roomFault(sizeBefore, size) : updateFault(message, resolved, undefined, context)
     const why = room ?? entriesFault(resolved, local)
     if (why !== undefined) return refuse(message.replyTo, why, context)

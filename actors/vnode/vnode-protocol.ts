@@ -57,6 +57,11 @@ export type VnodeMessage =
       readonly replacesAll?: boolean | undefined
       /** Set by a touch: what a quorum holds. Its values get the new expiry; `value` is empty. */
       readonly renews?: Siblings | undefined
+      /**
+       * Set if the key was full: what the owners hold, without the values that have certainly expired. It is merged first, which
+       * drops those. Other expired values stay, but do not count as siblings.
+       */
+      readonly unexpired?: Siblings | undefined
       readonly modifiedMs: number
       /** Set by a clear. It decides what the tombstone replaces, and its stamp. */
       readonly clears?: Clearing | undefined

@@ -48,7 +48,7 @@ import { VnodeStrays } from './vnode-strays.ts'
 import { VnodeTree } from './vnode-tree.ts'
 import { VnodeVoter } from './vnode-voter.ts'
 import { conditionFault } from './write-condition.ts'
-import { rivalStampOf, stampOf, withVersion, writtenContext, isCrowded, roomFault, sizeOf } from './minting.ts'
+import { rivalStampOf, stampOf, withVersion, writtenContext, isCrowded, roomFault, sizeAfter, sizeOf } from './minting.ts'
 
 type Background = TreeMessage | RepairMessage | FloorMessage | IntakeMessage | StrayMessage | RestoreMessage | OwedMessage
 
@@ -282,14 +282,13 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
     return refuse(message.replyTo, beginsEpoch, context)
   const counter = dots.next()
   const { value, contentType, expiresMs, tombstone } = message
-  const modifiedMs =
-    isErased(message) ? message.modifiedMs : stampOf(message.modifiedMs, local, message.resolver)
+  const modifiedMs = isErased(message) ? message.modifiedMs : stampOf(message.modifiedMs, local, message.resolver)
   const sibling = { vnode: dots.vnode, counter, value, contentType, modifiedMs, expiresMs, tombstone }
   const resolved = withVersion(message, local, sibling, dots.hasNoGaps, context)
   if ('code' in resolved) return refuse(message.replyTo, resolved, context)
   const siblings = encodeSiblings(resolved)
   const sizeBefore = sizeOf(local, before?.length ?? 0)
-  const size = sizeOf(resolved, siblings.length)
+  const size = sizeAfter(message, resolved, siblings.length)
   if (message.update === undefined && message.isFirst === false && isCrowded(sizeBefore, size))
     return context.send<VnodeReply>(message.replyTo, crowded)
   const excess = message.update === undefined ? roomFault(sizeBefore, size) : updateFault(message, resolved, before, context)

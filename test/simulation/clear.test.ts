@@ -43,7 +43,9 @@ function wait({ clock }: SimulatedCluster, ms: number): void {
 function shown(client: SimulatedClient, key: Key): string {
   const read = client.get('h3', key, all)
   if (read?.kind !== 'got') throw new Error('the read failed')
-  return shownVersions(decodeSiblingsOrEmpty(read.siblings), 0).map(({ value }) => Buffer.from(value).toString()).join()
+  return shownVersions(decodeSiblingsOrEmpty(read.siblings), 0)
+    .map(({ value }) => Buffer.from(value).toString())
+    .join()
 }
 
 function* once(step: Exclude<ReturnType<Script['next']>, { done: true }>['value']): Script<readonly (Message | undefined)[]> {
@@ -129,7 +131,12 @@ t.test('I34: values that only hints hold → they are cleared too', async t => {
 
 t.test('I34: the orders of an abandoned clear arrive after another has answered → later writes stay', async t => {
   const { cluster, client } = servingCluster({ seed: 3, hosts: 3, threads: 1, partitions })
-  const buckets = { plain: {}, latest: { resolver: 'last-write-wins' }, votes: { type: 'consistent' }, counts: { type: 'counter' } } as const
+  const buckets = {
+    plain: {},
+    latest: { resolver: 'last-write-wins' },
+    votes: { type: 'consistent' },
+    counts: { type: 'counter' }
+  } as const
   for (const [bucket, properties] of Object.entries(buckets)) {
     client.setBucket(bucket, properties)
     const keys = keysOf(bucket, 8)

@@ -226,6 +226,43 @@ t.test('replies: writes that read first → no stronger than their read, and ref
   t.same(cluster.crashes, [])
 })
 
+t.test('expiry: puts of a key whose values have expired, while nothing is erased → all are stored', async t => {
+  const { cluster, write, values, wait } = rig({ seed: 7, hosts: 3 })
+  const refusals = (name: string, value: string, options: QuorumOptions = {}) =>
+    Array.from({ length: limits.siblingsMax + 10 }, () => {
+      wait(30)
+      return write('h1', keyOfText('b', name), value, { ttlSeconds: 0.02, options })
+    }).filter(reply => reply?.kind !== 'written')
+  write('h1', keyOfText('b', 'large'), 'stays', {})
+  cluster.kill('h3', false)
+  wait(15_000)
+  t.same(refusals('large', 'x'.repeat(10_000)), [])
+  wait(30)
+  t.same(values(keyOfText('b', 'large'), {}), ['stays'])
+  cluster.kill('h2', false)
+  wait(15_000)
+  const dropped = sumOf(cluster, 'expired_dropped_total')
+  t.same(refusals('small', 'x', { replicas: 1 }), [])
+  t.equal(sumOf(cluster, 'expired_dropped_total'), dropped, 'one clock drops nothing')
+  t.same(cluster.crashes, [])
+})
+
+t.test('I11: a put to a full key at a host that has missed a touch, or whose clock is ahead → no value is lost', async t => {
+  const { cluster, client, write, touch, values, alone } = rig({ seed: 8, hosts: 3 })
+  for (const isAhead of [false, true]) {
+    const key = keyOfText('b', `ahead-${isAhead}`)
+    for (let count = 0; count < limits.siblingsMax; count++)
+      write('h1', key, 'old', { ttlSeconds: isAhead ? 600 : 5, options: all })
+    const read = client.get('h1', key, { receipt: true, ...all })
+    const [first, second] = (read?.kind === 'got' ? read.receipt!.acks.map(({ host }) => host) : []) as [string, string]
+    if (isAhead) cluster.simulation.host(first).skew(3_600_000)
+    else alone(first, () => touch(second, key, 600))
+    t.ok(write(first, key, 'new', {}))
+    t.equal(values(key).filter(value => value === 'old').length, limits.siblingsMax)
+  }
+  t.same(cluster.crashes, [])
+})
+
 t.test('I35: the check of sets → a value that a later strong set or a delete has left is reported, and no other', async t => {
   const key = keyOfText('b', 'k')
   const event = (kind: SetEvent['kind'], value: string, startedMs: number, atMs: number, isStrong = true): SetEvent => ({

@@ -57,7 +57,8 @@ function effectOf(decided: DecidedRequest, before: Sibling | undefined, wallMs: 
   const isDelete = request.kind === 'delete'
   const isTouch = !isDelete && request.mode === 'touch'
   // A clear also deletes an expired value, which a host with a slower clock would still show.
-  const isCleared = isDelete && request.clears !== undefined && before?.tombstone === false && !hasOutdatedContext(request, before, true)
+  const isCleared =
+    isDelete && request.clears !== undefined && before?.tombstone === false && !hasOutdatedContext(request, before, true)
   if ((isDelete || isTouch) && !isLive && !isCleared) return unchanged(decided, before, undefined)
   const { value, contentType } = isTouch ? before! : decided.stored
   const { expiresMs } = !isDelete && isLive && request.ttlSeconds === keepTtl ? before : decided

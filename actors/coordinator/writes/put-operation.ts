@@ -20,10 +20,11 @@ import {
 import { endedRequest, noteEnded, noteRefused, refuseRequest, withPart } from '../tracing/ended-request.ts'
 import type { EndedRequest } from '../tracing/kept-request.ts'
 import { missingDatacenter, type OtherDatacenters, otherDatacentersOf, shipTo } from '../datacenters/other-datacenters.ts'
+import { findUnexpired } from './expired-siblings.ts'
 import { acceptWrite, durabilityOf, type Minted, type TakenWrite, type WriteBasis, writeOf } from './put-terms.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 import { fallbackAtOf, needsOf, slotsOf } from '../request-needs.ts'
-import { passToFirst, routeBy } from '../request-route.ts'
+import { passToFirst, routeBy, takeAgain } from '../request-route.ts'
 
 /** How many times a write may get a later stamp because an owner has a newer version. */
 const stampTriesMax = 4
@@ -329,10 +330,20 @@ export class PutOperation implements RequestInFlight {
   }
 
   #notMinted(why: Fault, state: CoordinatorState, context: CoordinatorContext): void {
-    const { changed } = this.#basis
+    const { changed, unexpired, hasWritten } = this.#basis
     const isCondition = why.code === 'precondition_failed' || why.code === 'key_exists'
     if (isCondition && changed !== undefined) changed(this.#handOver(state))
+    else if (why.code === 'too_many_siblings' && unexpired === undefined && !hasWritten) this.#makeRoom(state, context)
     else this.#refuse(why, state, context)
+  }
+
+  /** The key is full, but perhaps of expired values. The write is made once more, without them. */
+  #makeRoom(state: CoordinatorState, context: CoordinatorContext): void {
+    const taken = this.#handOver(state)
+    findUnexpired(state, taken, context, unexpired => {
+      const next = takeAgain(taken, state, context)
+      if (next !== undefined) put(state, next, { unexpired, ...this.#basis }, context)
+    })
   }
 
   /** In a last-write-wins bucket, one of the first W owners has a version with a later stamp. The write is made again after it. */

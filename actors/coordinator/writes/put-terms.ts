@@ -41,6 +41,8 @@ export interface WriteBasis {
   readonly changed?: ((taken: TakenWrite) => void) | undefined
   /** For a touch of plain values: what a quorum holds. */
   readonly renews?: Siblings | undefined
+  /** Set if the key was full: see `findUnexpired`. */
+  readonly unexpired?: Siblings | undefined
   /** The expiry that the write keeps; default: see `expiresMsOf`. */
   readonly expiresMs?: number | undefined
   /** Continues a set that may have missed a version. @param written the context of what it has written so far */
@@ -64,7 +66,7 @@ export function durabilityOf({ request, route, needs }: TakenWrite): Durability 
 /** The message for the vnode that mints. @param standIn uid of the owner for which this host stands in */
 export function writeOf(
   taken: TakenWrite,
-  { seen, condition, update, log, after, renews, expiresMs }: WriteBasis,
+  { seen, condition, update, log, after, renews, unexpired, expiresMs }: WriteBasis,
   standIn: number | undefined,
   replyTo: Ref<VnodeReply>,
   state: CoordinatorState,
@@ -90,6 +92,7 @@ export function writeOf(
     update,
     replacesAll: !tombstone && request.mode === 'set',
     renews,
+    unexpired,
     modifiedMs: Math.max(context.wallMs(), (after?.newerMs ?? -1) + 1),
     clears: tombstone ? request.clears : undefined,
     isFirst: isLedHere(state, request, route, context),
