@@ -239,6 +239,10 @@ export const limits = Object.freeze({
   restoreRecordsMax: 256,
   /** Partitions that one request opens or closes for a restore. */
   restorePartitionsMax: 256,
+  /** Receipts of backups and restores that a host keeps. Those of the oldest cuts go first. */
+  receiptsMax: 4_096,
+  /** Counters by which a vnode remembers, bucket by bucket, what it has purged. */
+  purgeEntriesMax: 1_024,
   /** Exchange requests of other hosts that one host serves at once. */
   exchangesServedMax: 64,
   /** Former members for which one host still tracks hints. */

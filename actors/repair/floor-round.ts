@@ -1,7 +1,9 @@
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
+import { assert } from '../../model/assertion.ts'
 import { type FloorWitness, provenFloor, unsettledIn } from '../../model/floor.ts'
 import type { Key } from '../../model/key.ts'
 import { MerkleTree } from '../../model/merkle-tree.ts'
+import { joinPurges, type Purges, purgesUnder } from '../../model/purges.ts'
 import { decodeSiblingsOrEmpty, digestOf } from '../../model/siblings-codec.ts'
 import { descends, type VersionVector } from '../../model/version-vector.ts'
 import { wireOfAll, wireOfErasure } from '../../model/wire-version.ts'
@@ -60,6 +62,7 @@ export class FloorRound {
   #minting: number[] = []
   #tokens: string[] = []
   #floors: VersionVector[] = []
+  #purges: Purges = []
   /** Whether an owner's floor was proved for other buckets, and so may not cover all of this class. */
   #hasOtherClasses = false
   /** Keys whose writes may have been in flight during the snapshots. */
@@ -137,7 +140,7 @@ export class FloorRound {
       case 'raise':
         return context.send(
           to,
-          { kind: 'raise-floor', n, classes, token: this.#tokens[slot]!, floor: this.#floors[0]!, replyTo },
+          { kind: 'raise-floor', n, classes, token: this.#tokens[slot]!, floor: this.#floors[0]!, purges: this.#purges, replyTo },
           askMs
         )
       case 'sweep':
@@ -161,6 +164,7 @@ export class FloorRound {
           if (reply?.kind !== 'floor-prepared') return this.#stop('unexpected reply')
           this.#tokens.push(reply.token)
           this.#floors.push(reply.floor)
+          this.#purges = joinPurges(this.#purges, purgesUnder(reply.floor, reply.purges))
           this.#hasOtherClasses ||= reply.classes !== undefined && reply.classes !== classesHash(this.#classes)
         }
         return this.#enter('roots', this.#owners, context)
@@ -192,6 +196,11 @@ export class FloorRound {
       (floor, slot): FloorWitness => ({ floor, seen: roots[slot]!.seen, seenBefore: this.#seenBefore[slot]! })
     )
     const floor = provenFloor(witnesses, this.#minting)
+    assert(witnesses.length === this.#owners.length && areEqual(roots), 'a floor is proved by all owners, with equal roots')
+    assert(
+      this.#floors.every(kept => descends(floor, kept)),
+      'a new floor covers those of all owners'
+    )
     const isKept = !this.#hasOtherClasses && this.#floors.every(kept => descends(kept, floor))
     this.#floors = [floor]
     this.#enter(isKept ? 'sweep' : 'raise', this.#owners, context)

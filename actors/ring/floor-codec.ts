@@ -1,5 +1,6 @@
 import type { Floor } from '../../model/floor.ts'
 import type { Key } from '../../model/key.ts'
+import type { Purges } from '../../model/purges.ts'
 import type { KeyClasses } from './key-classes.ts'
 
 /** A floor, as a replica stores it. */
@@ -9,6 +10,8 @@ export interface KeptFloor {
   readonly vector: Floor
   /** The buckets' n when the floor was proved. The floor does not cover keys that have joined the class since. */
   readonly classes: KeyClasses
+  /** What was purged in the partition, in all classes. Earlier releases drop this: see `purgesUnder`. */
+  readonly purges?: Purges | undefined
 }
 
 const formatVersion = 1
@@ -21,12 +24,14 @@ export function floorKeysOf(n: number): readonly [Key, Key] {
   return [`${name}a` as Key, `${name}b` as Key]
 }
 
-export function encodeFloor({ n, vector, classes }: KeptFloor): Uint8Array {
-  return Buffer.from(JSON.stringify({ version: formatVersion, n, vector, classes }))
+export function encodeFloor({ n, vector, classes, purges }: KeptFloor): Uint8Array {
+  return Buffer.from(JSON.stringify({ version: formatVersion, n, vector, classes, purges }))
 }
 
 /** @returns undefined if the format is unknown */
 export function decodeFloor(bytes: Uint8Array): KeptFloor | undefined {
-  const { version, n, vector, classes } = JSON.parse(Buffer.from(bytes).toString()) as KeptFloor & { readonly version: number }
-  return version === formatVersion ? { n, vector, classes } : undefined
+  const { version, n, vector, classes, purges } = JSON.parse(Buffer.from(bytes).toString()) as KeptFloor & {
+    readonly version: number
+  }
+  return version === formatVersion ? { n, vector, classes, ...(purges && { purges }) } : undefined
 }

@@ -2,6 +2,7 @@ import type { Ref } from '../../bus/bus.ts'
 import type { HostTime } from '../../model/clock-offset.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
+import type { Purges } from '../../model/purges.ts'
 import type { VersionVector } from '../../model/version-vector.ts'
 import type { Durability } from '../../storage/record-store.ts'
 import type { BucketChoice, KeyClasses } from '../ring/key-classes.ts'
@@ -17,6 +18,18 @@ export type RestoreMessage =
   | { readonly kind: 'open-restore'; readonly id: string; readonly replyTo: Ref<Settlement> }
   /** Marks the restore as completed or abandoned. The reply is `stored`, even if it was not open, or `failed`. */
   | { readonly kind: 'close-restore'; readonly id: string; readonly replyTo: Ref<Settlement> }
+  /** The reply is `stored` once the receipt is flushed, or `failed`. Handled by hosts of wire version 12, like the next. */
+  | { readonly kind: 'keep-receipt'; readonly cut: string; readonly receipt: CutReceipt; readonly replyTo: Ref<Settlement> }
+  /** The reply is `receipts`. */
+  | { readonly kind: 'list-receipts'; readonly cut: string; readonly replyTo: Ref<FloorReply | Settlement> }
+
+/** Says that the cluster has held the records of a cut: see `ops/backup/receipts.ts`. */
+export interface CutReceipt {
+  /** '' for all buckets of the cut. */
+  readonly bucket: string
+  /** How many hosts must still have the receipt for it to count. */
+  readonly needed: number
+}
 
 /** Messages about floors, handled by the vnode. They come from the same host only; see `model/floor.ts`. */
 export type FloorMessage =
@@ -25,6 +38,8 @@ export type FloorMessage =
    * `failed`.
    */
   | { readonly kind: 'strip'; readonly key: Key; readonly floor: VersionVector; readonly replyTo: Ref<FloorReply | Settlement> }
+  /** Sent by a restore to hosts of wire version 12. The reply is `purges`. */
+  | { readonly kind: 'read-purges'; readonly key: Key; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Asks whether the partition has tombstones. The reply is `floor-wanted`. */
   | { readonly kind: 'want-floor'; readonly classes: KeyClasses; readonly replyTo: Ref<FloorReply | Settlement> }
   /** Asks whether this vnode keeps hints or records of `strays`, and under which ids it mints. The reply is `floor-guarded`. */
@@ -41,6 +56,8 @@ export type FloorMessage =
       readonly classes: KeyClasses
       readonly token: string
       readonly floor: VersionVector
+      /** Those of all owners. Earlier releases leave it out, here and in `floor-prepared`. */
+      readonly purges?: Purges | undefined
       readonly replyTo: Ref<FloorReply | Settlement>
     }
   /**
@@ -58,6 +75,9 @@ export type FloorReply =
    * class.
    */
   | { readonly kind: 'obsolete'; readonly floor: VersionVector }
+  /** The key's floor, and what purged tombstones of its bucket had covered. */
+  | { readonly kind: 'purges'; readonly floor: VersionVector; readonly purged: VersionVector }
+  | { readonly kind: 'receipts'; readonly receipts: readonly CutReceipt[] }
   /** Classes that have tombstones, as far as the vnode knows. */
   | {
       readonly kind: 'floor-wanted'
@@ -93,6 +113,7 @@ export type FloorReply =
       /** The floor that is kept now, and the hash of its classes. */
       readonly floor: VersionVector
       readonly classes?: number | undefined
+      readonly purges?: Purges | undefined
     }
   | { readonly kind: 'swept'; readonly partition: number; readonly purged: number; readonly left: number }
 

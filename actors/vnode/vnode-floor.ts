@@ -1,15 +1,17 @@
 import type { Ref } from '../../bus/bus.ts'
+import { assert } from '../../model/assertion.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { admitted, type Floor, isPurgeable, stripped } from '../../model/floor.ts'
 import { hintsStart, standInIdOf } from '../../model/hint.ts'
-import { type Key, systemKeysEnd } from '../../model/key.ts'
+import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { holdsLog } from '../../model/mergeable/entry.ts'
 import { deletedLogKeptMs } from '../../model/mergeable/mutation-log.ts'
 import { owedEnd } from '../../model/owed.ts'
+import { joinPurges, purgedIn, purgeOf, type Purges, purgesUnder } from '../../model/purges.ts'
 import { emptySiblings, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
-import { counterOf, covers, join } from '../../model/version-vector.ts'
+import { contextOfBytes, decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
+import { counterOf, covers, descends, join } from '../../model/version-vector.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { type Completion, readIfSound, retiredMs, type RecordStore } from '../../storage/record-store.ts'
 import { decodeFloor, encodeFloor, floorKeysOf, floorsEnd, floorsStart, type KeptFloor } from '../ring/floor-codec.ts'
@@ -82,6 +84,8 @@ export class VnodeFloors {
   readonly #purged: Counter
   readonly #refused: Counter
   readonly #kept: LookedUpFloor[] = []
+  /** Only grows. It is written with each floor, and before the tombstones that it covers are erased. */
+  #purges: Purges = []
   #prepared: Prepared | undefined
   #intake: FloorIntake | undefined
   #prepares = 0
@@ -127,7 +131,7 @@ export class VnodeFloors {
 
   /** The floors kept here, for a host that takes the partition over. */
   get kept(): readonly KeptFloor[] {
-    return this.#kept.map(({ n, vector, classes }) => ({ n, vector, classes }))
+    return this.#kept.map(({ n, vector, classes }) => ({ n, vector, classes, purges: this.#purges }))
   }
 
   get tombstones(): number {
@@ -159,7 +163,8 @@ export class VnodeFloors {
     const adopted = this.#intake?.floors ?? []
     this.#intake = undefined
     const all = new SettledWrites(this.#partition, context, onSettled)
-    for (const { n, vector, classes } of adopted) {
+    for (const { n, vector, classes, purges } of adopted) {
+      this.#learn(purgesUnder(vector, purges))
       const own = this.#kept.find(kept => kept.n === n)
       const isSame = own !== undefined && classesHash(own.classes) === classesHash(classes)
       const completion = all.expect()
@@ -240,6 +245,10 @@ export class VnodeFloors {
     switch (message.kind) {
       case 'strip':
         return this.#strip(message.key, message.floor, message.replyTo, context)
+      case 'read-purges': {
+        const purged = purgedIn(this.#purges, bucketOf(message.key))
+        return context.send(message.replyTo, { kind: 'purges', floor: this.vectorFor(message.key) ?? [], purged })
+      }
       case 'want-floor':
         return this.#want(message.classes, message.replyTo, context)
       case 'guard-floor':
@@ -259,12 +268,17 @@ export class VnodeFloors {
     const { pairs, corrupt } = context.resources.store.scan(this.#partition, floorsStart, floorsMax, floorsEnd)
     for (const { record } of pairs) {
       const kept = decodeFloor(record)
+      if (kept !== undefined) this.#learn(purgesUnder(kept.vector, kept.purges))
       // An empty floor was about to be erased, see `VnodeStrays`.
       if (kept !== undefined && kept.vector.length > 0) this.#keep(kept)
       else if (kept === undefined) context.log.error({ partition: this.#partition }, 'skipping a floor of an unknown format')
     }
     if (corrupt.length > 0)
       context.log.error({ partition: this.#partition }, 'a copy of a floor is damaged: using the other copy')
+  }
+
+  #learn(purges: Purges): void {
+    this.#purges = joinPurges(this.#purges, purges)
   }
 
   /** Rewrites a damaged copy of a floor from the other copy. */
@@ -328,11 +342,12 @@ export class VnodeFloors {
       partition: this.#partition,
       token,
       floor,
+      purges: this.#purges,
       classes: classes && classesHash(classes)
     })
   }
 
-  #raise({ n, classes, token, floor, replyTo }: Raise, context: VnodeContext): void {
+  #raise({ n, classes, token, floor, purges, replyTo }: Raise, context: VnodeContext): void {
     const prepared = this.#prepared
     const { store } = context.resources
     if (prepared?.token !== token) return refuse(replyTo, outdated, context)
@@ -340,6 +355,7 @@ export class VnodeFloors {
     if (prepared.failures !== store.failures) return refuse(replyTo, changed, context)
     for (const [vnode, lowest] of prepared.received)
       if (counterOf(floor, vnode) >= lowest) return refuse(replyTo, changed, context)
+    this.#learn(purgesUnder(floor, purges))
     const before = this.#kept.find(kept => kept.n === n)
     const kept: KeptFloor = { n, vector: join(before?.vector ?? [], floor), classes }
     this.#enforce(before, kept, why => acknowledge(replyTo, why, context), context)
@@ -352,6 +368,8 @@ export class VnodeFloors {
     onSettled: (why: Fault | undefined) => void,
     context: VnodeContext
   ): void {
+    const isOther = before === undefined || classesHash(before.classes) !== classesHash(floor.classes)
+    assert(isOther || descends(floor.vector, before.vector), 'the floor of the same buckets never falls')
     this.#enforcing++
     const settled = (why: Fault | undefined): void => {
       this.#enforcing--
@@ -363,7 +381,7 @@ export class VnodeFloors {
       }
       onSettled(why)
     }
-    const record = encodeFloor(floor)
+    const record = encodeFloor({ ...floor, purges: this.#purges })
     const [first, second] = floorKeysOf(floor.n)
     // Takes effect at once: versions that it covers and that are not here must not be accepted any more.
     this.#keep(floor)
@@ -389,18 +407,21 @@ export class VnodeFloors {
     const sweep = this.#sweep
     if (sweep === undefined) return
     const lookup = new ClassLookup(this.#classes ?? { replicas: context.resources.settings.defaults.n, others: [] })
+    const covered = new Map<Key, Uint8Array>()
     if (sweep.buckets !== undefined) {
       if (context.resources.shared.cold.holdsScan(this.#partition, sweep.after, slicePairs, message, context)) return
       if (context.postpone('floors', message)) return
       const page = scanChosen(this.#store, this.#partition, sweep.after!, slicePairs, sweep.buckets)
-      for (const { key, record } of page.pairs) this.#consider(sweep, key, record, lookup, context)
+      for (const { key, record } of page.pairs) if (this.#consider(sweep, key, record, lookup, context)) covered.set(key, record)
+      this.#purge(sweep, covered, context)
       sweep.after = page.next
     } else {
       for (const key of sweep.keys.splice(-slicePairs)) {
         const record = readIfSound(this.#store, this.#partition, key)
         this.#deleted.delete(key)
-        if (record !== undefined) this.#consider(sweep, key, record, lookup, context)
+        if (record !== undefined && this.#consider(sweep, key, record, lookup, context)) covered.set(key, record)
       }
+      this.#purge(sweep, covered, context)
       if (sweep.keys.length === 0) this.#scanUnlessListed(sweep, context)
     }
     if (sweep.after !== undefined) return void context.background('floors', { kind: 'sweep-slice' })
@@ -419,22 +440,35 @@ export class VnodeFloors {
     } else sweep.after = undefined
   }
 
-  #consider(sweep: Sweep, key: Key, record: Uint8Array, lookup: ClassLookup, context: VnodeContext): void {
+  /** Counts a tombstone that has to stay. @returns whether the record can be purged */
+  #consider(sweep: Sweep, key: Key, record: Uint8Array, lookup: ClassLookup, context: VnodeContext): boolean {
     const siblings = decodeSiblings(record)
     // A tombstone or an intent beside a value stays until the next write replaces it.
-    if (!siblings.versions.every(({ tombstone }) => tombstone)) return
+    if (!siblings.versions.every(({ tombstone }) => tombstone)) return false
     const n = lookup.nOf(key)
     const agreed = this.#kept.filter(kept => sweep.agreed.has(kept.n))
     const floor = vectorIn(agreed, key)
     const isCovered = floor !== undefined && isPurgeable(floor, siblings)
-    if (isCovered && (!siblings.versions.some(holdsLog) || this.#hasAged(siblings, n, floor, context.now()))) {
+    if (isCovered && (!siblings.versions.some(holdsLog) || this.#hasAged(siblings, n, floor, context.now()))) return true
+    this.mayBeDeleted(key)
+    sweep.left.set(n, (sweep.left.get(n) ?? 0) + 1)
+    return false
+  }
+
+  /** Writes down what the tombstones cover, and then erases them. The log keeps that order. */
+  #purge(sweep: Sweep, covered: ReadonlyMap<Key, Uint8Array>, context: VnodeContext): void {
+    if (covered.size === 0) return
+    const [floor] = this.#kept
+    assert(floor !== undefined, 'a tombstone is purged only under a floor')
+    this.#learn([...covered].map(([key, record]) => purgeOf(bucketOf(key), contextOfBytes(record))))
+    const note = encodeFloor({ ...floor, purges: this.#purges })
+    const isNoted = floorKeysOf(floor.n).every(key => this.#store.write(this.#partition, key, note, 'committed', ignored))
+    if (!isNoted) return covered.forEach((_, key) => this.tombstoneCame(key))
+    for (const [key, record] of covered) {
       const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.tombstoneCame(key))
       this.#erase(key, record, new SettledWrites(this.#partition, context, settled), context)
       this.#purged.add()
       sweep.purged++
-    } else {
-      this.mayBeDeleted(key)
-      sweep.left.set(n, (sweep.left.get(n) ?? 0) + 1)
     }
   }
 

@@ -1,29 +1,51 @@
 import { fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { emptySiblings } from '../../model/siblings.ts'
 import { encodeSiblings } from '../../model/siblings-codec.ts'
 import type { RecordStore } from '../../storage/record-store.ts'
 import { acknowledge, refuse, SettledWrites } from './acknowledgement.ts'
-import type { RestoreMessage } from './floor-protocol.ts'
+import type { CutReceipt, RestoreMessage } from './floor-protocol.ts'
 import type { VnodeContext } from './store-resources.ts'
 
 /** Start of the key range that marks open restores … */
 const restoresStart = '\0r' as Key
 /** … and its end. */
 const restoresEnd = '\0s' as Key
+/** The key of a receipt goes on with `CUT/BUCKET/NEEDED`. */
+const receiptsStart = '\0w' as Key
+const receiptsEnd = '\0x' as Key
 const idPattern = /^[A-Za-z0-9_-]{1,64}$/
 /** The value of a mark: an empty record, so that the repair of damaged records can decode it. */
 const mark = encodeSiblings(emptySiblings)
 
-/** Records on disk whether a restore is open in this partition. */
-export function markRestore(partition: number, { kind, id, replyTo }: RestoreMessage, context: VnodeContext): void {
-  if (!idPattern.test(id)) return refuse(replyTo, badId, context)
+/** Keeps the marks of open restores and the receipts of cuts on disk. */
+export function markRestore(partition: number, message: RestoreMessage, context: VnodeContext): void {
   const { store } = context.resources
-  const key = `${restoresStart}${id}` as Key
-  const writes = new SettledWrites(partition, context, why => acknowledge(replyTo, why, context))
-  if (kind === 'open-restore') store.write(partition, key, mark, 'flushed', writes.expect())
-  else store.erase(partition, key, writes.expect())
+  if (message.kind === 'list-receipts')
+    return context.send(message.replyTo, { kind: 'receipts', receipts: receiptsOf(store, partition, message.cut) })
+  if ('id' in message && !idPattern.test(message.id)) return refuse(message.replyTo, badId, context)
+  const writes = new SettledWrites(partition, context, why => acknowledge(message.replyTo, why, context))
+  const write = (key: string) => store.write(partition, key as Key, mark, 'flushed', writes.expect())
+  if (message.kind === 'keep-receipt') {
+    const kept = keysBetween(store, partition, receiptsStart, receiptsEnd)
+    if (kept.length >= limits.receiptsMax) store.erase(partition, kept[0]!, writes.expect())
+    write(`${receiptsStart}${message.cut}/${message.receipt.bucket}/${message.receipt.needed}`)
+  } else if (message.kind === 'open-restore') write(`${restoresStart}${message.id}`)
+  else store.erase(partition, `${restoresStart}${message.id}` as Key, writes.expect())
   writes.close()
+}
+
+function receiptsOf(store: RecordStore, partition: number, cut: string): CutReceipt[] {
+  const start = `${receiptsStart}${cut}/` as Key
+  return keysBetween(store, partition, start, `${start}\xff` as Key).map(key => {
+    const [, bucket = '', needed] = key.split('/')
+    return { bucket, needed: Number(needed) }
+  })
+}
+
+function keysBetween(store: RecordStore, partition: number, start: Key, end: Key): Key[] {
+  return store.scan(partition, start, limits.receiptsMax, end).pairs.map(({ key }) => key)
 }
 
 /** Whether records of a backup may still arrive in this partition. A damaged mark counts as open. */

@@ -204,6 +204,7 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'remind':
       return state.repair.receive(message, context)
     case 'strip':
+    case 'read-purges':
     case 'want-floor':
     case 'guard-floor':
     case 'prepare-floor':
@@ -222,6 +223,8 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
       return state.strays.receive(message, context)
     case 'open-restore':
     case 'close-restore':
+    case 'keep-receipt':
+    case 'list-receipts':
       return markRestore(state.partition, message, context)
     case 'owed-page':
       if (message.work !== undefined && context.postpone(message.work, message)) return

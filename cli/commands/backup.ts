@@ -278,7 +278,9 @@ async function listCuts(terminal: Terminal, directory: BackupDirectory, { json }
 }
 
 async function pruneCuts(terminal: Terminal, directory: BackupDirectory, flags: PruneFlags): Promise<void> {
-  const plan = await planPrune(directory, flags.keep)
+  const plan = await planPrune(directory, flags.keep, terminal.clock.wallMs())
+  for (const id of plan.misdated)
+    await terminal.errors.write(`warning: cut ${id} began in the future by this clock, so it is kept but not counted\n`)
   const isDry = flags.dryRun === true
   if (!isDry) await prune(directory, plan)
   const { kept, deleted } = plan

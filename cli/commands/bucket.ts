@@ -1,8 +1,7 @@
-import { Readable } from 'node:stream'
 import type { Command } from 'commander'
 import { dropBucket, stepMsDefault } from '../../api/client/clear.ts'
 import { hintOf, propertyNames, propertyRows } from '../../model/bucket-properties.ts'
-import { until } from '../interruption.ts'
+import { confirm } from '../confirmation.ts'
 import {
   addAdminOptions,
   addConnectionOptions,
@@ -12,7 +11,7 @@ import {
   withCluster
 } from '../options.ts'
 import { tableOf } from '../text/table.ts'
-import { CommandFailure, UsageError, type Terminal } from '../terminal.ts'
+import { UsageError, type Terminal } from '../terminal.ts'
 import { deleteKeys } from './clear.ts'
 
 interface Flags extends ConnectionFlags {
@@ -20,9 +19,6 @@ interface Flags extends ConnectionFlags {
   readonly json?: boolean
   readonly yes?: boolean
 }
-
-/** How long to wait for a confirmation if no person sees the question. */
-const unseenMsMax = 2_000
 
 /** `bucket get NAME`, `bucket set NAME PROPERTY=VALUE…`, `bucket reset NAME [PROPERTY…]` and `bucket drop NAME`. */
 export function define(command: Command, terminal: Terminal): void {
@@ -75,23 +71,10 @@ export function define(command: Command, terminal: Terminal): void {
     .argument('NAME', 'name of the bucket', bucketName)
     .option('-y, --yes', 'do not ask')
   addAdminOptions(drop, stepMsDefault).action(async (bucket: string, flags: Flags) => {
-    if (flags.yes !== true) await confirmDrop(terminal, bucket)
+    if (flags.yes !== true)
+      await confirm(terminal, `Delete the bucket ${bucket} with all its keys?`, `the bucket ${bucket} was not dropped`)
     await deleteKeys(terminal, flags, bucket, (admin, options) => dropBucket(admin, bucket, options))
   })
-}
-
-/** @throws {CommandFailure} the answer is not yes */
-async function confirmDrop({ input, errors }: Terminal, bucket: string): Promise<void> {
-  await errors.write(`Delete the bucket ${bucket} with all its keys? [y/N] `)
-  let answer = ''
-  for await (const chunk of errors.columns > 0 ? input : until(AbortSignal.timeout(unseenMsMax), input)) {
-    answer = Buffer.from(chunk).toString('utf8', 0, 64)
-    break
-  }
-  // An input that is still read would keep the process running.
-  if (input instanceof Readable) input.destroy()
-  if (errors.columns === 0) await errors.write('\n')
-  if (!/^y(?:es)?$/i.test(answer.trim())) throw new CommandFailure(`the bucket ${bucket} was not dropped: answer y, or add --yes`)
 }
 
 /** Whole numbers become numbers, the rest stays text. The cluster validates the values. */

@@ -2,11 +2,15 @@ import type { Command } from 'commander'
 import { printable, counted } from '../../api/wording.ts'
 import { keyBytesOf, bucketOf } from '../../model/key.ts'
 import { BackupDirectory } from '../../ops/backup/backup-directory.ts'
+import type { BucketStep } from '../../ops/backup/bucket-restore.ts'
+import { chooseCut } from '../../ops/backup/cut-choice.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
-import { type NotRestored, type RestoreOptions, RestoreRun } from '../../ops/backup/restore-run.ts'
+import type { RestoreOutcome } from '../../ops/backup/restore-outcome.ts'
+import { misfitOf, type NotRestored, type RestoreOptions, RestoreRun } from '../../ops/backup/restore-run.ts'
 import { VerifyRun } from '../../ops/backup/verify-run.ts'
 import type { UsersRestored } from '../../ops/users/users.ts'
+import { confirm } from '../confirmation.ts'
 import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, bucketName, type ConnectionFlags, refuseUnused, withCluster } from '../options.ts'
 import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
@@ -18,6 +22,9 @@ interface Flags extends ConnectionFlags {
   readonly cut?: string
   readonly dryRun?: boolean
   readonly asNew?: boolean
+  readonly keepDeleted?: boolean
+  readonly mirror?: boolean
+  readonly yes?: boolean
   readonly bucket?: string
   readonly users: boolean
   readonly keepOpen?: boolean
@@ -28,56 +35,91 @@ interface Flags extends ConnectionFlags {
 }
 
 const megabyte = 1024 * 1024
-/** Maximum number of unrestored keys that are listed; the rest are only counted. */
+/** Maximum number of keys that are listed for each outcome; the rest are only counted. */
 const refusalsShown = 100
 
 export const notes = `
-Standard error names the first hundred keys that were not restored. The exit status is 1 if a record failed, the cut is damaged,
-or the command was interrupted.
+Standard error names the first hundred keys of each kind that were not restored, or that a mirror overwrites or deletes. The exit
+status is 1 if a record failed or is doubtful, the cut is damaged, a mirror was not confirmed, or the command was interrupted.
 
---json prints {cut, dry_run, records, bytes, merged, known, deleted, obsolete, minted, failed, new, buckets_set, buckets_kept,
-unreached, users: {restored, known, taken, unneeded}}, or with --close {closed, unreached}.`
+--json prints {cut, bucket, dry_run, records, bytes, merged, known, deleted, obsolete, doubtful, minted, replaced, removed, failed,
+new, buckets_set, buckets_kept, unreached, users: {restored, known, taken, unneeded}}, or with --close {closed, unreached}.`
 
 /** Counts go to standard output; keys that are not restored and progress go to standard error. */
 export function define(command: Command, terminal: Terminal): void {
   command
     .description(
-      'Merge a cut into a cluster of any size. Newer writes in the cluster stay, siblings and contexts are preserved, and keys deleted since the backup stay deleted. Run an interrupted restore again to continue it.'
+      'Merge a cut into a cluster of any size. Newer writes in the cluster stay, siblings and contexts are preserved, and keys deleted since the backup stay deleted. With --mirror, the cluster ends equal to the cut instead. Run an interrupted restore again to continue it.'
     )
     .argument('DIR', 'the backup')
-    .option('--cut <ID>', 'cut to restore (default: the latest)')
+    .option('--cut <ID>', 'cut to restore (default: the latest that holds all buckets, or the one named)')
     .option('--dry-run', 'report what would happen to each record, and write nothing')
     .option('--as-new', 'write keys that were deleted since the backup as new values, unless they have a value now')
+    .option('--keep-deleted', 'leave out keys that may have been deleted or lost, instead of failing')
+    .option('--mirror', 'also undo later writes and properties, and delete keys that the cut lacks; shows these and asks first')
+    .option('-y, --yes', 'do not ask before a mirror')
     .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
     .option('--no-users', 'leave out the users, so that their tokens do not work in this cluster')
     .option('--keep-open', 'keep tombstones, because another cut of the same cluster will be restored next')
     .option('--close', 'end a restore that was interrupted or kept open, without restoring anything')
     .option('--no-verify', 'do not check the whole cut before restoring it')
   addConnectionOptions(addPaceOptions(command)).action(async (path: string, flags: Flags) => {
-    if (flags.close === true && (flags.dryRun === true || flags.keepOpen === true || flags.asNew === true))
-      throw new UsageError('--close restores nothing: remove --dry-run, --as-new and --keep-open')
-    if (flags.close === true)
-      refuseUnused(command, ['--bucket', '--no-users', '--no-verify', '--in-flight', '--rate'], 'with --close')
+    checkFlags(command, flags)
     const directory = new BackupDirectory(path)
-    const cut = await directory.manifest(flags.cut)
-    if (cut.bucket !== null && flags.bucket !== undefined && flags.bucket !== cut.bucket)
-      throw new UsageError(`cut ${cut.id} holds only the bucket ${cut.bucket}, not ${flags.bucket}: choose another with --cut`)
-    await withCluster(terminal, flags, cluster =>
-      interruptible(terminal, async signal => {
-        const requests = new CutRequests(cluster)
-        if (flags.close === true) return closeOnly(terminal, directory, requests, cut, flags)
-        if (flags.verify) await checkSound(terminal, directory, cut, signal)
-        if (!signal.aborted) await restore(terminal, directory, requests, cut, flags, signal)
-        if (signal.aborted) throw new CommandFailure('interrupted: run it again to continue, or end it with --close')
-      })
-    )
+    const cut = await cutOf(terminal, directory, flags)
+    await withCluster(terminal, flags, async cluster => {
+      const requests = new CutRequests(cluster)
+      if (flags.close === true) return interruptible(terminal, () => closeOnly(terminal, directory, requests, cut, flags))
+      const step = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
+        interruptible(terminal, async signal => {
+          const result = await work(signal)
+          if (signal.aborted) throw new CommandFailure('interrupted: run it again to continue, or end it with --close')
+          return result
+        })
+      if (flags.verify) await step(signal => checkSound(terminal, directory, cut, signal))
+      if (flags.mirror === true && flags.yes !== true && flags.dryRun !== true) {
+        const aside = { ...terminal, output: terminal.errors }
+        const preview = await step(signal => restore(aside, directory, requests, cut, { ...flags, dryRun: true }, signal))
+        await confirmMirror(terminal, preview, flags.bucket ?? cut.bucket)
+      }
+      await step(signal => restore(terminal, directory, requests, cut, flags, signal))
+    })
   })
+}
+
+function checkFlags(command: Command, flags: Flags): void {
+  if (flags.close === true && (flags.dryRun === true || flags.keepOpen === true || flags.asNew === true))
+    throw new UsageError('--close restores nothing: remove --dry-run, --as-new and --keep-open')
+  const unusedByClose = ['--bucket', '--no-users', '--no-verify', '--in-flight', '--rate', '--mirror', '--keep-deleted']
+  if (flags.close === true) refuseUnused(command, unusedByClose, 'with --close')
+  if (flags.mirror === true) refuseUnused(command, ['--as-new', '--keep-deleted'], 'with --mirror')
+  if (flags.asNew === true) refuseUnused(command, ['--keep-deleted'], 'with --as-new')
+}
+
+async function cutOf({ clock, errors }: Terminal, directory: BackupDirectory, flags: Flags): Promise<Manifest> {
+  const { cut, warnings } =
+    flags.cut === undefined
+      ? await chooseCut(directory, { bucket: flags.bucket, isMirror: flags.mirror === true, nowMs: clock.wallMs() })
+      : { cut: await directory.manifest(flags.cut), warnings: [] }
+  for (const warning of warnings)
+    await errors.write(`${flags.json === true ? JSON.stringify({ warning }) : `warning: ${warning}`}\n`)
+  const misfit = misfitOf(cut, optionsOf(flags))
+  if (misfit !== undefined) throw new UsageError(misfit)
+  return cut
+}
+
+function confirmMirror(terminal: Terminal, { figures }: RestoreRun, bucket: string | null): Promise<void> {
+  const target = bucket === null ? 'the whole cluster' : `the bucket ${bucket}`
+  const question = `Make ${target} equal to the cut, which deletes ${counted(figures.removed, 'key')} and overwrites ${figures.replaced}?`
+  return confirm(terminal, question, 'nothing was changed')
 }
 
 function optionsOf(flags: Flags): RestoreOptions {
   return {
     isDry: flags.dryRun === true,
     asNew: flags.asNew === true,
+    isMirror: flags.mirror === true,
+    keepsDeleted: flags.keepDeleted === true,
     bucket: flags.bucket,
     withUsers: flags.users,
     inFlightMax: flags.inFlight,
@@ -128,11 +170,11 @@ async function restore(
   cut: Manifest,
   flags: Flags,
   signal: AbortSignal
-): Promise<void> {
-  let refusals = 0
+): Promise<RestoreRun> {
+  const isDry = flags.dryRun === true
   const run = new RestoreRun(requests, directory, terminal.clock, optionsOf(flags), refusal => {
-    refusals++
-    if (refusals <= refusalsShown) progress.say(refusalText(refusal, flags.json === true))
+    const refusals = figures[refusal.outcome]
+    if (refusals <= refusalsShown) progress.say(refusalText(refusal, flags.json === true, isDry))
     else if (refusals === refusalsShown + 1) progress.say('… and more, which are only counted')
   })
   const { figures } = run
@@ -152,18 +194,26 @@ async function restore(
     await progress.end()
     await print(terminal, flags, cut, run)
   }
-  if (figures.failed > 0 && !signal.aborted)
+  if (signal.aborted) return run
+  if (figures.failed > 0)
     throw new CommandFailure(
-      `${counted(figures.failed, 'record')} could not be restored, and the restore stays open: run it again when the hosts are healthy`
+      `${counted(figures.failed, 'record')} could not be ${isDry ? 'compared' : 'restored, and the restore stays open'}: run it again when the hosts are healthy`
     )
+  if (figures.doubtful > 0)
+    throw new CommandFailure(
+      `the cluster cannot tell whether ${counted(figures.doubtful, 'key')} of the cut were deleted or lost: run it again with --as-new to bring back all keys without a value, with --keep-deleted to leave them out, or with --mirror`
+    )
+  return run
 }
 
-async function print(terminal: Terminal, flags: Flags, cut: Manifest, { figures, unreached, users }: RestoreRun): Promise<void> {
+async function print(terminal: Terminal, flags: Flags, cut: Manifest, run: RestoreRun): Promise<void> {
+  const { figures, unreached, users, steps } = run
   const { bucketsSet, bucketsKept, new: fresh, ...rest } = figures
   const isDry = flags.dryRun === true
   if (flags.json === true) {
     const text = {
       cut: cut.id,
+      bucket: flags.bucket ?? cut.bucket,
       dry_run: isDry,
       ...rest,
       new: fresh,
@@ -175,21 +225,35 @@ async function print(terminal: Terminal, flags: Flags, cut: Manifest, { figures,
     return terminal.output.write(`${JSON.stringify(text)}\n`)
   }
   const would = isDry ? 'would be ' : ''
+  const changed =
+    flags.mirror === true ? `${rest.replaced} ${would}overwritten` : `${rest.merged} ${would}merged with existing versions`
   const lines = [
-    `cut ${cut.id}: ${counted(rest.records, 'record')}: ${fresh} ${would}brought back, ${rest.merged} ${would}merged with existing versions, ${rest.known} already present`
+    `cut ${cut.id}: ${counted(rest.records, 'record')}: ${fresh} ${would}brought back, ${changed}, ${rest.known} already present`
   ]
+  if (cut.bucket !== null) lines.push(`the cut holds only the bucket ${cut.bucket}`)
+  if (flags.mirror === true) lines.push(`${counted(rest.removed, 'key')} ${would}deleted`)
   if (rest.minted > 0) lines.push(`${rest.minted} ${would}written as new values`)
   if (rest.deleted + rest.obsolete > 0) {
     lines.push(
       `${rest.deleted + rest.obsolete} not brought back: ${rest.deleted} were deleted since, ${rest.obsolete} are obsolete (deleted, and their tombstones purged since); --as-new writes such keys as new values`
     )
   }
+  if (rest.doubtful > 0) lines.push(`${rest.doubtful} not brought back, although they may have been lost and not deleted`)
   if (rest.failed > 0) lines.push(`${rest.failed} failed`)
   if (bucketsSet + bucketsKept > 0)
     lines.push(`${bucketsSet} buckets ${would}given their properties; ${bucketsKept} keep the ones they have`)
+  for (const step of steps) lines.push(...stepLines(step, flags.mirror === true, would))
   if (users !== undefined) lines.push(...userLines(users, would))
   if (unreached.length > 0) lines.push(closedText(unreached))
   return terminal.output.write(`${lines.join('\n')}\n`)
+}
+
+function stepLines({ bucket, action, present, wanted }: BucketStep, isMirror: boolean, would: string): string[] {
+  const [before, after] = [present, wanted].map(properties => printable(JSON.stringify(properties)))
+  if (action === 'removed') return [`bucket ${bucket}: its properties were removed, so it does not get ${after}`]
+  if (!isMirror || action === 'keep') return []
+  const emptied = action === 'recreate' ? `; any keys of the other type ${would}deleted first` : ''
+  return [`bucket ${bucket}: ${before} ${would}changed to ${after}${emptied}`]
 }
 
 function userLines({ restored, known, taken, unneeded }: UsersRestored, would: string): string[] {
@@ -211,15 +275,18 @@ function closedText(unreached: readonly string[]): string {
     : `${unreached.join(', ')} did not learn that the restore is over, so tombstones are still kept: run carillon restore DIR --close`
 }
 
-function refusalText({ key, outcome, why }: NotRestored, isJson: boolean): string {
+const reasons: Partial<Record<RestoreOutcome, string>> = {
+  deleted: 'it was deleted since',
+  obsolete: 'its tombstone was purged since',
+  doubtful: 'it was either deleted or lost',
+  replaced: 'it differs from the cut',
+  removed: 'the cut has no value for it'
+}
+
+function refusalText({ key, outcome, why }: NotRestored, isJson: boolean, isDry: boolean): string {
   const bucket = bucketOf(key)
   const name = keyText(keyBytesOf(key))
   if (isJson) return JSON.stringify({ bucket, key: name, outcome, ...(why === '' ? {} : { why }) })
-  const reason =
-    outcome === 'failed'
-      ? `: ${printable(why)}`
-      : outcome === 'deleted'
-        ? ': it was deleted since'
-        : ': its tombstone was purged since'
-  return `${outcome}: ${bucket} ${printable(name)}${reason}`
+  const would = isDry && (outcome === 'replaced' || outcome === 'removed') ? 'would be ' : ''
+  return `${would}${outcome}: ${bucket} ${printable(name)}: ${reasons[outcome] ?? printable(why)}`
 }

@@ -9,7 +9,7 @@ const restore = { right: 'admin', effect: 'idempotent', audit: 'counted', checks
 export const backupOperations = {
   'backup-begin': operation({
     ...backup,
-    summary: 'Begin `carillon backup`, which also sends the next five',
+    summary: 'Begin `carillon backup`, which also sends the next six',
     // It exports all data.
     audit: 'always',
     handle: admin => admin.backup.begin()
@@ -36,16 +36,34 @@ export const backupOperations = {
     effect: 'idempotent',
     handle: (admin, _, { body }) => admin.backup.end(body)
   }),
+  'backup-receipt': operation({
+    ...backup,
+    summary: 'Record that the cluster holds all records of a cut',
+    effect: 'idempotent',
+    handle: (admin, _, { body }) => admin.backup.leaveReceipt(body)
+  }),
   'restore-open': operation({
     ...restore,
-    summary: 'Open partitions for `carillon restore`, which also sends the next three',
+    summary: 'Open partitions for `carillon restore`, which also sends the next five',
     handle: (admin, _, { body }) => admin.backup.openRestore(body)
+  }),
+  'restore-history': operation({
+    ...restore,
+    summary: 'Whether the cluster has held a cut, and which properties were removed',
+    effect: 'reads',
+    handle: (admin, _, { body }) => admin.backup.history(body)
   }),
   'restore-records': operation({
     ...restore,
     summary: 'Merge records, or write them as new values',
     effect: request => (request['as_new'] === true ? 'changes' : 'idempotent'),
-    handle: (admin, _, { body }) => admin.backup.restoreRecords(body)
+    handle: (admin, _, { body }) => admin.backup.restoreRecords(body, false)
+  }),
+  'restore-mirror': operation({
+    ...restore,
+    summary: 'Make keys equal to records, or delete them',
+    effect: request => (request['dry'] === true ? 'idempotent' : 'changes'),
+    handle: (admin, _, { body }) => admin.backup.restoreRecords(body, true)
   }),
   'restore-users': operation({
     summary: 'Merge users',

@@ -11,11 +11,13 @@ import { isWhole } from '../../model/value-checks.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { answered, askHost } from '../host-questions.ts'
-import { flagOf, type Members, requiredTextOf, textOf } from '../request-members.ts'
+import { flagOf, type Members, requiredTextOf, textOf, valid } from '../request-members.ts'
 import type { UserAdmin, UsersRestored } from '../users/users.ts'
 import { beginCut, childrenOf, type CutBegun, openPartition, type PartitionOpened } from './backup.ts'
 import { cutPage } from './cut-page.ts'
-import { closeRestore, openRestore, type RestoreRecord, restoreRecords } from './restore.ts'
+import { leaveReceipt } from './receipts.ts'
+import { closeRestore, historyOf, openRestore, restoreRecords } from './restore.ts'
+import type { CutHistory, RestoreRecord } from './restore-outcome.ts'
 
 const hintSourcesMax = 4_096
 /** How long a host may take to record a backup. Earlier releases never answer. */
@@ -90,19 +92,34 @@ export class BackupAdmin {
     throw errorOf(fault('unavailable', 'no host has confirmed the time of the backup: run carillon doctor'))
   }
 
+  async leaveReceipt(request: Members): Promise<{ readonly kept: boolean }> {
+    const [cut, bucket] = [cutOf(request), request['bucket'] === undefined ? '' : bucketNamed(stringOf(request, 'bucket'))]
+    return { kept: await leaveReceipt(this.#core, await this.#describe(), cut, bucket) }
+  }
+
+  async history(request: Members): Promise<CutHistory> {
+    const [cut, buckets] = [cutOf(request), stringsOf(request, 'buckets').map(bucketNamed)]
+    return historyOf(this.#core, await this.#describe(), cut, buckets)
+  }
+
   async openRestore(request: Members): Promise<object> {
     const [id, partitions] = [stringOf(request, 'id'), partitionsOf(request)]
     await openRestore(this.#core, await this.#described(partitions), id, partitions)
     return {}
   }
 
-  async restoreRecords(request: Members) {
+  async restoreRecords(request: Members, isMirror: boolean) {
+    const { ended_ms: endedMs } = request
     const records = recordsOf(request)
     const terms = {
       isDry: request['dry'] === true,
       asNew: request['as_new'] === true,
       isForeign: request['foreign'] === true,
-      buckets: listOf(request, 'buckets').map(bucketEntryOf)
+      buckets: listOf(request, 'buckets').map(bucketEntryOf),
+      isMirror,
+      forms: stringsOf(request, 'forms'),
+      held: stringsOf(request, 'held'),
+      endedMs: typeof endedMs === 'number' ? endedMs : Number.POSITIVE_INFINITY
     }
     const outcomes = await restoreRecords(this.#core, await this.#describe(), records, terms)
     return { outcomes: outcomes.map(({ outcome, why, mayRetry }) => (why === '' ? outcome : [outcome, why, mayRetry])) }
@@ -147,6 +164,23 @@ function listOf(request: Members, name: string): readonly unknown[] {
   const value = request[name] ?? []
   if (Array.isArray(value) && value.length <= hintSourcesMax) return value
   throw badRequest(`"${name}" is not valid: expected a list of at most ${hintSourcesMax}`)
+}
+
+function stringsOf(request: Members, name: string): readonly string[] {
+  const list = listOf(request, name)
+  if (list.every(each => typeof each === 'string')) return list
+  throw badRequest(`"${name}" is not valid: expected a list of strings`)
+}
+
+function cutOf(request: Members): string {
+  const cut = stringOf(request, 'cut')
+  if (/^[\w-]{1,96}$/.test(cut)) return cut
+  throw badRequest('"cut" is not valid: expected 1 to 96 characters of A-Z a-z 0-9 _ -')
+}
+
+function bucketNamed(name: string): string {
+  valid(ordinaryBucketFault(name))
+  return name
 }
 
 /** Reads 32-bit numbers in the format of `encodeWords`. */

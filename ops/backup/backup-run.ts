@@ -3,7 +3,8 @@ import type { Clock } from '../../runtime/clock.ts'
 import type { CutBegun } from './backup.ts'
 import { WorkFailure } from '../work-failure.ts'
 import { BackupJournal } from './backup-journal.ts'
-import { type BackupDirectory, cutIdOf } from './backup-directory.ts'
+import type { BackupDirectory } from './backup-directory.ts'
+import { nextCutId } from './cut-choice.ts'
 import type { CutRequests } from './cut-requests.ts'
 import type { Manifest, PartCut } from './manifest.ts'
 import { backUpPart, Interrupted, type PartTerms } from './part-backup.ts'
@@ -83,7 +84,7 @@ export class BackupRun {
     const own =
       journal ??
       (await BackupJournal.begin(this.#directory, {
-        id: cutIdOf(beganMs),
+        id: await nextCutId(this.#directory, beganMs, this.#say),
         began: new Date(beganMs).toISOString(),
         ...head
       }))
@@ -116,6 +117,11 @@ export class BackupRun {
     }
     await this.#directory.writeManifest(cut)
     await own.remove()
+    // The cluster may have lost data while a backup was interrupted.
+    if (!isResumed && !(await this.#requests.leaveReceipt(cut)))
+      this.#say(
+        'warning: too few hosts have recorded the cut, so a restore into this cluster cannot tell deleted keys from lost ones'
+      )
     return cut
   }
 

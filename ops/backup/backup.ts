@@ -93,7 +93,7 @@ function ownPropertiesOf({ properties }: BucketEntry): Partial<BucketProperties>
 }
 
 /** The lowest w of any bucket. Requests can still ask for less. */
-function leastW({ view, table, defaults }: RingKeeperReply): number {
+export function leastW({ view, table, defaults }: RingKeeperReply): number {
   const all = [defaults, ...Object.keys(table).map(bucket => propertiesOf(table, bucket, defaults))]
   const hosts = Math.max(1, view.hosts.length)
   const inUse = all.flatMap(properties => [properties, ...(properties.smaller ?? [])])

@@ -1,6 +1,5 @@
 import { StoreError } from '../../api/client/errors.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
-import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { faultStatus } from '../../model/fault.ts'
 import { type Key, keyBase64Of } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -10,8 +9,9 @@ import { shaped } from '../reply-shape.ts'
 import type { UsersRestored } from '../users/users.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { CutBegun, PartitionOpened } from './backup.ts'
+import type { Manifest } from './manifest.ts'
 import type { PartRecord } from './part-records.ts'
-import type { RestoredRecord, RestoreOutcome } from './restore-outcome.ts'
+import type { CutHistory, RestoredRecord, RestoreOutcome, RestoreTerms } from './restore-outcome.ts'
 
 const requestMs = 30_000
 const pauseMsMin = 100
@@ -34,13 +34,8 @@ export interface PageWanted {
   readonly below: readonly number[] | undefined
 }
 
-export interface RecordsGiven {
-  readonly pairs: readonly PartRecord[]
-  readonly isDry: boolean
-  readonly asNew: boolean
-  readonly isForeign: boolean
-  readonly buckets: readonly (readonly [string, number])[]
-}
+/** Repeats a request while its errors may be temporary, up to a limit. */
+export type Retried = <T>(ask: () => Promise<T>) => Promise<T>
 
 /** A cluster that accepts admin requests. @returns the JSON of the reply */
 export interface Administered {
@@ -134,8 +129,41 @@ export class CutRequests {
     return all
   }
 
-  async bucketSet(bucket: string, properties: Partial<BucketProperties>): Promise<void> {
+  /** @param properties null resets one */
+  async bucketSet(bucket: string, properties: object): Promise<void> {
     await this.#cluster.admin('bucket-set', { bucket, properties }, requestMs)
+  }
+
+  async bucketReset(bucket: string): Promise<void> {
+    await this.#cluster.admin('bucket-remove', { bucket }, requestMs)
+  }
+
+  async bucketDrop(bucket: string): Promise<void> {
+    for (let cursor: string | null = ''; cursor !== null; ) {
+      const reply: unknown = await this.#cluster.admin('bucket-drop', { bucket, cursor }, requestMs)
+      cursor = shaped<{ cursor: string | null }>(reply, 'deleted', 'bucket-drop').cursor
+    }
+  }
+
+  /**
+   * Records that the cluster holds all records of the cut, or of one bucket. Without that, a later restore only knows less.
+   * @returns whether enough hosts have kept the receipt
+   */
+  async leaveReceipt(cut: Manifest, bucket?: string): Promise<boolean> {
+    try {
+      const reply = await this.#cluster.admin('backup-receipt', { cut: nameOf(cut), bucket }, requestMs)
+      return shaped<{ kept: boolean }>(reply, 'kept', 'backup-receipt').kept
+    } catch (error) {
+      if (error instanceof StoreError) return false
+      throw error
+    }
+  }
+
+  /** Empty if the host runs an earlier release. */
+  async history(cut: Manifest): Promise<CutHistory> {
+    const request = { cut: nameOf(cut), buckets: Object.keys(cut.buckets) }
+    const reply = await this.#cluster.admin('restore-history', request, requestMs).catch(unlessUnknown)
+    return reply === undefined ? { held: [], removed: [], in_use: [] } : shaped(reply, 'held', 'restore-history')
   }
 
   async openRestore(id: string, from: number, count: number): Promise<void> {
@@ -149,19 +177,22 @@ export class CutRequests {
   }
 
   /** Outcomes are in the order of the pairs. */
-  async restore({ pairs, isDry, asNew, isForeign, buckets }: RecordsGiven): Promise<readonly RestoredRecord[]> {
+  async restore(pairs: readonly PartRecord[], terms: RestoreTerms): Promise<readonly RestoredRecord[]> {
+    const { isDry, asNew, isForeign, buckets, forms, held, endedMs } = terms
     const request = {
       pairs: pairs.flatMap(({ key, record }) => [keyBase64Of(key), Buffer.from(record).toString('base64')]),
       dry: isDry,
       as_new: asNew,
       foreign: isForeign,
-      buckets
+      buckets,
+      forms,
+      held,
+      ended_ms: endedMs
     }
-    const reply = shaped<{ outcomes: (RestoreOutcome | [RestoreOutcome, string, boolean])[] }>(
-      await this.#cluster.admin('restore-records', request, requestMs),
-      'outcomes',
-      'restore-records'
-    )
+    const name = terms.isMirror ? 'restore-mirror' : 'restore-records'
+    const answer = await this.#cluster.admin(name, request, requestMs).catch(unlessUnknown)
+    if (answer === undefined) throw new WorkFailure(`a host runs a release that has no ${name}: upgrade all hosts first`)
+    const reply = shaped<{ outcomes: (RestoreOutcome | [RestoreOutcome, string, boolean])[] }>(answer, 'outcomes', name)
     if (reply.outcomes.length !== pairs.length)
       throw new WorkFailure(
         'the cluster returned the wrong number of outcomes for restore-records: check that it runs a compatible version'
@@ -171,6 +202,11 @@ export class CutRequests {
       return { outcome, why, mayRetry }
     })
   }
+}
+
+/** The name of a cut in its receipts. */
+function nameOf({ id, cluster_id }: Manifest): string {
+  return `${id}-${cluster_id}`
 }
 
 /** Ignores the error of a host that does not know the request. */

@@ -2,12 +2,15 @@ import { lstat, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { WorkFailure } from '../work-failure.ts'
 import { type BackupDirectory, syncDirectory } from './backup-directory.ts'
+import { isFromFuture } from './cut-choice.ts'
 import { BadManifest } from './manifest.ts'
 
 /** What a prune keeps and deletes. Cuts are ids, the oldest first. */
 export interface PrunePlan {
   readonly kept: readonly string[]
   readonly deleted: readonly string[]
+  /** Kept cuts that began in the future, so that their place in the order is unknown. */
+  readonly misdated: readonly string[]
   /** Segments that no kept cut lists, and what failed backups left behind. */
   readonly files: readonly { readonly path: string; readonly bytes: number }[]
   /** When each journal was last written. */
@@ -18,16 +21,16 @@ export interface PrunePlan {
 const batchFilesMax = 32
 
 /**
- * Keeps the latest `keep` good cuts of each cluster and each `--bucket`, and all later ones. A cut is good unless it is partial or
- * lacks a file. It lists all its segments itself, so it does not need its parent.
+ * Keeps the latest `keep` good cuts of each cluster and each `--bucket`, and all later ones. A cut is good unless it is partial,
+ * lacks a file, or began in the future. It lists all its segments itself, so it does not need its parent.
  * @throws {WorkFailure} the directory has no cut, a manifest cannot be read, or a backup may be running
  */
-export async function planPrune(directory: BackupDirectory, keep: number): Promise<PrunePlan> {
+export async function planPrune(directory: BackupDirectory, keep: number, nowMs = Date.now()): Promise<PrunePlan> {
   // Journals first: a backup writes its manifest before it removes its journal, so one of the two is seen.
   const journals = await journalsOf(directory)
   const ids = await directory.cuts()
   if (ids.length === 0) throw new WorkFailure(`${directory.path} contains no complete cut, so nothing was deleted`)
-  const [kept, deleted]: [string[], string[]] = [[], []]
+  const [kept, deleted, misdated]: [string[], string[], string[]] = [[], [], []]
   const goodCuts = new Map<string, number>()
   const needed = new Set<string>()
   let latestMs = 0
@@ -36,7 +39,7 @@ export async function planPrune(directory: BackupDirectory, keep: number): Promi
       if (!(error instanceof BadManifest)) throw error
       throw new WorkFailure(`${error.message}. Nothing was deleted: restore that file, or move it away to give up its cut`)
     })
-    latestMs ||= Date.parse(cut.began)
+    if (!isFromFuture(cut, nowMs)) latestMs ||= Date.parse(cut.began)
     const series = `${cut.cluster_id} ${cut.bucket ?? ''}`
     const good = goodCuts.get(series) ?? 0
     if (good >= keep) {
@@ -46,7 +49,8 @@ export async function planPrune(directory: BackupDirectory, keep: number): Promi
     kept.unshift(id)
     const segments = cut.parts.flatMap(part => part.segments)
     for (const { hash } of segments) needed.add(hash)
-    if (!cut.isPartial && (await directory.has(segments))) goodCuts.set(series, good + 1)
+    if (isFromFuture(cut, nowMs)) misdated.unshift(id)
+    else if (!cut.isPartial && (await directory.has(segments))) goodCuts.set(series, good + 1)
   }
   // A backup counts as given up if it has made no progress since a later, completed one began.
   for (const [path, writtenMs] of journals)
@@ -60,7 +64,7 @@ export async function planPrune(directory: BackupDirectory, keep: number): Promi
     const file = await statOf(path)
     if (file?.isFile() === true) files.push({ path, bytes: file.size })
   }
-  return { kept, deleted, files, journals }
+  return { kept, deleted, misdated, files, journals }
 }
 
 /**

@@ -1,14 +1,74 @@
+import type { BucketProperties } from '../../model/bucket-properties.ts'
+import type { Key } from '../../model/key.ts'
+import type { Siblings } from '../../model/siblings.ts'
+
+export interface RestoreRecord {
+  readonly key: Key
+  /** The record as stored in the backup, already decoded once to make sure that it is valid. */
+  readonly bytes: Uint8Array
+  readonly siblings: Siblings
+}
+
+export interface RestoreTerms {
+  /** Only report the outcome, and write nothing. */
+  readonly isDry: boolean
+  /** Write keys that were deleted since the backup as new values, with dots of this cluster. */
+  readonly asNew: boolean
+  /** Replace what the keys hold, instead of merging with it. */
+  readonly isMirror: boolean
+  /** Whether the backup comes from another cluster. */
+  readonly isForeign: boolean
+  /** [bucket, n] as the caller knows them. This host must have the same n for each. */
+  readonly buckets: readonly (readonly [string, number])[]
+  /** Likewise the `formOf` of each bucket that the caller has changed. */
+  readonly forms: readonly string[]
+  readonly held: CutHistory['held']
+  /** When the cut ended, in milliseconds since 1970. */
+  readonly endedMs: number
+}
+
+/** Names a bucket, and those of its own properties that decide how its values are stored. */
+export function formOf(bucket: string, { type, resolver }: Partial<BucketProperties> = {}): string {
+  return `${bucket} ${type ?? 'plain'} ${type === 'consistent' ? '' : (resolver ?? '')}`
+}
+
+/** What a cluster knows about a cut and its buckets. */
+export interface CutHistory {
+  /** Buckets whose records of this cut the cluster has held, without a loss since; '' stands for all. */
+  readonly held: readonly string[]
+  /** Buckets whose type or whole properties were removed. */
+  readonly removed: readonly string[]
+  /** Those of either list that have keys, but no properties. */
+  readonly in_use: readonly string[]
+}
+
+export function isHeld(held: CutHistory['held'], bucket: string): boolean {
+  return held.includes('') || held.includes(bucket)
+}
+
 /**
  * Outcome of restoring one record, or of a dry run:
  * - `new`: the key was unknown.
  * - `merged`: the record adds something to the existing one.
  * - `known`: it adds nothing.
  * - `deleted`: it adds nothing, because the key was deleted later.
- * - `obsolete`: the key was deleted and its tombstone has been purged, according to at least one owner.
+ * - `obsolete`: the key was deleted and its tombstone has been purged.
+ * - `doubtful`: the key was either deleted or lost. A host says `obsolete`, but the cluster has no receipt for the cut.
  * - `minted`: the record was written as a new value, because the key was `deleted` or `obsolete`, or its bucket has another type.
+ * - `replaced`, `removed`: a mirror has overwritten or deleted what the key held.
  * - `failed`: too few owners accepted it.
  */
-export type RestoreOutcome = 'new' | 'merged' | 'known' | 'deleted' | 'obsolete' | 'minted' | 'failed'
+export type RestoreOutcome =
+  | 'new'
+  | 'merged'
+  | 'known'
+  | 'deleted'
+  | 'obsolete'
+  | 'doubtful'
+  | 'minted'
+  | 'replaced'
+  | 'removed'
+  | 'failed'
 
 export interface RestoredRecord {
   readonly outcome: RestoreOutcome
@@ -16,4 +76,8 @@ export interface RestoredRecord {
   readonly why: string
   /** Whether a retry may succeed. */
   readonly mayRetry: boolean
+}
+
+export function done(outcome: RestoreOutcome): RestoredRecord {
+  return { outcome, why: '', mayRetry: false }
 }

@@ -1,20 +1,26 @@
-import { BadRequest } from '../../api/client/errors.ts'
-import type { Key } from '../../model/key.ts'
+import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import type { BucketType } from '../../model/mergeable/bucket-type.ts'
+import { emptySiblings } from '../../model/siblings.ts'
+import { encodeSiblings } from '../../model/siblings-codec.ts'
 import { type Clock, pause } from '../../runtime/clock.ts'
-import { settableProperties } from '../buckets/consistent-bucket.ts'
 import type { UsersRestored } from '../users/users.ts'
+import { WorkFailure } from '../work-failure.ts'
 import type { CutBegun } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
+import { type BucketStep, mergeSteps, mirrorSteps, setsProperties, takeStep } from './bucket-restore.ts'
 import { type CutRequests, isPassing, pauseBetween } from './cut-requests.ts'
-import type { Manifest, PartCut } from './manifest.ts'
+import type { Manifest } from './manifest.ts'
 import { type PartRecord, recordsOfPart } from './part-records.ts'
-import type { RestoredRecord, RestoreOutcome } from './restore-outcome.ts'
+import { formOf, isHeld, type RestoredRecord, type RestoreOutcome, type RestoreTerms } from './restore-outcome.ts'
+import { checkReadable, surplusKeys } from './surplus-keys.ts'
 
 export interface RestoreOptions {
   readonly isDry: boolean
   readonly asNew: boolean
+  /** Whether the cluster ends equal to the cut: later values are replaced, and other keys deleted. */
+  readonly isMirror?: boolean
+  /** Whether keys that may have been deleted count as `obsolete`, and not as `doubtful`. */
+  readonly keepsDeleted?: boolean
   readonly bucket: string | undefined
   /** Whether a restore of all buckets includes the users. */
   readonly withUsers?: boolean
@@ -29,11 +35,11 @@ export interface RestoreFigures extends Record<RestoreOutcome, number> {
   records: number
   bytes: number
   bucketsSet: number
-  /** Buckets that already had properties, which were kept. */
+  /** Buckets whose properties were left as they are. */
   bucketsKept: number
 }
 
-/** A record that was not restored as it is. */
+/** A record that was not restored as it is, or a key whose value a mirror discards. */
 export interface NotRestored {
   readonly key: Key
   readonly outcome: RestoreOutcome
@@ -42,6 +48,9 @@ export interface NotRestored {
 
 const batchBytesMax = 256 * 1024
 const attemptsMax = 6
+const reported: ReadonlySet<RestoreOutcome> = new Set(['failed', 'obsolete', 'doubtful', 'deleted', 'replaced', 'removed'])
+/** Stands for a key that the cut lacks. */
+const noRecord = encodeSiblings(emptySiblings)
 
 /**
  * One restore, with figures that can be read while it runs. It can be run again to continue: records that are already present
@@ -58,9 +67,14 @@ export class RestoreRun {
     known: 0,
     deleted: 0,
     obsolete: 0,
+    doubtful: 0,
     minted: 0,
+    replaced: 0,
+    removed: 0,
     failed: 0
   }
+  /** What happens to the properties of buckets. */
+  steps: readonly BucketStep[] = []
   /** Hosts that did not learn that the restore is over. */
   unreached: readonly string[] = []
   /** Undefined unless the users of the cut were restored. */
@@ -88,19 +102,40 @@ export class RestoreRun {
     this.#bytesPerSecond = Math.max(1, options.bytesPerSecond / options.inFlightMax)
   }
 
-  /** @throws {StoreError} the cluster does not answer, or refuses; restored records are kept, and the restore stays open */
+  /**
+   * It has succeeded if no record has `failed` or is `doubtful`.
+   * @throws {StoreError} the cluster does not answer, or refuses; restored records are kept, and the restore stays open
+   * @throws {WorkFailure} the cut does not fit the options; nothing was changed
+   */
   async run(cut: Manifest, signal: AbortSignal): Promise<void> {
-    const { isDry, staysOpen } = this.#options
-    const begun = await this.#retried(() => this.#requests.begin())
+    const { isDry, staysOpen, isMirror = false, bucket = cut.bucket ?? undefined } = this.#options
+    const misfit = misfitOf(cut, this.#options)
+    if (misfit !== undefined) throw new WorkFailure(misfit)
+    const begun = await this.#begin()
     // A cluster that cannot take the users says so before anything is written.
     if (!isDry) await this.#restoreUsers(cut, true)
-    const buckets = await this.#setBuckets(cut, begun)
+    const terms = await this.#prepareBuckets(cut, begun, bucket)
     if (!isDry) await this.#everywhere(begun, (from, count) => this.#requests.openRestore(cut.cluster_id, from, count))
-    await this.#restoreParts(cut, begun, buckets, signal)
+    await this.#restoreParts(cut.partitions, partition => this.#recordsOf(cut, partition), terms, signal)
+    if (isMirror) await this.#removeSurplus(cut, begun, bucket, terms, signal)
+    if (signal.aborted) return
     // Last, so that applications do not get in before their data.
-    if (!signal.aborted) this.users = await this.#restoreUsers(cut, isDry)
-    // An interrupted restore will be continued, and failed records will be retried.
-    if (!isDry && !signal.aborted && this.figures.failed === 0 && !staysOpen) await this.#close(cut, begun)
+    this.users = await this.#restoreUsers(cut, isDry)
+    // The restore stays open until failed records are retried.
+    if (isDry || this.figures.failed > 0) return
+    if (this.figures.doubtful === 0) await this.#requests.leaveReceipt(cut, bucket)
+    if (!staysOpen) await this.#close(cut, begun)
+  }
+
+  #begin(): Promise<CutBegun> {
+    return this.#retried(async () => {
+      const begun = await this.#requests.begin()
+      if (this.#options.isMirror !== true) return begun
+      // Both refuse if the keys of the cluster cannot be listed now.
+      checkReadable(begun)
+      await this.#requests.open(0)
+      return begun
+    })
   }
 
   async #restoreUsers({ cluster_id, users }: Manifest, isDry: boolean): Promise<UsersRestored | undefined> {
@@ -126,108 +161,109 @@ export class RestoreRun {
     for (let from = 0; from < partitions; from += count) await this.#retried(() => ask(from, Math.min(count, partitions - from)))
   }
 
-  /** @returns [bucket, n] for the buckets whose n was set; a host must know these before it accepts their records */
-  async #setBuckets(cut: Manifest, begun: CutBegun): Promise<readonly (readonly [string, number])[]> {
-    const known: [string, number][] = []
-    for (const [bucket, properties] of Object.entries(cut.buckets)) {
-      if (this.#options.bucket !== undefined && bucket !== this.#options.bucket) continue
-      if (Object.hasOwn(begun.buckets, bucket)) {
-        this.figures.bucketsKept++
-        if (begun.buckets[bucket]!.type === undefined && !this.#options.isDry) await this.#setType(bucket, properties.type)
-        continue
-      }
-      this.figures.bucketsSet++
-      if (this.#options.isDry) continue
-      const settable = settableProperties(properties, begun.replicas)
-      await this.#retried(() => this.#requests.bucketSet(bucket, settable))
-      if (settable.n !== undefined) known.push([bucket, settable.n])
+  /** Gives the buckets their properties. @returns the terms for their records, which a host accepts once it knows these */
+  async #prepareBuckets(cut: Manifest, begun: CutBegun, only: string | undefined): Promise<RestoreTerms> {
+    const { isDry, asNew, isMirror = false } = this.#options
+    const history = await this.#retried(() => this.#requests.history(cut))
+    const isForeign = cut.cluster_id !== begun.cluster_id
+    const terms = {
+      isDry,
+      asNew,
+      isMirror,
+      isForeign,
+      held: history.held,
+      endedMs: Date.parse(cut.ended),
+      buckets: [],
+      forms: []
     }
-    return known
+    // A cluster that cannot mirror says so before a bucket is changed.
+    if (isMirror) await this.#retried(() => this.#requests.restore([], terms))
+    const steps = isMirror ? mirrorSteps(cut, begun) : mergeSteps(cut, begun, history, asNew)
+    this.steps = steps.filter(({ bucket }) => only === undefined || bucket === only)
+    for (const step of this.steps) {
+      if (!isDry) await this.#retried(() => takeStep(this.#requests, step))
+      this.figures[setsProperties(step) ? 'bucketsSet' : 'bucketsKept']++
+    }
+    const changed = isDry ? [] : this.steps.filter(setsProperties)
+    const buckets = changed.flatMap(({ bucket, wanted: { n } }) => (n === undefined ? [] : [[bucket, n] as const]))
+    return { ...terms, buckets, forms: changed.map(({ bucket, wanted }) => formOf(bucket, wanted)) }
   }
 
-  /** A bucket that has keys, or properties that rule the type out, stays plain. Its records are then restored by their values. */
-  async #setType(bucket: string, type: BucketType | undefined): Promise<void> {
-    if (type === undefined) return
-    try {
-      await this.#retried(() => this.#requests.bucketSet(bucket, { type }))
-    } catch (error) {
-      if (!(error instanceof BadRequest)) throw error
+  async *#recordsOf(cut: Manifest, partition: number): AsyncGenerator<PartRecord> {
+    const { bucket } = this.#options
+    for await (const pair of recordsOfPart(this.#directory, cut.parts[partition]!, cut.partitions))
+      if (bucket === undefined || pair.key.startsWith(`${bucket}\0`)) yield pair
+  }
+
+  async #removeSurplus(
+    cut: Manifest,
+    begun: CutBegun,
+    bucket: string | undefined,
+    terms: RestoreTerms,
+    signal: AbortSignal
+  ): Promise<void> {
+    const sources = { requests: this.#requests, retried: this.#retried.bind(this), directory: this.#directory }
+    async function* deletesOf(partition: number): AsyncGenerator<PartRecord> {
+      for await (const key of surplusKeys({ cut, begun, bucket, signal, ...sources }, partition)) yield { key, record: noRecord }
     }
+    await this.#restoreParts(begun.partitions, deletesOf, terms, signal)
   }
 
   async #restoreParts(
-    cut: Manifest,
-    begun: CutBegun,
-    buckets: readonly (readonly [string, number])[],
+    partitions: number,
+    recordsOf: (partition: number) => AsyncIterable<PartRecord>,
+    terms: RestoreTerms,
     signal: AbortSignal
   ): Promise<void> {
-    const waiting = [...cut.parts].reverse()
-    const isForeign = cut.cluster_id !== begun.cluster_id
+    let next = 0
     let failure: { readonly error: unknown } | undefined
+    const isOver = (): boolean => signal.aborted || failure !== undefined
     const work = async (): Promise<void> => {
-      for (let part = waiting.pop(); part !== undefined; part = waiting.pop()) {
-        try {
-          for await (const pairs of this.#batches(cut, part)) {
-            if (signal.aborted || failure !== undefined) return
-            await this.#restoreBatch(pairs, isForeign, buckets)
+      try {
+        while (next < partitions && !isOver())
+          for await (const pairs of batchesOf(recordsOf(next++))) {
+            if (isOver()) return
+            await this.#restoreBatch(pairs, terms)
           }
-        } catch (error) {
-          failure ??= { error }
-        }
+      } catch (error) {
+        failure ??= { error }
       }
     }
     await Promise.all(Array.from({ length: this.#options.inFlightMax }, work))
     if (failure !== undefined) throw failure.error
   }
 
-  async *#batches(cut: Manifest, part: PartCut): AsyncGenerator<readonly PartRecord[]> {
-    const { bucket } = this.#options
-    let batch: PartRecord[] = []
-    let bytes = 0
-    for await (const pair of recordsOfPart(this.#directory, part, cut.partitions)) {
-      if (bucket !== undefined && !pair.key.startsWith(`${bucket}\0`)) continue
-      const size = pair.key.length + pair.record.length
-      if (batch.length > 0 && (batch.length === limits.restoreRecordsMax || bytes + size > batchBytesMax)) {
-        yield batch
-        batch = []
-        bytes = 0
-      }
-      batch.push(pair)
-      bytes += size
-    }
-    if (batch.length > 0) yield batch
-  }
-
-  async #restoreBatch(
-    pairs: readonly PartRecord[],
-    isForeign: boolean,
-    buckets: readonly (readonly [string, number])[]
-  ): Promise<void> {
-    const { isDry, asNew } = this.#options
+  async #restoreBatch(pairs: readonly PartRecord[], terms: RestoreTerms): Promise<void> {
     let left = pairs
-    for (let attempt = 1; left.length > 0; attempt++) {
+    for (let attempt = 1; left.length > 0; ) {
       const startMs = this.#clock.now()
       const asked = left
-      const outcomes = await this.#retried(() => this.#requests.restore({ pairs: asked, isDry, asNew, isForeign, buckets }))
+      const outcomes = await this.#retried(() => this.#requests.restore(asked, terms))
       const again: PartRecord[] = []
       for (const [index, restored] of outcomes.entries()) {
         const pair = asked[index]!
         if (restored.mayRetry && attempt < attemptsMax) again.push(pair)
-        else this.#count(pair, restored)
+        else this.#count(pair, restored, terms)
       }
       const bytes = asked.reduce((sum, { key, record }) => sum + key.length + record.length, 0)
       const pauseMs = (bytes * 1_000) / this.#bytesPerSecond - (this.#clock.now() - startMs)
       if (pauseMs > 0) await pause(this.#clock, pauseMs)
       if (again.length > 0) await pauseBetween(this.#clock, attempt)
+      // A bucket's limits may let only some writes through at a time.
+      if (again.length === asked.length) attempt++
       left = again
     }
   }
 
-  #count({ key, record }: PartRecord, { outcome, why }: RestoredRecord): void {
-    this.figures.records++
-    this.figures.bytes += key.length + record.length
+  #count({ key, record }: PartRecord, restored: RestoredRecord, { held }: RestoreTerms): void {
+    const isCertain = restored.outcome !== 'obsolete' || this.#options.keepsDeleted === true || isHeld(held, bucketOf(key))
+    const outcome = isCertain ? restored.outcome : 'doubtful'
+    if (record !== noRecord) {
+      this.figures.records++
+      this.figures.bytes += key.length + record.length
+    } else if (outcome === 'known') return
     this.figures[outcome]++
-    if (outcome === 'failed' || outcome === 'obsolete' || outcome === 'deleted') this.#onRefusal({ key, outcome, why })
+    if (reported.has(outcome)) this.#onRefusal({ key, outcome, why: restored.why })
   }
 
   async #retried<T>(ask: () => Promise<T>): Promise<T> {
@@ -240,4 +276,29 @@ export class RestoreRun {
       }
     }
   }
+}
+
+/** Why the cut cannot be restored with these options; undefined if it can. */
+export function misfitOf(cut: Manifest, { bucket, isMirror }: RestoreOptions): string | undefined {
+  if (cut.bucket !== null && bucket !== undefined && bucket !== cut.bucket)
+    return `cut ${cut.id} holds only the bucket ${cut.bucket}, not ${bucket}: choose another with --cut`
+  if (isMirror === true && cut.isPartial)
+    return `cut ${cut.id} is partial, so a mirror would delete keys that it only missed: choose another with --cut, or leave out --mirror`
+  return undefined
+}
+
+async function* batchesOf(pairs: AsyncIterable<PartRecord>): AsyncGenerator<readonly PartRecord[]> {
+  let batch: PartRecord[] = []
+  let bytes = 0
+  for await (const pair of pairs) {
+    const size = pair.key.length + pair.record.length
+    if (batch.length > 0 && (batch.length === limits.restoreRecordsMax || bytes + size > batchBytesMax)) {
+      yield batch
+      batch = []
+      bytes = 0
+    }
+    batch.push(pair)
+    bytes += size
+  }
+  if (batch.length > 0) yield batch
 }

@@ -1,51 +1,42 @@
-import { chosenProperties, entryOf, highestN, propertiesOf } from '../../actors/ring/bucket-table.ts'
+import { changedAt } from '../../actors/ring/bucket-entry.ts'
+import { chosenProperties, entryOf, filledOwnersOf, highestN, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
-import { type Replica, type ReplicaSet, RingIndex } from '../../actors/ring/ring-index.ts'
-import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
+import { type ReplicaSet, RingIndex } from '../../actors/ring/ring-index.ts'
+import { type HostView, hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
 import { encodeFrame } from '../../actors/vnode/record-frame.ts'
-import type { OfferOutcome, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
-import type { BucketProperties } from '../../model/bucket-properties.ts'
-import { fault } from '../../model/fault.ts'
-import { admitted } from '../../model/floor.ts'
-import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
-import { quorumOf } from '../../model/quorum.ts'
-import { emptySiblings, isDeleted, merge, relation, type Siblings } from '../../model/siblings.ts'
-import { decodeSiblingsOrEmpty, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
-import { uidOf } from '../../model/version-vector.ts'
-import { wireOfAll, wireOfCalm } from '../../model/wire-version.ts'
-import { askVnode, tryVnode } from './backup.ts'
-import { answered } from '../host-questions.ts'
-import { fitsType, restoreAsNew, restoreByValue } from './restore-as-new.ts'
-import type { RestoredRecord, RestoreOutcome } from './restore-outcome.ts'
-import { badRequest, errorOf } from '../../api/client/errors.ts'
+import type { OfferOutcome } from '../../actors/vnode/vnode-protocol.ts'
+import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
+import { fault } from '../../model/fault.ts'
+import { bucketOf, partitionOf, positionOf } from '../../model/key.ts'
+import { hasValue } from '../../model/mergeable/folded.ts'
+import { uidOf } from '../../model/version-vector.ts'
+import { wireOfAll, wireOfCalm, wireOfRecovery } from '../../model/wire-version.ts'
+import { answered } from '../host-questions.ts'
+import { hasKeys } from '../keys/keys.ts'
+import { askVnode, tryVnode } from './backup.ts'
+import { isPassing } from './cut-requests.ts'
+import { askMs, isQuorum, KeyOwners, tooFew } from './key-owners.ts'
+import { heldBuckets } from './receipts.ts'
+import { mergeRecord } from './record-merge.ts'
+import { mirrorRecord } from './record-mirror.ts'
+import { fitsType } from './restore-as-new.ts'
+import {
+  type CutHistory,
+  done,
+  formOf,
+  isHeld,
+  type RestoredRecord,
+  type RestoreRecord,
+  type RestoreTerms
+} from './restore-outcome.ts'
 
-export interface RestoreRecord {
-  readonly key: Key
-  /** The record as stored in the backup, already decoded once to make sure that it is valid. */
-  readonly bytes: Uint8Array
-  readonly siblings: Siblings
-}
-
-export interface RestoreTerms {
-  /** Only report the outcome, and write nothing. */
-  readonly isDry: boolean
-  /** Write keys that were deleted since the backup as new values, with dots of this cluster. */
-  readonly asNew: boolean
-  /** Whether the backup comes from another cluster. */
-  readonly isForeign: boolean
-  /** [bucket, n] as the caller knows them. This host must have the same n for each. */
-  readonly buckets: readonly (readonly [string, number])[]
-}
-
-const askMs = 10_000
 /** Two offers and two requests for a single record must fit into the time that the caller waits. */
 const offerMs = 4_000
 const asksAtOnce = 4_096
 
 /**
- * Merges records of a backup into those of the owners of their keys, as an exchange between replicas would. No dots are minted,
- * unless `asNew` is set.
+ * Merges records of a backup into those of the owners of their keys, or mirrors them.
  * @throws {StoreError} bad_request if a record claims to come from a host of this cluster; unavailable if this host's buckets
  * differ from those of the terms
  */
@@ -56,39 +47,85 @@ export async function restoreRecords(
   terms: RestoreTerms
 ): Promise<readonly RestoredRecord[]> {
   const { view, table, defaults } = described
+  checkTerms(described, terms)
+  const { isDry, isForeign, isMirror } = terms
+  if (isForeign && !isMirror) for (const record of records) checkForeign(view, record)
+  const mayMerge = (record: RestoreRecord): boolean => {
+    const { type } = propertiesOf(table, bucketOf(record.key), defaults)
+    if (type === 'consistent' && (isForeign || isMirror)) return false
+    return fitsType(record.siblings, type) && !(isMirror && isForeign && writerAmong(view, record) !== undefined)
+  }
+  const offered = records.filter(record => mayMerge(record) && (!isMirror || hasValue(record.siblings, core.wallMs())))
+  const framed = new Map<RestoreRecord, RestoredRecord>()
+  if (wireOfAll(view.hosts) >= wireOfCalm)
+    await Promise.all(framesOf(described, offered).map(frame => restoreFrame(core, frame, isDry, framed)))
+  const restoreRecord = (record: RestoreRecord): Promise<RestoredRecord> => {
+    const owners = new KeyOwners(core, described, record.key)
+    return isMirror
+      ? mirrorRecord(core, owners, record, { isDry, mayMerge: mayMerge(record) })
+      : mergeRecord(core, owners, record, terms)
+  }
+  return Promise.all(records.map(async record => framed.get(record) ?? restoreRecord(record).catch(failureOf)))
+}
+
+function checkTerms({ view, table, defaults }: RingKeeperReply, terms: RestoreTerms): void {
+  if (terms.isMirror && wireOfAll(hostsOfAll(view)) < wireOfRecovery)
+    throw badRequest('some hosts run a release that cannot mirror a backup: upgrade all hosts first')
   for (const [bucket, n] of terms.buckets) {
     const here = chosenProperties(entryOf(table, bucket), defaults).n
     if (here === n) continue
     throw errorOf(fault('unavailable', `bucket ${bucket} has n = ${here} here, not ${n}: try again in a moment`))
   }
-  if (terms.isForeign) for (const record of records) checkForeign(view, record)
-  const framed = new Map<RestoreRecord, RestoredRecord>()
-  if (wireOfAll(view.hosts) >= wireOfCalm)
-    await Promise.all(framesOf(described, records, terms).map(frame => restoreFrame(core, frame, terms.isDry, framed)))
-  return Promise.all(records.map(async record => framed.get(record) ?? restoreRecord(core, described, record, terms)))
+  for (const form of terms.forms) {
+    const bucket = form.split(' ', 1)[0]!
+    if (formOf(bucket, entryOf(table, bucket)?.properties) === form) continue
+    throw errorOf(fault('unavailable', `bucket ${bucket.slice(0, 64)} has another type or resolver here: try again in a moment`))
+  }
+}
+
+function failureOf(error: unknown): RestoredRecord {
+  if (!(error instanceof StoreError)) throw error
+  return { outcome: 'failed', why: error.message, mayRetry: error.code === 'precondition_failed' || isPassing(error) }
+}
+
+/** @param buckets those that have properties in the cut */
+export async function historyOf(
+  core: StoreCore,
+  { view, table, defaults }: RingKeeperReply,
+  cut: string,
+  buckets: readonly string[]
+): Promise<CutHistory> {
+  const held = await heldBuckets(core, view, cut)
+  const [removed, inUse]: [string[], string[]] = [[], []]
+  for (const bucket of buckets) {
+    const entry = entryOf(table, bucket)
+    if (entry?.properties.type === undefined && changedAt(entry, 'type') > 0) removed.push(bucket)
+    const isReset = entry === undefined ? isHeld(held, bucket) : entry.removal !== undefined
+    if (isReset && (await hasKeys(core, bucket, filledOwnersOf(propertiesOf(table, bucket, defaults))))) inUse.push(bucket)
+  }
+  return { held, removed, in_use: inUse }
 }
 
 /** Records of one partition and bucket, which therefore have the same owners. */
-interface Frame extends Pick<Storing, 'partition' | 'properties' | 'set'> {
+interface Frame {
+  readonly partition: number
+  readonly set: ReplicaSet
   readonly records: RestoreRecord[]
 }
 
-/** Leaves out records that are restored by their values. */
-function framesOf({ view, table, defaults }: RingKeeperReply, records: readonly RestoreRecord[], terms: RestoreTerms): Frame[] {
+function framesOf({ view, table, defaults }: RingKeeperReply, records: readonly RestoreRecord[]): Frame[] {
   const ring = new RingIndex(view, '')
   const frames = new Map<string, Frame>()
   for (const record of records) {
     const [partition, bucket] = [partitionOf(positionOf(record.key), view.partitions), bucketOf(record.key)]
     let frame = frames.get(`${partition}/${bucket}`)
     if (frame === undefined) {
-      const properties = propertiesOf(table, bucket, defaults)
-      frame = { partition, properties, set: ring.replicasOf(partition, properties), records: [] }
+      frame = { partition, set: ring.replicasOf(partition, propertiesOf(table, bucket, defaults)), records: [] }
       frames.set(`${partition}/${bucket}`, frame)
     }
-    const { type } = frame.properties
-    if (!(terms.isForeign && type === 'consistent') && fitsType(record.siblings, type)) frame.records.push(record)
+    frame.records.push(record)
   }
-  return [...frames.values()].filter(frame => frame.records.length > 0)
+  return [...frames.values()]
 }
 
 /**
@@ -107,12 +144,8 @@ async function restoreFrame(
   for (const [at, record] of frame.records.entries())
     if (looks?.every(outcomes => outcomes[at] === 'same') === true) restored.set(record, done('known'))
   const taken = isDry || fresh.length === 0 ? [] : await offer(core, frame, fresh, false)
-  await Promise.all(
-    fresh.map(async (record, at) => {
-      if (taken?.every(outcomes => outcomes[at] !== 'other') === true) restored.set(record, done('new'))
-      else restored.set(record, await store(core, { ...frame, looks: [], compared: record.siblings, record, outcome: 'new' }))
-    })
-  )
+  for (const [at, record] of fresh.entries())
+    if (taken?.every(outcomes => outcomes[at] !== 'other') === true) restored.set(record, done('new'))
 }
 
 /** @returns the outcomes at each owner that answered; undefined if these are not a quorum */
@@ -130,146 +163,19 @@ async function offer(
 }
 
 /** Uids are random. If two clusters shared one, two values could have the same dot. */
-function checkForeign({ hosts }: RingView, { key, siblings: { context, versions } }: RestoreRecord): void {
-  const uids = new Set(hosts.map(({ uid }) => uid))
+function checkForeign(view: RingView, record: RestoreRecord): void {
+  const host = writerAmong(view, record)?.name
+  if (host === undefined) return
+  throw badRequest(
+    `key ${JSON.stringify(record.key.slice(0, 80))} was written by a host with the uid of ${host}, in another cluster: make ${host} join again with an empty directory before you restore this backup, or use --mirror`
+  )
+}
+
+/** A host whose uid the record names. */
+function writerAmong({ hosts }: RingView, { siblings: { context, versions } }: RestoreRecord): HostView | undefined {
   const ids = [context.vector, context.cloud].flatMap(dots => dots.filter((_, at) => at % 2 === 0))
-  for (const id of [...ids, ...versions.map(({ vnode }) => vnode)]) {
-    if (!uids.has(uidOf(id))) continue
-    const host = hosts.find(({ uid }) => uid === uidOf(id))?.name
-    throw badRequest(
-      `key ${JSON.stringify(key.slice(0, 80))} was written by a host with the uid of ${host}, in another cluster: make ${host} join again with an empty directory before you restore this backup`
-    )
-  }
-}
-
-async function restoreRecord(
-  core: StoreCore,
-  described: RingKeeperReply,
-  record: RestoreRecord,
-  terms: RestoreTerms
-): Promise<RestoredRecord> {
-  const { view, table, defaults } = described
-  const { key, bytes, siblings } = record
-  const partition = partitionOf(positionOf(key), view.partitions)
-  const properties = propertiesOf(table, bucketOf(key), defaults)
-  // The rounds of two clusters are unrelated: a higher one would replace what the owners here have voted for.
-  if (terms.isForeign && properties.type === 'consistent') return restoreByValue(core, key, siblings, terms.isDry)
-  const set = new RingIndex(view, '').replicasOf(partition, properties)
-  const owners = set.replicas
-  const digest = digestOf(bytes)
-  const looks = await Promise.all(
-    owners.map(({ host }) => tryVnode(core, host, partition, { kind: 'compare', key, digest }, askMs))
-  )
-  if (!isQuorum(set, index => isCompareReply(looks[index])))
-    return quorumFailure(owners, looks.filter(isCompareReply).length, looks)
-  const before = stateOf(siblings, looks)
-  const outcome = outcomeOf(siblings, looks, before)
-  if ((outcome === 'deleted' || outcome === 'obsolete') && terms.asNew) {
-    if (terms.isDry) return wouldMint(siblings, outcome)
-    return restoreAsNew(core, key, siblings)
-  }
-  if (!fitsType(siblings, properties.type))
-    return outcome === 'new' || outcome === 'merged' ? restoreByValue(core, key, siblings, terms.isDry) : done(outcome)
-  if (terms.isDry || outcome === 'obsolete' || (outcome === 'known' && isDeleted(siblings))) return done(outcome)
-  // Include what the owners know: one that missed the delete of an old value must not receive that value alone.
-  const siblingsNow = merge(before, siblings)
-  const now = siblingsNow === siblings ? record : { key, bytes: encodeSiblings(siblingsNow), siblings: siblingsNow }
-  return store(core, { partition, properties, set, looks, compared: siblings, record: now, outcome })
-}
-
-function wouldMint(siblings: Siblings, outcome: RestoreOutcome): RestoredRecord {
-  return done(isDeleted(siblings) ? outcome : 'minted')
-}
-
-interface Storing {
-  readonly partition: number
-  readonly properties: BucketProperties
-  readonly set: ReplicaSet
-  /** Each owner's reply to `compare`. */
-  readonly looks: readonly (VnodeReply | undefined)[]
-  /** The record to which `same` refers in the owners' replies. */
-  readonly compared: Siblings
-  /** The record that the owners should have. */
-  readonly record: RestoreRecord
-  readonly outcome: RestoreOutcome
-}
-
-async function store(core: StoreCore, storing: Storing): Promise<RestoredRecord> {
-  const { partition, properties, set, looks, compared, record, outcome } = storing
-  const { key, bytes, siblings } = record
-  const { resolver } = properties
-  const owners = set.replicas
-  const replies = await Promise.all(
-    owners.map(async ({ host }, index) => {
-      const look = looks[index]
-      if (look !== undefined && adds(siblings, look, compared) === false) return look
-      const message = { kind: 'replicate', key, siblings: bytes, resolver, durability: 'flushed' } as const
-      return tryVnode(core, host, partition, message, askMs)
-    })
-  )
-  // An owner with a newer floor than the ones that were asked will make the others purge the record.
-  if (replies.some(reply => reply?.kind === 'obsolete' || (reply?.kind === 'stored' && reply.purged !== undefined)))
-    return done('obsolete')
-  const isStored = (reply: VnodeReply | undefined): boolean =>
-    reply?.kind === 'stored' || reply?.kind === 'same' || reply?.kind === 'record'
-  if (isQuorum(set, index => isStored(replies[index]))) return done(outcome)
-  return quorumFailure(owners, replies.filter(isStored).length, replies)
-}
-
-function isCompareReply(reply: VnodeReply | undefined): boolean {
-  return reply?.kind === 'same' || reply?.kind === 'record'
-}
-
-/** Whether the record would change anything at the owner; undefined if that is unknown. */
-function adds(siblings: Siblings, look: VnodeReply, compared: Siblings): boolean | undefined {
-  if (look.kind !== 'same' && look.kind !== 'record') return undefined
-  const theirs = look.kind === 'same' ? compared : decodeSiblingsOrEmpty(look.siblings)
-  return merge(theirs, siblings) !== theirs
-}
-
-/** The merged knowledge of all owners that answered. */
-function stateOf(siblings: Siblings, looks: readonly (VnodeReply | undefined)[]): Siblings {
-  let known = emptySiblings
-  for (const look of looks) {
-    if (look?.kind === 'same') known = merge(known, siblings)
-    else if (look?.kind === 'record') known = merge(known, decodeSiblingsOrEmpty(look.siblings))
-  }
-  return known
-}
-
-function outcomeOf(siblings: Siblings, looks: readonly (VnodeReply | undefined)[], before: Siblings): RestoreOutcome {
-  for (const look of looks) {
-    if (look?.kind !== 'record' || look.floor === undefined) continue
-    const taken = admitted(look.floor, decodeSiblingsOrEmpty(look.siblings), siblings, undefined)
-    // A delete that the floor covers is already known, so nothing is lost.
-    if (taken !== siblings) return isDeleted(siblings) ? 'known' : 'obsolete'
-  }
-  if (before === emptySiblings) return 'new'
-  const how = relation(siblings, before)
-  if (how === 'equal') return 'known'
-  if (how !== 'before') return 'merged'
-  return isDeleted(before) && !isDeleted(siblings) ? 'deleted' : 'known'
-}
-
-function done(outcome: RestoreOutcome): RestoredRecord {
-  return { outcome, why: '', mayRetry: false }
-}
-
-function quorumFailure(owners: readonly Replica[], count: number, replies: readonly (VnodeReply | undefined)[]): RestoredRecord {
-  const silent = owners.filter((_, index) => {
-    const reply = replies[index]
-    return reply === undefined || reply.kind === 'failed'
-  })
-  const failure = replies.find(reply => reply?.kind === 'failed')
-  const reason = failure?.kind === 'failed' ? `: ${failure.fault.detail}` : ''
-  const names = silent.map(({ host }) => host.name).join(', ')
-  return { outcome: 'failed', why: `${count} of ${owners.length} owners accepted it, but not ${names}${reason}`, mayRetry: true }
-}
-
-/** Whether there is a majority of each list of owners that is in use. */
-function isQuorum({ replicas, present, groups }: ReplicaSet, has: (slot: number) => boolean): boolean {
-  const lists = [[...replicas.keys()].slice(0, present), ...groups.map(({ slots }) => slots)]
-  return lists.every(slots => slots.filter(has).length >= quorumOf(slots.length))
+  const uids = new Set([...ids, ...versions.map(({ vnode }) => vnode)].map(uidOf))
+  return hosts.find(({ uid }) => uids.has(uid))
 }
 
 /**
@@ -287,13 +193,10 @@ export async function openRestore(
   await Promise.all(
     partitions.map(async partition => {
       const set = ring.replicasOf(partition, { n })
-      const owners = set.replicas
-      const replies = await Promise.all(
-        owners.map(({ host }) => tryVnode(core, host, partition, { kind: 'open-restore', id }, askMs))
-      )
+      const owners = set.replicas.map(({ host }) => host)
+      const replies = await Promise.all(owners.map(host => tryVnode(core, host, partition, { kind: 'open-restore', id }, askMs)))
       if (isQuorum(set, index => replies[index]?.kind === 'stored')) return
-      const { why } = quorumFailure(owners, replies.filter(reply => reply?.kind === 'stored').length, replies)
-      throw errorOf(fault('unavailable', `the restore is not open in partition ${partition}: ${why}`))
+      throw tooFew(owners, replies, `the restore is not open in partition ${partition}: `)
     })
   )
 }

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { BackupDirectory, cutIdOf } from '../../ops/backup/backup-directory.ts'
 import { LastBackup } from '../../ops/backup/last-backup.ts'
+import { chooseCut, nextCutId } from '../../ops/backup/cut-choice.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
 import { planPrune, prune } from '../../ops/backup/prune.ts'
 import { silentLog } from '../../runtime/log.ts'
@@ -155,4 +156,34 @@ t.test('time of the last backup: a restart, an older cut, a wrong clock, a disk 
   mkdirSync(join(data, 'last-backup.new'))
   await last.note(7_000)
   t.same([seconds(), warnings], [7, ['the time of the last backup cannot be saved']])
+})
+
+t.test('restore without --cut: cuts of single buckets and of two clusters → the latest that holds what is wanted', async t => {
+  const { directory, cut } = await backupOf(t)
+  const chosen = (bucket?: string) => chooseCut(directory, { bucket, isMirror: false, nowMs: Date.now() })
+  const first = await cut(1, 'a', { bucket: 'early' })
+  t.equal((await chosen()).cut.id, first)
+  const [whole, late] = [await cut(2, 'b'), await cut(3, 'c', { bucket: 'late' })]
+  t.match(await chosen(), { cut: { id: whole }, warnings: [/holds only the bucket late/] })
+  t.same([(await chosen('early')).cut.id, (await chosen('late')).cut.id], [whole, late])
+  const other = await cut(4, 'd', { cluster_id: '2' })
+  t.match(await chosen(), { cut: { id: other }, warnings: [new RegExp(`another cluster.*--cut ${whole}`)] })
+})
+
+t.test('a cut from a clock that was ahead → it displaces no other, and the next cut is the latest', async t => {
+  const { directory, cut, command } = await backupOf(t)
+  const aheadMs = Date.now() + 30 * 86_400_000
+  const ahead = cutIdOf(aheadMs)
+  await cut(1, 'a', { id: ahead, began: new Date(aheadMs).toISOString() })
+  const ofEarlierRelease = await cut(2, 'b')
+  const chosen = (isMirror: boolean) => chooseCut(directory, { bucket: undefined, isMirror, nowMs: Date.now() })
+  t.match(await chosen(false), { warnings: [/in the future/] })
+  await t.rejects(chosen(true), /--cut/)
+  t.match(await command('--keep', '1'), { status: 0, err: /in the future/ })
+  t.same(await directory.cuts(), [ofEarlierRelease, ahead])
+  const id = await nextCutId(directory, dayOf(3).getTime(), () => {})
+  await cut(3, 'c', { id })
+  t.equal((await chosen(true)).cut.id, id)
+  await command('--keep', '1')
+  t.same(await directory.cuts(), [id])
 })

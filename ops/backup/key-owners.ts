@@ -1,0 +1,134 @@
+import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { propertiesOf, type ServedProperties } from '../../actors/ring/bucket-table.ts'
+import { ownersOfAll } from '../../actors/ring/floor-owners.ts'
+import { type ReplicaSet, RingIndex } from '../../actors/ring/ring-index.ts'
+import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
+import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
+import { errorOf, type StoreError } from '../../api/client/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { covers as isSeen } from '../../model/causal-context.ts'
+import { fault } from '../../model/fault.ts'
+import { type Floor, type FloorAnswer, withoutPurged } from '../../model/floor.ts'
+import { bucketOf, type Key, partitionOf, positionOf } from '../../model/key.ts'
+import { quorumOf } from '../../model/quorum.ts'
+import { emptySiblings, merge, type Sibling, type Siblings } from '../../model/siblings.ts'
+import { decodeSiblingsOrEmpty, encodeSiblings } from '../../model/siblings-codec.ts'
+import { covers, emptyVector, join } from '../../model/version-vector.ts'
+import { wireOfAll, wireOfRecovery } from '../../model/wire-version.ts'
+import { tryVnode } from './backup.ts'
+
+type Replies = readonly (VnodeReply | undefined)[]
+
+export const askMs = 10_000
+
+/** The owners of one key, as a restore reads and writes them. Methods reject with a `StoreError` if too few answer. */
+export class KeyOwners {
+  readonly properties: ServedProperties
+  readonly #core: StoreCore
+  readonly #view: RingView
+  readonly #key: Key
+  readonly #partition: number
+  readonly #set: ReplicaSet
+  readonly #hosts: readonly HostView[]
+  /** What each of the hosts held at the last `read`. */
+  #answers: readonly (FloorAnswer | undefined)[] = []
+
+  constructor(core: StoreCore, { view, table, defaults }: RingKeeperReply, key: Key) {
+    this.#core = core
+    this.#view = view
+    this.#key = key
+    this.#partition = partitionOf(positionOf(key), view.partitions)
+    this.properties = propertiesOf(table, bucketOf(key), defaults)
+    this.#set = new RingIndex(view, '').replicasOf(this.#partition, this.properties)
+    this.#hosts = this.#set.replicas.map(({ host }) => host)
+  }
+
+  /** The merged knowledge of all owners that answer. */
+  async read(): Promise<Siblings> {
+    const replies = await this.#ask(this.#hosts, { kind: 'read', key: this.#key })
+    if (!isQuorum(this.#set, slot => replies[slot]?.kind === 'record')) throw tooFew(this.#hosts, replies)
+    this.#answers = replies.map(reply =>
+      reply?.kind === 'record' ? { siblings: decodeSiblingsOrEmpty(reply.siblings), floor: reply.floor } : undefined
+    )
+    const answers = this.#answers.filter(answer => answer !== undefined)
+    return withoutPurged(answers.map(({ siblings }) => siblings).reduce(merge, emptySiblings), answers)
+  }
+
+  /** The versions that the floor of some owner would refuse, according to the last `read`. */
+  refused({ versions }: Siblings): readonly Sibling[] {
+    return versions.filter(({ vnode, counter }) =>
+      this.#answers.some(
+        answer =>
+          answer?.floor !== undefined && covers(answer.floor, vnode, counter) && !isSeen(answer.siblings.context, vnode, counter)
+      )
+    )
+  }
+
+  /** Merges a record into those of the owners, except where the last `read` has shown that it adds nothing. */
+  async store(record: Siblings): Promise<void> {
+    const lacking = this.#hosts.filter((_, slot) => {
+      const theirs = this.#answers[slot]?.siblings
+      return theirs === undefined || merge(theirs, record) !== theirs
+    })
+    const replies = await this.#replicate(lacking, record, undefined)
+    const missed = lacking.filter((_, at) => replies[at]?.kind !== 'stored')
+    if (!isQuorum(this.#set, slot => !missed.includes(this.#hosts[slot]!))) throw tooFew(lacking, replies)
+  }
+
+  /**
+   * Asks the owners in all datacenters whether a purged tombstone may have covered one of the versions.
+   * @returns the floor for `storePast`; undefined if one may have
+   */
+  async floorUnlessPurged(versions: readonly Sibling[]): Promise<Floor | undefined> {
+    const hosts = this.#everywhere()
+    if (wireOfAll(hosts) < wireOfRecovery) return undefined
+    const replies = await this.#ask(hosts, { kind: 'read-purges', key: this.#key })
+    const known = replies.filter(reply => reply?.kind === 'purges')
+    if (known.some(({ purged }) => versions.some(({ vnode, counter }) => covers(purged, vnode, counter)))) return undefined
+    if (known.length < hosts.length) throw tooFew(hosts, replies)
+    return known.map(({ floor }) => floor).reduce(join, emptyVector)
+  }
+
+  /**
+   * Stores a record although floors cover it, as an exchange does with one that a replica has lost. All owners must take it: one
+   * with a higher floor would make the others drop it.
+   */
+  async storePast(floor: Floor, record: Siblings): Promise<void> {
+    const hosts = this.#everywhere()
+    const replies = await this.#replicate(hosts, record, floor)
+    if (replies.some(reply => reply?.kind !== 'stored')) throw tooFew(hosts, replies)
+  }
+
+  /** Leaves out hosts that never come back. */
+  #everywhere(): readonly HostView[] {
+    const all = [...this.#hosts, ...ownersOfAll(this.#view, this.#partition, this.properties.n)]
+    return [...new Map(all.map(host => [host.uid, host])).values()].filter(host => !host.isReplaced && !host.isRemoving)
+  }
+
+  async #replicate(hosts: readonly HostView[], record: Siblings, floor: Floor | undefined): Promise<Replies> {
+    const [key, siblings, { resolver }] = [this.#key, encodeSiblings(record), this.properties]
+    const replies = await this.#ask(hosts, { kind: 'replicate', key, siblings, resolver, durability: 'flushed', floor })
+    if (replies.some(reply => reply?.kind === 'obsolete' || (reply?.kind === 'stored' && reply.purged !== undefined)))
+      throw errorOf(fault('unavailable', 'an owner has purged tombstones meanwhile: try again'))
+    return replies
+  }
+
+  #ask(hosts: readonly HostView[], message: WithoutReplyTo<VnodeMessage>): Promise<Replies> {
+    return Promise.all(hosts.map(host => tryVnode(this.#core, host, this.#partition, message, askMs)))
+  }
+}
+
+/** Whether there is a majority of each list of owners that is in use. */
+export function isQuorum({ replicas, present, groups }: ReplicaSet, has: (slot: number) => boolean): boolean {
+  const lists = [[...replicas.keys()].slice(0, present), ...groups.map(({ slots }) => slots)]
+  return lists.every(slots => slots.filter(has).length >= quorumOf(slots.length))
+}
+
+export function tooFew(owners: readonly HostView[], replies: Replies, prefix = ''): StoreError {
+  const silent = owners.filter((_, at) => replies[at] === undefined || replies[at].kind === 'failed')
+  const failure = replies.find(reply => reply?.kind === 'failed')
+  const reason = failure === undefined ? '' : `: ${failure.fault.detail}`
+  const names = silent.map(({ name }) => name).join(', ')
+  const count = `${owners.length - silent.length} of ${owners.length}`
+  return errorOf(fault('unavailable', `${prefix}${count} owners accepted it, but not ${names}${reason}`))
+}

@@ -1,0 +1,77 @@
+import type { StoreCore } from '../../api/client/store-core.ts'
+import { heldIn } from '../../model/consistent/held.ts'
+import { shownContext } from '../../model/consistent/shown-value.ts'
+import { bucketOf } from '../../model/key.ts'
+import { hasValue } from '../../model/mergeable/folded.ts'
+import { emptySiblings, hasVersion, isDeleted, merge, newest, relation, type Siblings } from '../../model/siblings.ts'
+import type { KeyOwners } from './key-owners.ts'
+import { deleteSeen, fitsType, restoreByValue, restoreIfLater } from './restore-as-new.ts'
+import {
+  done,
+  isHeld,
+  type RestoredRecord,
+  type RestoreOutcome,
+  type RestoreRecord,
+  type RestoreTerms
+} from './restore-outcome.ts'
+
+/**
+ * Merges one record of a backup with what the owners of its key hold.
+ * @see docs/decisions/0044-restores-need-evidence.md
+ */
+export async function mergeRecord(
+  core: StoreCore,
+  owners: KeyOwners,
+  { key, siblings }: RestoreRecord,
+  terms: RestoreTerms
+): Promise<RestoredRecord> {
+  const { type } = owners.properties
+  const byValue = () => restoreByValue(core, key, siblings, terms.isDry)
+  const isLive = hasValue(siblings, core.wallMs())
+  const leftOut = (outcome: RestoreOutcome) => (terms.asNew ? byValue() : done(isLive ? outcome : 'known'))
+  const before = await owners.read()
+  const how = relation(siblings, before)
+  const wasHeld = isHeld(terms.held, bucketOf(key))
+  // If the cluster has held the cut, whatever it has now came later, even under dots that do not show it.
+  if (how === 'equal' || how === 'before' || (wasHeld && before !== emptySiblings)) {
+    if (!terms.isDry) await spread(owners, before)
+    return before.versions.every(({ tombstone }) => tombstone) ? leftOut('deleted') : done('known')
+  }
+  // The rounds of two clusters are unrelated: a higher one would replace what the owners here have voted for.
+  const isByValue = (terms.isForeign && type === 'consistent') || !fitsType(siblings, type)
+  if (isByValue && wasHeld) return leftOut('obsolete')
+  const merged = merge(before, siblings)
+  // An id that went on minting after a return to a snapshot may have reused counters that the backup's context covers.
+  const lastMs = Math.max(terms.endedMs, newest(siblings)?.modifiedMs ?? 0)
+  if (before.versions.some(version => version.modifiedMs > lastMs && !hasVersion(merged, version))) return leftOut('obsolete')
+  const store = await wayToStore(owners, merged)
+  // Floors refuse the backup's tombstone, but the cluster still has what it replaced.
+  if (store === undefined && isDeleted(merged) && !isByValue && hasValue(before, core.wallMs())) {
+    if (!terms.isDry) await deleteSeen(core, key, type === 'consistent' ? shownContext(heldIn(before).value) : before.context)
+    return done('merged')
+  }
+  if (store === undefined) return leftOut('obsolete')
+  if (isByValue) return byValue()
+  // The rounds before and after a return to a snapshot are unrelated, too. A read of a missing key may leave a tombstone.
+  if (type === 'consistent' && how === 'concurrent')
+    return hasValue(before, core.wallMs()) ? restoreIfLater(core, key, heldIn(siblings).value, terms.isDry) : leftOut('obsolete')
+  if (!terms.isDry) await store()
+  return done(before === emptySiblings ? 'new' : 'merged')
+}
+
+/** Gives what the owners know together to those that lack some of it. Exchanges deal with anything that floors refuse. */
+export async function spread(owners: KeyOwners, known: Siblings): Promise<void> {
+  if (known.versions.length > 0 && owners.refused(known).length === 0) await owners.store(known)
+}
+
+/**
+ * @param merged includes what the owners know: one that missed the delete of an old value must not receive that value alone
+ * @returns undefined if some of it may have been deleted and purged
+ */
+export async function wayToStore(owners: KeyOwners, merged: Siblings): Promise<(() => Promise<void>) | undefined> {
+  const refused = owners.refused(merged)
+  if (refused.length === 0) return () => owners.store(merged)
+  if (isDeleted(merged)) return undefined
+  const floor = await owners.floorUnlessPurged(refused)
+  return floor && (() => owners.storePast(floor, merged))
+}

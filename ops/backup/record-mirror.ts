@@ -1,0 +1,78 @@
+import { errorOf } from '../../api/client/errors.ts'
+import type { StoreCore } from '../../api/client/store-core.ts'
+import { fault } from '../../model/fault.ts'
+import { isMergeable } from '../../model/mergeable/bucket-type.ts'
+import { keptBy, merge, type Sibling, type Siblings } from '../../model/siblings.ts'
+import type { KeyOwners } from './key-owners.ts'
+import { spread, wayToStore } from './record-merge.ts'
+import { deleteSeen, putValue, readRecord, valuesOf } from './restore-as-new.ts'
+import { done, type RestoredRecord, type RestoreRecord } from './restore-outcome.ts'
+
+/** A write names a time to live, which the host that takes it counts from its own clock. So an expiry is only this exact. */
+const expirySlackMs = 1_000
+/** The second write makes up for the difference between the clocks. */
+const writesMax = 2
+
+/**
+ * Makes a key show what a record of a backup shows; an empty record deletes it. If a merge has that result, the versions keep
+ * their dots. Otherwise the values are written as a client would, so that they replace later ones on all replicas.
+ * @param mayMerge whether the record can be stored here as it is
+ */
+export async function mirrorRecord(
+  core: StoreCore,
+  owners: KeyOwners,
+  { key, siblings }: RestoreRecord,
+  { isDry, mayMerge }: { readonly isDry: boolean; readonly mayMerge: boolean }
+): Promise<RestoredRecord> {
+  const { type, resolver } = owners.properties
+  const isVoted = type === 'consistent'
+  const read = () => (isVoted ? readRecord(core, key) : owners.read())
+  const shown = (record: Siblings): readonly Sibling[] => {
+    const values = keptBy(resolver, { context: record.context, versions: valuesOf(record, core.wallMs()) }).versions
+    return isVoted || isMergeable(type) ? values.slice(-1) : values
+  }
+  const isMirrored = (record: Siblings): boolean => areSame(shown(record), shown(siblings))
+  let present = await read()
+  if (!isDry && !isVoted) await spread(owners, present)
+  if (isMirrored(present)) return done('known')
+  const outcome = done(shown(siblings).length === 0 ? 'removed' : shown(present).length === 0 ? 'new' : 'replaced')
+  if (isDry) return outcome
+  const merged = keptBy(resolver, merge(present, siblings))
+  if (mayMerge && isMirrored(merged) && merged.versions.length > 0) {
+    await (await wayToStore(owners, merged))?.()
+    present = await read()
+  }
+  let aheadMs = 0
+  for (let writes = 0; !isMirrored(present); writes++) {
+    if (writes === writesMax) throw errorOf(fault('unavailable', 'the key keeps changing: stop the clients that write it'))
+    const wanted = shown(siblings)
+    const seen = isVoted ? undefined : present.context
+    if (wanted.length === 0) await deleteSeen(core, key, seen)
+    // All have seen the same, so they become siblings, even in a bucket whose writes replace.
+    for (const version of wanted) await putValue(core, key, version, { mode: 'put', context: seen, aheadMs })
+    present = await read()
+    if (areSame(shown(present), wanted, Number.POSITIVE_INFINITY)) aheadMs = lastExpiryOf(shown(present)) - lastExpiryOf(wanted)
+  }
+  return outcome
+}
+
+function lastExpiryOf(values: readonly Sibling[]): number {
+  return Math.max(0, ...values.map(({ expiresMs }) => expiresMs))
+}
+
+/** Compares values, content types and expiry, in any order. */
+function areSame(a: readonly Sibling[], b: readonly Sibling[], slackMs = expirySlackMs): boolean {
+  const others = b.toSorted(byContent)
+  return (
+    a.length === b.length &&
+    a.toSorted(byContent).every(({ value, contentType, expiresMs }, at) => {
+      const other = others[at]!
+      const expiresAlike = (expiresMs === 0) === (other.expiresMs === 0) && Math.abs(expiresMs - other.expiresMs) <= slackMs
+      return expiresAlike && contentType === other.contentType && Buffer.compare(value, other.value) === 0
+    })
+  )
+}
+
+function byContent(a: Sibling, b: Sibling): number {
+  return Buffer.compare(a.value, b.value) || a.contentType.localeCompare(b.contentType) || a.expiresMs - b.expiresMs
+}

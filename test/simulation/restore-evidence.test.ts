@@ -1,0 +1,120 @@
+import t, { type Test } from 'tap'
+import { decodeFloor, encodeFloor, floorsEnd, floorsStart } from '../../actors/ring/floor-codec.ts'
+import type { MachineSnapshot } from '../../simulation/simulated-cluster.ts'
+import { backupDirectory } from './backup-rig.ts'
+import { areEqual, crashesOf } from './exchange-cluster.ts'
+import { namesIn, Site } from './restore-site.ts'
+
+const [invoices, tokens] = [namesIn('invoices'), namesIn('tokens', 48)]
+const all = (value: string): string[] => invoices.map(() => value)
+
+/** A new cluster that has got the later bucket of a cut, and has purged it. Its floors cover the earlier one. */
+async function halfRestored(t: Test, seed: number) {
+  const [source, target, directory] = [new Site(seed, 8, 1), new Site(seed + 1), backupDirectory(t)]
+  for (const name of [...invoices, ...tokens]) source.put(name, '1')
+  const cut = await source.operator.backUp(directory)
+  await target.operator.restore(directory, cut, { bucket: 'tokens' })
+  target.purge(tokens)
+  return { target, restore: target.operator.restore.bind(target.operator, directory, cut) }
+}
+
+t.test(
+  'restore bucket by bucket, with a purge, a restart and a join between → all comes back, except what was deleted',
+  async t => {
+    const { target, restore } = await halfRestored(t, 451)
+    const { cluster } = target
+    target.restart()
+    cluster.start(cluster.add().name)
+    target.until(() => cluster.machines.every(({ saved }) => saved?.members.filter(each => each.standing === 'up').length === 4))
+    cluster.clock.advance(5_000)
+    t.match(await restore(), { new: 24, obsolete: 48, doubtful: 0, failed: 0 })
+    for (const name of tokens) target.put(name, '2')
+    target.purge([...tokens, invoices[0]!])
+    t.match(await restore(), { new: 0, known: 23, obsolete: 49, doubtful: 0 })
+    t.same(target.read(invoices), all('1').with(0, ''))
+    t.same(crashesOf(cluster), [])
+  }
+)
+
+t.test('restore under floors, an owner is down → it fails, and succeeds once the owner is back', async t => {
+  const { target, restore } = await halfRestored(t, 453)
+  target.cluster.kill('h3', false)
+  target.cluster.clock.advance(15_000)
+  t.match(await restore({ bucket: 'invoices' }), { failed: 24 })
+  target.restart()
+  t.match(await restore({ bucket: 'invoices' }), { new: 24, failed: 0 })
+  t.ok(areEqual(target.cluster.machines))
+})
+
+t.test('restore under floors of an earlier release → the records are doubtful, and asNew brings them back', async t => {
+  const { target, restore } = await halfRestored(t, 455)
+  target.restart(name => {
+    const { disk } = target.cluster.machine(name)
+    for (const partition of disk.partitions())
+      for (const [key, record] of [...disk.pairs(partition)!].filter(([key]) => key > floorsStart && key < floorsEnd))
+        disk.write([{ partition, key, record: encodeFloor({ ...decodeFloor(record)!, purges: undefined }) }])
+    disk.flush()
+  })
+  for (let run = 0; run < 2; run++) t.match(await restore(), { new: 0, doubtful: 24, obsolete: 48 })
+  t.match(await restore({ bucket: 'invoices', asNew: true }), { minted: 24, doubtful: 0 })
+  t.match(await restore(), { known: 24, doubtful: 0 })
+  t.same(target.read(invoices), all('1'))
+})
+
+t.test('all hosts return to snapshots, serve, and get a later cut → lost writes return, and newer ones stay', async t => {
+  const [site, directory] = [new Site(457), backupDirectory(t)]
+  const voted = ['voted/idle', 'voted/read', 'voted/written']
+  await site.operator.setBucket('voted', { type: 'consistent' })
+  for (const name of [...voted, 'tokens/old']) site.put(name, '1')
+  const snapshots = new Map<string, MachineSnapshot>()
+  site.restart(name => snapshots.set(name, site.cluster.backUp(name)))
+  // Each restart makes the next write take a higher round.
+  for (const value of ['2', '3']) {
+    site.restart()
+    for (const name of [...voted, ...invoices]) site.put(name, value, { mode: 'set' })
+  }
+  const cut = await site.operator.backUp(directory)
+  site.restart(name => site.cluster.restore(name, snapshots.get(name)!))
+  site.put('voted/written', '4')
+  t.same(site.read(['voted/read']), ['1'])
+  site.purge(['tokens/old'])
+  t.match(await site.operator.restore(directory, cut), { new: 24, doubtful: 1, failed: 0 })
+  t.same(site.read([...voted, ...invoices]), ['3', '3', '4', ...all('3')])
+  t.match(await site.operator.restore(directory, cut, { keepsDeleted: true }), { obsolete: 1, doubtful: 0 })
+  t.same(crashesOf(site.cluster), [])
+})
+
+t.test('two of three hosts lose writes that the third had missed → none counts as deleted', async t => {
+  const [site, directory] = [new Site(458), backupDirectory(t)]
+  const { cluster } = site
+  const later = namesIn('invoices', 72).slice(24)
+  for (const name of [...invoices, ...later]) site.put(name, '1')
+  const cut = await site.operator.backUp(directory)
+  site.restart(name => {
+    const { disk } = cluster.machine(name)
+    const isLost = (key: string) => invoices.includes(key.replace('\0', '/')) || (name !== 'h1' && key.startsWith('\0w'))
+    for (const partition of disk.partitions())
+      disk.write([...disk.pairs(partition)!.keys()].filter(isLost).map(key => ({ partition, key, record: undefined })))
+    disk.flush()
+  })
+  site.purge(later)
+  t.match(await site.operator.restore(directory, cut), { obsolete: 0, doubtful: 72 })
+})
+
+t.test('restore: buckets were dropped, or the cut holds one → no properties return without their keys', async t => {
+  const [site, directory] = [new Site(459), backupDirectory(t)]
+  const { operator } = site
+  await operator.setBucket('reused', { ttl: 900 })
+  await operator.setBucket('hits', { type: 'counter' })
+  site.put('hits/k', '{"increment":5}')
+  const [cut, single] = [await operator.backUp(directory), await operator.backUp(directory, { bucket: 'hits' })]
+  for (const bucket of ['reused', 'hits']) await operator.during(operator.requests.bucketDrop(bucket))
+  site.put('reused/k', '1')
+  await operator.restore(directory, cut)
+  t.same(await site.buckets(), {})
+  await operator.restore(directory, cut, { asNew: true })
+  t.same([await site.buckets(), site.read(['hits/k'])], [{ hits: { type: 'counter' } }, ['5']])
+  const other = new Site(460, 8, 1)
+  await other.operator.restore(directory, single)
+  t.same(Object.keys(await other.buckets()), ['hits'])
+})
