@@ -1,4 +1,4 @@
-// test: soak, seconds 300
+// test: seconds 300
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -78,7 +78,7 @@ t.test('F6, B8: 3 hosts, a full backup, then an incremental one → it reads onl
   backedUp = { before, records: cut.records, context: seen!.context }
 })
 
-for (const hosts of [1, 5])
+for (const hosts of [1, 4])
   t.test(
     `F6, B8: restored into ${hosts} hosts → the same export with all siblings, which an earlier context replaces`,
     async t => {

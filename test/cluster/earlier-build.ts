@@ -1,42 +1,78 @@
 import { execFile } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import type * as Library from '../../index.ts'
 import { root } from '../project/checkout.ts'
 
-const run = promisify(execFile)
-const bytesMax = 64 * 1024 * 1024
+/** The latest release. Clusters, directories and backups of it have to work with this build. */
+export const lastRelease = 'a0afe6ae'
 
-/** @returns why the history lacks the commit, or undefined if it has it */
-export async function historyLacks(commit: string): Promise<string | undefined> {
-  if (!existsSync(join(root, '.git'))) return 'this checkout has no history to take the earlier release from'
-  try {
-    await run('git', ['-C', root, 'cat-file', '-e', `${commit}^{commit}`])
-    return undefined
-  } catch {
-    return `the history does not reach back to ${commit}: fetch all of it (git fetch --unshallow)`
-  }
+const run = promisify(execFile)
+/** Inside the checkout, so that the builds find its packages. */
+const builds = join(root, '.setup', 'earlier')
+
+/** For a test's `skip`: the reason if the history lacks the commit, else false. The build server never skips, and so fails. */
+export async function unlessInHistory(commit: string): Promise<string | false> {
+  return process.env['CI'] !== 'true' && (await historyLacks(commit))
 }
 
-/** Builds the program as of a commit in a folder, with the packages of this checkout if they suffice. @returns the path of its `carillon.js` */
-export async function buildOf(commit: string, folder: string): Promise<string> {
-  mkdirSync(folder, { recursive: true })
-  const archive = join(folder, 'source.tar')
-  await run('git', ['-C', root, 'archive', '--format=tar', '--output', archive, commit])
-  await run('tar', ['-xf', archive, '-C', folder])
-  const { dependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { dependencies: object }
-  // It may need packages that this release has dropped.
-  if (Object.keys(dependencies).every(name => existsSync(join(root, 'node_modules', name))))
-    symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
-  else await run('npm', ['ci', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: folder })
-  const parts = ['*.ts', 'model', 'bus', 'storage', 'runtime', 'actors', 'api', 'simulation', 'deploy']
+function historyLacks(commit: string): Promise<string | false> {
+  return run('git', ['-C', root, 'cat-file', '-e', `${commit}^{commit}`]).then(
+    () => false,
+    () => `the history does not reach back to ${commit}: fetch all of it (git fetch --unshallow)`
+  )
+}
+
+/** Builds the program as of a commit, unless an earlier test has. @returns the path of its `carillon.js` */
+export async function buildOf(commit: string): Promise<string> {
+  const program = join(builds, commit, 'build', 'deploy', 'carillon.js')
+  if (existsSync(program)) return program
+  const lack = await historyLacks(commit)
+  if (lack !== false) throw new Error(lack)
+  mkdirSync(builds, { recursive: true })
+  const folder = mkdtempSync(join(builds, 'unfinished-'))
+  try {
+    const archive = join(folder, 'source.tar')
+    await run('git', ['-C', root, 'archive', '--output', archive, commit, '.', ':!test', ':!docs', ':!biome.json', ':!.oxlint*'])
+    await run('tar', ['-xf', archive, '-C', folder])
+    rmSync(archive)
+    await installDropped(folder)
+    await compile(folder)
+    renameSync(folder, join(builds, commit))
+  } catch (error) {
+    rmSync(folder, { recursive: true, force: true })
+    // Another test file may have built it meanwhile.
+    if (!existsSync(program)) throw error
+  }
+  return program
+}
+
+/** What programs imported from `carillon` as of a commit. */
+export async function libraryOf(commit: string): Promise<typeof Library> {
+  return (await import(new URL('../index.js', pathToFileURL(await buildOf(commit))).href)) as typeof Library
+}
+
+/** Installs only the packages that this checkout no longer has, in the versions of the earlier lockfile. */
+async function installDropped(folder: string): Promise<void> {
+  const path = join(folder, 'package.json')
+  const manifest = JSON.parse(readFileSync(path, 'utf8')) as { dependencies: object }
+  const dropped = Object.entries(manifest.dependencies).filter(([name]) => !existsSync(join(root, 'node_modules', name)))
+  if (dropped.length === 0) return
+  const only = { dependencies: Object.fromEntries(dropped), devDependencies: {}, optionalDependencies: {}, overrides: {} }
+  writeFileSync(path, JSON.stringify({ ...manifest, ...only }))
+  await run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'], { cwd: folder })
+}
+
+async function compile(folder: string): Promise<void> {
+  const include = ['*.ts', 'model', 'bus', 'storage', 'runtime', 'actors', 'api', 'ops', 'simulation', 'deploy', 'cli']
   // Its types were checked at that commit.
-  const options = { noCheck: true, types: [], declaration: false, sourceMap: false }
-  const config = { extends: './tsconfig.json', compilerOptions: options, include: parts, exclude: ['node_modules', 'build'] }
-  writeFileSync(join(folder, 'tsconfig.program.json'), JSON.stringify(config))
-  const compiler = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
-  await run(process.execPath, [compiler, '-p', join(folder, 'tsconfig.program.json'), '--outDir', join(folder, 'build')], {
-    maxBuffer: bytesMax
-  })
-  return join(folder, 'build', 'deploy', 'carillon.js')
+  const compilerOptions = { noCheck: true, noResolve: true, types: [], declaration: false, sourceMap: false }
+  const project = join(folder, 'tsconfig.program.json')
+  writeFileSync(project, JSON.stringify({ extends: './tsconfig.json', compilerOptions, include }))
+  await run(process.execPath, [join(root, 'node_modules', 'typescript', 'bin', 'tsc'), '-p', project])
+  if (!existsSync(join(folder, 'scripts', 'bundle.mjs'))) return
+  const bundling = `import('./scripts/bundle.mjs').then(({ bundleThreads }) => bundleThreads(path.resolve('build')))`
+  await run(process.execPath, ['--eval', bundling], { cwd: folder })
 }

@@ -1,4 +1,4 @@
-// test: soak, seconds 600
+// test: seconds 600
 import { join } from 'node:path'
 import t from 'tap'
 import type { Bucket } from '../../api/client/bucket.ts'
@@ -7,24 +7,26 @@ import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import type { BucketSizes } from '../../ops/buckets/bucket-sizes.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
-import { buildOf, historyLacks } from './earlier-build.ts'
+import { buildOf, lastRelease, unlessInHistory } from './earlier-build.ts'
 
-/** The commit that first wrote each format, and the last release without summaries. */
+/** The first commit of each format, the last release without stored summaries, the first with them, and the last release. */
 const formats = [
   { commit: 'f7faa76', storageKeys: '' },
   { commit: 'c540143', storageKeys: Buffer.alloc(32, 7).toString('base64') },
-  { commit: '22fdaf17', storageKeys: '' }
+  { commit: '22fdaf17', storageKeys: '' },
+  { commit: '230f360a', storageKeys: '', hasSummaries: true },
+  { commit: lastRelease, storageKeys: '', hasSummaries: true }
 ]
 const keys = Array.from({ length: 1_500 }, (_, index) => `k${index}`)
 const valueOf = (key: string): string => key.repeat(150)
 const isDeleted = (key: string): boolean => key.endsWith('7')
 
-for (const { commit, storageKeys } of formats) {
-  const title = `data of ${commit}, in the table and in the log; a kill after the counting began → every key is there, and is counted`
-  void t.test(title, { skip: (await historyLacks(commit)) ?? false }, async t => {
+for (const { commit, storageKeys, hasSummaries = false } of formats) {
+  const title = `data of ${commit}, in the table and in the log; a kill after the first start → every key is there, and is counted`
+  await t.test(title, { skip: await unlessInHistory(commit) }, async t => {
     const folder = temporaryDirectory(t)
-    const earlier = await buildOf(commit, join(folder, 'earlier'))
-    const environment = storageKeys === '' ? {} : { CARILLON_STORAGE_KEYS: storageKeys }
+    const earlier = await buildOf(commit)
+    const environment = { CARILLON_PARTITIONS: '64', ...(storageKeys !== '' && { CARILLON_STORAGE_KEYS: storageKeys }) }
     const cluster = await TargetCluster.start(join(folder, 'data'), 1, undefined, earlier, '', environment)
     t.teardown(() => cluster.stop())
     const host = cluster.hosts[0]!
@@ -49,7 +51,7 @@ for (const { commit, storageKeys } of formats) {
     )
     await restart('SIGKILL', carillonPath)
     sizes().catch(() => undefined)
-    await until('some partitions are counted', async () => (await host.metric('recounts_total')) > 0)
+    if (!hasSummaries) await until('some partitions are counted', async () => (await host.metric('recounts_total')) > 0)
     await restart('SIGKILL', carillonPath)
 
     const wrong: string[] = []

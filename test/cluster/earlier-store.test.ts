@@ -1,0 +1,102 @@
+// test: own process, seconds 240
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { TargetCluster } from '../../bench/targets/target-cluster.ts'
+import { carillonPath } from '../../deploy/host-process.ts'
+import { connect, KeyExists, openStore, type Store } from '../../index.ts'
+import { runScript } from '../project/checkout.ts'
+import { temporaryDirectory } from './cluster-rig.ts'
+import { buildOf, lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
+
+const skip = await unlessInHistory(lastRelease)
+const patient = { timeoutMs: 30_000 }
+const plain = Object.fromEntries(Array.from({ length: 100 }, (_, at) => [`k${at}`, `value ${at} `.repeat(at + 1)]))
+
+async function fill(store: Store): Promise<void> {
+  for (const type of ['counter', 'set', 'consistent'] as const)
+    await store.admin('bucket-set', { bucket: type, properties: { type } })
+  await store.admin('bucket-set', { bucket: 'forks', properties: { resolver: 'siblings' } })
+  const first = Object.entries({ ...plain, k0: 'outdated', gone: 'deleted' })
+  await Promise.all(first.map(([key, value]) => store.bucket('plain').set(key, value, patient)))
+  await store.bucket('counter').apply('k', { increment: 2 }, patient)
+  await store.bucket('set').apply('k', { add: ['a', 'b'] }, patient)
+  await store.bucket('consistent').create('k', 'taken', patient)
+  await store.bucket('brief').set('k', 'for a day', { ttl: 86_400, ...patient })
+  for (const value of ['x', 'y']) await store.bucket('forks').put('k', value, patient)
+}
+
+/** @returns a context that covers the siblings in `forks` */
+async function change(store: Store): Promise<string> {
+  await store.bucket('plain').set('k0', plain['k0'], patient)
+  await store.bucket('plain').delete('gone', patient)
+  await store.bucket('counter').apply('k', { increment: 3 }, patient)
+  return (await store.bucket('forks').get('k', patient))!.context
+}
+
+/** Checks all that `fill` and `change` have written, and writes on top of it. */
+async function check(t: Test, store: Store, context: string): Promise<void> {
+  const get = (bucket: string, key = 'k') => store.bucket(bucket).get(key, patient)
+  const found: Record<string, unknown> = {}
+  for await (const key of store.bucket('plain').keys()) found[String(key)] = (await get('plain', String(key)))?.value
+  t.strictSame(found, plain)
+  await store.bucket('counter').apply('k', { increment: 1 }, patient)
+  t.equal((await get('counter'))?.value, 6)
+  await store.bucket('set').apply('k', { add: ['c'] }, patient)
+  t.same((await get('set'))?.value, ['a', 'b', 'c'])
+  await t.rejects(store.bucket('consistent').create('k', 'again', patient), KeyExists)
+  t.equal((await get('consistent'))?.value, 'taken')
+  t.match(await get('brief'), { value: 'for a day', expiresMs: Number })
+  t.equal((await get('forks'))?.siblings.length, 2)
+  await store.bucket('forks').put('k', 'both', { context, ...patient })
+  t.match(await get('forks'), { value: 'both', siblings: { length: 1 } }, 'a context of the earlier release replaces them')
+}
+
+await t.test(
+  'a directory of the last release’s openStore → every kind of value is there, and can be changed',
+  { skip },
+  async t => {
+    const data = join(temporaryDirectory(t), 'store')
+    const earlier = await (await libraryOf(lastRelease)).openStore({ data })
+    const context = await fill(earlier)
+      .then(() => change(earlier))
+      .finally(() => earlier.close())
+    await using store = await openStore({ data })
+    await check(t, store, context)
+  }
+)
+
+await t.test(
+  'a full and an incremental backup of the last release → restored whole; both releases verify a new one',
+  { skip },
+  async t => {
+    const folder = temporaryDirectory(t)
+    const [backup, earlier] = [join(folder, 'backup'), await buildOf(lastRelease)]
+    const start = async (name: string, program: string): Promise<string> => {
+      const cluster = await TargetCluster.start(join(folder, name), 1, undefined, program, '', { CARILLON_PARTITIONS: '8' })
+      t.teardown(() => cluster.stop())
+      return cluster.servers[0]!
+    }
+    const run = async (program: string, ...words: string[]): Promise<string> => {
+      const { status, stdout, stderr } = await runScript(program, words)
+      t.equal(status, 0, stderr)
+      return stdout
+    }
+    const source = await start('source', earlier)
+    await using written = await connect({ servers: source })
+    await fill(written)
+    await run(earlier, 'backup', backup, '--servers', source)
+    const context = await change(written)
+    await run(earlier, 'backup', backup, '--incremental', '--servers', source)
+
+    const target = await start('target', carillonPath)
+    await run(carillonPath, 'restore', backup, '--servers', target)
+    await using restored = await connect({ servers: target })
+    await check(t, restored, context)
+
+    await written.bucket('plain').set('later', 1, patient)
+    t.match(JSON.parse(await run(carillonPath, 'backup', backup, '--incremental', '--json', '--servers', source)), {
+      parent: String
+    })
+    for (const program of [carillonPath, earlier]) t.match(await run(program, 'backup', 'verify', backup), /3 cuts, .*no damage/)
+  }
+)
