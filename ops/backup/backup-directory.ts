@@ -1,5 +1,6 @@
-import { randomUUID } from 'node:crypto'
-import { chmod, mkdir, open, readdir, readFile, rename, stat, unlink } from 'node:fs/promises'
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { chmod, mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { markedText } from '../../api/file-text.ts'
 import { BadManifest, decodeManifest, encodeManifest, type Manifest } from './manifest.ts'
@@ -10,13 +11,15 @@ export const fileMode = 0o600
 export const directoryMode = 0o700
 
 const manifestName = /^(\d{8}T\d{6}Z-[0-9a-f]{4})\.json$/
+/** A manifest is first written under its name with this ending. While that file exists, the cut does not count. */
+const draftEnding = '.unfinished'
 
 /**
- * Directory that holds a backup. Any directory works, including a mounted object store:
+ * Directory that holds a backup. Each file is written once, from start to end, so a mounted object store works too:
  *
  *     cuts/ID.json            manifest of each complete cut, written last
  *     segments/ab/HASH.seg    records, named by the hash of the file; cuts share unchanged ones
- *     unfinished/ID.ndjson    progress of an interrupted backup
+ *     unfinished/ID.ndjson    parameters of an interrupted backup; ID.N.ndjson for each partition that it has completed
  */
 export class BackupDirectory {
   readonly path: string
@@ -57,7 +60,11 @@ export class BackupDirectory {
   async cuts(): Promise<readonly string[]> {
     const names = await namesIn(join(this.path, 'cuts'))
     if (names === undefined) throw new BadManifest(`${this.path} contains no backup: create one with carillon backup`)
-    return names.flatMap(name => manifestName.exec(name)?.[1] ?? []).sort()
+    const all = new Set(names)
+    return names
+      .filter(name => !all.has(name + draftEnding))
+      .flatMap(name => manifestName.exec(name)?.[1] ?? [])
+      .sort()
   }
 
   /** @param id undefined: the latest @throws {BadManifest} the cut does not exist, or is damaged */
@@ -77,14 +84,20 @@ export class BackupDirectory {
   }
 
   async writeManifest(manifest: Manifest): Promise<void> {
-    await writeWhole(this.cutPath(manifest.id), encodeManifest(manifest))
+    const path = this.cutPath(manifest.id)
+    const draft = path + draftEnding
+    // After an interruption, the torn manifest has to go before the draft that marks it.
+    if ((await readdir(dirname(path))).includes(basename(draft)))
+      for (const each of [path, draft]) await rm(each, { force: true })
+    await writeOnce(draft, encodeManifest(manifest))
+    await moveInto(draft, path)
   }
 
-  /** Paths of the journals of interrupted backups, the latest last. */
+  /** Paths of all files of the journals of interrupted backups, the latest last. */
   async journals(): Promise<readonly string[]> {
     const names = (await namesIn(this.unfinished)) ?? []
     return names
-      .filter(name => /^\d{8}T\d{6}Z-[0-9a-f]{4}\.ndjson$/.test(name))
+      .filter(name => /^\d{8}T\d{6}Z-[0-9a-f]{4}(?:\.\d+)?\.ndjson$/.test(name))
       .sort()
       .map(name => join(this.unfinished, name))
   }
@@ -130,23 +143,48 @@ export function cutIdOf(wallMs: number): string {
     .padStart(4, '0')}`
 }
 
-/** After a crash, the file is either complete or missing. */
-async function writeWhole(path: string, text: string): Promise<void> {
-  const temporary = join(dirname(path), `.${basename(path)}.${randomUUID()}`)
-  const file = await open(temporary, 'wx', fileMode)
+/** Creates a file, and flushes it. After a crash it may be incomplete. */
+export async function writeOnce(path: string, content: string | AsyncIterable<Buffer>): Promise<void> {
+  const file = await open(path, 'wx', fileMode)
   try {
-    await file.writeFile(text)
+    await writeFile(file, content)
     await file.sync()
   } finally {
     await file.close()
   }
+}
+
+/**
+ * Gives a complete file its final name. If the file system cannot rename, the file is copied, and the draft is deleted last. A
+ * crash may then leave a torn copy, which the next move to that name replaces.
+ */
+export async function moveInto(draft: string, path: string): Promise<void> {
   try {
-    await rename(temporary, path)
-  } catch (error) {
-    await unlink(temporary)
-    throw error
+    await rename(draft, path)
+  } catch {
+    // Object stores refuse with all kinds of codes. If the cause is another one, the copy fails too.
+    const present = await hashOfFile(path).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error
+    })
+    // Earlier cuts may share the file, so one with the right content is never touched.
+    if (present === undefined || present !== (await hashOfFile(draft))) {
+      await rm(path, { force: true })
+      await writeOnce(path, chunksOf(draft))
+    }
+    await rm(draft)
   }
   await syncDirectory(dirname(path))
+}
+
+/** Opens the file only once it is read, so that an error always has a listener. */
+async function* chunksOf(path: string): AsyncGenerator<Buffer> {
+  yield* createReadStream(path)
+}
+
+async function hashOfFile(path: string): Promise<string> {
+  const hash = createHash('sha256')
+  for await (const chunk of chunksOf(path)) hash.update(chunk)
+  return hash.digest('hex')
 }
 
 /** Makes new names in the directory survive a power loss, if its file system supports that. */

@@ -88,12 +88,8 @@ export class BackupRun {
         began: new Date(beganMs).toISOString(),
         ...head
       }))
-    try {
-      for (const part of own.parts.values()) this.#countDone(part)
-      await this.#readAll(this.#terms(begun, parent, signal), own)
-    } finally {
-      await own.close()
-    }
+    for (const part of own.parts.values()) this.#countDone(part)
+    await this.#readAll(this.#terms(begun, parent, signal), own)
     if (signal.aborted) throw new Interrupted()
     const parts = Array.from({ length: begun.partitions }, (_, partition) => own.parts.get(partition)!)
     if (!(await this.#directory.has(parts.flatMap(part => part.segments))))
@@ -187,7 +183,6 @@ export class BackupRun {
       this.#say(`continuing cut ${head.id}: ${journal.parts.size} of ${begun.partitions} partitions are complete`)
       return journal
     }
-    await journal.close()
     throw new WorkFailure(`the interrupted backup ${head.id} ${wrong}: run this one without --resume`)
   }
 

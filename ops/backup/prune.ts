@@ -56,7 +56,7 @@ export async function planPrune(directory: BackupDirectory, keep: number, nowMs 
   for (const [path, writtenMs] of journals)
     if (!(writtenMs < latestMs))
       throw new WorkFailure(
-        `a backup is running or was interrupted, so nothing was deleted: complete a backup first, or delete ${path} if none runs`
+        `a backup is running or was interrupted, so nothing was deleted: complete a backup first, or empty ${dirname(path)} if none runs`
       )
   const unused = (await directory.segmentHashes()).filter(hash => !needed.has(hash)).map(hash => directory.segmentPath(hash))
   const files = []

@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto'
-import { type FileHandle, mkdir, open, rename, unlink } from 'node:fs/promises'
+import { type FileHandle, mkdir, open, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { type BackupDirectory, directoryMode, fileMode, syncDirectory } from './backup-directory.ts'
+import { type BackupDirectory, directoryMode, fileMode, moveInto } from './backup-directory.ts'
 import {
   encodeEnd,
   encodeEntry,
@@ -51,9 +51,7 @@ export class SegmentWriter {
     const hash = this.#hash.digest('hex')
     const path = this.#directory.segmentPath(hash)
     await mkdir(dirname(path), { recursive: true, mode: directoryMode })
-    // An existing file of this name has the same content.
-    await rename(this.#path, path)
-    await syncDirectory(dirname(path))
+    await moveInto(this.#path, path)
     return { hash, bytes: this.#bytes, entries: this.#entries }
   }
 

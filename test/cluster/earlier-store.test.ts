@@ -57,9 +57,10 @@ await t.test(
   async t => {
     const data = join(temporaryDirectory(t), 'store')
     const earlier = await (await libraryOf(lastRelease)).openStore({ data })
-    const context = await fill(earlier)
-      .then(() => change(earlier))
-      .finally(() => earlier.close())
+    t.teardown(() => earlier.close())
+    await fill(earlier)
+    const context = await change(earlier)
+    await earlier.close()
     await using store = await openStore({ data })
     await check(t, store, context)
   }
