@@ -16,12 +16,18 @@ export interface Era {
 }
 
 /** The counter of this id is twice the era's version, plus 1 if the last write wins. No host has uid 0, so no version has it. */
-export const eraId: VnodeId = 3
+export const eraId: VnodeId = 127
 
 /** The context of a record after a write in this era. */
 export function withEra(context: CausalContext, era: Era | undefined): CausalContext {
   if (era === undefined || (!era.isNamed && counterOf(context.vector, eraId) === 0)) return context
   return withCounter(context, eraId, 2 * era.version + (era.resolver === 'siblings' ? 0 : 1))
+}
+
+/** For a context that may come from another bucket or cluster, whose eras mean nothing here. */
+export function withoutEra(context: CausalContext): CausalContext {
+  const { vector, cloud } = context
+  return counterOf(vector, eraId) === 0 ? context : { vector: vector.filter((_, at) => vector[at - (at % 2)] !== eraId), cloud }
 }
 
 /** Whether the record names an era in which its bucket keeps concurrent values. */

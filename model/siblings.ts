@@ -1,6 +1,8 @@
 import * as contexts from './causal-context.ts'
 import type { BucketProperties } from './bucket-properties.ts'
 import type { CausalContext } from './causal-context.ts'
+import { keepsSiblings } from './era.ts'
+import { isPlainVersion } from './version-family.ts'
 import { type Dot, isSameDot, type Relation, type VnodeId } from './version-vector.ts'
 
 /** One value, with the dot that names it. */
@@ -154,12 +156,14 @@ export function renewed(
 ): Siblings | undefined {
   const { versions } = keptBy(resolver, local)
   if (!versions.some(version => isLive(version, nowMs))) return undefined
-  const copy = resolver === 'last-write-wins' ? { vnode, counter, modifiedMs: stampOfTouch(versions[0]!) } : {}
+  const winner = resolver === 'last-write-wins' ? winnerOf(local) : undefined
+  const renew = (version: Sibling): Sibling =>
+    version === winner
+      ? { ...version, expiresMs, vnode, counter, modifiedMs: stampOfTouch(version) }
+      : { ...version, expiresMs, modifiedMs: version.modifiedMs + 2 * stampStepMs }
   return {
     context: (hasNoGaps ? contexts.withCounter : contexts.withDot)(local.context, vnode, counter),
-    versions: versions.map(version =>
-      isLive(version, nowMs) ? { ...version, expiresMs, modifiedMs: version.modifiedMs + 2 * stampStepMs, ...copy } : version
-    )
+    versions: versions.map(version => (isLive(version, nowMs) ? renew(version) : version)).sort(order)
   }
 }
 
@@ -208,9 +212,25 @@ export function isDeleted(siblings: Siblings, nowMs?: number): boolean {
   return versions.length > 0
 }
 
-/** Keeps only the newest version. The context is unchanged, so a merge replaces the other versions on other replicas too. */
+/**
+ * Keeps only the newest plain version. The context is unchanged, so a merge replaces the others on other replicas too. The caller's
+ * properties may be outdated, so this keeps what another type has written, including a tombstone with a log of mutations.
+ * @see docs/decisions/0047-outdated-properties.md
+ */
 export function resolveLastWriteWins(siblings: Siblings): Siblings {
-  return siblings.versions.length <= 1 ? siblings : { context: siblings.context, versions: [newest(siblings)!] }
+  const winner = siblings.versions.length > 1 ? winnerOf(siblings) : undefined
+  if (winner === undefined) return siblings
+  const versions = siblings.versions.filter(
+    version => version === winner || !isPlainVersion(version) || (version.tombstone && version.value.length > 0)
+  )
+  return versions.length === siblings.versions.length ? siblings : { context: siblings.context, versions }
+}
+
+/** The newest plain version; undefined if there is none, or if the record says that its bucket keeps siblings by now. */
+function winnerOf(siblings: Siblings): Sibling | undefined {
+  const { context, versions } = siblings
+  if (keepsSiblings(context)) return undefined
+  return newest(versions.every(isPlainVersion) ? siblings : { context, versions: versions.filter(isPlainVersion) })
 }
 
 /** Whether merging `b` into `a` leaves `a` unchanged. */

@@ -44,6 +44,8 @@ export interface PutRequest {
   readonly context: CausalContext | undefined
   /** The context may come from a session of the client, not from its caller. It is then no condition. */
   readonly isContextImplied?: boolean | undefined
+  /** The coordinator has made a put a set, because of the bucket's `writes`. It stays a put for a record of a later era. */
+  readonly isSetImplied?: true
   /**
    * `create` succeeds only if the key has no live value. `set` replaces what a quorum knows. `touch` has no value, and changes only
    * the expiry; its reply has no digest if the key has no value.

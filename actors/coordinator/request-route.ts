@@ -192,6 +192,8 @@ function passOn(
   }
   state.figures.forwarded.add()
   const budgetMs = deadlineMs === Number.POSITIVE_INFINITY ? 0 : Math.max(1, deadlineMs - context.now())
-  context.send(state.ring!.coordinatorOf(place.host, partition), { ...request, hops: request.hops + 1 }, budgetMs)
+  // The next host applies the bucket's `writes` by itself.
+  const asked = request.kind === 'put' && request.isSetImplied ? { ...request, mode: 'put' as const } : request
+  context.send(state.ring!.coordinatorOf(place.host, partition), { ...asked, hops: request.hops + 1 }, budgetMs)
   return undefined
 }

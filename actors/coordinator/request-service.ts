@@ -129,7 +129,7 @@ function write(state: CoordinatorState, given: TakenWrite, context: CoordinatorC
 function asSet(taken: TakenWrite): TakenWrite {
   const { request } = taken
   const isBlind = request.kind === 'put' && request.mode === 'put' && (request.context === undefined || request.isContextImplied)
-  return isBlind === true ? { ...taken, request: { ...request, mode: 'set' } } : taken
+  return isBlind === true ? { ...taken, request: { isSetImplied: true, ...request, mode: 'set' } } : taken
 }
 
 function needsRead({ request, route, needs }: TakenWrite, merges: boolean, state: CoordinatorState): boolean {

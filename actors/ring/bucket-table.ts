@@ -140,6 +140,12 @@ export function hasVotes(table: BucketTable): boolean {
   return false
 }
 
+/** Whether the bucket was dropped, or is otherwise known not to be consistent. A host that asks for votes may have missed that. */
+export function takesNoVotes(table: BucketTable, bucket: string): boolean {
+  const entry = entryOf(table, bucket)
+  return entry !== undefined && entry.properties.type !== 'consistent'
+}
+
 /** The bucket's own properties, without those being cleared. */
 export function keptProperties(
   table: BucketTable,

@@ -1,5 +1,6 @@
 import { type CausalContext, counterSeen, covers, emptyContext, join } from '../../model/causal-context.ts'
 import { clearedIn } from '../../model/clearing.ts'
+import { isOfLaterEra, withEra, withoutEra } from '../../model/era.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { writeStandIn } from '../../model/hint.ts'
 import { limits } from '../../model/limits.ts'
@@ -17,6 +18,7 @@ import {
 } from '../../model/siblings.ts'
 import { contextOfBytes, decodeSiblings } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
+import { isPlainVersion } from '../../model/version-family.ts'
 import type { VnodeContext } from './store-resources.ts'
 import type { Resolver, Write } from './vnode-protocol.ts'
 
@@ -32,18 +34,21 @@ export const noSize: KeySize = Object.freeze({ versions: 0, bytes: 0 })
 
 /**
  * Uses the uncompressed size of the values: replicas may store the same value in different forms, but all readers receive the
- * plain one.
+ * plain one. The many parts that a bucket's former type may have left are no concurrent values.
  * @param recordBytes size of the siblings as stored here
  */
 export function sizeOf({ versions }: Siblings, recordBytes: number): KeySize {
-  return { versions: versions.length, bytes: plainRecordLength(versions, recordBytes) }
+  let plain = 0
+  for (const version of versions) if (isPlainVersion(version)) plain++
+  return { versions: plain, bytes: plainRecordLength(versions, recordBytes) }
 }
 
 /** The size that counts against the limits after a write: see `unexpired` of `Write`. */
 export function sizeAfter({ unexpired, modifiedMs }: Write, written: Siblings, recordBytes: number): KeySize {
   const size = sizeOf(written, recordBytes)
   if (unexpired === undefined) return size
-  return { ...size, expired: written.versions.filter(({ expiresMs }) => expiresMs !== 0 && expiresMs <= modifiedMs).length }
+  const counted = written.versions.filter(isPlainVersion)
+  return { ...size, expired: counted.filter(({ expiresMs }) => expiresMs !== 0 && expiresMs <= modifiedMs).length }
 }
 
 /**
@@ -120,21 +125,36 @@ export function withVersion(
   context: VnodeContext
 ): Siblings | Fault {
   const { vnode, counter } = sibling
-  const seen = message.context ?? emptyContext
+  const seen = withoutEra(message.context ?? emptyContext)
   if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) return unknownDots
   if (message.renews !== undefined)
-    return renewed(merge(local, message.renews), sibling, message.resolver, context.wallMs(), hasNoGaps) ?? nothingToRenew
-  const replaced = message.replacesAll === true ? join(local.context, seen) : seen
+    return (
+      renewed(inEra(merge(local, message.renews), message), sibling, message.resolver, context.wallMs(), hasNoGaps) ??
+      nothingToRenew
+    )
+  const isOutdated = message.isSetImplied === true && isOfLaterEra(local.context, message.era)
+  const replaced = message.replacesAll === true && !isOutdated ? join(local.context, seen) : seen
   const add = message.standIn === undefined ? write : writeStandIn
   if (message.clears !== undefined) {
     const { seen: cleared, modifiedMs } = clearedIn(local, message.clears, message.modifiedMs)
     return keptBy(message.resolver, add(local, cleared, { ...sibling, modifiedMs }, hasNoGaps))
   }
   const kept = message.unexpired === undefined ? local : merge(local, message.unexpired)
-  if (message.update === undefined) return keptBy(message.resolver, add(kept, replaced, sibling, hasNoGaps))
+  if (message.update === undefined)
+    return keptBy(message.resolver, add(inEra(kept, message), replaced, afterRemains(sibling, kept), hasNoGaps))
   const { dots } = context.resources
-  const written = applied(local, message.update, { hasNoGaps, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })
-  return 'code' in written ? written : keptBy(message.resolver, written)
+  return applied(local, message.update, { hasNoGaps, next: () => dots.next(), nowMs: context.wallMs(), ...sibling })
+}
+
+function inEra(record: Siblings, { era }: Write): Siblings {
+  const context = withEra(record.context, era)
+  return context === record.context ? record : { context, versions: record.versions }
+}
+
+/** Stamps a value later than what the bucket's former type has left in its record, which would otherwise hide it. */
+function afterRemains(sibling: Sibling, known: Siblings): Sibling {
+  if (sibling.tombstone || known.versions.every(isPlainVersion)) return sibling
+  return { ...sibling, modifiedMs: Math.max(sibling.modifiedMs, Math.floor(newest(known)!.modifiedMs) + 1) }
 }
 
 /** The context for the reply to a write. One that covers a touch must also cover the values that it renewed. */

@@ -3,7 +3,7 @@ import { keyLengthOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { ValueUpdate } from '../../model/mergeable/apply.ts'
 import { entryOf, kindOf, totalOf } from '../../model/mergeable/entry.ts'
-import { shownVersions } from '../../model/mergeable/folded.ts'
+import { mergedValue } from '../../model/mergeable/folded.ts'
 import type { Mutation } from '../../model/mergeable/mutation.ts'
 import { emptySiblings, merge, type Sibling, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblingsOrEmpty, encodeSiblings } from '../../model/siblings-codec.ts'
@@ -46,7 +46,7 @@ function tooLarge(what: string, size: number, limit: number): Fault {
 
 /** The value that a client sees after its change, as JSON. */
 export function valueAfter({ mutation }: ValueUpdate, record: Uint8Array | undefined, nowMs: number): Uint8Array {
-  return shownVersions(decodeSiblingsOrEmpty(record ?? nothing), nowMs)[0]?.value ?? emptyValueOf(mutation)
+  return mergedValue(decodeSiblingsOrEmpty(record ?? nothing), nowMs)[0]?.value ?? emptyValueOf(mutation)
 }
 
 /** The reply to a mutation after which the key has no value. */
@@ -59,5 +59,5 @@ function isInexact(version: Sibling): boolean {
 }
 
 function valueBytes(siblings: Siblings, nowMs: number): number {
-  return shownVersions(siblings, nowMs)[0]?.value.length ?? 0
+  return mergedValue(siblings, nowMs)[0]?.value.length ?? 0
 }

@@ -2,6 +2,7 @@ import type { Ref } from '../../bus/bus.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import type { Clearing } from '../../model/clearing.ts'
+import type { Era } from '../../model/era.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import type { ValueUpdate } from '../../model/mergeable/apply.ts'
@@ -55,6 +56,10 @@ export type VnodeMessage =
       readonly update?: ValueUpdate | undefined
       /** Set by a set: the write also replaces all that this replica holds. */
       readonly replacesAll?: boolean | undefined
+      /** See `PutRequest`. */
+      readonly isSetImplied?: boolean | undefined
+      /** The era of the bucket, as far as the coordinator knows. */
+      readonly era?: Era | undefined
       /** Set by a touch: what a quorum holds. Its values get the new expiry; `value` is empty. */
       readonly renews?: Siblings | undefined
       /**

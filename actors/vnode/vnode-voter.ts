@@ -1,10 +1,11 @@
 import type { Ref } from '../../bus/bus.ts'
-import type { Key } from '../../model/key.ts'
+import { bucketOf, type Key } from '../../model/key.ts'
 import { compareBallots, isIntent, noBallot, roundsId } from '../../model/consistent/ballot.ts'
 import { heldIn, mergeHeld, replacesAll, votesFor } from '../../model/consistent/held.ts'
 import { hasVersion } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import { counterOf } from '../../model/version-vector.ts'
+import { takesNoVotes } from '../ring/bucket-table.ts'
 import { Acknowledgement } from './acknowledgement.ts'
 import { ReplicaSpan } from './replica-span.ts'
 import { noteExpiry, type VnodeContext } from './store-resources.ts'
@@ -43,7 +44,9 @@ export class VnodeVoter {
   }
 
   receive(message: VoteMessage, context: VnodeContext): void {
-    if (context.resources.shared.ring.voting !== message.ring) return context.send<VoteReply>(message.replyTo, abstained)
+    const { voting, news } = context.resources.shared.ring
+    if (voting !== message.ring || (news !== undefined && takesNoVotes(news.table, bucketOf(message.key))))
+      return context.send<VoteReply>(message.replyTo, abstained)
     if (message.kind === 'vote') this.#vote(message, context)
     else this.#confirm(message, context)
   }

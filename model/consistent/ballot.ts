@@ -1,5 +1,6 @@
 import type { Sibling } from '../siblings.ts'
 import { deflatedMark, isDeflated } from '../value-coding.ts'
+import { familyMarks, familyOf } from '../version-family.ts'
 import type { Dot, VnodeId } from '../version-vector.ts'
 
 /**
@@ -23,11 +24,9 @@ export const roundsId: VnodeId = 1
 
 /**
  * Prefix of the content type of a version with a ballot. It is followed by the round in base 36, then `;` for a value or `!` for
- * an intent. The value's own type comes last, abbreviated if it is a common one. Clients' content types are printable, so none
- * starts with this prefix.
+ * an intent. The value's own type comes last, abbreviated if it is a common one.
  */
-const mark = '\x03'
-const markCode = 3
+const mark = familyMarks.ballot
 const valueCode = ';'.charCodeAt(0)
 const shortTypes: ReadonlyMap<string, string> = new Map([
   ['', ''],
@@ -67,8 +66,8 @@ export function intentType(round: number): string {
   return `${mark}${round.toString(36)}!`
 }
 
-export function hasBallot({ contentType }: Pick<Sibling, 'contentType'>): boolean {
-  return contentType.charCodeAt(isDeflated(contentType) ? 1 : 0) === markCode
+export function hasBallot(version: Pick<Sibling, 'contentType'>): boolean {
+  return familyOf(version) === 'ballot'
 }
 
 export function ballotOf(version: Sibling): Ballot {

@@ -7,6 +7,7 @@ import {
   ballotOf,
   balloted,
   compareBallots,
+  hasBallot,
   intentType,
   isIntent,
   noBallot,
@@ -52,7 +53,10 @@ export function heldIn({ versions }: Siblings): Held {
  */
 export function withIntent(own: Siblings, round: number, { vnode, counter }: Dot): Siblings {
   const { value } = heldIn(own)
-  const kept: Siblings = { context: own.context, versions: value === undefined ? [] : [value] }
+  const kept: Siblings = {
+    context: own.context,
+    versions: own.versions.filter(version => version === value || isUnvoted(version))
+  }
   const intent: Sibling = {
     vnode,
     counter,
@@ -84,8 +88,8 @@ export function withValue(known: Siblings, round: number, value: Sibling, hasNoG
 }
 
 /**
- * Merges two records and drops outdated versions. It keeps only the value with the highest ballot, plus the highest intent if
- * that ballot is higher still.
+ * Merges two records and drops outdated versions. Of those with a ballot it keeps only the highest value, plus the highest
+ * intent if that ballot is higher still.
  * @returns one of the arguments itself if the other adds nothing
  */
 export function mergeHeld(a: Siblings, b: Siblings): Siblings {
@@ -93,9 +97,18 @@ export function mergeHeld(a: Siblings, b: Siblings): Siblings {
   if (merged.versions.length < 2) return merged
   const { value, ballot, isOpen } = heldIn(merged)
   const versions = merged.versions.filter(
-    version => version === value || (isOpen && version.vnode === ballot.vnode && version.counter === ballot.counter)
+    version =>
+      version === value || isUnvoted(version) || (isOpen && version.vnode === ballot.vnode && version.counter === ballot.counter)
   )
   return versions.length === merged.versions.length ? merged : { context: merged.context, versions }
+}
+
+/**
+ * Whether a value was written without a vote. Only a write that a majority has promised may replace it, since this host may have
+ * missed that the bucket was dropped.
+ */
+function isUnvoted(version: Sibling): boolean {
+  return !version.tombstone && !hasBallot(version)
 }
 
 /**

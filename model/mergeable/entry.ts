@@ -3,6 +3,7 @@ import { MalformedBytes } from '../dot-codec.ts'
 import type { AppliedIds } from './applied-ids.ts'
 import { decodeLog, encodeLog, joinedLog, type MutationLog } from './mutation-log.ts'
 import { MalformedValue, plainType, plainVersion } from '../value-coding.ts'
+import { familyMarks, familyOf } from '../version-family.ts'
 
 /**
  * One part of a mergeable value. Each part is a version of the key with a dot of its own. Replicas merge the parts like any
@@ -62,11 +63,8 @@ export function totalEntry(field: string | undefined, { sum, ids, since, undone 
   return { kind: 'total', field, content: since === 0 && Object.keys(ids).length === 0 ? sum : [sum, ids, since, ...undone] }
 }
 
-/**
- * Prefix of the content type of an entry; a letter for its kind follows. Clients' content types are printable, so none starts
- * with it.
- */
-const mark = '\x02'
+/** Prefix of the content type of an entry; a letter for its kind follows. */
+const mark = familyMarks.entry
 const letters: Readonly<Record<EntryKind, string>> = Object.freeze({
   total: 't',
   element: 'e',
@@ -167,6 +165,6 @@ function areIds(value: unknown): value is AppliedIds {
 }
 
 /** Whether the version is part of a mergeable value. A long one may be compressed. */
-export function isEntry({ contentType }: Pick<Sibling, 'contentType'>): boolean {
-  return contentType.charCodeAt(0) === 2 || (contentType.charCodeAt(0) === 1 && contentType.charCodeAt(1) === 2)
+export function isEntry(version: Pick<Sibling, 'contentType'>): boolean {
+  return familyOf(version) === 'entry'
 }

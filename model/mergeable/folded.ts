@@ -2,6 +2,7 @@ import { hasBallot } from '../consistent/ballot.ts'
 import { heldIn } from '../consistent/held.ts'
 import { shownRecord } from '../consistent/shown-value.ts'
 import { live, type Sibling, type Siblings } from '../siblings.ts'
+import { isPlainVersion } from '../version-family.ts'
 import { countedTwice } from './applied-ids.ts'
 import { isEntry, isValue, kindOf, logIfRepeated, type Part, partsOf, totalOf } from './entry.ts'
 import { withoutRepeats } from './repeats.ts'
@@ -11,18 +12,29 @@ const never = Number.POSITIVE_INFINITY
 
 /**
  * The versions that a reader sees. The parts of a mergeable value are combined into a single JSON value; plain values stay as
- * they are.
+ * they are. If a bucket's former type has left a value beside the present one, the later of them is shown.
  * @param siblings as stored, in the order of their dots
  * @param nowMs milliseconds since 1970; values that have expired by then are hidden
  * @throws {MalformedValue} if a part cannot be read
  */
 export function shownVersions(siblings: Siblings, nowMs: number): readonly Sibling[] {
   const { versions } = siblings
-  if (!versions.some(isEntry)) return live(versions.some(hasBallot) ? shownRecord(heldIn(siblings).value) : siblings, nowMs)
+  if (versions.every(isPlainVersion)) return live(siblings, nowMs)
+  const decided = shownRecord(heldIn({ ...siblings, versions: versions.filter(hasBallot) }).value)
+  // A mutation may follow another version within its millisecond, so it wins a tie.
+  const families = [mergedValue(siblings, nowMs), live(decided, nowMs), live(siblings, nowMs).filter(isPlainVersion)]
+  return families.reduce((a, b) => (lastWriteOf(b) > lastWriteOf(a) ? b : a))
+}
+
+function lastWriteOf(versions: readonly Sibling[]): number {
+  return Math.floor(Math.max(...versions.map(({ modifiedMs }) => modifiedMs)))
+}
+
+/** The mergeable value of a record as one version; none if it has expired or was deleted. @throws {MalformedValue} */
+export function mergedValue({ versions }: Siblings, nowMs: number): readonly Sibling[] {
   const parts = versions.filter(isEntry)
   const expiresMs = expiryOf(parts)
-  // The bucket may have got another type since the value expired.
-  if (expiresMs <= nowMs) return shownVersions({ ...siblings, versions: versions.filter(version => !isEntry(version)) }, nowMs)
+  if (expiresMs <= nowMs) return []
   const whole = folded(versions)
   if (whole === undefined) return []
   const newest = parts.reduce((a, b) => (b.modifiedMs >= a.modifiedMs ? b : a))
@@ -33,8 +45,9 @@ export function shownVersions(siblings: Siblings, nowMs: number): readonly Sibli
 
 /** Whether a reader sees a value at this time. Cheaper than `shownVersions`, because it rarely reads any content. */
 export function hasValue({ versions }: Siblings, nowMs: number): boolean {
-  if (versions.some(isEntry) && versions.some(({ tombstone }) => tombstone) && folded(versions) === undefined) return false
-  return expiryTimes(versions).some((expiresMs, at) => expiresMs > nowMs && !versions[at]!.tombstone)
+  const hasOnlyNotes = versions.some(isEntry) && versions.some(({ tombstone }) => tombstone) && folded(versions) === undefined
+  const values = hasOnlyNotes ? versions.filter(version => !isEntry(version)) : versions
+  return expiryTimes(values).some((expiresMs, at) => expiresMs > nowMs && !values[at]!.tombstone)
 }
 
 /**

@@ -133,7 +133,8 @@ export class BucketAdmin {
       properties: { ...properties, ...home },
       ...(cleared.length === 0 ? {} : { cleared })
     })
-    if ((properties.type ?? properties.writes) !== undefined) await this.#waitUntilKnown(bucket, properties, hostsOfAll(view))
+    if ((properties.type ?? properties.writes ?? properties.resolver) !== undefined)
+      await this.#waitUntilKnown(bucket, properties, hostsOfAll(view))
     return this.#shownAfter(bucket, hostsOfAll(view))
   }
 
@@ -160,10 +161,15 @@ export class BucketAdmin {
   }
 
   /**
-   * Waits until all hosts that answer know `type` and `writes`. Otherwise they would refuse the first operations, or make siblings.
+   * Waits until all hosts that answer know `type`, `writes` and `resolver`. Otherwise they would refuse the first operations, or
+   * treat concurrent values in the former way.
    * @throws {StoreError} a host has not confirmed that the bucket is consistent
    */
-  async #waitUntilKnown(bucket: string, { type, writes }: Partial<BucketProperties>, hosts: readonly HostView[]): Promise<void> {
+  async #waitUntilKnown(
+    bucket: string,
+    { type, writes, resolver }: Partial<BucketProperties>,
+    hosts: readonly HostView[]
+  ): Promise<void> {
     const untilMs = this.#core.now() + spreadMsMax
     const unconfirmed = new Set(hosts)
     const isConsistent = type === 'consistent'
@@ -171,8 +177,12 @@ export class BucketAdmin {
       if (isConsistent) return isKnownToAll(this.#core, host, bucket)
       const keeper = ringKeeperOf(threadAddressOf(host.name, 'system')) as Ref<never>
       const { table, defaults } = await this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, spreadMsMax)
-      const known = propertiesOf(table, bucket, defaults)
-      return known.type === (type ?? known.type) && known.writes === (writes ?? known.writes)
+      const known = { ...defaults, ...entryOf(table, bucket)?.properties }
+      return (
+        known.type === (type ?? known.type) &&
+        known.writes === (writes ?? known.writes) &&
+        known.resolver === (resolver ?? known.resolver)
+      )
     }
     const waitFor = async (host: HostView): Promise<void> => {
       while (this.#core.now() < untilMs) {

@@ -1,4 +1,5 @@
 import { type CausalContext, emptyContext, join } from '../../../model/causal-context.ts'
+import { isOfLaterEra } from '../../../model/era.ts'
 import { type Fault, fault, isFault } from '../../../model/fault.ts'
 import { logOfDeleted } from '../../../model/mergeable/apply.ts'
 import { isMergeable } from '../../../model/mergeable/bucket-type.ts'
@@ -61,7 +62,7 @@ export function writeAfterRead(
     const isTouch = request.kind === 'put' && request.mode === 'touch'
     const deletesNothing = request.kind === 'delete' && request.context === undefined && known === emptySiblings
     if (isTouch ? !exists : deletesNothing) return answerUnchanged(state, taken, found, context)
-    const seen = seenBy(request, known.context)
+    const seen = seenBy(taken, known.context)
     return {
       seen,
       log: request.kind === 'delete' ? logOfDeleted(known, seen) : undefined,
@@ -83,8 +84,10 @@ function keptExpiry(request: WriteRequest, { known, wallMs }: Finding): number |
 }
 
 /** What a write replaces. @param known the context of a quorum */
-function seenBy(request: WriteRequest, known: CausalContext): CausalContext {
-  if (request.kind === 'put' && request.mode === 'set') return join(known, request.context ?? emptyContext)
+function seenBy({ request, route }: TakenWrite, known: CausalContext): CausalContext {
+  const isSet =
+    request.kind === 'put' && request.mode === 'set' && !(request.isSetImplied && isOfLaterEra(known, route.properties.era))
+  if (isSet) return join(known, request.context ?? emptyContext)
   return request.context ?? (request.kind === 'delete' || isConditional(request) ? known : emptyContext)
 }
 
@@ -96,7 +99,7 @@ function seenBy(request: WriteRequest, known: CausalContext): CausalContext {
 export const setBasis: WriteBasis = Object.freeze<WriteBasis>({
   contested(state, taken, written, context) {
     state.figures.setsRepeated.add()
-    readFirst(state, taken, context, ({ known }) => ({ seen: join(known.context, written) }), true)
+    readFirst(state, taken, context, ({ known }) => ({ seen: join(seenBy(taken, known.context), written) }), true)
   }
 })
 

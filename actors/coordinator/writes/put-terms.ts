@@ -73,7 +73,7 @@ export function writeOf(
   context: CoordinatorContext
 ): VnodeMessage {
   const { request, route } = taken
-  const { compression, resolver } = route.properties
+  const { compression, resolver, era } = route.properties
   const tombstone = request.kind === 'delete'
   const stored =
     tombstone || renews !== undefined
@@ -91,6 +91,8 @@ export function writeOf(
     condition,
     update,
     replacesAll: !tombstone && request.mode === 'set',
+    isSetImplied: !tombstone && request.isSetImplied,
+    era,
     renews,
     unexpired,
     modifiedMs: Math.max(context.wallMs(), (after?.newerMs ?? -1) + 1),

@@ -1,0 +1,66 @@
+import t from 'tap'
+import { emptyContext } from '../../model/causal-context.ts'
+import { balloted, intentType } from '../../model/consistent/ballot.ts'
+import { keepsSiblings, withEra, withoutEra } from '../../model/era.ts'
+import { storedEntry } from '../../model/mergeable/entry.ts'
+import { hasValue, shownVersions } from '../../model/mergeable/folded.ts'
+import { emptySiblings, keptBy, renewed, type Sibling, write } from '../../model/siblings.ts'
+import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
+import { isPlainVersion } from '../../model/version-family.ts'
+import fc from '../properties.ts'
+
+const nowMs = 100
+const plain = { value: Buffer.from('plain'), contentType: '', tombstone: false }
+const deleted = { value: Buffer.alloc(0), tombstone: true }
+const content = fc.constantFrom<Partial<Sibling>>(
+  plain,
+  deleted,
+  { contentType: balloted(2, '') },
+  { ...deleted, contentType: balloted(3, '') },
+  { ...deleted, contentType: intentType(4) },
+  storedEntry({ kind: 'element', field: undefined, content: 'a' }),
+  storedEntry({ kind: 'total', field: 'f', content: 1 }),
+  storedEntry({ kind: 'ids', field: undefined, content: {} })
+)
+/** Concurrent versions of any families, some of which have expired. */
+const record = fc
+  .array(fc.tuple(content, fc.nat(9), fc.constantFrom(0, 50, 500)), { maxLength: 6 })
+  .map(list =>
+    list.map(([own, modifiedMs, expiresMs], at) => ({ ...plain, ...own, vnode: 20 + at, counter: 1, modifiedMs, expiresMs }))
+  )
+  .map(versions => versions.reduce((known, version) => write(known, emptyContext, version), emptySiblings))
+
+t.test('families: any remains, then a plain put → the key exists, and the put is shown', async () => {
+  const later = { ...plain, vnode: 10, counter: 1, modifiedMs: 10, expiresMs: 0 }
+  fc.assert(
+    fc.property(record, remains => {
+      const written = write(remains, emptyContext, later)
+      return hasValue(written, nowMs) && shownVersions(written, nowMs).includes(later)
+    })
+  )
+})
+
+t.test('families: any record is resolved or touched by last-write-wins → all entries and ballots stay', async () => {
+  const typedIn = (versions: readonly Sibling[]): number => versions.filter(version => !isPlainVersion(version)).length
+  fc.assert(
+    fc.property(record, before => {
+      const kept = keptBy('last-write-wins', before)
+      const touched = renewed(before, { vnode: 10, counter: 1, expiresMs: 900 }, 'last-write-wins', nowMs) ?? kept
+      return [kept, decodeSiblings(encodeSiblings(touched))].every(
+        ({ versions }) => typedIn(versions) === typedIn(before.versions) && versions.length <= typedIn(versions) + 1
+      )
+    })
+  )
+})
+
+t.test('eras: a record names one that keeps siblings → only a later one ends that; other records name none', async t => {
+  const lastWins = (version: number) => ({ version, resolver: 'last-write-wins', isNamed: false }) as const
+  const seen = { vector: [20, 3], cloud: [] }
+  const named = withEra(seen, { version: 5, resolver: 'siblings', isNamed: true })
+  t.same(
+    [undefined, lastWins(4), lastWins(6)].map(era => keepsSiblings(withEra(named, era))),
+    [true, true, false]
+  )
+  t.equal(withEra(seen, lastWins(6)), seen)
+  t.same(withoutEra(named), seen)
+})
