@@ -1,6 +1,6 @@
 import type { CoordinatorMessage, HintsListed } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { BucketEntry } from '../../actors/ring/bucket-entry.ts'
-import { bucketsWithProperties, keyClassesOf, propertiesOf } from '../../actors/ring/bucket-table.ts'
+import { bucketsWithProperties, chosenProperties, keyClassesOf, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type HostView, isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import { classesHash, classesIn } from '../../actors/ring/key-classes.ts'
@@ -79,15 +79,17 @@ export async function beginCut(core: StoreCore, described: RingKeeperReply): Pro
     partitions: view.partitions,
     replicas: view.replicas,
     hosts: view.hosts.map(({ name, uid }) => ({ name, uid })),
-    buckets: Object.fromEntries(bucketsWithProperties(table).map(bucket => [bucket, ownPropertiesOf(table[bucket]!)])),
+    buckets: Object.fromEntries(bucketsWithProperties(table).map(bucket => [bucket, ownPropertiesOf(table[bucket]!, described)])),
     unread_max: leastW(described) - 1,
     silent: view.hosts.filter((_, index) => kept[index] === undefined).map(({ name }) => name),
     hints
   }
 }
 
-/** Earlier releases kept the n that a bucket had before it became consistent. */
-function ownPropertiesOf({ properties }: BucketEntry): Partial<BucketProperties> {
+/** Earlier releases kept the n that a bucket had before it became consistent. Merged changes may have left a quorum above n. */
+function ownPropertiesOf(entry: BucketEntry, { defaults }: RingKeeperReply): Partial<BucketProperties> {
+  const properties = { ...entry.properties }
+  for (const name of ['r', 'w'] as const) if (name in properties) properties[name] = chosenProperties(entry, defaults)[name]
   const { n: _, ...others } = properties
   return properties.type === 'consistent' ? others : properties
 }

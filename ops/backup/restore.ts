@@ -7,9 +7,11 @@ import { encodeFrame } from '../../actors/vnode/record-frame.ts'
 import type { OfferOutcome } from '../../actors/vnode/vnode-protocol.ts'
 import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
+import { isOfLaterEra, withoutEra } from '../../model/era.ts'
 import { fault } from '../../model/fault.ts'
 import { bucketOf, partitionOf, positionOf } from '../../model/key.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
+import { encodeSiblings } from '../../model/siblings-codec.ts'
 import { uidOf } from '../../model/version-vector.ts'
 import { wireOfAll, wireOfCalm, wireOfRecovery } from '../../model/wire-version.ts'
 import { answered } from '../host-questions.ts'
@@ -43,12 +45,13 @@ const asksAtOnce = 4_096
 export async function restoreRecords(
   core: StoreCore,
   described: RingKeeperReply,
-  records: readonly RestoreRecord[],
+  given: readonly RestoreRecord[],
   terms: RestoreTerms
 ): Promise<readonly RestoredRecord[]> {
   const { view, table, defaults } = described
   checkTerms(described, terms)
   const { isDry, isForeign, isMirror } = terms
+  const records = given.map(record => withoutUnknownEra(record, described, isForeign))
   if (isForeign && !isMirror) for (const record of records) checkForeign(view, record)
   const mayMerge = (record: RestoreRecord): boolean => {
     const { type } = propertiesOf(table, bucketOf(record.key), defaults)
@@ -66,6 +69,14 @@ export async function restoreRecords(
       : mergeRecord(core, owners, record, terms)
   }
   return Promise.all(records.map(async record => framed.get(record) ?? restoreRecord(record).catch(failureOf)))
+}
+
+/** An era that this cluster has not had would keep last-write-wins from applying to the key. */
+function withoutUnknownEra(record: RestoreRecord, { table, defaults }: RingKeeperReply, isForeign: boolean): RestoreRecord {
+  const era = isForeign ? undefined : propertiesOf(table, bucketOf(record.key), defaults).era
+  if (!isOfLaterEra(record.siblings.context, era)) return record
+  const siblings = { ...record.siblings, context: withoutEra(record.siblings.context) }
+  return { ...record, siblings, bytes: encodeSiblings(siblings) }
 }
 
 function checkTerms({ view, table, defaults }: RingKeeperReply, terms: RestoreTerms): void {

@@ -112,7 +112,9 @@ export class BucketAdmin {
     const all = { ...defaults, ...own, n: chosenProperties({ properties: own }, defaults).n }
     // A smaller n may make the stored r or w impossible to meet. The caller then has to lower them in the same request.
     for (const name of ['r', 'w'] as const) {
-      if (all[name] > all.n) throw badRequest(`bucket property ${name} is ${all[name]}, more than n (${all.n}): set it as well`)
+      const isTouched = all.n !== before.n || name in properties || cleared.includes(name)
+      if (isTouched && all[name] > all.n)
+        throw badRequest(`bucket property ${name} is ${all[name]}, more than n (${all.n}): set it as well`)
     }
     if (properties.merge !== undefined && (all.resolver !== 'siblings' || (all.type ?? 'plain') !== 'plain'))
       throw badRequest('the bucket has no concurrent values to merge: set resolver=siblings and type=plain, or leave merge out')

@@ -78,9 +78,11 @@ export function withoutHome<P extends Partial<BucketProperties>>(properties: P):
 
 /**
  * The properties that can be given to a new bucket. A consistent one may have kept others from before it became so, and the
- * cluster chooses its home by itself.
+ * cluster chooses its home by itself. A merge function may be left in a bucket that has no siblings.
  */
-export function settableProperties(properties: Partial<BucketProperties>, replicas: number): Partial<BucketProperties> {
+export function settableProperties(stored: Partial<BucketProperties>, replicas: number): Partial<BucketProperties> {
+  const { merge: _merge, ...unmerged } = stored
+  const properties = stored.resolver === 'last-write-wins' || (stored.type ?? 'plain') !== 'plain' ? unmerged : stored
   if (properties.type !== 'consistent') return properties
   const { home: _, n: _n, resolver: _resolver, durability: _durability, r = 0, w = 0, ...others } = properties
   const fits = (needed: number): boolean => needed >= quorumOf(replicas) && needed <= replicas

@@ -2,9 +2,10 @@ import t, { type Test } from 'tap'
 import type { Envelope } from '../../bus/bus.ts'
 import { MemoryBus } from '../../bus/memory-thread.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
-import { type Key, keyOfText } from '../../model/key.ts'
+import { type Key, keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
 import { decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
+import { backupDirectory, BackupOperator } from './backup-rig.ts'
 import { servingCluster } from './serving-cluster.ts'
 
 type Properties = Partial<BucketProperties>
@@ -22,7 +23,13 @@ function loseTablesForH3(t: Test): void {
 }
 
 function rig(t: Test, first: Properties, isRepairing = false) {
-  const { cluster, client } = servingCluster({ seed: 1, hosts: 3, partitions: 8, isRepairing })
+  const { cluster, client } = servingCluster({
+    seed: 1,
+    hosts: 3,
+    partitions: 8,
+    isRepairing,
+    floors: { roundMs: 1_000, pauseMsMax: 10_000 }
+  })
   const run = (ms: number): void => cluster.simulation.run(cluster.clock.now() + ms)
   const shown = (host: string, of: Key = key): string[] | undefined => {
     const reply = client.get(host, of, all)
@@ -139,4 +146,33 @@ t.test('a bucket is plain, and keys hold remains of each type, from a clock that
     }
   }
   t.same(cluster.crashes, [])
+})
+
+t.test('a record names an era, and is deleted → its tombstone is purged', async t => {
+  const { cluster, client } = rig(t, lastWins, true)
+  client.setBucket('b', { resolver: 'siblings' })
+  t.equal(client.put('h1', key, 'a', undefined, all)?.kind, 'written')
+  client.delete('h1', key)
+  const isGone = () => cluster.machines.every(({ disk }) => disk.pairs(partitionOf(positionOf(key), 8))?.has(key) !== true)
+  t.ok(cluster.simulation.runUntil(isGone, 400_000, 1_000))
+})
+
+t.test('a backup has eras, and merged properties that do not fit → another cluster takes both, and can use its own', async t => {
+  const { cluster, client, run } = rig(t, lastWins)
+  cluster.host('h1').skew(3_600_000)
+  client.setBucket('b', { resolver: 'siblings' })
+  cluster.host('h1').skew(0)
+  client.put('h1', key, 'a')
+  client.setBucket('merged', { r: 5, merge: 'union', ...lastWins })
+  const [directory, operator] = [backupDirectory(t), new BackupOperator(cluster)]
+  await operator.setBucket('merged', { ttl: 60 })
+  run(1_000)
+  const cut = await operator.backUp(directory)
+
+  const other = servingCluster({ seed: 2, hosts: 3, partitions: 8, uidFirst: 5_000 })
+  t.match(await new BackupOperator(other.cluster).restore(directory, cut), { failed: 0, new: 1 })
+  other.client.setBucket('b', lastWins)
+  t.same(other.cluster.machine('h1').saved?.table['merged']?.properties, { r: 3, ttl: 60, ...lastWins })
+  other.client.put('h1', key, 'b')
+  t.same(other.client.values('h2', key, all), ['b'])
 })
