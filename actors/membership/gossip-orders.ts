@@ -268,7 +268,10 @@ function whyNotRemoved(state: GossipState, dc: string, context: GossipContext): 
     return fault('unavailable', `${self.name} does not know the other hosts yet: try again`)
   if (dc === state.dc)
     return fault('bad_request', `${self.name} is in datacenter ${dc} itself: send the request to a host of another datacenter`)
-  if (self.standing !== 'up')
+  // If all hosts here were put back or lost their disks, none of them can be up while it waits for the lost datacenter.
+  const own = ringRowsOf(state)
+  const isStranded = own.every(row => row.state !== 'up') && own.some(row => row.name === self.name && row.standing !== 'joining' && row !== self)
+  if (self.standing !== 'up' && !isStranded)
     return fault('bad_request', `${self.name} is ${self.standing}: send the request to a host that is up`)
   const others = otherDatacenters(members, state.dc)
   if (!others.includes(dc)) {
@@ -280,7 +283,7 @@ function whyNotRemoved(state: GossipState, dc: string, context: GossipContext): 
     const detail = `${alive.name} of datacenter ${dc} is ${alive.state}: stop all its hosts first`
     return fault('bad_request', detail)
   }
-  for (const stays of [state.dc, ...others.filter(other => other !== dc)]) {
+  for (const stays of [...(isStranded ? [] : [state.dc]), ...others.filter(other => other !== dc)]) {
     const rows = membersIn(members, stays)
     const kept = planIn(rows)
     if (kept !== undefined) {

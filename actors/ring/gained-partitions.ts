@@ -16,13 +16,14 @@ import { hostsOfAll, type HostView, isReachable, preferenceOf, type RingView } f
 export function sourcesOf(view: RingView, partition: number, gainer: number, n: number): readonly HostView[] {
   const present = preferenceOf(view.owners, partition, n)
   const future = preferenceOf(view.future, partition, n)
-  if (!future.includes(gainer) || present.includes(gainer)) return []
+  // If the list shrinks, so does its quorum. The owners that stay then fetch from each other.
+  if (!future.includes(gainer) || (present.includes(gainer) && future.length >= present.length)) return []
   const hostsOf = (indices: readonly number[]) => indices.flatMap(index => view.hosts[index] ?? [])
   const displaced = hostsOf(present.filter(index => !future.includes(index)))
   const areSound = displaced.length > 0 && !displaced.some(isLost)
   if (areSound) return displaced
-  const sound = hostsOf(present).filter(host => !isLost(host))
-  if (present.length - sound.length < quorumOf(present.length)) return sound
+  const sound = hostsOf(present.filter(index => index !== gainer)).filter(host => !isLost(host))
+  if (hostsOf(present).filter(isLost).length < quorumOf(present.length)) return sound
   const uids = hostsOf(present).map(({ successor }) => successor)
   const successors = view.hosts.filter(({ uid }, index) => index !== gainer && uids.includes(uid))
   // Both sides of a transfer have to agree on what they compare.
@@ -45,6 +46,8 @@ export function isLostSource(view: RingView, uid: number): boolean {
 
 /** For the host that founds the ring of its datacenter: whether every partition can be fetched from another datacenter now. */
 export function hasSources(view: RingView): boolean {
+  // If no other datacenter has data, there is nothing to wait for.
+  if ((view.others ?? []).every(({ owners }) => owners.every(list => list.length === 0))) return true
   return view.owners.every((owners, partition) => owners.length > 0 || ownersInOthers(view, partition, view.replicas).length > 0)
 }
 

@@ -19,9 +19,9 @@ export class LostHostsRig {
   readonly client: SimulatedClient
   readonly #operator: Operator
 
-  constructor(seed: number, hosts: number, { hasVotes = true, isRepairing = false } = {}) {
+  constructor(seed: number, hosts: number, { hasVotes = true, isRepairing = false, datacenters = 1 } = {}) {
     const work = isRepairing ? { isRepairing } : { workBehaviours: { handoff: handoffAgent } }
-    const { cluster, client } = servingCluster({ seed, hosts, partitions, threads: 1, ...work })
+    const { cluster, client } = servingCluster({ seed, hosts, datacenters, partitions, threads: 1, ...work })
     this.cluster = cluster
     this.client = client
     this.#operator = new Operator(cluster)
@@ -79,6 +79,11 @@ export class LostHostsRig {
     const reply = this.#operator.ask(host, replyTo => ({ kind: 'remove', name, order, acceptsLoss, replyTo }))
     if (reply?.kind === 'change-told') return [reply.stands, ...reply.waitsFor, reply.warning ?? []].flat().join('; ')
     return reply?.kind === 'refused' ? reply.fault.detail : 'no answer'
+  }
+
+  /** @returns '' if it was done, otherwise why it was refused */
+  removeDatacenter(host: string, dc: string): string {
+    return this.#operator.say(host, replyTo => ({ kind: 'remove-datacenter', dc, replyTo }))
   }
 
   /** Removes a host, with a confirmation only if the refusal asks for it. */

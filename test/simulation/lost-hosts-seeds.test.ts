@@ -3,8 +3,8 @@ import { partitionOf, positionOf } from '../../model/key.ts'
 import { downMs, keys, LostHostsRig, partitions } from './lost-hosts-rig.ts'
 
 const firstSeed = Number(process.env['CARILLON_SIMULATION_FIRST_SEED'] ?? 1)
-const seeds = Number(process.env['CARILLON_SIMULATION_SEEDS'] ?? 10)
-const acts = ['kill', 'kill', 'start', 'wipe', 'put back', 'put back', 'join', 'leave', 'replace', 'weight', 'remove'] as const
+const seeds = Number(process.env['CARILLON_SIMULATION_SEEDS'] ?? 8)
+const acts = ['kill', 'kill', 'start', 'wipe', 'put back', 'put back', 'join', 'leave', 'replace', 'weight', 'remove', 'copy'] as const
 
 /** Draws losses and orders, often before the cluster has dealt with the one before. @returns what it did */
 function harm(rig: LostHostsRig): string[] {
@@ -15,11 +15,12 @@ function harm(rig: LostHostsRig): string[] {
   // This host may be put back, but keeps a disk and its place.
   const survivor = pick(rig.running)
   rig.run(11_000)
-  return Array.from({ length: 7 }, () => {
+  return Array.from({ length: 12 }, () => {
     const [act, host, asked] = [pick(acts), pick(cluster.present).name, pick(rig.running)]
     if (act === 'put back') rig.putBack(host, copies.get(host))
     else if (act === 'join') rig.commit(asked, { kind: act, host: rig.newcomer() })
     else if (act === 'weight') rig.commit(asked, { kind: act, host, weight: 2 })
+    else if (act === 'copy') for (const name of rig.running) copies.set(name, cluster.backUp(name))
     else if (act === 'start') cluster.start(host)
     else if (host === survivor) return ''
     else if (act === 'kill') cluster.kill(host, true)
