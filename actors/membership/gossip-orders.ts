@@ -270,7 +270,8 @@ function whyNotRemoved(state: GossipState, dc: string, context: GossipContext): 
     return fault('bad_request', `${self.name} is in datacenter ${dc} itself: send the request to a host of another datacenter`)
   // If all hosts here were put back or lost their disks, none of them can be up while it waits for the lost datacenter.
   const own = ringRowsOf(state)
-  const isStranded = own.every(row => row.state !== 'up') && own.some(row => row.name === self.name && row.standing !== 'joining' && row !== self)
+  const isStranded =
+    own.every(row => row.state !== 'up') && own.some(row => row.name === self.name && row.standing !== 'joining' && row !== self)
   if (self.standing !== 'up' && !isStranded)
     return fault('bad_request', `${self.name} is ${self.standing}: send the request to a host that is up`)
   const others = otherDatacenters(members, state.dc)

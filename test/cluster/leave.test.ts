@@ -20,6 +20,7 @@ t.test('five hosts', async t => {
     t => leaves(t, cluster)
   )
   await t.test('D4: another one is down for good → it is removed, and each write is on the other three', t => removed(t, cluster))
+  await t.test('two of the last three are gone → with a confirmation, the third serves all keys alone', t => shrunk(t, cluster))
 })
 
 async function leaves(t: Test, cluster: DevCluster): Promise<void> {
@@ -101,15 +102,7 @@ async function removed(t: Test, cluster: DevCluster): Promise<void> {
   const keys = Array.from({ length: pairs }, (_, index) => `k${index}`)
   for (let from = 0; from < pairs; from += 100)
     await Promise.all(keys.slice(from, from + 100).map((key, at) => bucket.put(key, from + at, { timeoutMs: 20_000 })))
-  await cluster.stopHosts([second!.name])
-  await until(
-    'it is down',
-    async () => {
-      const { hosts } = await ask<Cluster>(first!.httpPort, '/api/v1/cluster')
-      return hosts.some(({ name, state }) => name === second!.name && state === 'down')
-    },
-    60_000
-  )
+  await lose(cluster, [second!.name])
   const command = new CarillonProcess(t, ['remove', second!.name, '--wait', '--within', '100', '--json', '--servers', servers])
   t.equal((await command.ended).status, 0, command.err)
   t.same(JSON.parse(command.out), { host: second!.name, stands: 'removed', waits_for: [] })
@@ -123,4 +116,27 @@ async function removed(t: Test, cluster: DevCluster): Promise<void> {
   const more = new CarillonProcess(t, ['leave', 'host-3', '--now', '--servers', servers])
   t.equal((await more.ended).status, 1)
   t.match(more.err, /without host-3 only 2 hosts would remain, but buckets need 3 replicas/)
+}
+
+async function lose(cluster: DevCluster, names: readonly string[]): Promise<void> {
+  await cluster.stopHosts(names)
+  const areDown = async (): Promise<boolean> => {
+    const { hosts } = await ask<Cluster>(cluster.hosts[0]!.httpPort, '/api/v1/cluster')
+    return names.every(lost => hosts.some(({ name, state }) => name === lost && state === 'down'))
+  }
+  await until('they are down', areDown, 60_000)
+}
+
+async function shrunk(t: Test, cluster: DevCluster): Promise<void> {
+  const { httpPort } = cluster.hosts[0]!
+  await lose(cluster, ['host-3', 'host-4'])
+  const remove = (query: string) => fetch(`http://127.0.0.1:${httpPort}/api/v1/hosts/host-3/removal${query}`, { method: 'POST' })
+  t.match(await (await remove('')).text(), 'run carillon remove host-3 --accept-loss')
+  t.match(await (await remove('?accept_loss=true')).json(), { stands: 'removing', warning: /on host-3, host-4/ })
+  const command = new CarillonProcess(t, ['remove', 'host-4', '--accept-loss', '--wait', '--servers', cluster.servers[0]!])
+  t.equal((await command.ended).status, 0, command.err)
+  t.match(command.out, /^warning: .*host-4 was removed from the cluster/s)
+  const read = (index: number) => ask<number>(httpPort, `/api/v1/buckets/remove/keys/k${index}`)
+  await until('it serves', async () => (await read(0)) === 0, 10_000)
+  for (let index = 1; index < pairs; index++) t.equal(await read(index), index)
 }

@@ -4,7 +4,20 @@ import { downMs, keys, LostHostsRig, partitions } from './lost-hosts-rig.ts'
 
 const firstSeed = Number(process.env['CARILLON_SIMULATION_FIRST_SEED'] ?? 1)
 const seeds = Number(process.env['CARILLON_SIMULATION_SEEDS'] ?? 8)
-const acts = ['kill', 'kill', 'start', 'wipe', 'put back', 'put back', 'join', 'leave', 'replace', 'weight', 'remove', 'copy'] as const
+const acts = [
+  'kill',
+  'kill',
+  'start',
+  'wipe',
+  'put back',
+  'put back',
+  'join',
+  'leave',
+  'replace',
+  'weight',
+  'remove',
+  'copy'
+] as const
 
 /** Draws losses and orders, often before the cluster has dealt with the one before. @returns what it did */
 function harm(rig: LostHostsRig): string[] {
@@ -41,7 +54,8 @@ for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
       const rig = new LostHostsRig(seed, 3 + (seed % 3), { hasVotes: seed % 2 === 0, isRepairing: true })
       const history = harm(rig)
       rig.run(downMs)
-      const disks = rig.running.map(name => rig.cluster.machine(name).disk)
+      const hasPlace = (host: string) => !rig.members(host).some(({ name, standing }) => name === host && standing === 'drained')
+      const disks = rig.running.filter(hasPlace).map(name => rig.cluster.machine(name).disk)
       const left = keys.filter(key => disks.some(disk => disk.pairs(partitionOf(positionOf(key), partitions))?.has(key)))
       let isSettled = false
       for (let round = 0; round < 5 && !isSettled; round++) {

@@ -3,7 +3,7 @@ import type { SwimMessage } from '../../../actors/membership/gossip-protocol.ts'
 import { wireCodecs } from '../../../actors/wire.ts'
 import type { Message } from '../../../bus/bus.ts'
 import { codecRegistry, MalformedFrame, Reader, Writer } from '../../../bus/codec.ts'
-import { hostStates, type Member, type Standing } from '../../../model/membership.ts'
+import { deathOrders, hostStates, type Member, type Standing } from '../../../model/membership.ts'
 import fc from '../../properties.ts'
 
 const codec = codecRegistry(wireCodecs)
@@ -51,6 +51,7 @@ const member = fc.record(
     pid: fc.nat(1e6),
     ticket: fc.integer({ min: 1 }),
     removing: fc.integer({ min: 1 }),
+    dead: fc.array(fc.record({ uid, incarnation: fc.nat(), order: fc.constantFrom(...deathOrders) }), { minLength: 1 }),
     replaces: fc.integer({ min: 1 }),
     nextWeight: fc.double({ min: 0.01, max: 1000, noNaN: true }),
     isWaiting: fc.constant(true),
