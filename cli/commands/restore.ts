@@ -201,7 +201,7 @@ async function restore(
     )
   if (figures.doubtful > 0)
     throw new CommandFailure(
-      `the cluster cannot tell whether ${counted(figures.doubtful, 'key')} of the cut were deleted or lost: run it again with --as-new to bring back all keys without a value, with --keep-deleted to leave them out, or with --mirror`
+      `the cluster cannot tell whether the values of ${counted(figures.doubtful, 'key')} were deleted or lost: run it again with --as-new to bring back all keys without a value, with --keep-deleted to leave them out, or with --mirror to undo all changes since the cut`
     )
   return run
 }
@@ -278,7 +278,7 @@ function closedText(unreached: readonly string[]): string {
 const reasons: Partial<Record<RestoreOutcome, string>> = {
   deleted: 'it was deleted since',
   obsolete: 'its tombstone was purged since',
-  doubtful: 'it was either deleted or lost',
+  doubtful: 'its value, or a part of it, was either deleted or lost',
   replaced: 'it differs from the cut',
   removed: 'the cut has no value for it'
 }

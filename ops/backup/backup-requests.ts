@@ -119,6 +119,7 @@ export class BackupAdmin {
       isMirror,
       forms: stringsOf(request, 'forms'),
       held: stringsOf(request, 'held'),
+      hasHistory: request['held'] !== undefined,
       endedMs: typeof endedMs === 'number' ? endedMs : Number.POSITIVE_INFINITY
     }
     const outcomes = await restoreRecords(this.#core, await this.#describe(), records, terms)

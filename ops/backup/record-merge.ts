@@ -1,7 +1,9 @@
 import type { StoreCore } from '../../api/client/store-core.ts'
+import { counterSeen } from '../../model/causal-context.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { shownContext } from '../../model/consistent/shown-value.ts'
 import { bucketOf } from '../../model/key.ts'
+import { isEntry } from '../../model/mergeable/entry.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
 import { emptySiblings, hasVersion, isDeleted, merge, newest, relation, type Siblings } from '../../model/siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
@@ -32,10 +34,12 @@ export async function mergeRecord(
   const before = await owners.read()
   const how = relation(siblings, before)
   const wasHeld = isHeld(terms.held, bucketOf(key))
+  const isInDoubt = terms.hasHistory === true && !wasHeld && !terms.isForeign && mayHideParts(before, siblings)
   // If the cluster has held the cut, whatever it has now came later, even under dots that do not show it.
   if (how === 'equal' || how === 'before' || (wasHeld && before !== emptySiblings)) {
     if (!terms.isDry) await spread(owners, before)
-    return before.versions.every(({ tombstone }) => tombstone) ? leftOut('deleted') : done('known')
+    if (before.versions.every(({ tombstone }) => tombstone)) return leftOut('deleted')
+    return isInDoubt ? leftOut('obsolete') : done('known')
   }
   // The rounds of two clusters are unrelated: a higher one would replace what the owners here have voted for.
   const isByValue = (terms.isForeign && type === 'consistent') || !fitsType(siblings, type)
@@ -56,7 +60,18 @@ export async function mergeRecord(
   if (type === 'consistent' && how === 'concurrent')
     return hasValue(before, core.wallMs()) ? restoreIfLater(core, key, heldIn(siblings).value, terms.isDry) : leftOut('obsolete')
   if (!terms.isDry) await store()
-  return done(before === emptySiblings ? 'new' : 'merged')
+  return isInDoubt ? leftOut('obsolete') : done(before === emptySiblings ? 'new' : 'merged')
+}
+
+/**
+ * Whether parts of a backup's counter, set or map count as replaced because their id has changed the key since. After a return to
+ * a snapshot, that id covers them without having seen them.
+ */
+function mayHideParts(present: Siblings, { context, versions }: Siblings): boolean {
+  return versions.some(
+    part =>
+      isEntry(part) && !hasVersion(present, part) && counterSeen(present.context, part.vnode) > counterSeen(context, part.vnode)
+  )
 }
 
 /** Gives what the owners know together to those that lack some of it. Exchanges deal with anything that floors refuse. */

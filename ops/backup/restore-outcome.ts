@@ -23,6 +23,8 @@ export interface RestoreTerms {
   /** Likewise the `formOf` of each bucket that the caller has changed. */
   readonly forms: readonly string[]
   readonly held: CutHistory['held']
+  /** False if the command is of an earlier release, which sends no `held` and reports no doubts. */
+  readonly hasHistory?: boolean
   /** When the cut ended, in milliseconds since 1970. */
   readonly endedMs: number
 }

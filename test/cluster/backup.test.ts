@@ -1,6 +1,7 @@
 // test: seconds 300
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { CarillonProcess } from './carillon-process.ts'
@@ -78,6 +79,32 @@ t.test('F6, B8: 3 hosts, a full backup, then an incremental one → it reads onl
   backedUp = { before, records: cut.records, context: seen!.context }
 })
 
+/** The cluster has the cut, except that k1 was overwritten. */
+async function checkMirror(t: Test, servers: readonly string[], before: readonly string[]): Promise<void> {
+  const store = await connect({ servers: servers[0]!, timeoutMs: 20_000 })
+  t.teardown(() => store.close())
+  const pairs = store.bucket<unknown>('pairs')
+  await pairs.set('surplus', 1)
+  const lock = await store.lock('job', { ttl: 300 })
+  const feed = pairs.changes()
+  await feed.ready()
+  const unconfirmed = await carillon(t, servers, 'restore', directory, '--mirror')
+  t.match(unconfirmed, { status: 1, err: /would be removed: pairs surplus.*deletes 1 key and overwrites 1\?.*add --yes/s })
+  t.ok(await pairs.has('surplus'))
+  const words = ['restore', directory, '--mirror', '--json', '--servers', servers[0]!]
+  const confirmed = new CarillonProcess(t, words, {}, Readable.from(['y\n']))
+  t.equal((await confirmed.ended).status, 0, confirmed.err)
+  t.match(JSON.parse(confirmed.out), { dry_run: false, replaced: 1, removed: 1 })
+  const awaited = new Set(['k1', 'surplus'])
+  for await (const { key } of feed) if (awaited.delete(String(key)) && awaited.size === 0) break
+  t.equal((await pairs.get('k1'))?.siblings.length, 3)
+  const others = (lines: readonly string[]) => lines.filter(line => !line.includes('"k1"'))
+  t.same(others(await exported(t, servers, 'pairs')), others(before))
+  await t.rejects(store.lock('job', { waitMs: 0 }), 'the lock is still held')
+  await lock.release()
+  await store.close()
+}
+
 for (const hosts of [1, 4])
   t.test(
     `F6, B8: restored into ${hosts} hosts → the same export with all siblings, which an earlier context replaces`,
@@ -112,6 +139,7 @@ for (const hosts of [1, 4])
           [true, true]
         )
       }
+      if (hosts === 1) await checkMirror(t, target.servers, before)
       await target.stop()
     }
   )

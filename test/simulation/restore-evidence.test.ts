@@ -1,7 +1,8 @@
 import t, { type Test } from 'tap'
 import { decodeFloor, encodeFloor, floorsEnd, floorsStart } from '../../actors/ring/floor-codec.ts'
 import type { MachineSnapshot } from '../../simulation/simulated-cluster.ts'
-import { backupDirectory } from './backup-rig.ts'
+import { backupDirectory, BackupOperator } from './backup-rig.ts'
+import { areAllEqual, datacenters } from './datacenters-cluster.ts'
 import { areEqual, crashesOf } from './exchange-cluster.ts'
 import { namesIn, Site } from './restore-site.ts'
 
@@ -46,6 +47,21 @@ t.test('restore under floors, an owner is down → it fails, and succeeds once t
   t.ok(areEqual(target.cluster.machines))
 })
 
+t.test('restore under floors, and a mirror, in one of two datacenters → the other ends equal', async t => {
+  const [source, directory] = [new Site(462, 8, 1), backupDirectory(t)]
+  const empty = await source.operator.backUp(directory)
+  for (const name of [...invoices, ...tokens]) source.put(name, '1')
+  const cut = await source.operator.backUp(directory)
+  const rig = datacenters({ seed: 463, floors: { roundMs: 1_000, pauseMsMax: 3_000 } })
+  const operator = new BackupOperator(rig.cluster)
+  const holds = (count: number) => rig.until(() => areAllEqual(rig) && rig.heldBy('h5').size === count, 400_000)
+  await operator.restore(directory, cut, { bucket: 'tokens' })
+  t.match(await operator.restore(directory, empty, { isMirror: true }), { removed: 48, failed: 0 })
+  t.ok(holds(0))
+  t.match(await operator.restore(directory, cut), { new: 24, obsolete: 48, failed: 0 })
+  t.ok(holds(24))
+})
+
 t.test('restore under floors of an earlier release → the records are doubtful, and asNew brings them back', async t => {
   const { target, restore } = await halfRestored(t, 455)
   target.restart(name => {
@@ -82,6 +98,18 @@ t.test('all hosts return to snapshots, serve, and get a later cut → lost write
   t.same(site.read([...voted, ...invoices]), ['3', '3', '4', ...all('3')])
   t.match(await site.operator.restore(directory, cut, { keepsDeleted: true }), { obsolete: 1, doubtful: 0 })
   t.same(crashesOf(site.cluster), [])
+})
+
+t.test('an id goes on after its store went back, and covers forgotten elements of a set → the key is doubtful', async t => {
+  const [site, directory] = [new Site(461, 8, 1), backupDirectory(t)]
+  await site.operator.setBucket('tags', { type: 'set' })
+  site.put('tags/k', '{"add":["forgotten"]}')
+  const cut = await site.operator.backUp(directory)
+  // This leaves the same record as that return would. Only the receipt tells the two apart.
+  site.put('tags/k', '{"remove":["forgotten"],"add":["newer"]}')
+  t.match(await site.operator.restore(directory, cut), { known: 1, doubtful: 0 })
+  t.match(await site.operator.restore(directory, { ...cut, id: 'without-receipt' }), { known: 0, doubtful: 1 })
+  t.same(site.read(['tags/k']), ['["newer"]'])
 })
 
 t.test('two of three hosts lose writes that the third had missed → none counts as deleted', async t => {
