@@ -13,6 +13,8 @@ export interface ScaleOrder {
   readonly hosts: number
   /** Number of hosts that it has now. */
   readonly present: number
+  /** Names of all members, including those that wait to join. None of them may be stopped. */
+  readonly members: readonly string[]
   /** The reason, as the second half of a sentence. */
   readonly why: string
   /** Name of the host to stop: it has already left the ring. '' if hosts are to be started. */

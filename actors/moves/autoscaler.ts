@@ -4,17 +4,19 @@ import {
   decide,
   type Decision,
   firstMemory,
+  lastOf,
   type Observation,
   vetoed
 } from '../../model/autoscale/autoscale.ts'
 import { type HostLoad, loadBetween, type LoadSample } from '../../model/autoscale/load.ts'
 import { type Fate, fateOf, planSeen, type Submitted } from '../../model/autoscale/plan-watch.ts'
+import { assert } from '../../model/assertion.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { gossipAgentOf, type PlanOrder, type PlanReply } from '../membership/gossip-protocol.ts'
 import type { HostMessage, HostReply } from '../membership/host-protocol.ts'
-import { workerBehaviour, type WorkerContext, type WorkerState } from '../repair/worker.ts'
+import { selfIn, workerBehaviour, type WorkerContext, type WorkerState } from '../repair/worker.ts'
 import { highestN } from '../ring/bucket-table.ts'
-import type { RingView } from '../ring/ring-view.ts'
+import { type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
 import type { ScaleSettings } from './autoscaler-protocol.ts'
 
 type PlanStatus = Extract<PlanReply, { kind: 'plan-told' }>
@@ -23,6 +25,8 @@ type PlanStatus = Extract<PlanReply, { kind: 'plan-told' }>
 const answerMs = 5_000
 /** News of the plan may arrive before news of its results. So this many checks in a row must find it aborted. */
 const abortChecks = 2
+/** Limit on hosts that have left and are not stopped yet. Beyond it, the earliest is left to the operator. */
+const departedMax = 64
 
 /** What the autoscaler knows about plans. */
 interface PlanWatch {
@@ -67,8 +71,10 @@ interface ScaleState extends WorkerState {
     { readonly incarnation: number; readonly sample: LoadSample; readonly load: HostLoad | undefined }
   >
   readonly plans: PlanWatch
-  /** Name of the host that is leaving; '' if there is none. */
-  leaving: string
+  /** Hosts that have left and are still to be stopped, each with the reason why that last failed. None is a member. */
+  readonly departed: Map<string, string | undefined>
+  /** The host whose order to stop is in flight. */
+  stopping: { readonly name: string; readonly correlation: number; readonly untilMs: number } | undefined
   last: Decision | undefined
   readonly steps: Readonly<Record<'grow' | 'join' | 'shrink', Counter>>
   readonly failed: Counter
@@ -103,7 +109,8 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
       correlation: firstCorrelation,
       samples: new Map(),
       plans: planWatch(context),
-      leaving: '',
+      departed: new Map(),
+      stopping: undefined,
       last: undefined,
       steps: { grow: steps('grow'), join: steps('join'), shrink: steps('shrink') },
       failed: context.metrics.counter('autoscaler_failures_total', 'Requests of the autoscaler that were refused or not answered')
@@ -119,6 +126,8 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
 
   figures: ({ looks }) => ({ looks }),
 
+  takeCluster: (state, { view }, before) => noteDepartures(state, before?.view.hosts ?? [], view.hosts),
+
   receive(state, message, context) {
     switch (message.kind) {
       case 'measure':
@@ -129,6 +138,8 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
         return takeLoad(state, message, context)
       case 'plan-told':
         return takeStatus(state.plans, message)
+      case 'scaled':
+        return endStop(state, undefined, context)
       case 'refused':
         return refused(state, message.fault.detail, context)
       default:
@@ -136,15 +147,15 @@ export const autoscaler = workerBehaviour<ScaleState, ScaleMessage>({
   },
 
   undelivered(state, reason, context) {
-    if (context.correlation === submitCorrelation || context.correlation === orderCorrelation)
-      refused(state, `it was not answered (${reason})`, context)
+    refused(state, `it was not answered (${reason})`, context)
   },
 
-  summary: ({ args, last, leaving, memory, plans }) => ({
+  summary: ({ args, last, cluster, departed, memory, plans }) => ({
     job: args.job,
     why: last?.why ?? null,
     pressure: last?.pressure ?? null,
-    leaving,
+    leaving: cluster?.view.hosts.find(isLeaving)?.name ?? '',
+    departed: [...departed.keys()].join(' '),
     plan: plans.own?.id ?? null,
     wanted: memory.wanted?.hosts ?? null
   })
@@ -190,7 +201,7 @@ function judge(state: ScaleState, context: ScaleContext): void {
   const { view, table } = state.cluster
   for (const name of state.samples.keys()) if (!view.hosts.some(host => host.name === name)) state.samples.delete(name)
   const watched = watchPlan(state.plans, state.args.job, context)
-  followPlan(state, watched, view, context)
+  followPlan(state, watched, context)
   stopDepartedHost(state, view, context)
   const silent = new Set(state.asked.values())
   const { defaults } = context.resources
@@ -209,46 +220,31 @@ function judge(state: ScaleState, context: ScaleContext): void {
   const decision = decide(state.settings, state.memory, seen)
   state.memory = decision.memory
   state.last = decision
-  if (decision.step !== 'hold') return carryOut(state, decision, view.hosts.length, context)
-  // The host decided to stay, so there is nothing to stop.
-  if (
-    state.leaving !== '' &&
-    seen.hosts.some(({ name, isUp }) => name === state.leaving && isUp) &&
-    !seen.isMoving &&
-    watched.text === undefined &&
-    state.memory.wanted === undefined
-  )
-    state.leaving = ''
+  carryOut(state, decision, view, context)
 }
 
-function carryOut(state: ScaleState, { step, why, host }: Decision, present: number, context: ScaleContext): void {
+function carryOut(state: ScaleState, { step, why, host }: Decision, view: RingView, context: ScaleContext): void {
+  const present = view.hosts.length
   const { job } = state.args
   if (step === 'grow') {
     state.steps.grow.add()
     context.log.info({ job, present }, `requesting another host: ${why}`)
-    return order(state, present + 1, present, why, '', context)
+    return order(view, why, '', orderCorrelation, context)
   }
   if (host === undefined || step === 'hold') return
   state.steps[step].add()
-  if (step === 'shrink') state.leaving = host
   context.log.info({ job, host, present }, `submitting a plan for ${host} to ${step === 'join' ? 'join' : 'leave'}: ${why}`)
   sendOrder({ what: 'submit', change: { kind: step === 'join' ? 'join' : 'leave', host } }, submitCorrelation, context)
 }
 
-/**
- * Learns from a plan in progress which host is leaving, even if another autoscaler submitted it. Learns from a completed plan
- * whether to try again.
- */
-function followPlan(state: ScaleState, { ended }: WatchedPlan, { hosts }: RingView, context: ScaleContext): void {
+/** Learns from a completed plan whether to try again. */
+function followPlan(state: ScaleState, { ended }: WatchedPlan, context: ScaleContext): void {
   const { job } = state.args
-  const { own } = state.plans
-  if (own?.change.kind === 'leave' && hosts.some(({ name }) => name === own.host)) state.leaving = own.host
   if (ended === undefined) return
   const { fate, plan } = ended
   const about = { job, plan: plan.id, host: plan.host }
   if (fate === 'completed') return context.log.info(about, "the autoscaler's plan has completed")
   const step = plan.change.kind === 'join' ? 'join' : 'shrink'
-  state.leaving = ''
   if (fate === 'aborted') {
     state.memory = vetoed(state.settings, state.memory, step, context.now())
     const minutes = Math.round(state.settings.vetoMs / 60_000)
@@ -258,25 +254,54 @@ function followPlan(state: ScaleState, { ended }: WatchedPlan, { hosts }: RingVi
   coolDown(state, context)
 }
 
-/**
- * Requests that a host be stopped once it is no longer a member. This includes hosts that an operator or an earlier autoscaler
- * has let go.
- */
-function stopDepartedHost(state: ScaleState, { hosts }: RingView, context: ScaleContext): void {
-  if (state.leaving === '') {
-    state.leaving = hosts.find(({ standing }) => standing === 'leaving' || standing === 'drained')?.name ?? ''
-    return
-  }
-  if (hosts.some(({ name }) => name === state.leaving)) return
-  order(state, hosts.length, hosts.length, `${state.leaving} has left`, state.leaving, context)
-  state.leaving = ''
+function isLeaving({ standing }: HostView): boolean {
+  return standing === 'leaving' || standing === 'drained'
 }
 
-function order(state: ScaleState, hosts: number, present: number, why: string, left: string, context: ScaleContext): void {
-  const message = { hosts, present, why, left, cluster: context.resources.clusterName }
+/** Notes all hosts that have left, also those that an operator or an earlier autoscaler has let go. */
+function noteDepartures({ departed }: ScaleState, before: readonly HostView[], members: readonly HostView[]): void {
+  // A host with little data is up in one view, and gone in the next.
+  for (const host of before) if (isLeaving(host) || host.state === 'up') departed.set(host.name, undefined)
+  for (const { name } of members) departed.delete(name)
+  for (const name of departed.keys()) if (departed.size > departedMax) departed.delete(name)
+}
+
+/** Orders one host to be stopped at each check, until that succeeds. The highest comes first, as a StatefulSet requires. */
+function stopDepartedHost(state: ScaleState, view: RingView, context: ScaleContext): void {
+  if (state.stopping !== undefined && context.now() >= state.stopping.untilMs)
+    endStop(state, 'it was not answered', context, state.stopping.correlation)
+  const name = lastOf([...state.departed.keys()].map(each => ({ name: each })))
+  if (name === undefined || state.stopping !== undefined) return
+  // If this host is cut off, it may not know that the other has joined again.
+  if (selfIn(state, context) === undefined || !view.hosts.every(isReachable)) return
+  state.stopping = { name, correlation: ++state.correlation, untilMs: context.now() + orderMs }
+  order(view, `${name} has left`, name, state.correlation, context)
+}
+
+/** A failure causes no cooldown, so that a host that cannot be stopped does not keep the cluster from growing. */
+function endStop(state: ScaleState, failure: string | undefined, context: ScaleContext, correlation = context.correlation): void {
+  const { stopping, departed } = state
+  if (stopping?.correlation !== correlation) return
+  state.stopping = undefined
+  const { name } = stopping
+  if (failure === undefined) departed.delete(name)
+  if (!departed.has(name)) return
+  state.failed.add()
+  if (departed.get(name) !== failure)
+    context.log.warn({ job: state.args.job, host: name }, `${name} has left, but cannot be stopped yet: ${failure}`)
+  departed.set(name, failure)
+}
+
+/** @param left the host to stop; '' asks for one more */
+function order(view: RingView, why: string, left: string, correlation: number, context: ScaleContext): void {
+  const members = view.hosts.map(({ name }) => name)
+  assert(!members.includes(left), 'the autoscaler stops no member')
+  const present = members.length
+  const hosts = left === '' ? present + 1 : present
+  const message = { hosts, present, members, why, left, cluster: context.resources.clusterName }
   context.send(
     inspectorOf(context.host),
-    { kind: 'scale', order: message, replyTo: context.replyRef<HostReply>(orderCorrelation) },
+    { kind: 'scale', order: message, replyTo: context.replyRef<HostReply>(correlation) },
     orderMs
   )
 }
@@ -284,13 +309,10 @@ function order(state: ScaleState, hosts: number, present: number, why: string, l
 /** The request failed. Stops waiting for it, and pauses before the next one. */
 function refused(state: ScaleState, why: string, context: ScaleContext): void {
   const { correlation } = context
-  if (correlation !== submitCorrelation && correlation !== orderCorrelation) return
+  if (correlation !== submitCorrelation && correlation !== orderCorrelation) return endStop(state, why, context)
   state.failed.add()
-  context.log.warn({ job: state.args.job, leaving: state.leaving }, `the autoscaler's step was refused: ${why}`)
-  if (correlation === submitCorrelation) {
-    state.plans.fates.refused.add()
-    state.leaving = ''
-  }
+  context.log.warn({ job: state.args.job }, `the autoscaler's step was refused: ${why}`)
+  if (correlation === submitCorrelation) state.plans.fates.refused.add()
   coolDown(state, context)
 }
 

@@ -21,6 +21,10 @@ interface Scale {
 const accountDefault = '/var/run/secrets/kubernetes.io/serviceaccount'
 const answerMsMax = 10_000
 const answerBytesMax = 1024 * 1024
+/** A write conflicts whenever the set's status has changed since the read, as it does when a pod ends. */
+const attemptsMax = 4
+
+class Conflict extends Error {}
 
 /** @throws {Error} this process is not in a pod */
 export function kubernetesOptions(
@@ -35,24 +39,58 @@ export function kubernetesOptions(
 
 /**
  * Sets the replicas of a StatefulSet through its `scale` subresource. The token is read each time, because Kubernetes renews it.
- * Concurrent changes are not overwritten; the next check sees them. The pod's account needs `get` and `update` on
+ * After a concurrent change, it reads and decides again. The pod's account needs `get` and `update` on
  * `statefulsets/scale`.
  * @see https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/stateful-set-v1/
  */
 export function kubernetesActuator(options: () => KubernetesOptions): Actuator {
   return {
-    async scale({ hosts }: ScaleOrder) {
+    async scale(order: ScaleOrder) {
       const { statefulSet, server, account } = options()
       const file = (name: string): string => readFileSync(join(account, name), 'utf8').trim()
       const namespace = file('namespace')
       const path = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${statefulSet}/scale`
       const ask = (method: 'GET' | 'PUT', body?: object): Promise<Scale> =>
         answerOf(new URL(path, server), method, { token: file('token'), ca: file('ca.crt') }, body)
-      const now = await ask('GET')
-      if (now.spec?.replicas === hosts) return
-      await ask('PUT', { ...now, spec: { ...now.spec, replicas: hosts } })
+      for (let attempt = 1; ; attempt++) {
+        const now = await ask('GET')
+        const replicas = replicasFor(order, statefulSet, now.spec?.replicas ?? 0)
+        try {
+          if (replicas !== undefined) await ask('PUT', { ...now, spec: { ...now.spec, replicas } })
+          return
+        } catch (error) {
+          if (!(error instanceof Conflict) || attempt === attemptsMax) throw error
+        }
+      }
     }
   }
+}
+
+/**
+ * A StatefulSet removes its highest pods, perhaps with their volumes. So the number of hosts does not tell how many replicas
+ * there should be: they are lowered only by one, and only if the highest pod is the host that has left.
+ * @returns undefined if nothing is left to do
+ * @throws {Error} no number of replicas carries out the order
+ */
+function replicasFor({ hosts, members, left }: ScaleOrder, set: string, replicas: number): number | undefined {
+  const ordinalOf = (name: string): number => Number(/(?<=-)\d{1,9}$/.exec(name)?.[0] ?? -1)
+  const isPod = (name: string): boolean => name === `${set}-${ordinalOf(name)}`
+  // Hosts may have other names than their pods. But if some have their pods' names, the others run elsewhere.
+  const ordinals = (members.some(isPod) ? members.filter(isPod) : members).map(ordinalOf)
+  const needed = Math.max(-1, ...ordinals) + 1
+  const rejoin = (pod: string): string => `delete the claim data-${pod} and then the pod, so that it joins as a new host`
+  if (left === '') {
+    const wanted = members.some(isPod) ? needed + 1 : hosts
+    if (wanted > replicas) return wanted
+    const pod = `${set}-${wanted - 1}`
+    throw new Error(`the pod ${pod} was requested already, but has not joined: if it has left before, ${rejoin(pod)}`)
+  }
+  const ordinal = ordinalOf(left)
+  if (ordinal >= replicas || (members.some(isPod) && !isPod(left))) return undefined
+  if (ordinal < 0 || ordinals.includes(-1))
+    throw new Error(`it is not known which pod runs ${left}: lower the replicas yourself, and name each host after its pod`)
+  if (ordinal === replicas - 1 && needed <= ordinal) return ordinal
+  throw new Error(`a StatefulSet can remove only its highest pod, which ${left} is not: ${rejoin(`${set}-${ordinal}`)}`)
 }
 
 function answerOf(url: URL, method: string, { token, ca }: { token: string; ca: string }, body?: object): Promise<Scale> {
@@ -80,8 +118,9 @@ function answerOf(url: URL, method: string, { token, ca }: { token: string; ca: 
         response.once('error', reject)
         response.once('end', () => {
           const status = response.statusCode ?? 0
+          const Refusal = status === 409 ? Conflict : Error
           if (status < 200 || status > 299)
-            return reject(new Error(`Kubernetes answered ${method} ${url.pathname} with ${status}: ${reasonOf(text)}`))
+            return reject(new Refusal(`Kubernetes answered ${method} ${url.pathname} with ${status}: ${reasonOf(text)}`))
           try {
             resolve(JSON.parse(text) as Scale)
           } catch {

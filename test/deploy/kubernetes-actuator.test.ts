@@ -12,7 +12,11 @@ import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 
 const token = 'eyJhbGciOiJSUzI1NiJ9.pod'
 const path = '/apis/apps/v1/namespaces/shop/statefulsets/carillon/scale'
-const order = (hosts: number): ScaleOrder => ({ cluster: 'carillon', hosts, present: 3, why: 'CPU at 130 %', left: '' })
+const order = (
+  hosts: number,
+  members = Array.from({ length: hosts - 1 }, (_, at) => `carillon-${at}`),
+  left = ''
+): ScaleOrder => ({ cluster: 'carillon', hosts, present: members.length, members, why: 'CPU at 130 %', left })
 
 /** Reply of a Kubernetes 1.29 API server to `GET …/scale`, with other names and times. */
 const scaleObject = {
@@ -40,8 +44,8 @@ interface Call {
 class ApiServer {
   readonly calls: Call[] = []
   scale = structuredClone(scaleObject)
-  /** Whether another client changes the scale between GET and PUT. */
-  hasConcurrentChange = false
+  /** How often another client changes the scale between GET and PUT. */
+  concurrentChanges = 0
 
   readonly handle: RequestListener = (request, response) => {
     void bodyOf(request).then(body => {
@@ -56,7 +60,7 @@ class ApiServer {
       if (url !== path) return refuse(404, 'NotFound', `statefulsets.apps "${url.split('/').at(-2)}" not found`)
       if (method === 'GET') {
         answer(200, this.scale)
-        if (this.hasConcurrentChange) this.scale.metadata.resourceVersion = '4712'
+        if (this.concurrentChanges-- > 0) this.scale.metadata.resourceVersion += '0'
         return
       }
       const sent = body as typeof scaleObject
@@ -111,16 +115,17 @@ t.test(
       ]
     )
     t.same(api.calls[1]!.body, { ...scaleObject, spec: { replicas: 4 } })
-    t.equal(await scaled(actuator, order(4)), undefined)
+    t.match(await scaled(actuator, order(4)), /carillon-3 was requested already, but has not joined/)
     t.equal(api.calls.length, 3, 'only read')
   }
 )
 
 t.test('kubernetes: a concurrent change, a wrong token, an unknown set or no server → the reason is reported', async t => {
   const concurrent = await rig(t)
-  concurrent.api.hasConcurrentChange = true
+  concurrent.api.concurrentChanges = 6
   t.match(await scaled(concurrent.actuator, order(4)), /PUT .*scale with 409: the object has been modified/)
   t.equal(concurrent.api.scale.spec.replicas, 3)
+  t.equal(await scaled(concurrent.actuator, order(4)), undefined, 'two conflicts are retried at once')
   const unauthorized = await rig(t)
   writeFileSync(join(unauthorized.account, 'token'), 'another')
   t.match(await scaled(unauthorized.actuator, order(4)), /with 401: Unauthorized/)
@@ -131,6 +136,32 @@ t.test('kubernetes: a concurrent change, a wrong token, an unknown set or no ser
   const account = accountIn(temporaryDirectory(t))
   const unreachable = kubernetesActuator(() => ({ statefulSet: 'carillon', server: 'http://127.0.0.1:9', account }))
   t.match(await scaled(unreachable, order(4)), /Kubernetes cannot be reached at http:\/\/127\.0\.0\.1:9/)
+})
+
+t.test('kubernetes: gaps, pods that start, hosts with other names → only the pod of the host that has left goes', async t => {
+  const { api, actuator } = await rig(t)
+  const cases: [replicas: number, members: string, left: string, then: number, refusal?: RegExp][] = [
+    [4, '0 1 2', '3', 3],
+    [3, '0 1 2', '3', 3],
+    [5, '0 2 3', '4', 4],
+    [11, '0 1 9', '10', 10],
+    [5, '0 1 3 4', '2', 5, /only its highest pod.*delete the claim data-carillon-2/],
+    [6, '0 1 2', '3', 6, /only its highest pod/],
+    [4, '1 2 4', '3', 4, /only its highest pod/],
+    [4, '0 2 3', '', 5],
+    [7, '0 1 2', '', 7, /requested already/],
+    [3, '0 1 2 vm-40', '', 4],
+    [3, '0 1 2', 'vm-2', 3],
+    [4, 'eu-0 eu-1 eu-2', 'eu-3', 3],
+    [4, 'a b c', 'd', 4, /not known which pod/]
+  ]
+  const named = (name: string): string => name.replace(/^\d/, 'carillon-$&')
+  for (const [replicas, members, left, then, refusal] of cases) {
+    api.scale.spec.replicas = replicas
+    const names = members.split(' ').map(named)
+    const why = await scaled(actuator, order(names.length + (left === '' ? 1 : 0), names, named(left)))
+    t.match([api.scale.spec.replicas, why ?? 'done'], [then, refusal ?? /^done$/], `${members}, left: ${left}`)
+  }
 })
 
 t.test('kubernetes: in a pod → the address from its environment; elsewhere → an error that says so', async t => {

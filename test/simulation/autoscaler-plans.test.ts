@@ -242,3 +242,21 @@ t.test(
     t.same(crashesOf(rig.cluster), [])
   }
 )
+
+t.test(
+  'autoscaler: an operator lets a host leave; the order to stop it is refused, then lost → repeated until it succeeds',
+  async t => {
+    const rig = new OperatedRig(29)
+    rig.failures.push('refused', 'lost', 'refused')
+    rig.order('h1', { what: 'stage', change: { kind: 'leave', host: 'h2' } })
+    rig.order('h1', { what: 'commit' })
+    rig.load = 1.5
+    t.ok(rig.until(() => rig.orders.length === 4, 120))
+    rig.run(10)
+    t.same(
+      rig.orders.map(({ order }) => `${order.left}: ${order.members.toSorted().join()}`),
+      Array(4).fill('h2: h1,h3,h4')
+    )
+    t.same(crashesOf(rig.cluster), [])
+  }
+)

@@ -1,6 +1,7 @@
 import type { HostMessage } from '../../actors/membership/host-protocol.ts'
 import type { ScaleOrder, ScaleSettings } from '../../actors/moves/autoscaler-protocol.ts'
 import type { LoadSample } from '../../model/autoscale/load.ts'
+import { fault } from '../../model/fault.ts'
 import type { Behaviour, SupervisorSpec } from '../../runtime/actor.ts'
 import { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
 
@@ -27,6 +28,8 @@ export class AutoscalerRig {
   isOutOfMachines = false
   /** New hosts wait until a plan includes their join. */
   doNewcomersWait = false
+  /** What becomes of the next orders; all later ones succeed. */
+  readonly failures: ('refused' | 'lost')[] = []
   readonly #used = new Map<string, { seconds: number; atMs: number }>()
 
   constructor(seed: number, hosts: number) {
@@ -72,7 +75,10 @@ const inspector: Behaviour<undefined, HostMessage, undefined, AutoscalerRig> = {
       context.send(message.replyTo, { kind: 'host-load', sample: context.resources.sampleOf(context.host, context.now()) })
     if (message.kind !== 'scale') return
     context.resources.take(context.host, message.order, context.now())
-    context.send(message.replyTo, { kind: 'scaled' })
+    const failure = context.resources.failures.shift()
+    if (failure === 'refused')
+      context.send(message.replyTo, { kind: 'refused', fault: fault('unavailable', 'not now'), epoch: '' })
+    if (failure === undefined) context.send(message.replyTo, { kind: 'scaled' })
   }
 }
 
