@@ -3,9 +3,8 @@ name: carillon
 
 x-host: &host
   image: carillon:0.2.0
-  build:
-    context: ../..
-    dockerfile: deploy/compose/Dockerfile
+  # Only host-1 builds the image, since builds of one tag at the same time can fail.
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 60s
   read_only: true
@@ -44,6 +43,9 @@ x-settings: &settings
 services:
   host-1:
     <<: *host
+    build:
+      context: ../..
+      dockerfile: deploy/compose/Dockerfile
     hostname: host-1
     environment:
       <<: *settings

@@ -49,10 +49,10 @@ t.test('Compose files → valid, and their settings, secrets, volumes and ports 
     0
   )
   t.same(Object.keys(birth['services']), ['host-1'])
-  for (const service of Object.values<Tree>(compose['services'])) {
-    const { context, dockerfile } = service['build']
-    t.ok(existsSync(join(folder, 'compose', context, dockerfile)))
-  }
+  const [builder, ...others] = Object.values<Tree>(compose['services']) as [Tree, ...Tree[]]
+  t.ok(existsSync(join(folder, 'compose', builder['build'].context, builder['build'].dockerfile)))
+  for (const { image, build, pull_policy } of others)
+    t.strictSame([image, build, pull_policy], [builder['image'], undefined, 'never'], 'it uses the image that the first builds')
 })
 
 t.test('Dockerfile → its ports, variables and command are those of the product', async t => {
@@ -107,6 +107,7 @@ t.test('systemd backup → valid for systemd 247; it backs up, then prunes the o
   const unit = unitOf(read('systemd/carillon-backup.service'))
   t.same(unitOf(read('systemd/carillon-backup.timer')).get('Install.WantedBy'), ['timers.target'])
   t.same(unit.get('Service.Type'), ['oneshot'], 'a failed backup keeps the prune from running')
+  t.same(unit.get('Service.Restart'), ['on-failure'], 'at boot, the timer may fire before the cluster serves')
   const [backup, prune] = unit.get('Service.ExecStart')!.map(line => line.split(' ').slice(2))
   t.same([await checkCommand(backup!), await checkCommand(prune!)], ['backup create', 'backup prune'])
   for (const words of [backup!, prune!]) t.ok(words.includes(unit.get('Service.ReadWritePaths')![0]!))

@@ -3,7 +3,7 @@
  * See systemd.unit(5), systemd.service(5), systemd.exec(5), systemd.kill(5).
  */
 const known: Readonly<Record<string, readonly string[]>> = {
-  Unit: ['Description', 'Documentation', 'Wants', 'After', 'StartLimitIntervalSec', 'RequiresMountsFor'],
+  Unit: ['Description', 'Documentation', 'Wants', 'After', 'StartLimitIntervalSec', 'StartLimitBurst', 'RequiresMountsFor'],
   Service: [
     ...[
       'Type',

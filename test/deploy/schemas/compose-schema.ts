@@ -36,6 +36,7 @@ const grantedSecret = anyOf(matching(name), object({ source: matching(name), tar
 const service: Schema = object({
   image: matching('^[a-z0-9][a-z0-9./_-]*:[A-Za-z0-9._-]+$'),
   build: object({ context: someText, dockerfile: someText }, 'context'),
+  pull_policy: oneOf('always', 'never', 'missing', 'build'),
   restart: oneOf('no', 'always', 'on-failure', 'unless-stopped'),
   stop_grace_period: duration,
   read_only: yesOrNo,
