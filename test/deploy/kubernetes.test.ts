@@ -119,7 +119,7 @@ t.test('backup CronJob → valid, may reach the hosts, gets no key of theirs, an
   t.same(volumeOf(backup, variables['CARILLON_TLS_CA'])['secret'].items, [{ key: 'ca.crt', path: 'ca.crt' }])
 })
 
-const overlays = readdirSync(join(folder, 'kubernetes'))
+const overlays = readdirSync(join(folder, 'kubernetes')).filter(name => name !== 'update.sh')
 
 t.test('kustomize: base and overlays → each lists exactly its files', async t => {
   t.same(overlays.toSorted(), ['autoscale', 'backup', 'base', 'birth'])

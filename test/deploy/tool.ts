@@ -22,9 +22,9 @@ export function tool(program: string, words: readonly string[], input = ''): Pro
   })
 }
 
-/** For a test's `skip`: the reason if the program is not on PATH, else false. */
-export function unless(program: string): string | false {
-  const isThere = (process.env['PATH'] ?? '').split(delimiter).some(folder => {
+/** The first folder on PATH that has the program. */
+export function folderOf(program: string): string | undefined {
+  return (process.env['PATH'] ?? '').split(delimiter).find(folder => {
     try {
       accessSync(join(folder, program), constants.X_OK)
       return true
@@ -32,5 +32,9 @@ export function unless(program: string): string | false {
       return false
     }
   })
-  return !isThere && `${program} is not on PATH`
+}
+
+/** For a test's `skip`: the reason if the program is not on PATH, else false. */
+export function unless(program: string): string | false {
+  return folderOf(program) === undefined && `${program} is not on PATH`
 }

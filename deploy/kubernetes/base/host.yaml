@@ -7,11 +7,12 @@ metadata:
 spec:
   serviceName: carillon
   # No replicas: applying this file would reset the number that `kubectl scale` or the autoscaler has set.
-  # Start all pods at once, so that none waits for another after all were lost. Updates still proceed one pod at a time.
+  # Start all pods at once, so that none waits for another after all were lost.
   podManagementPolicy: Parallel
   minReadySeconds: 10
+  # ../update.sh replaces the pods. A rolling update would take the next pod even while another one is down.
   updateStrategy:
-    type: RollingUpdate
+    type: OnDelete
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain

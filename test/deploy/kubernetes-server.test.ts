@@ -1,0 +1,114 @@
+// test: slow, seconds 400
+import { join } from 'node:path'
+import { checkServerIdentity, type PeerCertificate } from 'node:tls'
+import t from 'tap'
+import { scaled } from '../../deploy/scale/actuator.ts'
+import { kubernetesActuator } from '../../deploy/scale/kubernetes-actuator.ts'
+import { until } from '../cluster/cluster-rig.ts'
+import { read } from '../project/checkout.ts'
+import { startControlPlane, unlessKubernetes } from './control-plane.ts'
+import { checkCommand, type Tree } from './deployment-files.ts'
+
+/** The block of commands on a page of the manual that contains the words. */
+function documented(page: string, words: string): string {
+  const block = read(`docs/${page}.md`)
+    .match(/(?<=```sh\n)[^`]*/g)
+    ?.find(each => each.includes(words))
+  if (block === undefined) throw new Error(`docs/${page}.md has no commands with "${words}"`)
+  return block
+}
+
+const founding = documented('deployment', 'kubernetes/birth').replace(/^docker .*/, '')
+const update = documented('deployment', 'update.sh deploy/kubernetes/autoscale')
+
+await t.test('Kubernetes, a real API server', { skip: unlessKubernetes }, async t => {
+  const { home, server, shell, untilSucceeds } = await startControlPlane(t)
+  const all = async (kind: string): Promise<Tree[]> =>
+    JSON.parse(await shell(`kubectl get ${kind} -l app.kubernetes.io/name=carillon -o json`)).items
+  const uids = async (): Promise<string[]> => (await all('pods,pvc')).map(({ metadata }) => `${metadata.name} ${metadata.uid}`)
+  const replicas = async (): Promise<number> => (await all('statefulsets'))[0]!['spec'].replicas
+  const setReady = (pod: string, status: 'True' | 'False'): Promise<string> => {
+    const patch = { status: { phase: 'Running', conditions: [{ type: 'Ready', status }] } }
+    return shell(`kubectl patch pod ${pod} --subresource status --patch '${JSON.stringify(patch)}'`)
+  }
+  /** Runs commands, and meanwhile makes each new pod ready. @returns the most pods that were starting at once */
+  const withKubelet = async (commands: string): Promise<number> => {
+    let [isDone, most] = [false, 0]
+    const startPods = async (): Promise<boolean> => {
+      const starting = (await all('pods')).filter(({ status }) => status.phase === 'Pending')
+      most = Math.max(most, starting.length)
+      for (const { metadata } of starting) await setReady(metadata.name, 'True')
+      return isDone
+    }
+    await Promise.all([shell(commands).finally(() => void (isDone = true)), until(commands, startPods, 200_000)])
+    return most
+  }
+
+  await t.test('the manual’s founding → three pods pass the restricted policy, and none can found a second cluster', async t => {
+    await withKubelet(founding)
+    t.strictSame(
+      (await all('pods')).map(({ spec }) => spec.containers[0].command),
+      [undefined, undefined, undefined]
+    )
+  })
+
+  await t.test('the manual’s backup → its pod is admitted; commands in pods use only names that any certificate has', async t => {
+    await shell(`export STRICT=true\n${documented('backup', 'kubernetes/backup')}`)
+    await shell('kubectl create job first --from cronjob/carillon-backup')
+    await untilSucceeds('kubectl get pods -l job-name=first -o name | grep pod')
+    const subjectaltname = /--san '(.*)'/
+      .exec(founding)![1]!
+      .split(',')
+      .map(name => `DNS:${name}`)
+      .join(', ')
+    const commands = []
+    for (const line of (await shell('cat executed')).split('\n')) {
+      commands.push(await checkCommand(line.split(' -- carillon ')[1]!.split(' ')))
+      t.equal(checkServerIdentity(/tls:\/\/(.*):/.exec(line)![1]!, { subjectaltname } as PeerCertificate), undefined, line)
+    }
+    t.same([...new Set(commands)], ['wait', 'user add'])
+  })
+
+  await t.test('the manual’s update while a pod is down, or the cluster cannot spare one → no pod is taken', async t => {
+    const before = await uids()
+    // As the manual of earlier releases left it.
+    await shell(
+      `kubectl patch sts carillon -p '{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":0}}}}'`
+    )
+    await setReady('carillon-0', 'False')
+    await t.rejects(shell(`WITHIN=4 ${update}`), /gave up after 4 s of waiting until all pods are ready/)
+    await setReady('carillon-0', 'True')
+    await t.rejects(shell(`touch unsafe\n${update}`), /cannot spare carillon-2/)
+    t.same(await uids(), before)
+  })
+
+  await t.test('the update is run again → one pod at a time; an update that would end autoscaling is refused', async t => {
+    t.equal(await withKubelet(`rm unsafe\n${update}`), 1)
+    await t.rejects(shell(update.replace('autoscale', 'base')), /would turn autoscaling off/)
+    t.equal(await replicas(), 3)
+    for (const { spec } of await all('pods,statefulsets')) t.match(JSON.stringify(spec), '"CARILLON_AUTOSCALE"')
+  })
+
+  await t.test(
+    'the actuator, with the pods’ account → it grows, and deletes only the pod and claim of a host that left',
+    async t => {
+      await shell('mkdir account; cp ca.pem account/ca.crt; echo carillon > account/namespace')
+      await shell('kubectl create token carillon > account/token')
+      const scale = (ordinals: number[], left: string, statefulSet = 'carillon') => {
+        const [members, present] = [ordinals.map(each => `carillon-${each}`), ordinals.length]
+        const actuator = kubernetesActuator(() => ({ statefulSet, server, account: join(home, 'account') }))
+        return scaled(actuator, { cluster: 'carillon', hosts: present + (left === '' ? 1 : 0), present, members, left, why: '' })
+      }
+      const before = await uids()
+      t.match(await scale([0, 1, 2], '', 'another'), /with 403/)
+      t.equal(await scale([0, 1, 2], ''), undefined)
+      await untilSucceeds('kubectl get pod/carillon-3 pvc/data-carillon-3')
+      t.match(await scale([0, 2, 3], 'carillon-1'), /only its highest pod/)
+      t.equal(await replicas(), 4)
+      await setReady('carillon-3', 'True')
+      t.equal(await scale([0, 1, 2], 'carillon-3'), undefined)
+      await until('its pod and claim are gone', async () => (await uids()).length <= before.length, 90_000)
+      t.same(await uids(), before)
+    }
+  )
+})
