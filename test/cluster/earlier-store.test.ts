@@ -45,7 +45,7 @@ async function check(t: Test, store: Store, context: string): Promise<void> {
   t.same((await get('set'))?.value, ['a', 'b', 'c'])
   await t.rejects(store.bucket('consistent').create('k', 'again', patient), KeyExists)
   t.equal((await get('consistent'))?.value, 'taken')
-  t.match(await get('brief'), { value: 'for a day', expiresMs: Number })
+  t.match(await get('brief'), { value: 'for a day', siblings: [{ expiresMs: Number }] })
   t.equal((await get('forks'))?.siblings.length, 2)
   await store.bucket('forks').put('k', 'both', { context, ...patient })
   t.match(await get('forks'), { value: 'both', siblings: { length: 1 } }, 'a context of the earlier release replaces them')
