@@ -67,6 +67,8 @@ interface Job {
   /** Whether a `delete-on` waits for the budget. */
   isWaiting: boolean
   deleted: number
+  /** Size of the records that this step has found. */
+  foundBytes: number
   fault: Fault | undefined
   timer: TimerId | undefined
 }
@@ -77,6 +79,7 @@ const idleMs = 30_000
 /** Limit on keys for all jobs together, so that their replies come in small batches. Each job may always have one list. */
 const inFlightMax = 256
 const foundMax = 4_096
+const foundBytesMax = 8 * 1024 * 1024
 /** Records that are read, and keys that are deleted, in one slice. */
 const scannedMax = 256
 const deletedMax = 16
@@ -134,7 +137,7 @@ class Clearer {
     const job = this.#jobs.get(message.id)
     if (job === undefined) return
     if (message.kind === 'delete-on') this.#delete(job, context)
-    else if (message.kind === 'scan-on') this.#scan(job, context)
+    else if (message.kind === 'scan-on') this.#scan(job, message, context)
     else if (message.kind === 'forget') this.#jobs.delete(job.id)
     else for (const [id, asked] of [...this.#asked]) if (asked.job === job) this.replied(undefined, context, id)
   }
@@ -191,6 +194,7 @@ class Clearer {
       inFlight: 0,
       isWaiting: false,
       deleted: 0,
+      foundBytes: 0,
       fault: undefined
     }
     const job: Job = Object.assign(
@@ -215,7 +219,10 @@ class Clearer {
       this.#inFlight += asked.found.length
       job.inFlight++
     }
-    if (job.inFlight === 0) this.#scan(job, context)
+    if (job.inFlight > 0) return
+    if (job.found.length > 0) this.#reply(job, context)
+    // A message of its own, since one that is held would keep the deadline of the order.
+    else context.background('clear', { kind: 'scan-on', id: job.id })
   }
 
   #deleteSoon(job: Job, context: ClearerContext): void {
@@ -248,15 +255,21 @@ class Clearer {
     return { job, found: listed, list: new TombstoneList(listed, terms, context) }
   }
 
-  /** Reads for one slice, and replies if the step is over. */
-  #scan(job: Job, context: ClearerContext): void {
-    for (let scanned = 0; job.ranges.length > 0 && job.found.length < foundMax && job.fault === undefined; ) {
-      if (scanned >= scannedMax) {
-        if (context.now() >= job.startedMs + stepMs) break
-        return void context.background('clear', { kind: 'scan-on', id: job.id })
-      }
+  /** Reads for one slice, and replies if the step is over. A page that is on the disk is prefetched, and begins a new slice. */
+  #scan(job: Job, message: ClearerMessage, context: ClearerContext): void {
+    const { cold } = context.resources.shared
+    for (let scanned = 0; wantsMore(job); ) {
+      const { partition, after, pairsMax } = job.ranges.at(-1)!
+      const slice: ClearerMessage = scanned === 0 ? message : { kind: 'scan-on', id: job.id }
+      if (cold.holdsScan(partition, after, pairsMax, slice, context)) return
+      if ((scanned === 0 || scanned >= scannedMax) && context.postpone('clear', slice)) return
       scanned += scanPage(job, context)
+      if (context.now() >= job.startedMs + stepMs) break
     }
+    this.#reply(job, context)
+  }
+
+  #reply(job: Job, context: ClearerContext): void {
     const { deleted, fault: why } = job
     const isComplete = job.ranges.length === 0 && job.found.length === 0
     // A ticket must not come up again, not even after a restart.
@@ -306,6 +319,10 @@ function rangesOf(terms: Terms, { resources: { shared }, host }: ClearerContext)
   })
 }
 
+function wantsMore({ ranges, found, foundBytes, fault: why }: Job): boolean {
+  return ranges.length > 0 && found.length < foundMax && foundBytes < foundBytesMax && why === undefined
+}
+
 /** Reads the next page of the last range. @returns a measure of the work, in records */
 function scanPage(job: Job, context: ClearerContext): number {
   const range = job.ranges.at(-1)!
@@ -325,6 +342,7 @@ function note(job: Job, partition: number, key: Key, record: Uint8Array, context
   const isLeft = order.type === 'consistent' ? decided?.tombstone === false : versions.some(version => isLeftIn(order, version))
   const isSentAgain = order.isShortOfHosts && order.pass === 'rest'
   if (!isLeft && !isSentAgain) return
+  job.foundBytes += record.length
   if (order.pass === 'hints' || (!isLeft && order.type !== 'consistent')) {
     const isHint = order.pass === 'hints'
     for (const owner of reachableOwners(job, partition, context.host))

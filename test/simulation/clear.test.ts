@@ -11,6 +11,7 @@ import { treeOf } from '../../simulation/client-crew.ts'
 import { runScenario } from '../../simulation/run.ts'
 import { drawScenario } from '../../simulation/scenario.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import { MemoryStore } from '../../storage/memory-store.ts'
 import { areEqual } from './exchange-cluster.ts'
 import { servingCluster, type SimulatedClient } from './serving-cluster.ts'
 
@@ -85,6 +86,25 @@ t.test('I34: keys are touched or counted at all hosts between the steps of a cle
       t.notMatch(shown(client, key), isDrop ? /./ : /\d{4}/, bucket)
     }
   t.same(cluster.crashes, [])
+})
+
+t.test('clear: the records are on the disk → each page that it reads was prefetched', async t => {
+  const stores = new Set<MemoryStore>()
+  const scan = Reflect.get(MemoryStore.prototype, 'scan')
+  const scans = t.capture(MemoryStore.prototype, 'scan', function (this: MemoryStore, ...terms: Parameters<typeof scan>) {
+    stores.add(this)
+    return scan.apply(this, terms)
+  })
+  const { cluster, client } = servingCluster({ seed: 5, hosts: 1, threads: 1, partitions, isCold: true })
+  for (const key of keysOf('cold', 60)) client.put('h1', key, 'old')
+  const { prefetcher } = [...stores][0]!
+  const fetches = t.capture(prefetcher, 'fetchScan', Reflect.get(prefetcher, 'fetchScan'))
+  t.equal(clear(cluster, 'cold'), 60)
+  const pagesOf = (calls: readonly { args: readonly unknown[] }[]) =>
+    calls.filter(({ args }) => String(args[1]).startsWith('cold\0a')).map(({ args }) => args.slice(0, 3))
+  const read = pagesOf(scans())
+  t.ok(read.length > partitions)
+  t.same(pagesOf(fetches()), read)
 })
 
 t.test('I34: a host dies, unnoticed at first → the clear succeeds, and the host brings no key back', async t => {
