@@ -42,7 +42,7 @@ export const layers = {
   ops: ['api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   // Only types, and modules that run in a browser: the build fails if one of them needs Node.
   console: ['ops/', 'api/', 'runtime/', 'model/'],
-  simulation: ['actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
+  simulation: ['ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   deploy: ['simulation/', 'ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   cli: ['deploy/', 'simulation/', 'bench/peers/', 'ops/', 'api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   'bench/peers': ['deploy/', 'ops/', 'api/', 'runtime/', 'bus/', 'model/'],

@@ -14,6 +14,7 @@ import { FeedCrew } from './feed-crew.ts'
 import { finalReader } from './final-reader.ts'
 import { checkHints, hintsOnDisk } from './hint-check.ts'
 import { LockCrew } from './lock-crew.ts'
+import { playOperatorPhase } from './operator/operator-phase.ts'
 import { checkOwed, owedOnDisk } from './owed-check.ts'
 import { ReadCheck } from './read-check.ts'
 import { type Disagreement, disagreements, resizingBuckets, straysAt, wrongSummaries } from './replica-check.ts'
@@ -22,7 +23,7 @@ import { ringObserver, type RingViews } from './ring-observer.ts'
 import { type CourseOutcome, newcomersOfResize, ResizeOperator } from './resize-course.ts'
 import type { Scenario } from './scenario.ts'
 import { SetCrew } from './set-crew.ts'
-import { SimulatedCluster } from './simulated-cluster.ts'
+import { SimulatedCluster, type SimulationOptions } from './simulated-cluster.ts'
 import { NeverRests } from './simulation.ts'
 import { SteadyTimes } from './steady-times.ts'
 import { StoreCheck } from './store-check.ts'
@@ -77,17 +78,33 @@ const readersMsMax = 30_000
 const crashesShown = 3
 /** First key of a datacenter's own range, for clients that expect to read every write acknowledged there. */
 const strictKeys = 100_000
+/** How long clients work during an operator's act, and how much later their last request has ended. */
+const loadMs = 1_500
+const lastRequestMs = 2_500
+const uidsPerCluster = 1_000
 
-/** Runs a scenario, from founding the cluster to the final checks. */
+/** Runs a scenario, from founding the cluster to the final checks, without its acts. */
 export function runScenario(scenario: Scenario, observer: RunObserver = {}): Outcome {
-  return new Run(scenario, observer).run()
+  return new Run(scenario, observer).run().outcome()
+}
+
+/** Runs a scenario with its acts. Their backups are real files, so this takes turns of the event loop. */
+export async function runWithOperator(scenario: Scenario, observer: RunObserver = {}): Promise<Outcome> {
+  const run = new Run(scenario, observer).run()
+  await run.operate()
+  return run.outcome()
 }
 
 const nobody = { address: addressOf(threadAddressOf('operator', 'main'), 'nobody'), correlation: 0, incarnation: 0 }
 
 class Run {
   readonly #scenario: Scenario
-  readonly #cluster: SimulatedCluster
+  readonly #observer: RunObserver
+  #cluster: SimulatedCluster
+  /** Number of events in each cluster that the operator has abandoned. */
+  readonly #abandonedEvents: number[] = []
+  #healedMs = Number.POSITIVE_INFINITY
+  #loads = 0
   readonly #history = new WriteHistory(() => this.#cluster.clock.now())
   readonly #check: ReadCheck
   readonly #storeCheck: StoreCheck
@@ -105,11 +122,26 @@ class Run {
 
   constructor(scenario: Scenario, observer: RunObserver) {
     this.#scenario = scenario
-    const { seed, hosts, datacenters = 1, threads, partitions, weather, encodes, pairBytesMax, mixesForms = false } = scenario
+    this.#observer = observer
+    const { weather } = scenario
     this.#steady = new SteadyTimes(scenario.faults, weather.loss + (weather.rerouting ?? 0) > 0 ? scenario.untilMs : 0)
     this.#check = new ReadCheck(this.#history, () => this.#cluster.clock.now())
     this.#storeCheck = new StoreCheck(this.#check)
-    this.#cluster = new SimulatedCluster({
+    this.#cluster = this.#clusterOf(scenario)
+    if (scenario.hasBursts === true) this.#cluster.clock.turnMsOf = name => (/^h\d/.test(name) ? hostTurnMs : clientTurnMs)
+    this.#consistent = new ConsistentCrew(this.#cluster)
+    this.#expiry = new ExpiryCrew(this.#cluster, this.#check)
+    this.#locks = new LockCrew(this.#cluster)
+    this.#clears = new ClearCrew(this.#cluster, this.#check, () => !this.#injector.hasLostData)
+    this.#injector = new FaultInjector(this.#cluster, text => observer.onFault?.(this.#cluster.clock.now(), text))
+    this.#course = this.#courseOf(scenario)
+    observer.onCluster?.(this.#cluster)
+    this.#cluster.simulation.watch(observer.onMessage)
+  }
+
+  #clusterOf(scenario: Scenario, more: Partial<SimulationOptions> = {}): SimulatedCluster {
+    const { seed, hosts, datacenters = 1, threads, partitions, weather, encodes, pairBytesMax, mixesForms = false } = scenario
+    return new SimulatedCluster({
       seed,
       hosts,
       datacenters,
@@ -123,28 +155,72 @@ class Run {
       onWrite: write => {
         this.#storeCheck.wrote(write)
         this.#expiry.wrote(write)
-      }
+      },
+      ...more
     })
-    if (scenario.hasBursts === true) this.#cluster.clock.turnMsOf = name => (/^h\d/.test(name) ? hostTurnMs : clientTurnMs)
-    this.#consistent = new ConsistentCrew(this.#cluster)
-    this.#expiry = new ExpiryCrew(this.#cluster, this.#check)
-    this.#locks = new LockCrew(this.#cluster)
-    this.#clears = new ClearCrew(this.#cluster, this.#check, () => !this.#injector.hasLostData)
-    this.#injector = new FaultInjector(this.#cluster, text => observer.onFault?.(this.#cluster.clock.now(), text))
-    this.#course = this.#courseOf(scenario)
-    observer.onCluster?.(this.#cluster)
-    this.#cluster.simulation.watch(observer.onMessage)
   }
 
-  run(): Outcome {
-    let healedMs = Number.POSITIVE_INFINITY
+  run(): this {
     try {
-      healedMs = this.#play()
+      this.#healedMs = this.#play()
     } catch (error) {
-      if (!(error instanceof NeverRests || error instanceof BrokenInvariant)) throw error
-      this.#check.report(error instanceof NeverRests ? 'it comes to rest' : 'assertions hold', undefined, error.message)
+      this.#brokeOff(error)
     }
-    return this.#outcome(healedMs)
+    return this
+  }
+
+  /** Plays the scenario's acts, unless the run has failed already. */
+  async operate(): Promise<void> {
+    const { acts = [] } = this.#scenario
+    if (acts.length === 0 || this.#check.violations.length > 0) return
+    this.#storeCheck.allowsRewrites = true
+    this.#cluster.simulation.host('observer').kill()
+    await playOperatorPhase(this.#cluster, acts, this.#keys(), {
+      check: this.#check,
+      say: text => {
+        this.#cluster.simulation.note(text)
+        this.#observer.onFault?.(this.#cluster.clock.now(), text)
+      },
+      newCluster: hosts => this.#moveOn(hosts),
+      startLoad: hosts => this.#startLoad(hosts)
+    }).catch(error => this.#brokeOff(error))
+    this.#checkCrashes()
+  }
+
+  #brokeOff(error: unknown): void {
+    if (!(error instanceof NeverRests || error instanceof BrokenInvariant)) throw error
+    this.#check.report(error instanceof NeverRests ? 'it comes to rest' : 'assertions hold', undefined, error.message)
+  }
+
+  /** Abandons the cluster for an empty one, which continues its time and its history. */
+  #moveOn(hosts: number): SimulatedCluster {
+    this.#checkCrashes()
+    const { random, clock, simulation, traceHash } = this.#cluster
+    this.#abandonedEvents.push(simulation.events)
+    const dice = random.fork('successor')
+    const shape = { hosts, seed: dice.below(2 ** 32), partitions: 8 << dice.below(2), weather: this.#healedWeather }
+    this.#cluster = this.#clusterOf(this.#scenario, { ...shape, uidFirst: uidsPerCluster * (1 + this.#abandonedEvents.length) })
+    this.#cluster.clock.run(clock.now())
+    this.#cluster.simulation.note(traceHash)
+    this.#cluster.simulation.watch(this.#observer.onMessage)
+    return this.#cluster
+  }
+
+  #startLoad(hosts: readonly string[]): () => void {
+    const { simulation, clock, pairBytesMax } = this.#cluster
+    const { clients, threads, pauseMs, operationsMax } = this.#scenario
+    const [history, check, load] = [this.#history, this.#check, ++this.#loads]
+    const known = history.keys.size
+    const untilMs = clock.now() + loadMs
+    const terms = { hosts: () => hosts, threads, history, check, untilMs, pauseMs, operationsMax, pairBytesMax }
+    for (const name of new Set(clients.filter(each => workloads[each].lanes === 1))) {
+      const own = { name: `load${load}-${name}`, workload: workloads[name], firstKey: load * strictKeys }
+      startCrew(simulation, { ...terms, ...own, areQuorumsSound: () => true })
+    }
+    return () => {
+      simulation.run(untilMs + lastRequestMs)
+      this.#readAll([...history.keys.keys()].slice(known), (key, values) => this.#checkHistory(key, values))
+    }
   }
 
   /** Runs everything up to the checks. @returns see `Outcome.healedMs` */
@@ -171,28 +247,32 @@ class Run {
     for (const text of checkOwed(cluster, this.#names(), Number.isFinite(healedMs))) {
       this.#check.report('I13', undefined, text)
     }
-    this.#readAll()
+    this.#readAll(this.#keys(), (key, values) => this.#final(key, values))
     this.#checkWinners()
     this.#checkLocks()
-    for (const { actor, error } of cluster.crashes.slice(0, crashesShown)) {
-      this.#check.report('no actor crashes', undefined, `${actor} crashed: ${error}`)
-    }
+    this.#checkCrashes()
     return healedMs
   }
 
-  #outcome(healedMs: number): Outcome {
+  #checkCrashes(): void {
+    for (const { actor, error } of this.#cluster.crashes.slice(0, crashesShown)) {
+      this.#check.report('no actor crashes', undefined, `${actor} crashed: ${error}`)
+    }
+  }
+
+  outcome(): Outcome {
     const cluster = this.#cluster
     const { attempts, acknowledged, refused, indeterminate } = this.#history
     const { answered, undecided } = this.#consistent
     return {
       seed: this.#scenario.seed,
-      events: cluster.simulation.events,
+      events: this.#abandonedEvents.reduce((sum, events) => sum + events, cluster.simulation.events),
       traceHash: cluster.traceHash,
       operations: attempts + answered,
       acknowledged: acknowledged + answered,
       refused,
       indeterminate,
-      healedMs,
+      healedMs: this.#healedMs,
       violations: this.#check.violations,
       undecided,
       ...this.#courseOutcome()
@@ -278,9 +358,12 @@ class Run {
   }
 
   #heal(): void {
-    const { weather } = this.#scenario
     this.#injector.heal()
-    this.#cluster.network.setWeather({ ...weather, loss: 0, duplication: 0, rerouting: 0 })
+    this.#cluster.network.setWeather(this.#healedWeather)
+  }
+
+  get #healedWeather(): Scenario['weather'] {
+    return { ...this.#scenario.weather, loss: 0, duplication: 0, rerouting: 0 }
   }
 
   /** Verifies all records, as an operator in doubt would. Records that no client reads are otherwise verified only once a day. */
@@ -374,11 +457,8 @@ class Run {
     return [...names.values()]
   }
 
-  /** Reads every key at R = N. */
-  #readAll(): void {
-    const cluster = this.#cluster
-    const finals = new Map<Key, string[]>()
-    const keys = [
+  #keys(): Key[] {
+    return [
       ...this.#history.keys.keys(),
       ...this.#tallies.keys,
       ...this.#consistent.keys,
@@ -386,13 +466,20 @@ class Run {
       ...this.#sets.keys,
       ...this.#clears.keys
     ]
+  }
+
+  /** Reads the keys at R = N. */
+  #readAll(keys: readonly Key[], check: (key: Key, values: readonly string[]) => void): void {
+    const cluster = this.#cluster
+    const finals = new Map<Key, string[]>()
     const tree = treeOf(finalReader, { hosts: this.#names(), keys, level: 'all', finals })
     cluster.simulation.host('reader').thread('client', { tree })
     cluster.simulation.runUntil(() => finals.size === keys.length, readersMsMax)
+    cluster.simulation.host('reader').kill()
     for (const key of keys) {
       const values = finals.get(key)
       if (values === undefined) this.#check.report('I5', key, `${key} cannot be read after healing`)
-      else this.#final(key, values)
+      else check(key, values)
     }
   }
 
@@ -410,9 +497,13 @@ class Run {
     const clocks = this.#scenario.faults.every(({ kind }) => kind !== 'skew')
     if (this.#expiry.has(key)) return this.#expiry.check(key, values, { disks: !this.#injector.hasLostData, clocks })
     if (this.#clears.keys.includes(key)) return this.#clears.check(key, values, clocks)
+    this.#checkHistory(key, values)
+    if (!this.#injector.hasLostData) this.#feeds.check(key, values, this.#check)
+  }
+
+  #checkHistory(key: Key, values: readonly string[]): void {
     const { acknowledged } = this.#history.of(key)
     this.#check.read(key, values, { acknowledged, isFinal: true }, 'the last read')
-    if (!this.#injector.hasLostData) this.#feeds.check(key, values, this.#check)
     checkElements(this.#history.of(key), values, this.#check)
   }
 }

@@ -1,6 +1,7 @@
 import type { LinkWeather } from '../bus/memory-bus.ts'
 import { type Random, SeededRandom } from '../runtime/random.ts'
 import { drawFaults, type FaultKind, type PlanBounds, type PlannedFault, survivable } from './fault-plan.ts'
+import { type Act, type ActKind, drawActs } from './operator/act.ts'
 import { drawResize, faultsBeside, newcomersOfResize, type ResizeCourse } from './resize-course.ts'
 import { type WorkloadName, workloadNames } from './workload.ts'
 
@@ -53,6 +54,8 @@ export interface Scenario {
   readonly faults: readonly PlannedFault[]
   /** Planned changes of the cluster, in addition to the faults. */
   readonly course?: ResizeCourse
+  /** What an operator does once the faults are healed and checked; omitted: nothing. */
+  readonly acts?: readonly Act[]
   /** After healing, all replicas of all keys have to be equal within this time, without client traffic. */
   readonly healMsMax: number
 }
@@ -72,6 +75,8 @@ export interface ScenarioOptions {
   readonly isConsistent?: boolean
   /** Whether there are clients that compete for locks; default: in some runs. */
   readonly hasLocks?: boolean
+  /** The kinds from which an operator's acts are drawn; default: none. Needs a single datacenter. */
+  readonly acts?: readonly ActKind[]
   /** Default: all. */
   readonly workloads?: readonly WorkloadName[]
   /** Default 6. */
@@ -122,7 +127,7 @@ const calmShare = 0.25
 
 /** Draws a scenario from its seed. */
 export function drawScenario(options: ScenarioOptions): Scenario {
-  const { seed, hosts = 5, datacenters = 1, minutes = 5, workloads = workloadNames, clients = 6 } = options
+  const { seed, hosts = 5, datacenters = 1, minutes = 5, workloads = workloadNames, clients = 6, acts = [] } = options
   const dice = new SeededRandom(seed).fork('scenario')
   const threads = 1 + dice.below(2)
   const partitions = 8 << dice.below(2)
@@ -165,6 +170,7 @@ export function drawScenario(options: ScenarioOptions): Scenario {
       drawnCourse?.faults ??
       survivable(drawFaults(options.faults, bounds, dice.fork('faults')), dice.fork('copies').next() < 0.6),
     ...(drawnCourse === undefined ? {} : { course: drawnCourse.course }),
+    ...(acts.length === 0 ? {} : { acts: drawActs(acts, dice.fork('acts')) }),
     healMsMax: healMsMaxDefault
   }
 }

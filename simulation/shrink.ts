@@ -10,7 +10,7 @@ export interface Shrunk {
 }
 
 export interface ShrinkOptions {
-  readonly run: (scenario: Scenario) => Outcome
+  readonly run: (scenario: Scenario) => Outcome | Promise<Outcome>
   readonly runsMax: number
   /** Called after each step that made the scenario smaller. */
   readonly onStep?: (scenario: Scenario, runs: number) => void
@@ -20,25 +20,25 @@ const hostsMin = 3
 const spanMsMin = 200
 
 /**
- * Shrinks a failing scenario for as long as it violates the same invariant. It tries fewer faults, calmer links, fewer clients
- * and operations, less time, and fewer hosts.
+ * Shrinks a failing scenario for as long as it violates the same invariant. It tries fewer acts and faults, calmer links,
+ * fewer clients and operations, less time, and fewer hosts.
  * @see Zeller, Hildebrandt, Simplifying and Isolating Failure-Inducing Input (2002), for the faults
  * @throws {RangeError} the scenario does not violate anything
  */
-export function shrink(scenario: Scenario, options: ShrinkOptions): Shrunk {
+export async function shrink(scenario: Scenario, options: ShrinkOptions): Promise<Shrunk> {
   let runs = 0
-  const failure = (candidate: Scenario, invariant?: string): Violation | undefined => {
+  const failure = async (candidate: Scenario, invariant?: string): Promise<Violation | undefined> => {
     runs++
-    const { violations } = options.run(candidate)
+    const { violations } = await options.run(candidate)
     return invariant === undefined ? violations[0] : violations.find(found => found.invariant === invariant)
   }
-  const first = failure(scenario)
+  const first = await failure(scenario)
   if (first === undefined) throw new RangeError('the scenario violates no invariant: shrink one that fails')
   let best = scenario
   let violation = first
-  const accepts = (candidate: Scenario): boolean => {
+  const accepts = async (candidate: Scenario): Promise<boolean> => {
     if (runs >= options.runsMax) return false
-    const found = failure(candidate, first.invariant)
+    const found = await failure(candidate, first.invariant)
     if (found === undefined) return false
     best = candidate
     violation = found
@@ -47,30 +47,31 @@ export function shrink(scenario: Scenario, options: ShrinkOptions): Shrunk {
   }
   for (let before: Scenario | undefined; before !== best && runs < options.runsMax; ) {
     before = best
-    shorten(
+    await shorten(
       () => best,
       () => violation,
       accepts
     )
-    dropFaults(() => best, accepts)
-    calm(() => best, accepts)
-    dropClients(() => best, accepts)
-    dropHost(() => best, accepts)
-    dropOperations(() => best, accepts)
+    await dropActs(() => best, accepts)
+    await dropFaults(() => best, accepts)
+    await calm(() => best, accepts)
+    await dropClients(() => best, accepts)
+    await dropHost(() => best, accepts)
+    await dropOperations(() => best, accepts)
   }
   return { scenario: best, violation, runs }
 }
 
 type Current = () => Scenario
-type Accepts = (candidate: Scenario) => boolean
+type Accepts = (candidate: Scenario) => Promise<boolean>
 
 /** Ends the run shortly after the violation, then halves the time. */
-function shorten(current: Current, violation: () => Violation, accepts: Accepts): void {
+async function shorten(current: Current, violation: () => Violation, accepts: Accepts): Promise<void> {
   const { atMs } = violation()
   const { fromMs, untilMs } = current()
-  if (atMs > fromMs && atMs + 1_000 < untilMs) accepts(endingAt(current(), Math.ceil(atMs + 1_000)))
+  if (atMs > fromMs && atMs + 1_000 < untilMs) await accepts(endingAt(current(), Math.ceil(atMs + 1_000)))
   for (let share = 0.5; share < 0.95; share += 0.2) {
-    while (current().untilMs - fromMs > spanMsMin && accepts(endingAt(current(), spanned(current(), share))));
+    while (current().untilMs - fromMs > spanMsMin && (await accepts(endingAt(current(), spanned(current(), share)))));
   }
 }
 
@@ -86,43 +87,48 @@ function endingAt(scenario: Scenario, untilMs: number): Scenario {
 }
 
 /** Removes groups of faults, from large groups down to single faults. */
-function dropFaults(current: Current, accepts: Accepts): void {
+async function dropFaults(current: Current, accepts: Accepts): Promise<void> {
   for (let size = Math.ceil(current().faults.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let at = 0; at < current().faults.length; ) {
       const faults = current().faults.filter((_, index) => index < at || index >= at + size)
-      if (!accepts({ ...current(), faults })) at += size
+      if (!(await accepts({ ...current(), faults }))) at += size
     }
   }
 }
 
-function calm(current: Current, accepts: Accepts): void {
-  const { weather } = current()
-  for (const name of ['loss', 'duplication', 'reordering', 'rerouting'] as const) {
-    if ((weather[name] ?? 0) > 0) accepts({ ...current(), weather: { ...current().weather, [name]: 0 } })
-  }
-  if (weather.delayMaxMs > 1) accepts({ ...current(), weather: { ...current().weather, delayMaxMs: 1 } })
+async function dropActs(current: Current, accepts: Accepts): Promise<void> {
+  for (const act of current().acts?.toReversed() ?? [])
+    await accepts({ ...current(), acts: current().acts!.filter(each => each !== act) })
 }
 
-function dropClients(current: Current, accepts: Accepts): void {
+async function calm(current: Current, accepts: Accepts): Promise<void> {
+  const { weather } = current()
+  for (const name of ['loss', 'duplication', 'reordering', 'rerouting'] as const) {
+    if ((weather[name] ?? 0) > 0) await accepts({ ...current(), weather: { ...current().weather, [name]: 0 } })
+  }
+  if (weather.delayMaxMs > 1) await accepts({ ...current(), weather: { ...current().weather, delayMaxMs: 1 } })
+}
+
+async function dropClients(current: Current, accepts: Accepts): Promise<void> {
   for (let at = 0; at < current().clients.length && current().clients.length > 1; ) {
     const clients = current().clients.filter((_, index) => index !== at)
-    if (!accepts({ ...current(), clients })) at++
+    if (!(await accepts({ ...current(), clients }))) at++
   }
 }
 
 /** Removes the last host if no fault refers to it. */
-function dropHost(current: Current, accepts: Accepts): void {
+async function dropHost(current: Current, accepts: Accepts): Promise<void> {
   while (current().hosts > hostsMin) {
     const { hosts, faults } = current()
     const name = `"h${hosts}"`
     if (faults.some(fault => JSON.stringify(fault).includes(name))) return
-    if (!accepts({ ...current(), hosts: hosts - 1 })) return
+    if (!(await accepts({ ...current(), hosts: hosts - 1 }))) return
   }
 }
 
-function dropOperations(current: Current, accepts: Accepts): void {
+async function dropOperations(current: Current, accepts: Accepts): Promise<void> {
   const first = Math.min(current().operationsMax, 1_000)
   for (let operationsMax = first; operationsMax >= 1; operationsMax = Math.floor(operationsMax / 2)) {
-    if (operationsMax < current().operationsMax && !accepts({ ...current(), operationsMax })) return
+    if (operationsMax < current().operationsMax && !(await accepts({ ...current(), operationsMax }))) return
   }
 }

@@ -37,6 +37,8 @@ export class StoreCheck {
   #seenCount = 0
   /** Number of users' records written so far. Erasures, such as of purged tombstones, do not count. */
   writes = 0
+  /** Set once an operator may put back earlier states, and write old values again. Only dots are checked from then on. */
+  allowsRewrites = false
 
   constructor(check: ReadCheck) {
     this.#check = check
@@ -56,8 +58,8 @@ export class StoreCheck {
     // If the last write wins, a write that meets a later stamp is made again, and replaces its first version.
     const bucket = bucketOf(key)
     const mayBeRestamped = machine.saved?.table[bucket]?.properties.resolver === 'last-write-wins' || setBuckets.includes(bucket)
-    if (!isKnown) this.#remember(key, record, after, mayBeRestamped)
-    if (before !== undefined) this.#replaced(machine.name, key, decodeSiblings(before), after)
+    if (!isKnown) this.#remember(key, record, after, mayBeRestamped || this.allowsRewrites)
+    if (before !== undefined && !this.allowsRewrites) this.#replaced(machine.name, key, decodeSiblings(before), after)
   }
 
   #remember(key: Key, record: Uint8Array, siblings: Siblings, mayBeRestamped: boolean): void {

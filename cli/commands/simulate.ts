@@ -8,7 +8,8 @@ import { CommandFailure, type Terminal, UsageError } from '../terminal.ts'
 import { textOfFileBytes } from '../../api/file-text.ts'
 import { systemRandom } from '../../runtime/random.ts'
 import { type FaultKind, faultKinds } from '../../simulation/fault-plan.ts'
-import { type Outcome, runScenario } from '../../simulation/run.ts'
+import { type ActKind, actKinds } from '../../simulation/operator/act.ts'
+import { type Outcome, runWithOperator } from '../../simulation/run.ts'
 import { courseNames, type CourseName, drawScenario, type Scenario, type ScenarioOptions } from '../../simulation/scenario.ts'
 import { runSeeds } from '../../simulation/seed-pool.ts'
 import { TraceLog } from '../../simulation/trace-log.ts'
@@ -34,6 +35,7 @@ interface Flags {
   readonly pause?: number
   readonly faults: readonly FaultKind[]
   readonly workload: readonly WorkloadChoice[]
+  readonly acts?: readonly ActKind[]
   readonly course?: CourseName
   readonly threads: number
   readonly scenario?: string
@@ -56,7 +58,7 @@ const failuresShown = 10
 /** Options from which a scenario is drawn. */
 const drawingFlags = [
   ...['--seed', '--hosts', '--datacenters', '--minutes', '--clients'],
-  ...['--operations', '--pause', '--faults', '--workload', '--course']
+  ...['--operations', '--pause', '--faults', '--acts', '--workload', '--course']
 ]
 
 export const notes = `
@@ -97,8 +99,9 @@ export function define(command: Command, terminal: Terminal): void {
     .addOption(
       new Option('--faults <KINDS>', `all, none, or any of ${faultKinds.join(', ')}, separated by commas`)
         .default(faultKinds, 'all')
-        .argParser(faultsOf)
+        .argParser(text => kindsOf(faultKinds, text))
     )
+    .addOption(actsOption())
     .addOption(
       new Option('--workload <NAMES>', `any of ${workloadChoices.join(', ')}, separated by commas; clients take turns`)
         .default(workloadChoices, 'all')
@@ -127,6 +130,13 @@ export function define(command: Command, terminal: Terminal): void {
     })
 }
 
+function actsOption(): Option {
+  const text = `what an operator does after the faults: all, none, or any of ${actKinds.join(', ')}`
+  return new Option('--acts <KINDS>', `${text} (default: all, in runs with all faults and one datacenter)`).argParser(kinds =>
+    kindsOf(actKinds, kinds)
+  )
+}
+
 async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
   const { replay } = flags
   if (replay !== undefined) {
@@ -137,6 +147,8 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
     throw new UsageError('--until and --actor are about a recording: name it with --replay')
   if (flags.course !== undefined && flags.datacenters > 1)
     throw new UsageError('--course supports a single datacenter: remove --datacenters')
+  if ((flags.acts ?? []).length > 0 && flags.datacenters > 1)
+    throw new UsageError('--acts supports a single datacenter: remove --datacenters')
   const seed = flags.seed ?? systemRandom().below(seedDrawn)
   if (flags.seeds !== undefined || flags.runs !== undefined) return simulateMany(terminal, flags, seed)
   const scenario = flags.scenario === undefined ? drawScenario(optionsOf(flags, seed)) : await scenarioOf(flags.scenario)
@@ -151,9 +163,9 @@ async function simulate(terminal: Terminal, flags: Flags): Promise<void> {
 }
 
 async function runTraced(scenario: Scenario, flags: Flags): Promise<Outcome> {
-  if (flags.trace === undefined) return runScenario(scenario)
+  if (flags.trace === undefined) return runWithOperator(scenario)
   const lines: string[] = []
-  const outcome = runScenario(scenario, new TraceLog(line => void lines.push(line)))
+  const outcome = await runWithOperator(scenario, new TraceLog(line => void lines.push(line)))
   await writeFile(flags.trace, `${lines.join('\n')}\n`)
   return outcome
 }
@@ -219,6 +231,7 @@ function optionsOf(flags: Flags, seed: number): ScenarioOptions {
   const { minutes, clients, operations, pause, faults, workload } = flags
   return {
     ...{ seed, hosts: hostsBy(seed, flags), datacenters: flags.datacenters, minutes, clients, faults },
+    acts: flags.acts ?? (faults === faultKinds && flags.datacenters === 1 ? actKinds : []),
     workloads: workload.filter((name): name is WorkloadName => name !== consistentWorkload && name !== lockWorkload),
     ...(workload === workloadChoices
       ? {}
@@ -247,6 +260,7 @@ function replayOf(seed: number, flags: Flags): string {
   if (operations !== undefined) words.push('--operations', `${operations}`)
   if (pause !== undefined) words.push('--pause', `${pause}`)
   if (faults !== faultKinds) words.push('--faults', faults.length === 0 ? 'none' : faults.join())
+  if (flags.acts !== undefined) words.push('--acts', flags.acts.join() || 'none')
   if (flags.course !== undefined) words.push('--course', flags.course)
   if (workload !== workloadChoices) words.push('--workload', workload.join())
   return words.join(' ')
@@ -282,12 +296,12 @@ function minutesOf(text: string): number {
   return value
 }
 
-function faultsOf(text: string): readonly FaultKind[] {
-  if (text === 'all') return faultKinds
+function kindsOf<Kind extends string>(all: readonly Kind[], text: string): readonly Kind[] {
+  if (text === 'all') return all
   if (text === 'none') return []
   return text.split(',').map(word => {
-    const kind = faultKinds.find(each => each === word.trim())
-    if (kind === undefined) throw new InvalidArgumentError(`Expected all, none, or any of ${faultKinds.join(', ')}.`)
+    const kind = all.find(each => each === word.trim())
+    if (kind === undefined) throw new InvalidArgumentError(`Expected all, none, or any of ${all.join(', ')}.`)
     return kind
   })
 }

@@ -1,7 +1,7 @@
 import { counted } from '../../api/wording.ts'
 import { keyText } from '../../model/key.ts'
 import { faultText } from '../../simulation/fault-plan.ts'
-import { type Outcome, runScenario } from '../../simulation/run.ts'
+import { type Outcome, runWithOperator } from '../../simulation/run.ts'
 import type { Scenario } from '../../simulation/scenario.ts'
 import { shrink } from '../../simulation/shrink.ts'
 import { TraceLog } from '../../simulation/trace-log.ts'
@@ -37,7 +37,7 @@ export function undecidedText(keys: number): string {
 /** Prints the outcome for people. @param showsTail add the messages about the first key that was violated */
 export async function describe(terminal: Terminal, scenario: Scenario, outcome: Outcome, showsTail: boolean): Promise<void> {
   const { events, operations, acknowledged, refused, indeterminate, violations, traceHash } = outcome
-  const faults = scenario.faults.map(fault => `  ${faultText(fault)}\n`).join('')
+  const faults = planText(scenario)
   await terminal.output.write(
     `seed ${outcome.seed}: ${scenario.hosts} hosts, ${(scenario.untilMs - scenario.fromMs) / 60_000} minutes, ${scenario.clients.length} clients, ${scenario.faults.length} faults\n${faults}` +
       `${events} events, trace ${traceHash}\n` +
@@ -53,18 +53,23 @@ export async function describe(terminal: Terminal, scenario: Scenario, outcome: 
   if (violations.length > violationsShown) await terminal.output.write(`and ${violations.length - violationsShown} more\n`)
   if (first.key === undefined || !showsTail) return
   await terminal.output.write(`\nThe last messages about ${keyText(first.key)} (--trace FILE writes all messages):\n`)
-  await terminal.output.write(`${tailOf(scenario, first.key, first.atMs).join('\n')}\n\n`)
+  await terminal.output.write(`${(await tailOf(scenario, first.key, first.atMs)).join('\n')}\n\n`)
+}
+
+function planText({ faults, acts = [] }: Scenario): string {
+  const operator = acts.length === 0 ? [] : [`then an operator: ${acts.map(({ kind }) => kind).join(', ')}`]
+  return [...faults.map(faultText), ...operator].map(line => `  ${line}\n`).join('')
 }
 
 /** Repeats the run, and collects the lines about one key until the violation. */
-function tailOf(scenario: Scenario, key: string, untilMs: number): string[] {
+async function tailOf(scenario: Scenario, key: string, untilMs: number): Promise<string[]> {
   const lines: string[] = []
   let isOver = false
   const log = new TraceLog(line => {
     if (!isOver) lines.push(line)
     if (lines.length > 2 * traceTailLines) lines.splice(0, traceTailLines)
   }, key as never)
-  runScenario(scenario, {
+  await runWithOperator(scenario, {
     onFault: log.onFault,
     onMessage: seen => {
       isOver ||= seen.atMs > untilMs
@@ -78,8 +83,8 @@ function tailOf(scenario: Scenario, key: string, untilMs: number): string[] {
 export async function printShrunk(terminal: Terminal, scenario: Scenario): Promise<void> {
   await terminal.errors.write(`shrinking, with at most ${shrinkRunsMax} runs …\n`)
   const pendingWrites: Promise<void>[] = []
-  const result = shrink(scenario, {
-    run: candidate => runScenario(candidate),
+  const result = await shrink(scenario, {
+    run: candidate => runWithOperator(candidate),
     runsMax: shrinkRunsMax,
     onStep: ({ faults, clients, hosts, fromMs, untilMs }, runs) => {
       const seconds = (untilMs - fromMs) / 1000
@@ -88,7 +93,7 @@ export async function printShrunk(terminal: Terminal, scenario: Scenario): Promi
     }
   })
   await Promise.all(pendingWrites)
-  const faults = result.scenario.faults.map(fault => `  ${faultText(fault)}\n`).join('')
+  const faults = planText(result.scenario)
   await terminal.errors.write(`after ${result.runs} runs:\n${faults}${result.violation.invariant}: ${result.violation.text}\n`)
   await terminal.errors.write('Save the next line to a file, and run it with --scenario FILE:\n')
   await terminal.output.write(`${JSON.stringify(result.scenario)}\n`)

@@ -35,6 +35,13 @@ t.test('simulate --seed 5 --json → one object as documented, the same in each 
   t.not((JSON.parse(other.out) as Record<string, unknown>)['trace_hash'], report['trace_hash'])
 })
 
+t.test('simulate --acts clear → the report names the acts, and the trace has their steps', async t => {
+  const [terminal, file] = [new TestTerminal(), join(folder, 'acts.txt')]
+  t.equal(await run(terminal, 'simulate', '--seed', '3', ...calm, '--acts', 'clear', '--trace', file), 0)
+  t.match(terminal.out, /then an operator: clear, clear/)
+  t.ok(readFileSync(file, 'utf8').includes('==== act 5: clear'))
+})
+
 t.test('simulate --seeds 1..3 → a summary of all runs, exit 0', async t => {
   const terminal = new TestTerminal()
   t.equal(await run(terminal, 'simulate', '--seeds', '1..3', ...calm, '--threads', '2'), 0)
@@ -67,6 +74,8 @@ t.test('simulate: an invalid flag → exit 2, with the allowed values', async t 
   const cases: [string[], RegExp][] = [
     [['--faults', 'earthquake'], /Expected all, none, or any of delay, loss/],
     [['--workload', 'mixed'], /Expected all, or any of set, register/],
+    [['--acts', 'panic'], /Expected all, none, or any of backup, restore/],
+    [['--acts', 'all', '--datacenters', '2'], /single datacenter/],
     [['--seeds', '9..1'], /Expected two seeds/],
     [['--minutes', '0'], /Expected a number above 0/],
     [['--seeds', '1..2', '--shrink'], /work with a single run/]

@@ -2,6 +2,7 @@
 import { availableParallelism } from 'node:os'
 import t from 'tap'
 import { faultKinds } from '../../simulation/fault-plan.ts'
+import { actKinds } from '../../simulation/operator/act.ts'
 import type { Outcome } from '../../simulation/run.ts'
 import type { ScenarioOptions } from '../../simulation/scenario.ts'
 import { runSeeds } from '../../simulation/seed-pool.ts'
@@ -9,10 +10,13 @@ import { runSeeds } from '../../simulation/seed-pool.ts'
 const seeds = Number(process.env['CARILLON_SIMULATION_SEEDS'] ?? 30)
 const firstSeed = Number(process.env['CARILLON_SIMULATION_FIRST_SEED'] ?? 1)
 const minutes = 0.25
+/** One seed in this many goes on with an operator. */
+const operatedShare = 7
 const threadsMax = 2
 
 function* scenarios(): Generator<ScenarioOptions> {
-  for (let seed = firstSeed; seed < firstSeed + seeds; seed++) yield { seed, minutes, faults: faultKinds }
+  for (let seed = firstSeed; seed < firstSeed + seeds; seed++)
+    yield { seed, minutes, faults: faultKinds, acts: seed % operatedShare === 0 ? actKinds : [] }
 }
 
 t.test(

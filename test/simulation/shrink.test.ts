@@ -28,7 +28,7 @@ t.test('shrink: a failure needs two of many faults and one kind of client → on
   const run = failingWhere(
     ({ faults, clients }) => [...kinds].every(kind => faults.some(fault => fault.kind === kind)) && clients.includes('recreate')
   )
-  const { scenario: small, violation, runs } = shrink(scenario, { run, runsMax: 400 })
+  const { scenario: small, violation, runs } = await shrink(scenario, { run, runsMax: 400 })
   t.equal(small.faults.length, kinds.size)
   t.same(small.clients, ['recreate'])
   t.equal(small.operationsMax, 1)
@@ -38,7 +38,7 @@ t.test('shrink: a failure needs two of many faults and one kind of client → on
 })
 
 t.test('shrink: a scenario that always fails → no faults, one client, calm weather, three hosts, little time', async t => {
-  const { scenario: small } = shrink(scenario, { run: failingWhere(() => true), runsMax: 400 })
+  const { scenario: small } = await shrink(scenario, { run: failingWhere(() => true), runsMax: 400 })
   t.same(small.faults, [])
   t.equal(small.clients.length, 1)
   t.equal(small.hosts, 3)
@@ -46,7 +46,14 @@ t.test('shrink: a scenario that always fails → no faults, one client, calm wea
   t.ok(small.untilMs - small.fromMs <= 200)
 })
 
+t.test('shrink: a failure needs two acts of an operator → only these remain', async t => {
+  const acts = (['backup', 'read', 'lose', 'purge'] as const).map((kind, seed) => ({ kind, seed }))
+  const needed = [acts[0]!, acts[2]!]
+  const run = failingWhere(candidate => needed.every(act => candidate.acts!.includes(act)))
+  t.same((await shrink({ ...scenario, acts }, { run, runsMax: 400 })).scenario.acts, needed)
+})
+
 t.test('shrink: runsMax → respected; a scenario that never fails → RangeError', async t => {
-  t.ok(shrink(scenario, { run: failingWhere(() => true), runsMax: 5 }).runs <= 6)
-  t.throws(() => shrink(scenario, { run: failingWhere(() => false), runsMax: 5 }), RangeError)
+  t.ok((await shrink(scenario, { run: failingWhere(() => true), runsMax: 5 })).runs <= 6)
+  await t.rejects(shrink(scenario, { run: failingWhere(() => false), runsMax: 5 }), RangeError)
 })

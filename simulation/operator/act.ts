@@ -1,0 +1,44 @@
+import type { Random } from '../../runtime/random.ts'
+
+/** All acts of an operator, by the names that `--acts` takes. */
+export const actKinds = Object.freeze([
+  'backup',
+  'restore',
+  'mirror',
+  'new-cluster',
+  'snapshot',
+  'put-back',
+  'lose',
+  'launch',
+  'return',
+  'clear',
+  'read',
+  'restarts',
+  'purge'
+] as const)
+
+export type ActKind = (typeof actKinds)[number]
+
+/** Plain data. An act first makes the backup or snapshots that it lacks, so any act can be left out of a scenario. */
+export interface Act {
+  readonly kind: ActKind
+  /** Decides the details: hosts, buckets, flags and pauses. */
+  readonly seed: number
+  /** For `restarts`: how many; omitted: a few dozen. */
+  readonly times?: number
+}
+
+const actsPerRun = 5
+
+export function drawActs(kinds: readonly ActKind[], dice: Random): Act[] {
+  return Array.from({ length: actsPerRun }, () => ({ kind: pick(kinds, dice), seed: dice.below(2 ** 32) }))
+}
+
+export function pick<T>(items: readonly T[], dice: Random): T {
+  return items[dice.below(items.length)]!
+}
+
+export function shuffled<T>(items: readonly T[], dice: Random): T[] {
+  const left = [...items]
+  return items.map(() => left.splice(dice.below(left.length), 1)[0]!)
+}

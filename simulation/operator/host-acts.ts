@@ -1,0 +1,178 @@
+import { propertiesOf } from '../../actors/ring/bucket-table.ts'
+import { ownersOf } from '../../actors/ring/ring-view.ts'
+import { bucketOf, type Key, keyOfText, keyText, partitionOf, positionOf } from '../../model/key.ts'
+import { decodeSiblings } from '../../model/siblings-codec.ts'
+import type { MachineSnapshot } from '../simulated-cluster.ts'
+import { type Act, pick, shuffled } from './act.ts'
+import { noticeMs } from './bucket-acts.ts'
+import { Expected, without } from './expected.ts'
+import { type Operator, ownBuckets, type Snapshots } from './operator.ts'
+import { insist, WayBack } from './way-back.ts'
+
+/** A younger snapshot cannot be told from a crash. */
+const snapshotAgeMs = 12_000
+const restartsDefault = 24
+const contextEntriesMax = 64
+
+/** Copies the disk of each host: while it runs, or stopped in turn. */
+export async function takeSnapshots(operator: Operator): Promise<Snapshots> {
+  const { site } = operator
+  const stops = operator.chance(0.6)
+  operator.ports.say(`snapshots of all hosts, ${stops ? 'each stopped in turn' : 'while they run'}`)
+  await operator.awaitService()
+  site.wait(1_000)
+  const machines = new Map<string, MachineSnapshot>()
+  for (const host of shuffled(site.hosts, operator.dice)) {
+    if (stops) site.cluster.stop(host)
+    machines.set(host, site.cluster.backUp(host))
+    site.cluster.start(host)
+    if (stops) await operator.awaitService()
+  }
+  site.wait(snapshotAgeMs)
+  operator.snapshots = { machines, expected: new Expected(operator.expected) }
+  return operator.snapshots
+}
+
+/** Puts back the snapshots of one, some or all hosts. Their stops and starts come in any order. */
+export async function putBack(operator: Operator): Promise<void> {
+  const { site, dice, ports } = operator
+  const { cluster, hosts } = site
+  const { machines, expected: earlier } = operator.snapshots ?? (await takeSnapshots(operator))
+  await operator.write()
+  await operator.awaitService()
+  const chosen = shuffled(hosts, dice).slice(0, pick([1, 2, hosts.length, hosts.length], dice))
+  const endangered = await keysOnlyAt(operator, chosen)
+  const stopsAllFirst = operator.chance(0.3)
+  for (const host of stopsAllFirst ? [...chosen, ...shuffled(chosen, dice)] : shuffled([...chosen, ...chosen], dice)) {
+    const { isRunning } = cluster.machine(host)
+    ports.say(`${host} ${isRunning ? 'stops' : 'starts from its snapshot'}`)
+    if (isRunning) cluster.stop(host)
+    else {
+      cluster.restore(host, machines.get(host)!)
+      cluster.start(host)
+      site.wait(pick([0, 500, noticeMs], dice))
+    }
+  }
+  operator.hasForgotten = true
+  const { expected } = operator
+  for (const key of endangered) expected.mix(key, earlier)
+  if (chosen.length < hosts.length) return
+  for (const bucket of operator.buckets) expected.buckets.set(bucket, [expected.properties(bucket), earlier.properties(bucket)])
+  if (stopsAllFirst) operator.expected = new Expected(earlier)
+}
+
+/** One or two machines are gone for good. Each is replaced, removed, or set up again under its name. */
+export async function loseHosts(operator: Operator): Promise<void> {
+  const { site, dice, ports } = operator
+  const { cluster } = site
+  await operator.awaitService()
+  const gone = shuffled(site.hosts, dice).slice(0, pick([1, 2, 2], dice))
+  const at = pick(without(site.hosts, gone), dice)
+  for (const key of await keysOnlyAt(operator, gone)) operator.expected.lose(key)
+  operator.snapshots = undefined
+  operator.hasForgotten = true
+  ports.say(`gone for good: ${gone.join(', ')}`)
+  for (const host of gone) {
+    cluster.kill(host, true)
+    site.lost.add(host)
+  }
+  const isDown = async (): Promise<boolean> =>
+    (await site.describe(at)).view.hosts.every(({ name, state }) => !gone.includes(name) || state === 'down')
+  for (let polls = 0; polls < 30 && !(await isDown()); polls++) site.wait(2_000)
+  const way = new WayBack(site, ports.say)
+  const remedies = ['replace', 'remove', 'empty disk']
+  const usual = pick(remedies, dice)
+  let isStaged = false
+  for (const host of gone) {
+    const remedy = operator.chance(0.7) ? usual : pick(remedies, dice)
+    if (remedy === 'remove') await way.remove(at, host)
+    else if (remedy === 'replace') {
+      const request = { change: 'replace', host: startNewcomer(operator, true), replaces: host } as const
+      await way.command(`replace ${host} ${request.host}`, () => site.admin(at, 'plan.stage', request))
+      isStaged = true
+    } else {
+      ports.say(`${host} starts with an empty disk`)
+      site.lost.delete(host)
+      cluster.wipe(host)
+      cluster.start(host)
+    }
+  }
+  if (isStaged) await way.command('commit', () => site.admin(at, 'plan.commit', {}))
+  await way.awaitService()
+}
+
+/** A new host joins while clients work, by itself or by a plan. It may die on the way, and is then removed. */
+export async function launch(operator: Operator, dies = operator.chance(0.3)): Promise<void> {
+  const { site, ports } = operator
+  const at = operator.anyHost()
+  // If one host lets newcomers wait, they all do.
+  const { members } = site.cluster.machine(at).saved!
+  const asksFirst = operator.chance(0.5) || members.some(member => member.asksFirst === true)
+  const checkLoad = dies ? undefined : ports.startLoad(site.hosts)
+  operator.snapshots = undefined
+  const host = startNewcomer(operator, asksFirst)
+  if (asksFirst) await admit(operator, at, [host])
+  const way = new WayBack(site, ports.say)
+  if (dies) {
+    site.wait(1_500 * operator.dice.next() ** 2)
+    ports.say(`gone for good: ${host}`)
+    const endangered = [...operator.keys].filter(key => operator.expected.properties(bucketOf(key)).n === 1)
+    for (const key of endangered) operator.expected.lose(key)
+    site.cluster.kill(host, true)
+    site.lost.add(host)
+    site.wait(3 * noticeMs)
+    await way.remove(at, host)
+  }
+  await way.awaitService()
+  checkLoad?.()
+}
+
+/** Lets hosts in that wait for a plan. */
+export async function admit({ site }: Operator, at: string, hosts: readonly string[]): Promise<void> {
+  for (const host of hosts) await insist(site, `join ${host}`, () => site.admin(at, 'plan.stage', { change: 'join', host }))
+  if (hosts.length > 0) await insist(site, 'commit', () => site.admin(at, 'plan.commit', {}))
+}
+
+/** Kills and starts all hosts again and again, and writes the same keys in each of their runs. */
+export async function restartOften(operator: Operator, { times = restartsDefault }: Act): Promise<void> {
+  const { site, ports } = operator
+  const bucket = pick(Object.keys(ownBuckets), operator.dice)
+  const key = keyOfText(bucket, 'aging')
+  const value = operator.event()
+  ports.say(`${times} restarts without a clean stop`)
+  for (let round = 0; round < times; round++) {
+    const [host = ''] = (await ownersBy(operator))(key)
+    site.cluster.kill(host, operator.chance(0.5))
+    site.cluster.start(host)
+    site.wait(500)
+    await operator.writeKey(bucket, 'aging', [operator.expected.properties(bucket).type === 'set' ? value : operator.event()])
+  }
+  const entries = Math.max(
+    ...site.records().map(([each, record]) => (each === key ? decodeSiblings(record).context.vector.length / 2 : 0))
+  )
+  ports.say(`the context has ${entries} entries`)
+  if (entries > contextEntriesMax)
+    ports.check.report('I39', key, `after ${times} restarts, the context of ${keyText(key)} has ${entries} entries`)
+}
+
+function startNewcomer({ site, ports }: Operator, asksFirst: boolean): string {
+  const { name } = site.cluster.add({ asksFirst })
+  ports.say(`${name} is launched${asksFirst ? ', and waits' : ''}`)
+  site.cluster.start(name)
+  if (asksFirst) site.wait(noticeMs)
+  return name
+}
+
+async function ownersBy(operator: Operator): Promise<(key: Key) => string[]> {
+  const { view, table, defaults } = await insist(operator.site, 'status', () => operator.site.describe(operator.anyHost()))
+  return key =>
+    ownersOf(view, partitionOf(positionOf(key), view.partitions), propertiesOf(table, bucketOf(key), defaults).n).map(
+      ({ name }) => name
+    )
+}
+
+/** The keys that have no owner besides these hosts. */
+async function keysOnlyAt(operator: Operator, hosts: readonly string[]): Promise<Key[]> {
+  const owners = await ownersBy(operator)
+  return [...operator.keys].filter(key => without(owners(key), hosts).length === 0)
+}

@@ -1,0 +1,153 @@
+import { setImmediate as promisesContinued } from 'node:timers/promises'
+import type { Got, QuorumOptions } from '../../actors/coordinator/coordinator-protocol.ts'
+import { ringKeeperOf, type RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
+import { clientDefaults } from '../../api/client/client-options.ts'
+import { readingOf } from '../../api/client/found.ts'
+import { Store } from '../../api/client/store.ts'
+import { StoreCore } from '../../api/client/store-core.ts'
+import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import type { Key } from '../../model/key.ts'
+import type { Sibling } from '../../model/siblings.ts'
+import { Admin } from '../../ops/admin.ts'
+import { adminAnswer } from '../../ops/admin-requests.ts'
+import { CutRequests } from '../../ops/backup/cut-requests.ts'
+import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.ts'
+import { type Clock, pause } from '../../runtime/clock.ts'
+import type { SimulatedCluster } from '../simulated-cluster.ts'
+import { NeverRests } from '../simulation.ts'
+
+/** Virtual time between two turns of the operator's promises. */
+const stepMs = 2
+const requestMs = 2_000
+const callMsMax = 600_000
+
+/**
+ * A simulated cluster as an operator reaches it: through the product's client and its table of operations.
+ *
+ * Virtual time passes only while a call waits for the cluster, and stands still while files are read or written. So a seed has one
+ * history, provided that the caller does not work on files and wait for the cluster at once.
+ */
+export class Site {
+  readonly cluster: SimulatedCluster
+  /** Pass its calls to `during`. */
+  readonly store: Store
+  /** For backups and restores. Its timers make time pass. */
+  readonly clock: Clock
+  /** Hosts whose machines are gone for good. */
+  readonly lost = new Set<string>()
+  readonly #core: StoreCore
+  /** The rejections of the calls that wait. */
+  readonly #waiting = new Set<(error: unknown) => void>()
+  #isRunning = false
+  /** What ended the simulation. All later calls fail with it too. */
+  #failure: Error | undefined
+
+  constructor(cluster: SimulatedCluster) {
+    this.cluster = cluster
+    const clock = cluster.clock.host('operator')
+    const dice = cluster.random.fork('site')
+    const random = (): number => dice.next()
+    const core = new StoreCore({ bus: cluster.network.bus(threadAddressOf('operator', 'api')), clock, random })
+    this.#core = core
+    const watch = (): never => {
+      throw new Error('simulated hosts publish no events')
+    }
+    this.store = new Store(
+      {
+        core,
+        clock,
+        random,
+        watch,
+        admin: (name, request) => this.#answer(this.running[0]!, name, request),
+        close: () => core.close()
+      },
+      { ...clientDefaults, pairBytesMax: cluster.pairBytesMax }
+    )
+    this.clock = {
+      now: () => clock.now(),
+      wallMs: () => clock.wallMs(),
+      defer: queueMicrotask,
+      after: (ms, run) => {
+        const timer = clock.after(ms, run)
+        this.during(pause(clock, ms)).catch(run)
+        return timer
+      }
+    }
+  }
+
+  /** Names of the hosts that should serve. */
+  get hosts(): string[] {
+    return this.cluster.present.map(({ name }) => name).filter(name => !this.lost.has(name))
+  }
+
+  get running(): string[] {
+    return this.hosts.filter(name => this.cluster.machine(name).isRunning)
+  }
+
+  /** All keys and records on the hosts' disks. */
+  records(): (readonly [Key, Uint8Array])[] {
+    const disks = this.hosts.map(name => this.cluster.machine(name).disk)
+    return disks.flatMap(disk => disk.partitions().flatMap(partition => [...(disk.pairs(partition) ?? [])]))
+  }
+
+  wait(ms: number): void {
+    if (this.#failure !== undefined) throw this.#failure
+    this.cluster.simulation.run(this.clock.now() + ms)
+  }
+
+  /** Runs the cluster until `work` has settled. */
+  during<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.add(reject)
+      work.finally(() => this.#waiting.delete(reject)).then(resolve, reject)
+      if (!this.#isRunning) void this.#run()
+    })
+  }
+
+  /** What a host knows of the cluster. The client uses that ring from now on. @throws {StoreError} */
+  async describe(host: string): Promise<RingKeeperReply> {
+    const keeper = ringKeeperOf(threadAddressOf(host, 'system'))
+    const reply = await this.during(this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, requestMs))
+    this.#core.setView(reply.view)
+    return reply
+  }
+
+  /** @throws {StoreError} */
+  admin<Name extends AdminName>(host: string, name: Name, request: AdminRequest<Name>): Promise<AdminReply<Name>> {
+    return this.#answer(host, name, request) as Promise<AdminReply<Name>>
+  }
+
+  cutRequests(host: string): CutRequests {
+    return new CutRequests({ admin: (name, request) => this.#answer(host, name, request) })
+  }
+
+  /** The versions that a client of this host sees. @throws {StoreError} */
+  async read(host: string, key: Key, options: QuorumOptions): Promise<readonly Sibling[]> {
+    const coordinator = refTo(addressOf(threadAddressOf(host, 'data-0'), 'coordinator'))
+    const get = { kind: 'get', key, options, hops: 0 }
+    return readingOf(await this.during(this.#core.ask<Got>(coordinator, get, requestMs)), this.clock.wallMs()).versions
+  }
+
+  async #answer(host: string, name: string, request: unknown): Promise<unknown> {
+    await this.describe(host)
+    const admin = new Admin({ core: this.#core, host })
+    return JSON.parse(await this.during(adminAnswer(admin, name, Buffer.from(JSON.stringify(request)))))
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    try {
+      await promisesContinued()
+      for (let steps = 0; this.#waiting.size > 0; steps++) {
+        if (steps * stepMs > callMsMax) throw new NeverRests(`the operator has waited for answers for ${callMsMax / 1000} s`)
+        this.wait(stepMs)
+        await promisesContinued()
+      }
+    } catch (error) {
+      this.#failure = error as Error
+      for (const reject of this.#waiting) reject(error)
+      this.#waiting.clear()
+    }
+    this.#isRunning = false
+  }
+}

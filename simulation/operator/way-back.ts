@@ -1,0 +1,102 @@
+import { StoreError } from '../../api/client/errors.ts'
+import { answered } from '../../ops/host-questions.ts'
+import { hintsOnDisk } from '../hint-check.ts'
+import { disagreements, resizingBuckets } from '../replica-check.ts'
+import { checkRings } from '../ring-check.ts'
+import type { RingViews } from '../ring-observer.ts'
+import type { Site } from './site.ts'
+
+/** The operator has done all that the manual and the cluster's answers say, and the cluster still does not serve. */
+export class DeadEnd extends Error {
+  override readonly name = 'DeadEnd'
+}
+
+const pollMs = 1_000
+const patienceMs = 180_000
+/** The operator asks what a change waits for after this many polls. */
+const pollsPerQuestion = 10
+const namedRemoval = /carillon remove (h\d+)( --accept-loss)?/g
+
+/** Repeats an idempotent call, as its errors tell an operator to. @throws {DeadEnd} */
+export async function insist<T>(site: Site, what: string, call: () => Promise<T>): Promise<T> {
+  for (const endMs = site.clock.now() + patienceMs; ; site.wait(pollMs)) {
+    try {
+      return await call()
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error
+      if (site.clock.now() >= endMs) throw new DeadEnd(`${what} still fails after ${patienceMs / 1000} s: ${error.message}`)
+    }
+  }
+}
+
+/** Gives commands about dead hosts, and then only those that the answers name. */
+export class WayBack {
+  readonly #site: Site
+  readonly #say: (text: string) => void
+  /** Refusals and reasons for waiting, since the operator last acted on them. */
+  #answers: string[] = []
+
+  constructor(site: Site, say: (text: string) => void) {
+    this.#site = site
+    this.#say = say
+  }
+
+  async command(text: string, call: () => Promise<unknown>): Promise<void> {
+    this.#say(`carillon ${text}`)
+    try {
+      await call()
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error
+      this.#say(`refused: ${error.message}`)
+      this.#answers.push(error.message)
+    }
+  }
+
+  remove(at: string, host: string, acceptsLoss = false): Promise<void> {
+    const request = { host, ...(acceptsLoss && { accept_loss: true }) }
+    return this.command(`remove ${host}${acceptsLoss ? ' --accept-loss' : ''}`, () => this.#site.admin(at, 'remove', request))
+  }
+
+  /** Waits until all hosts are up, the lost ones have left the ring, and all replicas are equal. @throws {DeadEnd} */
+  async awaitService(): Promise<void> {
+    const site = this.#site
+    const endMs = site.clock.now() + patienceMs
+    for (let polls = 1; ; polls++) {
+      const obstacle = await this.#obstacle()
+      if (obstacle === undefined) return
+      if (site.clock.now() >= endMs) throw new DeadEnd(`no command is left to try after ${patienceMs / 1000} s: ${obstacle}`)
+      const [at = ''] = site.running
+      if (polls % pollsPerQuestion === 0) await this.#askWhy(at)
+      const named = new Map([...this.#answers.splice(0).join('\n').matchAll(namedRemoval)].map(words => [words[0], words]))
+      for (const [, host = '', flag] of named.values()) if (site.lost.has(host)) await this.remove(at, host, flag !== undefined)
+      site.wait(pollMs)
+    }
+  }
+
+  async #askWhy(at: string): Promise<void> {
+    const site = this.#site
+    const changes = [...site.lost].map(host => answered(site.admin(at, 'remove', { host, order: 'tell' })))
+    const plan = answered(site.admin(at, 'plan', { brief: true })).then(reply => reply?.plan)
+    for (const change of await Promise.all([plan, ...changes])) this.#answers.push(...(change?.waits_for ?? []))
+  }
+
+  async #obstacle(): Promise<string | undefined> {
+    const site = this.#site
+    const views: RingViews = new Map()
+    for (const host of site.hosts) {
+      const described = await answered(site.describe(host))
+      if (described !== undefined) views.set(host, described.view)
+    }
+    const { cluster, hosts } = site
+    const [wrong] = checkRings(views, hosts)
+    if (wrong !== undefined) return wrong
+    const view = views.get(hosts[0]!)!
+    const unsettled = view.hosts.find(
+      ({ name, uid, state }) => state !== 'up' || site.lost.has(name) || cluster.machine(name).uid !== uid
+    )
+    if (unsettled !== undefined) return `${unsettled.name} is still in the ring as ${unsettled.state}`
+    if (view.moving !== 0 || resizingBuckets(cluster).length > 0) return 'data is still moving'
+    if (hosts.some(host => hintsOnDisk(cluster, host) > 0)) return 'hints are not delivered'
+    return disagreements(cluster, [view], view.replicas)[0]?.text
+  }
+}
