@@ -14,8 +14,8 @@ const plain = Object.fromEntries(Array.from({ length: 100 }, (_, at) => [`k${at}
 
 async function fill(store: Store): Promise<void> {
   for (const type of ['counter', 'set', 'consistent'] as const)
-    await store.admin('bucket-set', { bucket: type, properties: { type } })
-  await store.admin('bucket-set', { bucket: 'forks', properties: { resolver: 'siblings' } })
+    await store.admin('bucket-set', { bucket: type, properties: { type } }, patient)
+  await store.admin('bucket-set', { bucket: 'forks', properties: { resolver: 'siblings' } }, patient)
   const first = Object.entries({ ...plain, k0: 'outdated', gone: 'deleted' })
   await Promise.all(first.map(([key, value]) => store.bucket('plain').set(key, value, patient)))
   await store.bucket('counter').apply('k', { increment: 2 }, patient)

@@ -96,7 +96,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
       })
       /** Counts up in a bucket of a type, by both clients in turn. */
       const count = async (type: 'counter' | 'consistent'): Promise<void> => {
-        await store.admin('bucket-set', { bucket: type, properties: { type } })
+        await store.admin('bucket-set', { bucket: type, properties: { type } }, { timeoutMs })
         for (let turn = 0; !stop.signal.aborted; turn++, await pauseLoad()) {
           const own = (turn % 2 === 0 ? earlierStore : store).bucket<number>(type)
           const value = (await own.get('count', { timeoutMs }))?.value ?? 0
