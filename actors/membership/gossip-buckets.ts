@@ -62,8 +62,12 @@ function change(state: GossipState, message: Omit<SetBucket, 'kind' | 'replyTo'>
       : message.cleared
   const properties = { ...keptProperties(state.table, bucket, cleared ?? []), ...message.properties }
   const isRemoval = message.cleared !== undefined && Object.keys(properties).length === 0
-  if (isRemoval && (known === undefined || known.removal !== undefined)) return undefined
   const dropped = isRemoval ? removalsToDrop(state, context) : droppedOf(state.table)
+  if (isRemoval && (known === undefined || known.removal !== undefined)) {
+    // There is nothing to remove here, but a host that is out of reach may have set a property that the caller names.
+    const mayBeOutdated = state.run.held !== undefined || state.members.members.some(member => isAway(state, member, context))
+    if (cleared === 'all' || !mayBeOutdated || typeof dropped !== 'number') return undefined
+  }
   const why = typeof dropped === 'number' ? bucketLimitFault(state, known, isRemoval) : dropped
   if (why !== undefined) return why
   const version = Math.max((known?.version ?? 0) + 1, Math.floor(context.wallMs()))

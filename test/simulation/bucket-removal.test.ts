@@ -133,3 +133,14 @@ t.test('bucket: both sides of a partition change it → each property has its la
   for (const name of cluster.names) t.same(cluster.host(name).table, table, name)
   t.same(cluster.crashes, [])
 })
+
+t.test('bucket: a ttl is removed at a host that missed its setting and knows no properties → it is gone everywhere', async t => {
+  const cluster = new Rig(3, 3)
+  cluster.network.isolate('h3')
+  cluster.set('h1', 'a', { ttl: 60, r: 2 })
+  cluster.run(5_000)
+  cluster.set('h3', 'a', {}, ['ttl'])
+  cluster.run(100)
+  cluster.network.heal()
+  t.ok(cluster.until(() => cluster.agree('a', '{"r":2}'), 60_000))
+})
