@@ -78,6 +78,8 @@ export async function moveToNewCluster(operator: Operator): Promise<void> {
 /** Runs a restore until it reports success, and checks that at once. After doubts, it takes one of the ways that they name. */
 async function restore(operator: Operator, backup: Backup, bucket: string | undefined, first: Way): Promise<void> {
   const { site, expected, ports } = operator
+  const buckets = bucket === undefined ? operator.buckets : [bucket]
+  const isForeign = backup.cut.cluster_id !== (await site.describe(operator.anyHost())).cluster.id
   let way = first
   for (let attempt = 1; ; attempt++) {
     ports.say(`carillon restore of backup ${operator.backups.indexOf(backup) + 1}${bucketFlag(bucket)} ${way}`.trim())
@@ -86,7 +88,12 @@ async function restore(operator: Operator, backup: Backup, bucket: string | unde
     const run = new RestoreRun(site.cutRequests(operator.anyHost()), operator.directory, site.clock, options, each =>
       refusals.push(each)
     )
-    await insist(site, 'the restore', () => run.run(backup.cut, signal))
+    await insist(site, 'the restore', () => run.run(backup.cut, signal).catch(error => makeRoom(operator, error)))
+    for (const name of buckets) {
+      if (way === '--mirror') expected.buckets.set(name, [backup.expected.properties(name)])
+      else expected.restoreProperties(backup.expected, name, way === '--as-new' || isForeign || operator.hasForgotten)
+    }
+    operator.verifyProperties('a restore')
     const mayFail = ({ key }: NotRestored): boolean => way !== '--mirror' && expected.hasOtherType(backup.expected, bucketOf(key))
     const open = refusals.find(each => each.outcome === 'doubtful' || (each.outcome === 'failed' && !mayFail(each)))
     if (open === undefined) {
@@ -102,11 +109,18 @@ async function restore(operator: Operator, backup: Backup, bucket: string | unde
     way = pick(['--as-new', '--keep-deleted', '--mirror'], operator.dice)
   }
   const hasDoubted = way !== first
-  for (const name of bucket === undefined ? operator.buckets : [bucket]) {
+  for (const name of buckets) {
     if (way === '--mirror') expected.mirror(backup.expected, name, operator.event())
     else expected.restore(backup.expected, name, way === '--as-new' ? 'as-new' : hasDoubted ? 'kept' : undefined)
   }
   await operator.verifyKeys(`a restore${bucketFlag(bucket)} ${way}`.trim())
+}
+
+/** A restore is refused if a bucket that needs its type has plain keys. The operator deletes them, as it is told, and tries again. */
+async function makeRoom(operator: Operator, error: unknown): Promise<never> {
+  const [, bucket] = /the bucket (\S+) has keys of type plain: delete them first/.exec(String(error)) ?? []
+  if (bucket !== undefined) await operator.clearAt(operator.anyHost(), bucket, '')
+  throw error
 }
 
 function bucketFlag(bucket: string | undefined): string {

@@ -72,9 +72,8 @@ export class Expected {
     })
   }
 
-  /** After `restore --mirror`, the bucket equals the backup. */
+  /** After `restore --mirror`, the bucket's keys equal the backup's. */
   mirror(backup: Expected, bucket: string, event: string): void {
-    this.buckets.set(bucket, [backup.properties(bucket)])
     for (const key of this.#keysWith(backup, bucket)) {
       const [own, { must, seen }] = [this.entry(key), backup.entry(key)]
       this.keys.set(key, { ...absent, must, seen: [...union(own.seen, seen), event], isRewritten: true })
@@ -86,10 +85,6 @@ export class Expected {
    * @param deleted `as-new`: keys without a value get the backup's; `kept`: values that may have been deleted stay out
    */
   restore(backup: Expected, bucket: string, deleted?: 'as-new' | 'kept'): void {
-    const isEmpty = this.#keysWith(backup, bucket).every(key => this.entry(key).must.length === 0)
-    const isRevived = deleted === 'as-new' && isEmpty && Object.keys(this.properties(bucket)).length === 0
-    if ((isRevived || !this.buckets.has(bucket)) && backup.buckets.has(bucket))
-      this.buckets.set(bucket, [backup.properties(bucket)])
     const { type = 'plain', resolver = 'siblings' } = this.properties(bucket)
     const keepsAll = type === 'set' || (type === 'plain' && resolver === 'siblings')
     for (const key of this.#keysWith(backup, bucket)) {
@@ -102,10 +97,25 @@ export class Expected {
       const isOrdered = keepsAll || own.seen.length === 0 || (isKnown && !isRewritten)
       const isMinted = deleted === 'as-new' && own.must.length === 0 && theirs.must.length > 0
       const may = union(own.must, isRewritten || isMinted ? theirs.must : without(theirs.must, own.seen))
-      const entry = { must: isOrdered ? union(staying, lost) : [], may, hasValue: isMinted, seen }
+      const hasValue = isMinted || (!isOrdered && own.must.length > 0 && theirs.must.length > 0)
+      // A backup lacks purged tombstones, so the cluster may not learn what had been deleted before it.
+      const hasGaps = without(theirs.seen, union(own.seen, theirs.must)).length > 0
+      const entry = { must: isOrdered ? union(staying, lost) : [], may, hasValue, seen }
       if (this.hasOtherType(backup, bucket)) this.keys.set(key, { ...absent, must: staying, may: 'any', seen, isRewritten: true })
-      else this.keys.set(key, { ...entry, isRewritten: isRewritten || isMinted || !isOrdered || deleted === 'kept' })
+      else this.keys.set(key, { ...entry, isRewritten: isRewritten || isMinted || hasGaps || !isOrdered || deleted === 'kept' })
     }
+  }
+
+  /**
+   * A restore sets the properties of a bucket that never had any, and leaves others alone.
+   * @param mayRevive whether a bucket without keys may get back properties that were removed
+   */
+  restoreProperties(backup: Expected, bucket: string, mayRevive: boolean): void {
+    const [own, theirs] = [this.properties(bucket), backup.properties(bucket)]
+    const isEmpty = this.#keysWith(backup, bucket).every(key => this.entry(key).must.length === 0)
+    const revived = Object.keys(own).length === 0 ? theirs : { type: theirs.type ?? 'plain', ...own }
+    if (!this.buckets.has(bucket)) this.buckets.set(bucket, [theirs])
+    else if (mayRevive && isEmpty) this.buckets.set(bucket, [own, revived])
   }
 
   /** If so, a restore converts values, and fails for those that do not fit. */

@@ -177,7 +177,7 @@ export class Operator {
   /** Waits for service, and compares all keys and properties with the model. */
   async verify(after: string): Promise<void> {
     await this.awaitService()
-    this.#verifyProperties(after)
+    this.verifyProperties(after)
     await this.verifyKeys(after)
   }
 
@@ -211,7 +211,7 @@ export class Operator {
     return undefined
   }
 
-  #verifyProperties(after: string): void {
+  verifyProperties(after: string): void {
     const { cluster, hosts } = this.site
     const at = (host: string, bucket: string): Properties | undefined =>
       entryOf(cluster.machine(host).saved!.table, bucket)?.properties
