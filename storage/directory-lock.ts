@@ -14,6 +14,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { threadId } from 'node:worker_threads'
+import { lockFile } from './kernel-lock.ts'
 
 interface Holder {
   readonly pid: number
@@ -22,6 +23,8 @@ interface Holder {
   readonly boot: string
   /** The PID namespace of `pid`. */
   readonly namespace: string
+  /** The process had the kernel's lock when it wrote this. */
+  readonly isHeldByKernel?: boolean
 }
 
 const beatMs = 5_000
@@ -31,13 +34,21 @@ const beatMs = 5_000
  */
 const silentMs = 20_000
 
-/** Prevents two hosts from opening the same data directory. */
+/**
+ * Prevents two hosts from opening the same data directory. The kernel's lock on `lock.held` decides. The holder also names itself
+ * in `lock`, which excludes processes that do not see that lock: earlier releases, systems without it, and other machines.
+ */
 export class DirectoryLock {
   readonly #path: string
+  readonly #self: Holder
+  readonly #fd: number | undefined
   readonly #beat: NodeJS.Timeout
+  #isReleased = false
 
-  private constructor(path: string) {
+  private constructor(path: string, self: Holder, fd: number | undefined) {
     this.#path = path
+    this.#self = self
+    this.#fd = fd
     this.#beat = setInterval(() => {
       const now = new Date()
       utimes(this.#path, now, now, () => {})
@@ -49,31 +60,64 @@ export class DirectoryLock {
   static take(directory: string): DirectoryLock {
     mkdirSync(directory, { recursive: true })
     const path = join(directory, 'lock')
-    const self = thisProcess()
-    const mine = `${path}.${self.pid}-${self.started}-${threadId}`
-    writeWhole(mine, JSON.stringify(self))
+    const locked = lockFile(`${path}.held`)
+    if (locked === 'busy') throw inUse(directory, holderOf(read(path)?.text ?? ''))
+    const fd = locked === 'unsupported' ? undefined : locked
+    const self = { ...thisProcess(), isHeldByKernel: fd !== undefined }
     try {
-      for (let attempt = 0; attempt < 10; attempt++) {
-        if (linked(mine, path)) return new DirectoryLock(path)
-        const held = read(path)
-        if (held === undefined) continue
-        const holder = holderOf(held.text)
-        if (holder !== undefined && isAlive(holder, self, held.ageMs)) {
-          const who = holder.pid === self.pid && holder.started === self.started ? 'this very process' : `process ${holder.pid}`
-          throw new Error(`${directory} is in use by ${who}: stop that host first, or give this one a directory of its own`)
-        }
-        putAside(path, held.text)
-      }
-      throw new Error(`${path} could not be taken: other processes are trying too`)
-    } finally {
-      unlinkSync(mine)
+      nameHolder(directory, path, self)
+    } catch (error) {
+      if (fd !== undefined) closeSync(fd)
+      throw error
     }
+    return new DirectoryLock(path, self, fd)
   }
 
-  release(): void {
-    clearInterval(this.#beat)
-    if (read(this.#path)?.text === JSON.stringify(thisProcess())) unlinkSync(this.#path)
+  get isHeldByKernel(): boolean {
+    return this.#fd !== undefined
   }
+
+  /** Idempotent. */
+  release(): void {
+    if (this.#isReleased) return
+    this.#isReleased = true
+    clearInterval(this.#beat)
+    try {
+      if (read(this.#path)?.text === JSON.stringify(this.#self)) unlinkSync(this.#path)
+    } finally {
+      if (this.#fd !== undefined) closeSync(this.#fd)
+    }
+  }
+}
+
+/** Makes `path` name this process. @throws {Error} if it names another that is alive */
+function nameHolder(directory: string, path: string, self: Holder): void {
+  const mine = `${path}.${self.pid}-${self.started}-${threadId}`
+  writeWhole(mine, JSON.stringify(self))
+  try {
+    for (let attempt = 0; attempt < 10; attempt++) {
+      if (linked(mine, path)) return
+      const held = read(path)
+      if (held === undefined) continue
+      const holder = holderOf(held.text)
+      if (holder !== undefined && isAlive(holder, self, held.ageMs)) throw inUse(directory, holder)
+      putAside(path, held.text)
+    }
+    throw new Error(`${path} could not be taken: other processes are trying too`)
+  } finally {
+    unlinkSync(mine)
+  }
+}
+
+function inUse(directory: string, holder: Holder | undefined): Error {
+  return new Error(`${directory} is in use by ${nameOf(holder)}: stop that host first, or give this one a directory of its own`)
+}
+
+function nameOf(holder: Holder | undefined): string {
+  if (holder === undefined) return 'another process'
+  const self = thisProcess()
+  if (holder.namespace !== self.namespace) return `process ${holder.pid} of another container`
+  return holder.pid === self.pid && holder.started === self.started ? 'this very process' : `process ${holder.pid}`
 }
 
 function writeWhole(path: string, content: string): void {
@@ -123,6 +167,8 @@ function holderOf(text: string): Holder | undefined {
 }
 
 function isAlive(holder: Holder, self: Holder, ageMs: number): boolean {
+  // The same kernel has now given its lock to this process, so the holder has ended, or this directory is a copy.
+  if (holder.isHeldByKernel === true && self.isHeldByKernel === true && holder.boot === self.boot) return false
   if (holder.boot !== self.boot || holder.namespace !== self.namespace) return ageMs < silentMs
   try {
     process.kill(holder.pid, 0)

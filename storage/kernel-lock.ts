@@ -1,0 +1,44 @@
+import { spawnSync } from 'node:child_process'
+import { closeSync, constants, openSync } from 'node:fs'
+
+const forWriting = constants.O_RDWR | constants.O_CREAT
+const bsdExclusive = 0x20 | constants.O_NONBLOCK
+
+/** Flags with which `open` itself takes the lock: `O_EXLOCK`, and on Windows libuv's `UV_FS_O_EXLOCK`. Node has no names for them. */
+const lockingFlags: Partial<Record<NodeJS.Platform, number>> = {
+  darwin: bsdExclusive,
+  freebsd: bsdExclusive,
+  openbsd: bsdExclusive,
+  win32: 0x1000_0000
+}
+
+/**
+ * Locks a file against all other processes and threads, in any container, without waiting. The kernel releases the lock when the
+ * descriptor is closed or the process ends. The file must never be deleted, or two holders could each lock a file of that name.
+ * @returns the descriptor; `busy` if the lock has another holder; `unsupported` if this system or file system has no such locks
+ */
+export function lockFile(path: string): number | 'busy' | 'unsupported' {
+  const flags = lockingFlags[process.platform]
+  if (flags === undefined) return lockByProgram(openSync(path, forWriting, 0o660))
+  try {
+    return openSync(path, forWriting | flags, 0o660)
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'EAGAIN' || code === 'EBUSY') return 'busy'
+    if (code === 'ENOTSUP') return 'unsupported'
+    throw error
+  }
+}
+
+/**
+ * Node cannot call flock(2), but util-linux and BusyBox have a program that does. The lock belongs to the open file, which the
+ * program shares with this process, so it outlasts the program.
+ */
+function lockByProgram(fd: number): number | 'busy' | 'unsupported' {
+  const env = { PATH: ['/usr/bin', '/bin', process.env['PATH']].filter(Boolean).join(':') }
+  const { status, stderr } = spawnSync('flock', ['-n', '3'], { stdio: ['ignore', 'ignore', 'pipe', fd], env })
+  if (status === 0) return fd
+  closeSync(fd)
+  // BusyBox ends with 1 after any error, but is silent only about a conflict.
+  return status === 1 && stderr.length === 0 ? 'busy' : 'unsupported'
+}
