@@ -280,7 +280,8 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
   const dots = new CountingDotClock(settings.epoch, {
     failures: () => (faulty ?? opened).failures,
     now,
-    renew: epochSource(settings.epochs, log)
+    renew: epochSource(settings.epochs, log),
+    reserve: reached => settings.epochs.postMessage(reached)
   })
   return { encryption, opened, faulty, store: faulty ?? opened, dots }
 }

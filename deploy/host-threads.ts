@@ -392,7 +392,7 @@ export class HostThreads {
     const channel = new MessageChannel()
     table.connect(channel.port2)
     const epochs = new MessageChannel()
-    serveEpochs(epochs.port2, `data-${index}`, () => this.#identity.takeEpoch(index), this.#log)
+    serveEpochs(epochs.port2, index, this.#identity, this.#log)
     const store: StoreSettings = {
       defaults: bucketDefaultsOf(host),
       pairBytesMax: host.pairBytesMax,

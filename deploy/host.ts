@@ -15,7 +15,7 @@ import { tableDirectory } from '../storage/table.ts'
 import { readConfiguration } from './configuration/configuration.ts'
 import type { HostSettings, SettingName } from './configuration/configuration-schema.ts'
 import { type HostLogger, logInto, logToErrors } from './configuration/log-output.ts'
-import { claimForProgram, departureOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
+import { claimForProgram, departureOf, peersOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
 import { dataFailure } from './disk/data-room.ts'
 import { checkRoom, type Spelling } from './disk/host-room.ts'
 import { HostStartError, isPlain, startErrorOf, under } from './host-start-error.ts'
@@ -90,6 +90,11 @@ async function run(given: HostSettings, log: HostLog, exchange: PortExchange | u
   const tls = await under('credentials', () => hostTlsOf(settings, systemClock.wallMs()))
   if (settings.busServers.length > 0) await checkBusServers(settings, tls?.material)
   const lock = await under('data_in_use', () => lockData(settings.data))
+  if (!lock.isHeldByKernel)
+    log.warn(
+      { data: settings.data },
+      'the kernel cannot lock the data directory, so another container may take it while this one is paused: install flock, and use a file system with locks'
+    )
   try {
     const namesake = settings.busServers.length > 0 ? undefined : await under('data_refused', () => namesakeOf(settings))
     if (namesake !== undefined) throw new HostStartError('data_refused', namesake)
@@ -102,6 +107,7 @@ async function run(given: HostSettings, log: HostLog, exchange: PortExchange | u
         randomUint32: () => randomInt(2 ** 32),
         wallMs: () => systemClock.wallMs(),
         origin: () => String(statSync(table, { bigint: true, throwIfNoEntry: false })?.birthtimeNs),
+        peers: peersOf(settings),
         // A vnode that has lost its records must not continue its old epoch.
         storeIsEmpty: !existsSync(table)
       })

@@ -9,7 +9,7 @@ export interface Epoch {
   readonly vnode: number
   /** The last counter that was used. */
   readonly counter: number
-  /** The epoch of the thread's last life, if that ended cleanly: see `DotClock.resume`. */
+  /** An earlier epoch, all of whose versions the store has; possibly this one. See `DotClock.resume`. */
   readonly resumable?: Epoch
 }
 
@@ -22,20 +22,28 @@ export interface DotClockOptions {
    * Requests a new epoch. The request is retried until it succeeds. The epoch is durable before `take` gets it, in a later turn.
    */
   readonly renew: (take: (epoch: Epoch) => void) => void
+  /** Has this counter saved in the background, so that a run after a crash starts above it even if the clock went back. */
+  readonly reserve?: (reached: Epoch) => void
 }
+
+/** Counters that a thread may use beyond the one that was saved last. */
+export const reservedCounters = 2 ** 25
+/** The counter is saved many times within its reserve, since a save may be late or fail. */
+const countersPerSave = reservedCounters / 32
 
 /** Maximum number of recently retired ids. At the limit, the current id is kept until the oldest expires. */
 const retiredMax = 64
 
 const nothingFails: DotClockOptions = { failures: () => 0, now: () => 0, renew: () => {} }
 
-/** Counts in memory only. After an unclean stop its epoch is never reused, so the counter need not be durable. */
+/** Counts in memory, and never waits for the disk. */
 export class CountingDotClock implements DotClock {
   readonly #options: DotClockOptions
   #vnode: number
   #counter: number
   /** Value of `failures` when the current epoch began. */
   #failures: number
+  #countersUntilSave = countersPerSave
   #isAbandoned = false
   #isRenewing = false
   #resumable: Epoch | undefined
@@ -59,6 +67,10 @@ export class CountingDotClock implements DotClock {
   }
 
   next(): number {
+    if (--this.#countersUntilSave === 0) {
+      this.#countersUntilSave = countersPerSave
+      this.#options.reserve?.({ vnode: this.#vnode, counter: this.#counter })
+    }
     return ++this.#counter
   }
 
@@ -82,7 +94,7 @@ export class CountingDotClock implements DotClock {
   resume(): void {
     const epoch = this.#resumable
     this.#resumable = undefined
-    if (epoch === undefined || !this.hasNoGaps) return
+    if (epoch === undefined || epoch.vnode === this.#vnode || !this.hasNoGaps) return
     if (this.#counter > this.#firstCounter) this.#retired.push({ vnode: this.#vnode, atMs: this.#options.now() })
     this.#vnode = epoch.vnode
     this.#counter = epoch.counter

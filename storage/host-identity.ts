@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { epochOf, standInEpochs, uidOf, vnodeIdOf } from '../model/version-vector.ts'
-import type { Epoch } from './dot-clock.ts'
+import { type Epoch, reservedCounters } from './dot-clock.ts'
 import { replaceFile } from './durable-file.ts'
 
 export interface IdentityTerms {
@@ -22,11 +22,27 @@ export interface IdentityTerms {
    * for data that it no longer has.
    */
   readonly storeIsEmpty?: boolean
+  /**
+   * The other hosts that may hold versions of this one. Default `members`: those that the directory lists. It is `unknown` if the
+   * directory lists none, but may be an old copy from before they joined.
+   */
+  readonly peers?: 'none' | 'members' | 'unknown'
 }
 
 interface ThreadEpoch {
   readonly epoch: number
   readonly counter: number
+}
+
+/** An epoch that a later run may continue, however this one ends. No dot of it is above `counter`. */
+interface KeptEpoch extends ThreadEpoch {
+  readonly thread: number
+  /** The wall-clock time that its counter 0 stands for. */
+  readonly zeroMs: number
+  /** The last run that may have used it. */
+  readonly generation: number
+  /** Since that run, every owner was found to have all its versions. */
+  readonly isSettled: boolean
 }
 
 /** Content of `identity.json` in the data directory. Earlier releases leave out the optional members. */
@@ -45,8 +61,11 @@ export interface IdentityFile {
   readonly drawn?: readonly number[]
   /** Epochs that can be resumed, by thread; empty unless `clean`. */
   readonly epochs: Readonly<Record<string, ThreadEpoch>>
-  /** Wall-clock time of the clean stop, and `IdentityTerms.origin` at that time. */
+  /** Earlier releases drop this list, so it never outlives a run that it does not know of. */
+  readonly kept?: readonly KeptEpoch[]
+  /** Wall-clock time of the clean stop. */
   readonly stoppedMs?: number
+  /** `IdentityTerms.origin` when the file was written. */
   readonly origin?: string | undefined
 }
 
@@ -56,17 +75,22 @@ const drawnEpochMin = 2 ** 15
 const drawnMax = (standInEpochs - drawnEpochMin) / 2
 /** A drawn epoch starts at a random counter below this, so that dots differ even if two runs draw the same epoch. */
 const firstCounters = 2 ** 20
-/** A resumed epoch skips this many counters for each millisecond since its stop: more than any run could have used meanwhile. */
-const countersPerMs = 1_024
-/** It also skips a random number below this, in case the clock went back as well. */
-const skippedCounters = 2 ** 28
+/** A resumed epoch starts at a counter that follows the clock. No run mints this fast, so it is above those of forgotten runs. */
+const countersPerMs = 2 ** 15
+/** It also skips a random number below this, in case the clock went back as well. That is two seconds of the clock. */
+const skippedCounters = 2 ** 26
 const resumedCounterMax = 2 ** 52
+/** Epochs kept for each thread. Once settled, they last for as many crashes in a row. */
+const keptEpochsMax = 16
+/** An epoch is settled only this many runs after its last use, when no message of that run is in flight any more. */
+const restingRuns = 3
 
 /**
  * The host's identity, and the epochs in which its data threads mint dots. A dot names one value for ever, and the directory may
  * be an old copy that knows nothing of later runs. So a thread starts in a random epoch, which is made durable before it is used.
- * The epoch of a clean stop is only offered: see `DotClock.resume`.
+ * An earlier epoch is offered beside it, if the store has all its versions: see `DotClock.resume`.
  * @see docs/decisions/0036-old-directories.md
+ * @see docs/decisions/0046-epochs-are-used-again.md
  */
 export class HostIdentity {
   readonly #terms: IdentityTerms
@@ -74,8 +98,8 @@ export class HostIdentity {
   #file: IdentityFile
   /** Whether this run drew the uid, so that no other run has used it yet. */
   #isUidNew: boolean
-  /** Epochs of the last clean stop that have not been offered yet, by thread. */
-  readonly #resumable = new Map<number, Epoch>()
+  /** Earlier epochs that have not been offered yet, by thread. */
+  readonly #resumable = new Map<number, KeptEpoch>()
   /** Whether the previous run ended cleanly; true for a new host. */
   readonly wasClean: boolean
   /** Whether the store is the one that the previous run closed cleanly, and not a copy. */
@@ -93,18 +117,23 @@ export class HostIdentity {
     this.#save = save
     this.wasClean = before?.clean ?? true
     this.isNew = before === undefined
-    const kept = terms.storeIsEmpty === true ? undefined : before
-    this.#isUidNew = kept === undefined
-    const { uid, nextEpoch, drawn = [] } = kept ?? this.#newSelf()
+    const own = terms.storeIsEmpty === true ? undefined : before
+    this.#isUidNew = own === undefined
+    const { uid, nextEpoch, drawn = [] } = own ?? this.#newSelf()
     const generation = (before?.generation ?? 0) + 1
-    this.#file = { version: 1, uid, cluster, name, generation, clean: false, nextEpoch, drawn, epochs: {} }
-    save(this.#file)
-    this.isContinued = kept?.clean === true && (kept.origin === undefined || kept.origin === terms.origin?.())
-    if (kept === undefined || !this.isContinued) return
-    const stoppedForMs = Math.max(0, Math.floor(terms.wallMs() - (kept.stoppedMs ?? terms.wallMs())))
-    for (const [thread, last] of Object.entries(kept.epochs)) {
-      const counter = last.counter + stoppedForMs * countersPerMs + (terms.randomUint32() % skippedCounters)
-      if (counter < resumedCounterMax) this.#resumable.set(Number(thread), { vnode: vnodeIdOf(uid, last.epoch), counter })
+    const isOriginal = own !== undefined && (own.origin === undefined || own.origin === terms.origin?.())
+    const kept = isOriginal ? (own.kept ?? []).filter(each => this.#hasCountersLeft(each)) : []
+    this.#file = { version: 1, uid, cluster, name, generation, clean: false, nextEpoch, drawn, epochs: {}, kept }
+    this.#write(this.#file)
+    this.isContinued = isOriginal && own.clean
+    const { peers = 'members' } = terms
+    for (const each of kept)
+      if (peers === 'none' || (peers === 'members' && each.isSettled)) this.#resumable.set(each.thread, each)
+    if (own === undefined || !this.isContinued) return
+    for (const [thread, { epoch, counter }] of Object.entries(own.epochs)) {
+      const zeroMs = kept.find(each => each.epoch === epoch)?.zeroMs ?? zeroMsOf(counter, own.stoppedMs ?? terms.wallMs())
+      const last = { thread: Number(thread), epoch, counter, zeroMs, generation, isSettled: false }
+      if (this.#hasCountersLeft(last)) this.#resumable.set(last.thread, last)
     }
   }
 
@@ -132,10 +161,36 @@ export class HostIdentity {
    * @throws {RangeError} if the epochs of this uid are used up
    */
   takeEpoch(thread: number): Epoch {
-    const epoch = this.#isUidNew && this.#file.nextEpoch < drawnEpochMin ? this.#countEpoch() : this.#drawEpoch()
-    const resumable = this.#resumable.get(thread)
+    const earlier = this.#resumable.get(thread)
     this.#resumable.delete(thread)
-    return resumable === undefined ? epoch : { ...epoch, resumable }
+    if (earlier === undefined) {
+      const [epoch, file] = this.#newEpoch()
+      this.#keep(file, thread, epoch, zeroMsOf(epoch.counter, this.#terms.wallMs()))
+      return epoch
+    }
+    const counter = this.#counterNow(earlier) + (this.#terms.randomUint32() % skippedCounters)
+    const resumable = { vnode: vnodeIdOf(this.uid, earlier.epoch), counter }
+    // Without peers there is no confirmation to wait for, so no epoch is spent on the wait.
+    const [epoch, file] = this.#terms.peers === 'none' ? [resumable, this.#file] : this.#newEpoch()
+    this.#keep(file, thread, resumable, earlier.zeroMs)
+    return { ...epoch, resumable }
+  }
+
+  /** A thread has reached this counter: see `DotClockOptions.reserve`. */
+  reserve({ vnode, counter }: Epoch): void {
+    const used = this.#file.kept?.find(({ epoch }) => vnodeIdOf(this.uid, epoch) === vnode)
+    if (used !== undefined) this.#keep(this.#file, used.thread, { vnode, counter }, used.zeroMs)
+  }
+
+  /** The vnode ids of earlier runs that could be continued, if every owner had all their versions. */
+  get unsettled(): number[] {
+    return (this.#file.kept ?? []).filter(each => this.#isDue(each)).map(({ epoch }) => vnodeIdOf(this.uid, epoch))
+  }
+
+  /** Every owner has all versions of the ids in `unsettled`. */
+  settle(): void {
+    const kept = (this.#file.kept ?? []).map(each => (this.#isDue(each) ? { ...each, isSettled: true } : each))
+    this.#write({ ...this.#file, kept })
   }
 
   /** Takes a new uid, because the directory has turned out to be an old copy. All threads must then start over. */
@@ -153,35 +208,61 @@ export class HostIdentity {
     const epochs: Record<string, ThreadEpoch> = {}
     for (const [thread, { vnode, counter }] of lasts)
       if (uidOf(vnode) === this.uid) epochs[thread] = { epoch: epochOf(vnode), counter }
-    this.#write({ ...this.#file, clean: true, epochs, stoppedMs: this.#terms.wallMs(), origin: this.#terms.origin?.() })
+    this.#write({ ...this.#file, clean: true, epochs, stoppedMs: this.#terms.wallMs() })
   }
 
-  #newSelf(): Pick<IdentityFile, 'uid' | 'nextEpoch' | 'drawn'> {
-    return { uid: (this.#terms.newUid ?? this.#terms.randomUint32)() >>> 0, nextEpoch: 0, drawn: [] }
+  #newSelf(): Pick<IdentityFile, 'uid' | 'nextEpoch' | 'drawn' | 'kept'> {
+    return { uid: (this.#terms.newUid ?? this.#terms.randomUint32)() >>> 0, nextEpoch: 0, drawn: [], kept: [] }
   }
 
-  #countEpoch(): Epoch {
-    const epoch = this.#file.nextEpoch
-    this.#write({ ...this.#file, nextEpoch: epoch + 1 })
-    return { vnode: vnodeIdOf(this.uid, epoch), counter: 0 }
+  #isDue({ isSettled, generation }: KeptEpoch): boolean {
+    return !isSettled && generation + restingRuns <= this.generation
   }
 
-  #drawEpoch(): Epoch {
+  #counterNow({ counter, zeroMs }: KeptEpoch): number {
+    return Math.max(counter, Math.floor(this.#terms.wallMs() - zeroMs) * countersPerMs)
+  }
+
+  #hasCountersLeft(epoch: KeptEpoch): boolean {
+    return this.#counterNow(epoch) < resumedCounterMax
+  }
+
+  /** Saves `file`, with the epoch marked as in use by this run. */
+  #keep(file: IdentityFile, thread: number, { vnode, counter }: Epoch, zeroMs: number): void {
+    const { generation, kept = [] } = file
+    const used = { thread, epoch: epochOf(vnode), counter: counter + reservedCounters, zeroMs, generation, isSettled: false }
+    this.#write({ ...file, kept: withEpoch(kept, used) })
+  }
+
+  /** @returns an unused epoch, and the file that has to be saved before it is used */
+  #newEpoch(): [Epoch, IdentityFile] {
     const { nextEpoch, drawn = [] } = this.#file
+    if (this.#isUidNew && nextEpoch < drawnEpochMin)
+      return [{ vnode: vnodeIdOf(this.uid, nextEpoch), counter: 0 }, { ...this.#file, nextEpoch: nextEpoch + 1 }]
     const least = Math.max(nextEpoch, drawnEpochMin)
     if (drawn.length + least - drawnEpochMin >= drawnMax)
       throw new RangeError(`the ${drawnMax} epochs of this host are used up: let it join again with an empty directory`)
     let epoch: number
     do epoch = least + (this.#terms.randomUint32() % (standInEpochs - least))
     while (drawn.includes(epoch))
-    this.#write({ ...this.#file, drawn: [...drawn, epoch] })
-    return { vnode: vnodeIdOf(this.uid, epoch), counter: this.#terms.randomUint32() % firstCounters }
+    const counter = this.#terms.randomUint32() % firstCounters
+    return [{ vnode: vnodeIdOf(this.uid, epoch), counter }, { ...this.#file, drawn: [...drawn, epoch] }]
   }
 
   #write(file: IdentityFile): void {
-    this.#save(file)
+    this.#save({ ...file, origin: this.#terms.origin?.() })
     this.#file = file
   }
+}
+
+function zeroMsOf(counter: number, wallMs: number): number {
+  return Math.floor(wallMs - counter / countersPerMs)
+}
+
+/** Replaces the entry of the same epoch, or adds one if its thread has room. */
+function withEpoch(kept: readonly KeptEpoch[], used: KeptEpoch): readonly KeptEpoch[] {
+  if (kept.some(({ epoch }) => epoch === used.epoch)) return kept.map(each => (each.epoch === used.epoch ? used : each))
+  return kept.filter(({ thread }) => thread === used.thread).length < keptEpochsMax ? [...kept, used] : kept
 }
 
 /**
@@ -242,7 +323,8 @@ function readIdentity(path: string): IdentityFile {
     typeof read.clean === 'boolean' &&
     typeof read.epochs === 'object' &&
     read.epochs !== null &&
-    Object.values(read.epochs).every(({ epoch, counter }) => Number.isSafeInteger(epoch) && Number.isSafeInteger(counter))
+    Array.isArray(read.kept ?? []) &&
+    [...Object.values(read.epochs), ...(read.kept ?? [])].every(({ epoch, counter }) => Number.isSafeInteger(epoch) && Number.isSafeInteger(counter))
   if (!intact) throw new Error(`${path} is not an identity file of a known version; ${whatToDo}`)
   return read as IdentityFile
 }

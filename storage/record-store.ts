@@ -119,7 +119,7 @@ export class CorruptRecord extends Error {
 }
 
 /**
- * Mints dots. The id is new after every unclean stop, so a counter that was not made durable is never reused.
+ * Mints dots. No run uses a counter of an id that an earlier run may have used.
  *
  * An id's entry in a record's vector claims that the record has seen every earlier dot that the id minted for the key. That holds
  * only while the thread has kept all those writes. The claim is false if the disk refused a write whose dot others already knew,
@@ -142,7 +142,7 @@ export interface DotClock {
   /** Whether the thread uses only ids that had minted nothing before it started. */
   readonly isFresh: boolean
   /**
-   * All members have confirmed that the host's directory is not an old copy. If the thread's last life ended cleanly, its id is
+   * All members have confirmed that the host's directory is not an old copy. If an earlier id has no gaps here, it is
    * continued from now on, so that contexts do not grow with each restart. Idempotent.
    */
   resume(): void

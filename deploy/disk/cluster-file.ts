@@ -6,7 +6,7 @@ import { type HostRun, type RunHistory, withRun, withTick } from '../../model/ho
 import { isGone } from '../../model/membership.ts'
 import { versionWithRange, wireRefusal } from '../../model/wire-version.ts'
 import { replaceFile, replaceFileLater } from '../../storage/durable-file.ts'
-import { identityIn, otherHostOf } from '../../storage/host-identity.ts'
+import { identityIn, type IdentityTerms, otherHostOf } from '../../storage/host-identity.ts'
 import { versionedContent } from '../../storage/versioned-file.ts'
 import { type Configuration, nameFile } from '../configuration/configuration.ts'
 import { isLoopback } from '../configuration/configuration-security.ts'
@@ -90,6 +90,12 @@ export function mayResumeEpochs({
   busServers
 }: Pick<Configuration['settings'], 'data' | 'bind' | 'busServers'>): boolean {
   return (isLoopback(bind) && busServers.length === 0) || !isAloneIn(data)
+}
+
+/** See `IdentityTerms.peers`. */
+export function peersOf(settings: Configuration['settings']): NonNullable<IdentityTerms['peers']> {
+  if (!isAloneIn(settings.data)) return 'members'
+  return mayResumeEpochs(settings) && settings.join.length === 0 ? 'none' : 'unknown'
 }
 
 /**

@@ -2,6 +2,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { Log } from '../../runtime/log.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import type { Epoch } from '../../storage/dot-clock.ts'
+import type { HostIdentity } from '../../storage/host-identity.ts'
 
 const retryMs = 1_000
 /** Pause between two epochs of a thread, so that losses in quick succession cost a single epoch. */
@@ -9,14 +10,12 @@ const spacingMs = 2_000
 
 type EpochAnswer = { readonly epoch: Epoch } | { readonly error: string }
 
-/**
- * The main thread's side: gives a running data thread another epoch on request.
- * @param take records the epoch as used before it returns; throws if the disk refuses
- */
-export function serveEpochs(port: MessagePort, thread: string, take: () => Epoch, log: Log): void {
+/** The main thread's side: gives a running data thread another epoch on request, and saves the counters that it reports. */
+export function serveEpochs(port: MessagePort, index: number, identity: HostIdentity, log: Log): void {
+  const thread = `data-${index}`
   const answer = (): EpochAnswer => {
     try {
-      const epoch = take()
+      const epoch = identity.takeEpoch(index)
       log.warn(
         { thread, vnode: epoch.vnode },
         'a data thread begins a new epoch, because a write of the old one was lost, or moved away with its partition'
@@ -26,7 +25,14 @@ export function serveEpochs(port: MessagePort, thread: string, take: () => Epoch
       return { error: error instanceof Error ? error.message : String(error) }
     }
   }
-  port.on('message', () => port.postMessage(answer()))
+  port.on('message', (request: 'take' | Epoch) => {
+    if (request === 'take') return port.postMessage(answer())
+    try {
+      identity.reserve(request)
+    } catch (error) {
+      log.warn({ thread, error: String(error) }, 'the counter of an epoch cannot be saved: trying again later')
+    }
+  })
   port.unref()
 }
 

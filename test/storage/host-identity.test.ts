@@ -2,12 +2,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { emptyContext, entriesOf } from '../../model/causal-context.ts'
 import { standInIdOf } from '../../model/hint.ts'
 import { lacksRun, type RunHistory, runsKeptMax, withRun, withTick } from '../../model/host-run.ts'
+import { emptySiblings, merge, type Siblings, write } from '../../model/siblings.ts'
 import { epochOf, standInEpochs, uidOf } from '../../model/version-vector.ts'
 import { SeededRandom } from '../../runtime/random.ts'
-import { DirectoryLock } from '../../storage/directory-lock.ts'
-import { CountingDotClock } from '../../storage/dot-clock.ts'
+import { CountingDotClock, reservedCounters } from '../../storage/dot-clock.ts'
 import { HostIdentity, type IdentityFile, type IdentityTerms, openIdentity } from '../../storage/host-identity.ts'
 import fc from '../properties.ts'
 
@@ -22,7 +23,7 @@ function terms(more: Partial<IdentityTerms> = {}): IdentityTerms {
   return { cluster: 'c', name: 'h', randomUint32: () => dice.below(2 ** 32), wallMs: () => 1_000, ...more }
 }
 
-void t.test('host identity: a clean stop → its epoch is continued once the run is confirmed; any other end → never', async t => {
+void t.test('host identity: a clean stop → its epoch is continued once the run is confirmed; a crash → a new one', async t => {
   const directory = newDirectory(t)
   const one = openIdentity(directory, terms())
   t.ok(one.isNew && one.wasClean)
@@ -84,6 +85,7 @@ void t.test('I6: runs that end in any way, from any earlier copy of the director
   const run = fc.record({
     threads: fc.array(fc.record({ thread: fc.nat(1), mints: fc.nat(3), isConfirmed: fc.boolean() }), { maxLength: 4 }),
     isClean: fc.boolean(),
+    peers: fc.constantFrom('none' as const, 'members' as const),
     storeIsEmpty: fc.nat(7).map(number => number === 0),
     copy: fc.option(fc.nat(), { freq: 2 }),
     wallMs: fc.constantFrom(0, 1_000, 5_000)
@@ -92,9 +94,10 @@ void t.test('I6: runs that end in any way, from any earlier copy of the director
     fc.property(fc.array(run, { maxLength: 8 }), runs => {
       const copies: IdentityFile[] = []
       const minted: string[] = []
-      for (const { threads, isClean, storeIsEmpty, copy, wallMs } of runs) {
+      for (const { threads, isClean, storeIsEmpty, copy, wallMs, peers } of runs) {
         const found = copy === null ? copies.at(-1) : copies[copy % copies.length]
-        const identity = new HostIdentity(found, file => copies.push(file), terms({ storeIsEmpty, wallMs: () => wallMs }))
+        const identity = new HostIdentity(found, file => copies.push(file), terms({ storeIsEmpty, peers, wallMs: () => wallMs }))
+        identity.settle()
         const clocks = new Map<number, CountingDotClock>()
         for (const { thread, mints, isConfirmed } of threads) {
           const clock = new CountingDotClock(identity.takeEpoch(thread))
@@ -158,29 +161,80 @@ void t.test('I6: the epochs of a uid are used up → refused, so that none is th
   t.throws(() => openIdentity(directory, terms()).takeEpoch(0), { name: 'RangeError', message: /used up/ })
 })
 
-void t.test('directory lock: its holder is alive → refused; it is dead → taken over', async t => {
-  const directory = newDirectory(t)
-  const lock = DirectoryLock.take(directory)
-  t.throws(() => DirectoryLock.take(directory), /is in use by this very process/)
-  const path = join(directory, 'lock')
-  const own = JSON.parse(readFileSync(path, 'utf8')) as { pid: number; started: string }
-  lock.release()
-  const parent = {
-    ...own,
-    pid: process.ppid,
-    started: readFileSync(`/proc/${process.ppid}/stat`, 'utf8').split(') ')[1]!.split(' ')[19]!
+void t.test('age: a host without peers ends in any way, 3,000 times → one id, rising counters, and a small file', async t => {
+  let file: IdentityFile | undefined
+  const ids = new Set<number>()
+  let last = 0
+  for (let run = 0; run < 3_000; run++) {
+    const wallMs = dice.below(10_000_000)
+    const identity = new HostIdentity(file, saved => (file = saved), terms({ peers: 'none', wallMs: () => wallMs }))
+    const clock = new CountingDotClock(identity.takeEpoch(0))
+    const first = clock.next()
+    clock.resume()
+    if (first <= last || clock.next() <= first) return void t.fail(`the counter went back in run ${run}`)
+    last = clock.counter
+    ids.add(clock.vnode)
+    if (dice.below(4) === 0) identity.close(new Map([[0, clock.last!]]))
   }
-  writeFileSync(path, JSON.stringify(parent))
-  t.throws(() => DirectoryLock.take(directory), new RegExp(`in use by process ${process.ppid}`))
-  for (const dead of [
-    JSON.stringify({ ...own, pid: 4_000_000 }),
-    JSON.stringify({ ...own, started: '1' }),
-    JSON.stringify({ ...parent, started: '1' }),
-    'nonsense',
-    ''
-  ]) {
-    writeFileSync(path, dead)
-    DirectoryLock.take(directory).release()
-  }
-  t.pass('locks of dead processes are taken over')
+  t.equal(ids.size, 1)
+  t.ok(JSON.stringify(file).length < 500)
+})
+
+void t.test('I6: a run uses more counters than it reserved at first, and crashes; the clock stands → none is used again', async t => {
+  let file: IdentityFile | undefined
+  const start = () => new HostIdentity(file, saved => (file = saved), terms({ peers: 'none', randomUint32: () => 0 }))
+  const one = start()
+  const clock = new CountingDotClock(one.takeEpoch(0), { failures: () => 0, now: () => 0, renew() {}, reserve: at => one.reserve(at) })
+  while (clock.counter <= reservedCounters) clock.next()
+  const next = start().takeEpoch(0)
+  t.ok(next.vnode === clock.vnode && next.counter >= clock.counter)
+})
+
+void t.test('I5: a volume is reverted in place, and the clock goes on → new counters are above all forgotten ones', async t => {
+  fc.assert(
+    fc.property(fc.array(fc.record({ isClean: fc.boolean(), copy: fc.option(fc.nat(), { freq: 2 }) })), runs => {
+      const copies: IdentityFile[] = []
+      const lasts = new Map<number, number>()
+      return runs.every(({ isClean, copy }, run) => {
+        const found = copy === null ? copies.at(-1) : copies[copy % copies.length]
+        const identity = new HostIdentity(found, file => copies.push(file), terms({ peers: 'none', wallMs: () => run * 4_000 }))
+        const { vnode, counter } = identity.takeEpoch(0)
+        const isAbove = counter >= (lasts.get(vnode) ?? 0)
+        lasts.set(vnode, counter + 100_000)
+        if (isClean) identity.close(new Map([[0, { vnode, counter: counter + 100_000 }]]))
+        return isAbove
+      })
+    })
+  )
+  t.pass()
+})
+
+void t.test('I5: a member loses writes in crashes, and its peer keeps them → all survive, under few ids', async t => {
+  const run = fc.record({ lost: fc.nat(2), isChecked: fc.boolean() })
+  fc.assert(
+    fc.property(fc.array(run, { minLength: 40, maxLength: 60 }), runs => {
+      let file: IdentityFile | undefined
+      let [own, peer, written] = [emptySiblings, emptySiblings, 0]
+      for (const [at, { lost, isChecked }] of runs.entries()) {
+        const identity = new HostIdentity(file, saved => (file = saved), terms())
+        const clock = new CountingDotClock(identity.takeEpoch(0))
+        clock.resume()
+        const put = (record: Siblings): Siblings => {
+          written++
+          const version = { value: new Uint8Array(), contentType: '', modifiedMs: 0, expiresMs: 0, tombstone: false }
+          return write(record, emptyContext, { vnode: clock.vnode, counter: clock.next(), ...version })
+        }
+        own = put(own)
+        if (isChecked || at % 8 === 0) {
+          own = merge(own, peer)
+          identity.settle()
+        }
+        let sent = own
+        for (let count = 0; count < lost; count++) sent = put(sent)
+        peer = merge(peer, sent)
+      }
+      return peer.versions.length === written && entriesOf(peer.context) <= 12
+    })
+  )
+  t.pass()
 })
