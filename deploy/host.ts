@@ -10,7 +10,8 @@ import type { Log } from '../runtime/log.ts'
 import type { PortExchange } from '../runtime/port-bus.ts'
 import { systemClock } from '../runtime/system-clock.ts'
 import { DirectoryLock } from '../storage/directory-lock.ts'
-import { openIdentity } from '../storage/host-identity.ts'
+import { identityIn, openIdentity } from '../storage/host-identity.ts'
+import { checkGeneration } from '../storage/log-position.ts'
 import { tableDirectory } from '../storage/table.ts'
 import { readConfiguration } from './configuration/configuration.ts'
 import type { HostSettings, SettingName } from './configuration/configuration-schema.ts'
@@ -99,6 +100,7 @@ async function run(given: HostSettings, log: HostLog, exchange: PortExchange | u
     const namesake = settings.busServers.length > 0 ? undefined : await under('data_refused', () => namesakeOf(settings))
     if (namesake !== undefined) throw new HostStartError('data_refused', namesake)
     if (exchange !== undefined) await under('data_refused', () => claimForProgram(settings))
+    await under('data_refused', () => checkGeneration(settings.data, identityIn(settings.data)?.generation))
     const table = join(tableDirectory(settings.data), 'data.mdb')
     const identity = await under('data_refused', () =>
       openIdentity(settings.data, {

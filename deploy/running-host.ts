@@ -201,7 +201,7 @@ export class RunningHost implements Host {
       )
       this.#encryption = encryption
       const table = await under('data_refused', () =>
-        HostTable.open(data, storageCompression, encryption?.cipher, this.#log, this.#metrics)
+        HostTable.open(data, this.#identity.generation, storageCompression, encryption?.cipher, this.#log, this.#metrics)
       )
       this.#table = table
       const common = this.#common()

@@ -1,8 +1,9 @@
+import { assert } from '../model/assertion.ts'
 import type { CommitLogOptions, CommitLogOwner } from './commit-log-owner.ts'
 import type { FileOperations } from './file-operations.ts'
 import { Batch, settle, settleCommitted, undoUnsettled } from './log-batch.ts'
 import { canWriteDirectly, LogFile } from './log-file.ts'
-import { batchHeaderBytes, entryBytes, sealBatch, segmentHeaderBytes } from './log-segment.ts'
+import { batchHeaderBytes, entryBytes, sealBatch, segmentHeaderBytes, seriesSegments, startsSeries } from './log-segment.ts'
 import type { Entry, Generation } from './memory-table.ts'
 import { SegmentHandOver } from './segment-hand-over.ts'
 import { storageFault } from './storage-fault.ts'
@@ -21,6 +22,14 @@ const buffersKept = 4
  * Append-only log of one data thread with group commit: while one batch is written and flushed, the next gathers.
  * If the disk fails, all unsettled writes are refused and removed from the memory table, since later ones may build on earlier
  * ones. The log is then truncated after its last good batch, or continues in a new segment.
+ *
+ * Invariants:
+ * - Batches are written one at a time, in order, each to the open segment. So a crash leaves a prefix of the writes.
+ * - One flush runs at a time, and acknowledges only batches that were written before it began.
+ * - A write that flushes itself follows only durable ones, so nothing is acknowledged as flushed before its predecessors are.
+ * - A segment is sealed with all its writes settled, before the next one is opened.
+ * - Segments are numbered without gaps, except before a new series. Recovery takes any other gap for a missing file.
+ * - A failure is handled only when no write or flush is in flight.
  * @see Gray and Reuter, Transaction Processing (1993), section 9.4, group commit
  */
 export class CommitLog {
@@ -50,7 +59,9 @@ export class CommitLog {
   #lazyFlush: NodeJS.Timeout | undefined
   #sealTimer: NodeJS.Timeout | undefined
   #closed: (() => void) | undefined
+  /** Numbers of the segments that were planned and opened last. */
   #numbers = 0
+  #opened = 0
   flushes = 0
 
   constructor(options: CommitLogOptions, owner: CommitLogOwner) {
@@ -79,7 +90,7 @@ export class CommitLog {
       if (this.#planned.plannedBytes + bytes > this.#options.segmentBytes) batch = this.#nextSegment()
       else if (batch.isFull(bytes, this.#options)) batch = this.#nextBatch()
     } else if (
-      this.#planned.plannedBytes > segmentHeaderBytes &&
+      this.#planned.plannedBytes > segmentHeaderBytes + batchHeaderBytes &&
       this.#planned.plannedBytes + bytes > this.#options.segmentBytes
     ) {
       batch = this.#nextSegment()
@@ -115,7 +126,9 @@ export class CommitLog {
   #wake(): void {
     if (this.#scheduled || this.#busy) return
     this.#scheduled = true
-    // After the current turn, and so with all its writes; and after its output, since other hosts have further to go.
+    // The first hop follows the running turn of the actors, so the batch has all its writes. The second follows the microtask in
+    // which `LinkOutput` writes that turn's messages to the sockets. That is queued later than the first hop, and should go first
+    // because other hosts have further to go. Only latency depends on this order.
     void Promise.resolve().then(ignore).then(this.#woken)
   }
 
@@ -181,6 +194,10 @@ export class CommitLog {
   // ---- files
 
   #open(segment: LogFile): void {
+    const { name } = segment
+    const follows = name.number === this.#opened + 1 || (name.number > this.#opened && startsSeries(name))
+    assert(follows, 'a segment follows the one before it, or starts a series')
+    this.#opened = name.number
     this.#busy = true
     const spare = this.#spares.pop()
     segment.open(this.#files, spare, error => {
@@ -210,6 +227,7 @@ export class CommitLog {
   }
 
   #seal(segment: LogFile): void {
+    assert(this.#writing === undefined && this.#unflushed.length === 0, 'a segment is sealed with all its writes settled')
     this.#segment = undefined
     clearTimeout(this.#lazyFlush)
     this.#lazyFlush = undefined
@@ -224,6 +242,8 @@ export class CommitLog {
   // ---- writing
 
   #write(batch: Batch): void {
+    assert(this.#writing === undefined && batch.segment === this.#segment, 'one batch is written at a time, to the open segment')
+    assert(batch.entries.length > 0, 'only the end mark is an empty batch')
     if (batch === this.#gathering) this.#gathering = this.#newBatch()
     else this.#queue.shift()
     const segment = batch.segment
@@ -233,6 +253,7 @@ export class CommitLog {
     this.#writtenBytes = 0
     // Earlier batches must be durable too, so one O_DSYNC write is enough only if nothing waits for a flush.
     this.#writingDirect = batch.committed === 0 && !segment.dirty && canWriteDirectly
+    assert(!this.#writingDirect || (!this.#flushing && this.#unflushed.length === 0), 'a direct write follows only durable ones')
     this.#writeRest(batch)
   }
 
@@ -282,6 +303,7 @@ export class CommitLog {
   }
 
   #flush(): void {
+    assert(!this.#flushing, 'one flush runs at a time')
     const segment = this.#segment!
     this.#flushing = true
     this.#flushCovers = this.#unflushed.length
@@ -383,6 +405,9 @@ export class CommitLog {
    * back until it is overwritten.
    */
   #refuse({ error, doing }: Failure): void {
+    assert(!this.#busy && !this.#flushing, 'writes are refused only when none is in flight')
+    // Planned segments are given up, and the open one may be deleted.
+    this.#numbers = Math.ceil(this.#numbers / seriesSegments) * seriesSegments
     const refused = storageFault(error, doing, false)
     this.#owner.failed(refused)
     const batches = this.#unflushed.splice(0)

@@ -17,7 +17,7 @@ export interface SegmentName {
   /** Number of host starts when the segment was written. */
   readonly generation: number
   readonly thread: number
-  /** 1, 2, … within a generation and thread. */
+  /** 1, 2, … within a generation and thread. After a failure of the disk it skips to the next series. */
   readonly number: number
 }
 
@@ -53,6 +53,13 @@ export function segmentNameOf(file: string): SegmentName | undefined {
 /** The order in which segments must be applied. */
 export function bySegment(a: SegmentName, b: SegmentName): number {
   return a.generation - b.generation || a.thread - b.thread || a.number - b.number
+}
+
+/** A gap between the numbers of two segments is only right before the first of a series. */
+export const seriesSegments = 1_000
+
+export function startsSeries({ number }: SegmentName): boolean {
+  return number % seriesSegments === 1
 }
 
 export function segmentHeader(name: SegmentName): Buffer {

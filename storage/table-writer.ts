@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { open, rename, rm, statfs, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
@@ -6,9 +6,11 @@ import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import type { Compression } from '../model/value-coding.ts'
 import { clearCompaction, Compaction, type CompactionOptions } from './compaction.ts'
+import { flushPath } from './durable-file.ts'
 import { Fences } from './fence.ts'
 import { directFlag } from './file-operations.ts'
-import { bySegment, logExtension, segmentNameOf, spareExtension, type SegmentName } from './log-segment.ts'
+import { isMark, LogPosition, segmentsIn } from './log-position.ts'
+import { logExtension, segmentFile, segmentNameOf, spareExtension } from './log-segment.ts'
 import { plainFrames, type RecordFrames } from './record.ts'
 import { placeLength, placeStart, readSegment, type SegmentContent } from './segment-reader.ts'
 import { storageFault } from './storage-fault.ts'
@@ -23,6 +25,8 @@ import { Turn } from './turn.ts'
 export interface TableWriterOptions {
   /** The host's data directory. */
   readonly directory: string
+  /** The generation that all stores of this run have. The next start refuses segments of any other. */
+  readonly generation?: number
   /** Delay before a failed attempt is retried. */
   readonly retryMs?: number
   /** Default 'commit'. The stores of the host must be opened with the same value. */
@@ -82,6 +86,9 @@ export class TableWriter {
   #table: Table
   #fences: Fences
   #compaction: Compaction | undefined
+  readonly #generation: number | undefined
+  readonly #isTableNew: boolean
+  readonly #position: LogPosition
   readonly #summaries: SummaryWriter
   readonly #compression: TableCompression | undefined
   #tail: Promise<unknown> = Promise.resolve()
@@ -104,8 +111,14 @@ export class TableWriter {
     mkdirSync(tableDirectory(options.directory), { recursive: true })
     mkdirSync(logDirectory(options.directory), { recursive: true })
     expectCommitFailures()
+    this.#generation = options.generation
+    this.#isTableNew = !existsSync(join(tableDirectory(options.directory), 'data.mdb'))
     this.#table = openTableForWriting(options.directory, this.#sync)
     this.#fences = new Fences(this.#table)
+    this.#position = new LogPosition(options.directory, this.#table, async change => {
+      await this.#commitAndWait([change])
+      await this.#awaitFlush()
+    })
     this.#summaries = new SummaryWriter(ensureStamp(options.directory), options.frames ?? plainFrames)
     this.#compression = options.compression === 'deflate' ? new TableCompression(options.now, options.frames) : undefined
   }
@@ -128,7 +141,10 @@ export class TableWriter {
 
   /** Moves all segments of earlier runs to the table. Call it before the first store is opened. */
   recover(): Promise<RecoveryReport> {
-    return this.#inOrder(() => this.#recover(undefined))
+    return this.#inOrder(async () => {
+      if (!this.#isTableNew) await this.#position.check()
+      return await this.#recover(undefined)
+    })
   }
 
   figures(): TableWriterFigures {
@@ -228,7 +244,7 @@ export class TableWriter {
       // The data thread still has these records in memory, and keeps them until it is told that they are in the table. So nothing
       // is lost.
       if (content.damage.length > 0) throw new Error(content.damage.join('; '))
-      await this.#apply(content, this.#compression)
+      await this.#position.advance(name, content.entries, () => this.#apply(content, this.#compression))
       this.#applied = request.path
     }
     const spare = request.recycle ? request.path.slice(0, -logExtension.length) + spareExtension : undefined
@@ -241,23 +257,23 @@ export class TableWriter {
     // A thread that replaces another numbers its segments from 1 again, so the same path can hold other records.
     this.#applied = undefined
     const total = { segments: 0, batches: 0, entries: 0, tornTails: 0, damage: [] as string[] }
-    const names = new Map<string, SegmentName>()
     for (const file of readdirSync(logDirectory(this.#directory))) {
       const name = segmentNameOf(file)
-      if (name === undefined || isStamp(file) || (thread !== undefined && name.thread !== thread)) continue
+      if (name === undefined || isStamp(file) || isMark(file) || (thread !== undefined && name.thread !== thread)) continue
       if (file.endsWith(spareExtension)) await rm(join(logDirectory(this.#directory), file), { force: true })
-      else names.set(file, name)
     }
-    const inOrder = [...names].sort((a, b) => bySegment(a[1], b[1]))
-    for (const [at, [file, name]] of inOrder.entries()) {
-      const path = join(logDirectory(this.#directory), file)
+    const inOrder = segmentsIn(this.#directory).filter(name => thread === undefined || name.thread === thread)
+    for (const [at, name] of inOrder.entries()) {
+      const path = join(logDirectory(this.#directory), segmentFile(name))
+      // Its writer may have died before the flush. After a power loss, the table must not hold more of it than the file does.
+      await flushPath(path)
       const content = await readSegment(path, name, undefined)
-      const next = inOrder[at + 1]?.[1]
+      const next = inOrder[at + 1]
       const isLast = next === undefined || next.generation !== name.generation || next.thread !== name.thread
       const damage = [...content.damage]
       if (!isLast && !content.complete) damage.push(`${path}: its end is missing, though segments follow it`)
       // A thread waits for this before it can serve requests, so records are stored without compression.
-      await this.#apply(content, undefined)
+      await this.#position.advance(name, content.entries, () => this.#apply(content, undefined))
       // Damaged files are kept for inspection.
       await this.#remove(path, damage.length > 0 ? `${path}.damaged` : undefined)
       total.segments++
@@ -266,6 +282,7 @@ export class TableWriter {
       if (content.tornTail) total.tornTails++
       total.damage.push(...damage)
     }
+    await this.#position.restart(this.#generation, thread)
     return total
   }
 
@@ -328,13 +345,17 @@ export class TableWriter {
       this.#track(bytes === undefined ? this.#table.remove(key) : this.#table.put(key, bytes), commits)
   }
 
+  async #commitAndWait(changes: readonly TableChange[]): Promise<void> {
+    const commits = new Set<Promise<unknown>>()
+    this.#commit(changes, commits)
+    await this.#awaitCommits(commits)
+  }
+
   /** A failure is not retried here, because segments would wait behind it. */
   async #recount(id: number, partition: number): Promise<TableWriterReply> {
     try {
       const [outcome, changes] = this.#summaries.recount(this.#table, partition)
-      const commits = new Set<Promise<unknown>>()
-      this.#commit(changes, commits)
-      await this.#awaitCommits(commits)
+      await this.#commitAndWait(changes)
       return { kind: 'recounted', id, outcome, after: this.#summaries.positionOf(partition) }
     } catch {
       this.#failures++
@@ -381,12 +402,7 @@ export class TableWriter {
       // An earlier attempt already removed the file, but did not flush the directory.
       if (error.code !== 'ENOENT') throw error
     })
-    const directory = await open(dirname(path), 'r')
-    try {
-      await directory.sync()
-    } finally {
-      await directory.close()
-    }
+    await flushPath(dirname(path))
   }
 
   #pause(): Promise<void> {
@@ -456,5 +472,10 @@ export async function startTableWriter(options: TableWriterOptions): Promise<Sta
   await clearCompaction(options.directory)
   await checkTable(options.directory)
   const writer = new TableWriter(options)
-  return { writer, report: await writer.recover() }
+  try {
+    return { writer, report: await writer.recover() }
+  } catch (error) {
+    await writer.close()
+    throw error
+  }
 }

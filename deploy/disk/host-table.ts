@@ -32,10 +32,11 @@ export class HostTable {
    * Opens the table, and moves the logs of earlier runs into it.
    * @param compression whether the table writer compresses records
    * @param cipher undefined: records are not encrypted
-   * @throws {Error} the table's file is damaged, and how
+   * @throws {Error} the table's file is damaged, or does not belong to the log
    */
   static async open(
     directory: string,
+    generation: number,
     compression: Compression,
     cipher: RecordCipher | undefined,
     hostLog: Log,
@@ -49,7 +50,7 @@ export class HostTable {
         { left: addressSpaceLeft() },
         'address space is short, so the table is mapped in pieces and reads are slow: raise the limit (ulimit -v)'
       )
-    const { writer, report } = await startTableWriter({ directory, compression, frames: cipher })
+    const { writer, report } = await startTableWriter({ directory, generation, compression, frames: cipher })
     if (report.segments > 0) log.info({ ...report }, 'the commit log of the last run was moved to the table')
     for (const damage of report.damage) log.error({ damage }, 'a part of the commit log is damaged')
     reportCompression(writer, metrics)

@@ -53,6 +53,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'simulation/tally-client.ts': own,
   'simulation/tally-crew.ts': own,
   'storage/directory-lock.ts': own,
+  'storage/log-position.ts': own,
   'storage/host-identity.ts': 'it reads a small file of its own, and checks every member',
   'storage/table-prefetcher.ts': 'it reads pages of the table only to guess keys, and ignores every failure',
   'storage/table-check.ts': 'test/storage/ damages the pages that it reads'

@@ -46,7 +46,7 @@ void t.test('table: 16,000 pairs in key order over 8 partitions → pages are fu
   t.teardown(() => harness.end())
   const pairs = 16_000
   const { entryCount, treeLeafPageCount } = await fill(harness, pairs)
-  t.equal(entryCount, pairs + 2 * partitions + 1)
+  t.equal(entryCount, pairs + 2 * partitions + 2)
   // Bytes of a pair: 8 for the node, 2 for its offset, the key with its partition, and the record with its frame.
   const bytesOfPairs = pairs * (10 + 2 + keyAt(0).length + recordBytes + 6)
   t.ok(treeLeafPageCount * pageBytes < bytesOfPairs * 1.15, `${treeLeafPageCount} leaf pages for ${bytesOfPairs} bytes`)
@@ -68,7 +68,7 @@ void t.test('table: partitions have pairs but no fences, as older versions left 
     for (const name of ['0', '1']) await table.remove(`${tablePrefix(partition)}\xff${name}`)
   await table.close()
   const { entryCount } = await fill(harness, 80, 80)
-  t.equal(entryCount, 160 + 2 + 1)
+  t.equal(entryCount, 160 + 2 + 2)
   const store = await harness.open()
   for (let partition = 0; partition < partitions; partition++) t.equal(scanAll(store, partition, 7).length, 160 / partitions)
 })

@@ -49,7 +49,7 @@ t.test('macOS: writes, while segments fill and are reused → each step waits fo
     t.capture(
       promises,
       name,
-      noting(promises[name], () => steps.push('retired'))
+      noting(promises[name], ([path]) => steps.push(String(path).endsWith('.log') ? 'retired' : 'marked'))
     )
   syncBuiltinESMExports()
 
@@ -61,8 +61,8 @@ t.test('macOS: writes, while segments fill and are reused → each step waits fo
     t.equal(has('batch'), false, 'a write is acknowledged after its flush')
     await harness.settled(store)
   }
-  t.strictSame(new Set(steps), new Set(['flushed data.mdb', 'retired', 'reused']))
-  t.match(steps.filter(step => step !== 'reused').join(), /^(flushed data\.mdb,retired,?)+$/)
+  t.strictSame(new Set(steps), new Set(['flushed data.mdb', 'marked', 'retired', 'reused']))
+  t.match(steps.filter(step => step !== 'reused').join(), /^((flushed data\.mdb,){3,4}marked,retired,?)+$/)
 })
 
 function noting<F extends (...words: never[]) => unknown>(call: F, note: (words: readonly unknown[]) => unknown): F {

@@ -6,6 +6,7 @@ import { LmdbStore } from '../../storage/lmdb-store.ts'
 import { frameRecord, recordHeaderBytes } from '../../storage/record.ts'
 import type { TableWriterPort } from '../../storage/table-writer-protocol.ts'
 import { openTableForWriting, tablePrefix } from '../../storage/table.ts'
+import { isMark } from '../../storage/log-position.ts'
 import { isStamp } from '../../storage/table-summaries.ts'
 import { Outcome, put, scanAll } from '../contract/store-harness.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
@@ -84,7 +85,7 @@ void t.test('log files: writes continue → several are kept for reuse; everythi
   const harness = new LmdbHarness({ segmentBytes: 2_000, sealAfterMs: 10 })
   t.teardown(() => harness.end())
   const store = await harness.open()
-  const files = (): string[] => readdirSync(join(harness.directory, 'log')).filter(file => !isStamp(file))
+  const files = (): string[] => readdirSync(join(harness.directory, 'log')).filter(file => !isStamp(file) && !isMark(file))
   const key = keyOfText('b', 'again')
   const put = (round: number): Promise<Outcome> => {
     const outcome = new Outcome()
@@ -92,10 +93,11 @@ void t.test('log files: writes continue → several are kept for reuse; everythi
     return outcome.done
   }
   for (let round = 0, spares = 0; spares < 2; round++) {
-    if (round > 2_000) throw new Error('two files were never kept for reuse at once')
-    const outcomes = await Promise.all([put(round), put(round), put(round), put(round), put(round), put(round)])
+    if (round > 100) throw new Error('two files were never kept for reuse at once')
+    const outcomes = await Promise.all(Array.from({ length: 10 }, () => put(round)))
     t.ok(outcomes.every(({ fault }) => fault === undefined))
-    spares = Math.max(spares, files().filter(file => file.endsWith('.spare')).length)
+    for (; spares < 2 && store.figures().memoryTablePairs > 0; await new Promise(setImmediate))
+      spares = Math.max(spares, files().filter(file => file.endsWith('.spare')).length)
   }
   await harness.settled(store)
   const isTrimmed = (): boolean => files().length === 1 && files()[0]!.endsWith('.spare')

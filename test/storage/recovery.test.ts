@@ -34,6 +34,7 @@ import {
 } from '../../storage/log-segment.ts'
 import { tableDamage, walkTable } from '../../storage/table-check.ts'
 import { startTableWriter } from '../../storage/table-writer.ts'
+import { isMark } from '../../storage/log-position.ts'
 import { isStamp } from '../../storage/table-summaries.ts'
 import { put, scanAll } from '../contract/store-harness.ts'
 import fc from '../properties.ts'
@@ -82,7 +83,7 @@ async function recover(
   const contents = Object.fromEntries(scanAll(store, 1, 100).map(([name, value]) => [name.slice(2), value]))
   await store.close()
   await writer.close()
-  return { contents, report, left: readdirSync(join(directory, 'log')).filter(file => !isStamp(file)) }
+  return { contents, report, left: readdirSync(join(directory, 'log')).filter(file => !isStamp(file) && !isMark(file)) }
 }
 
 const first = { generation: 1, thread: 0, number: 1 }
