@@ -1,7 +1,8 @@
 import type { Change } from '../actors/feed/feed-protocol.ts'
-import { emptyContext, encodeContext } from '../model/causal-context.ts'
+import { encodeContext } from '../model/causal-context.ts'
 import { keyBytesOf } from '../model/key.ts'
-import { contextOfBytes } from '../model/siblings-codec.ts'
+import { contextForClient } from '../model/siblings.ts'
+import { decodeSiblingsOrEmpty } from '../model/siblings-codec.ts'
 import { CorruptRecord } from './client/errors.ts'
 import { siblingsMember } from './http/store-replies.ts'
 import { valueMembers } from './json-value.ts'
@@ -18,7 +19,7 @@ export function changeText(change: Change, charactersMax = Number.POSITIVE_INFIN
   const bytes = keyBytesOf(key)
   const text = textOfKey(bytes)
   const shownKey = text === undefined ? `"key_base64":"${bytes.toString('base64')}"` : `"key":${JSON.stringify(text)}`
-  const context = encodeContext(siblings.length === 0 ? emptyContext : contextOfBytes(siblings))
+  const context = encodeContext(contextForClient(decodeSiblingsOrEmpty(siblings)))
   const value = valueOf(change)
   const shownValue = value.length > charactersMax ? '"value":null,"code":"too_large",' : value
   return `{"op":"${op}",${shownKey},${shownValue}"context":"${context}"${isRepeated ? ',"repeated":true' : ''}}`

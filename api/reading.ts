@@ -5,7 +5,7 @@ import { fault } from '../model/fault.ts'
 import { hexOf } from '../model/hex-word.ts'
 import { lockBucket } from '../model/key.ts'
 import { shownVersions } from '../model/mergeable/folded.ts'
-import { newest, newestFirst, type Sibling } from '../model/siblings.ts'
+import { contextForClient, newest, newestFirst, type Sibling } from '../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../model/siblings-codec.ts'
 import { MalformedValue, plainVersion, plainVersions } from '../model/value-coding.ts'
 import { CorruptRecord } from './client/errors.ts'
@@ -36,7 +36,7 @@ export function readingOf(got: Got, nowMs: number): Reading {
   const shown = asWritten(shownVersions(siblings, nowMs))
   return {
     versions: shown.length > 1 ? shown.slice().sort(newestFirst) : shown,
-    context: encodeContext(siblings.context),
+    context: encodeContext(contextForClient(siblings)),
     etag: `"${etagOf(got.siblings)}"`
   }
 }

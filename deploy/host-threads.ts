@@ -21,7 +21,7 @@ import { hostPort, type TlsMaterial } from '../bus/nats-tls.ts'
 import { addressOfHost } from './configuration/configuration-security.ts'
 import type { User, UserTable } from '../model/access/user-table.ts'
 import { runOutdated, runRefused } from './disk/cluster-file.ts'
-import { serveEpochs } from './threads/epoch-port.ts'
+import { epochsSettled, serveEpochs, settleEpochs } from './threads/epoch-port.ts'
 import type { Fault as Injection } from './threads/fault-injection.ts'
 import { auditNote } from '../ops/audit/thread-audit.ts'
 import type { HostLog } from '../ops/log/host-log.ts'
@@ -130,6 +130,7 @@ export class HostThreads {
       if (name === auditNote) noted(argument as AuditNote)
       else if (name === usersChanged) takeUsers(argument as UserTable)
       else if (name === runOutdated) this.#starting = this.#starting?.then(() => this.#startOver()).catch(fail)
+      else if (name === epochsSettled) settleEpochs(this.#identity, log)
       else if (name === runRefused) fail(new HostStartError('data_refused', argument as string))
     }
     const options: ThreadGroupOptions = { host: host.name, clock: systemClock, log, incarnationBase, onGiveUp: fail, onTold }
@@ -376,6 +377,7 @@ export class HostThreads {
       ...common,
       uid: this.#identity.uid,
       runId: this.#runId,
+      unsettled: this.#identity.unsettled,
       isAside: this.#isAside,
       natsUrl: nats,
       httpUrl: this.#isEmbedded

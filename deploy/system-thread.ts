@@ -2,7 +2,7 @@ import { gossipAgentOf, type GossipMessage } from '../actors/membership/gossip-p
 import type { HostMessage } from '../actors/membership/host-protocol.ts'
 import { autoscaler } from '../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
-import { gossipDefaults, type RunPort, type SystemResources, type UsersFile } from '../actors/ring/system-resources.ts'
+import { type EpochsPort, gossipDefaults, type RunPort, type SystemResources, type UsersFile } from '../actors/ring/system-resources.ts'
 import { systemTree, userKeeperSpec, workBehaviours } from '../actors/tree.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../bus/bus.ts'
 import type { TlsMaterial } from '../bus/nats-tls.ts'
@@ -21,6 +21,7 @@ import { clusterFileIn, runPortIn } from './disk/cluster-file.ts'
 import { ThreadOperations } from './inspection/thread-operations.ts'
 import { usersAccepted, usersChanged } from './security/host-users.ts'
 import { usersFileIn } from './security/users-file.ts'
+import { epochsSettled } from './threads/epoch-port.ts'
 import { breakThread, type Fault } from './threads/fault-injection.ts'
 import { threadBus } from './threads/thread-bus.ts'
 import { bucketDefaultsOf, renewTls, type SystemThreadSettings } from './threads/thread-settings.ts'
@@ -67,7 +68,8 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   let usersInUse: UserTable = {}
   let { isAside } = settings
   const run = runPortIn(host.data, settings.runId, (name, why) => seat.tell(name, why))
-  const resources = resourcesOf(settings, left, run, {
+  const epochs = { unsettled: settings.unsettled, settle: () => seat.tell(epochsSettled, undefined) }
+  const resources = resourcesOf(settings, left, run, epochs, {
     load: () => usersFile.load(),
     save(table) {
       try {
@@ -128,7 +130,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
 })
 
 /** @param left see `SystemResources.left` */
-function resourcesOf(settings: SystemThreadSettings, left: () => void, run: RunPort, users: UsersFile): SystemResources {
+function resourcesOf(settings: SystemThreadSettings, left: () => void, run: RunPort, epochs: EpochsPort, users: UsersFile): SystemResources {
   const { host } = settings
   return {
     clusterName: host.cluster,
@@ -162,6 +164,7 @@ function resourcesOf(settings: SystemThreadSettings, left: () => void, run: RunP
     defaults: bucketDefaultsOf(host),
     clusterFile: clusterFileIn(host.data),
     run,
+    epochs,
     users,
     left,
     exchange: { bytesPerSecondMax: host.repairBytesPerSecond },

@@ -3,7 +3,7 @@ import type { BucketProperties } from './bucket-properties.ts'
 import type { CausalContext } from './causal-context.ts'
 import { keepsSiblings } from './era.ts'
 import { isPlainVersion } from './version-family.ts'
-import { type Dot, isSameDot, type Relation, type VnodeId } from './version-vector.ts'
+import { counterOf, type Dot, isSameDot, type Relation, type VnodeId } from './version-vector.ts'
 
 /** One value, with the dot that names it. */
 export interface Sibling extends Dot {
@@ -80,7 +80,22 @@ export function write(local: Siblings, clientContext: CausalContext, sibling: Si
  * @param written the result of `write`
  */
 export function contextAfterWrite(written: Siblings, clientContext: CausalContext, dot: Dot): CausalContext {
-  return written.versions.length === 1 ? written.context : contexts.contextOfWrite(clientContext, dot)
+  return written.versions.length === 1 ? contextForClient(written) : contexts.contextOfWrite(clientContext, dot)
+}
+
+/** Above this many entries, a context is shortened for clients. Its token then fits the headers of common proxies. */
+const wholeEntriesMax = 256
+
+/**
+ * The context that a client gets for a record. A long one is cut to the entries that cover the current versions. A write with it
+ * replaces the same versions. At a replica that lags it may leave an older one as a sibling, which the replicas' merge removes.
+ */
+export function contextForClient({ context, versions }: Siblings): CausalContext {
+  if (contexts.entriesOf(context) <= wholeEntriesMax) return context
+  return versions.reduce((short, { vnode, counter }) => {
+    const seen = counterOf(context.vector, vnode)
+    return seen >= counter ? contexts.withCounter(short, vnode, seen) : contexts.withDot(short, vnode, counter)
+  }, contexts.emptyContext)
 }
 
 /**

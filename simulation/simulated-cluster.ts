@@ -391,6 +391,7 @@ export class SimulatedCluster {
         }
       },
       run: this.#runPortOf(machine),
+      epochs: this.#processes.get(machine)!.identity,
       left: () => {
         if (machine.hasLeft) return
         machine.hasLeft = true

@@ -187,7 +187,7 @@ export class HostIdentity {
     return (this.#file.kept ?? []).filter(each => this.#isDue(each)).map(({ epoch }) => vnodeIdOf(this.uid, epoch))
   }
 
-  /** Every owner has all versions of the ids in `unsettled`. */
+  /** Every owner has all versions of the ids in `unsettled`. That list never grows during a run. */
   settle(): void {
     const kept = (this.#file.kept ?? []).map(each => (this.#isDue(each) ? { ...each, isSettled: true } : each))
     this.#write({ ...this.#file, kept })

@@ -4,6 +4,7 @@ import { limits } from '../../model/limits.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { type BucketTable, keyClassesOf } from '../ring/bucket-table.ts'
+import { EpochCheck } from './epoch-check.ts'
 import type { FloorAgentMessage, FloorAgentReply } from './floor-agent-protocol.ts'
 import { FloorRound, phases } from './floor-round.ts'
 import { bucketsOfClasses, classesHash, type KeyClasses } from '../ring/key-classes.ts'
@@ -51,6 +52,7 @@ interface AgentState {
   /** Partitions that wait for a round, in the order of their turns, with the classes that have tombstones. */
   readonly waiting: Map<number, readonly number[]>
   nextRound: number
+  readonly check: EpochCheck
   readonly proved: Counter
 }
 
@@ -65,7 +67,7 @@ const sweepMs = 60_000
 
 /**
  * Proves floors for the partitions of which this host is the first owner, so that their tombstones can be purged. There is one
- * agent per host.
+ * agent per host. It also runs the rounds of the host's `EpochCheck`.
  * @see docs/decisions/0009-tombstones-by-floors.md
  */
 export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemResources> = {
@@ -78,14 +80,15 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
       'floors_raised_total',
       'Rounds in which all owners of a partition agreed on its obsolete versions'
     )
-    return { view: undefined, table: {}, led: new Map(), rounds: new Map(), waiting: new Map(), nextRound: firstRound, proved }
+    return { view: undefined, table: {}, led: new Map(), rounds: new Map(), waiting: new Map(), nextRound: firstRound, proved, check: new EpochCheck(context.resources.epochs) }
   },
 
   receive(state, message, context) {
     switch (message.kind) {
       case 'ring':
         state.table = message.table
-        return takeRing(state, message.view)
+        takeRing(state, message.view)
+        return retryCheck(state, message.view, context)
       case 'renew-ring':
         return followRing(context, state.view)
       case 'look':
@@ -113,6 +116,7 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
   summary: state => ({
     led: state.led.size,
     rounds: state.rounds.size,
+    unchecked: state.check.partsLeft,
     waiting: [...state.led.values()].filter(({ why }) => why !== '').length
   })
 }
@@ -140,6 +144,7 @@ function look(state: AgentState, context: AgentContext): void {
   const { view } = state
   const self = view?.hosts.findIndex(host => host.name === context.host) ?? -1
   if (view === undefined || self < 0) return
+  retryCheck(state, view, context)
   const nowMs = context.now()
   for (let partition = 0; partition < view.partitions; partition++) {
     if (!leads(view, partition, self)) {
@@ -194,16 +199,30 @@ function startRounds(state: AgentState, context: AgentContext): void {
     if (view === undefined || state.rounds.size >= roundsMax) return
     state.waiting.delete(partition)
     const led = state.led.get(partition)
-    if (led === undefined || [...state.rounds.values()].some(round => round.partition === partition)) continue
+    if (led === undefined || [...state.rounds.values()].some(round => round.partition === partition && round.checked === undefined)) continue
     led.attempt = { classes: classes.slice(1), purged: 0, why: '' }
     startRound(state, view, partition, classes[0]!, context)
   }
+  if (view !== undefined) startChecks(state, view, context)
 }
 
-function startRound(state: AgentState, view: RingView, partition: number, n: number, context: AgentContext): void {
+function retryCheck(state: AgentState, view: RingView, context: AgentContext): void {
+  state.check.retry(view, classesOf(state, view))
+  startChecks(state, view, context)
+}
+
+function startChecks(state: AgentState, view: RingView, context: AgentContext): void {
+  while (state.rounds.size < roundsMax) {
+    const part = state.check.begin(state.nextRound)
+    if (part === undefined) return
+    startRound(state, view, part.partition, part.n, context, context.resources.epochs?.unsettled)
+  }
+}
+
+function startRound(state: AgentState, view: RingView, partition: number, n: number, context: AgentContext, checked?: readonly number[]): void {
   const id = state.nextRound++
   const round = new FloorRound(partition, n, view, classesOf(state, view), (phase, slot) =>
-    context.replyRef(id * correlations + phases.indexOf(phase) * slots + slot)
+    context.replyRef(id * correlations + phases.indexOf(phase) * slots + slot), checked
   )
   state.rounds.set(id, round)
   round.start(context)
@@ -238,6 +257,11 @@ function settle(state: AgentState, id: number, round: FloorRound, context: Agent
   const { view } = state
   const { partition } = round
   const { why, purged } = round.end
+  if (round.checked !== undefined) {
+    if (why !== '') context.log.debug({ partition, n: round.n, why }, 'earlier epochs cannot be used again yet')
+    state.check.end(id, why === '')
+    return startRounds(state, context)
+  }
   if (why === '') state.proved.add()
   else context.log.debug({ partition, n: round.n, why }, 'the tombstones of the partition cannot be purged yet')
   const led = state.led.get(partition)

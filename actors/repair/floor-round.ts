@@ -3,9 +3,10 @@ import { assert } from '../../model/assertion.ts'
 import { type FloorWitness, provenFloor, unsettledIn } from '../../model/floor.ts'
 import type { Key } from '../../model/key.ts'
 import { MerkleTree } from '../../model/merkle-tree.ts'
+import { probeKeyOf } from '../../model/probe-key.ts'
 import { joinPurges, type Purges, purgesUnder } from '../../model/purges.ts'
 import { decodeSiblingsOrEmpty, digestOf } from '../../model/siblings-codec.ts'
-import { descends, type VersionVector } from '../../model/version-vector.ts'
+import { counterOf, descends, type VersionVector } from '../../model/version-vector.ts'
 import { wireOfAll, wireOfErasure } from '../../model/wire-version.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
@@ -17,7 +18,7 @@ import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { WorkMessage, WorkReply } from './work-protocol.ts'
 import type { TreeRoot } from '../vnode/merkle-protocol.ts'
 
-export const phases = ['before', 'guard', 'prepare', 'roots', 'snapshot', 'compare', 'raise', 'sweep'] as const
+export const phases = ['before', 'guard', 'prepare', 'roots', 'snapshot', 'compare', 'raise', 'sweep', 'flush'] as const
 type Phase = (typeof phases)[number]
 type ReplyToOf = (phase: Phase, slot: number) => Ref<VnodeReply>
 type RoundContext = Context<never, SystemResources>
@@ -30,6 +31,18 @@ export interface RoundEnd {
 }
 
 const askMs = 10_000
+/** The log keeps its order, so a flushed write of a probe makes all earlier writes of its thread durable. */
+const flushedProbe = {
+  kind: 'write',
+  value: new Uint8Array(0),
+  contentType: '',
+  context: undefined,
+  modifiedMs: 0,
+  expiresMs: 0,
+  tombstone: false,
+  resolver: 'last-write-wins',
+  durability: 'flushed'
+} as const
 const differ = 'the owners differ until an exchange or a write in flight completes'
 
 /**
@@ -45,11 +58,22 @@ const differ = 'the owners differ until an exchange or a write in flight complet
  *     sweep     all owners erase the tombstones that the floor covers
  *
  * Any failure ends the round without harm: floors that were raised remain valid, and the rest are left to a later round.
+ *
+ * A check proves only that every owner has all versions of some ids that no longer mint, and changes no floor. It takes the phases
+ * from guard to compare, without prepare, and then:
+ *
+ *     flush     this host: what it has reported is durable
+ * @see docs/decisions/0046-epochs-are-used-again.md
  * @see docs/decisions/0009-tombstones-by-floors.md
  */
 export class FloorRound {
   readonly partition: number
   readonly n: number
+  /** The vnode ids of a check; undefined in a round for a floor. */
+  readonly checked: readonly number[] | undefined
+  /** The id under which this host minted at the guard, and whether it still had no gaps at the flush. */
+  #ownId = 0
+  #hasNoGaps = false
   readonly #view: RingView
   readonly #classes: KeyClasses
   readonly #owners: readonly HostView[]
@@ -70,7 +94,8 @@ export class FloorRound {
   #end: RoundEnd | undefined
 
   /** @param replyToOf returns the reference to which the host in `slot` replies */
-  constructor(partition: number, n: number, view: RingView, classes: KeyClasses, replyToOf: ReplyToOf) {
+  constructor(partition: number, n: number, view: RingView, classes: KeyClasses, replyToOf: ReplyToOf, checked?: readonly number[]) {
+    this.checked = checked
     this.partition = partition
     this.n = n
     this.#view = view
@@ -88,13 +113,18 @@ export class FloorRound {
   }
 
   start(context: RoundContext): void {
-    this.#enter('before', this.#owners, context)
+    if (this.checked === undefined) this.#enter('before', this.#owners, context)
+    else this.#enter('guard', hostsOfAll(this.#view), context)
   }
 
   replied(slot: number, reply: VnodeReply, context: RoundContext): void {
     const host = this.#asked[slot]
     if (this.#end !== undefined || host === undefined || this.#replies[slot] !== undefined) return
     if (reply.kind === 'failed') return this.#stop(`${host.name}: ${reply.fault.detail}`)
+    if (reply.kind === 'minted') {
+      this.#hasNoGaps = counterOf(reply.context.vector, this.#ownId) > 0
+      return
+    }
     this.#replies[slot] = reply
     for (let index = 0; index < this.#asked.length; index++) if (this.#replies[index] === undefined) return
     this.#proceed(context)
@@ -145,6 +175,8 @@ export class FloorRound {
         )
       case 'sweep':
         return context.send(to, { kind: 'sweep', n, replyTo }, askMs * 6)
+      case 'flush':
+        return context.send(to, { key: probeKeyOf('put', partition, this.#view.partitions), replyTo, ...flushedProbe }, askMs)
     }
   }
 
@@ -158,7 +190,7 @@ export class FloorRound {
       }
       case 'guard':
         if (!this.#guarded(context)) return
-        return this.#enter('prepare', this.#owners, context)
+        return this.#enter(this.checked === undefined ? 'prepare' : 'roots', this.#owners, context)
       case 'prepare':
         for (const reply of this.#replies) {
           if (reply?.kind !== 'floor-prepared') return this.#stop('unexpected reply')
@@ -171,7 +203,7 @@ export class FloorRound {
       case 'roots': {
         const roots = this.#roots()
         if (roots === undefined) return
-        if (areEqual(roots)) return this.#raise(roots, context)
+        if (areEqual(roots)) return this.#agreed(roots, context)
         const wire = wireOfAll(this.#owners)
         return wire < wireOfErasure ? this.#stop(differ) : this.#enter('snapshot', this.#owners, context)
       }
@@ -182,12 +214,24 @@ export class FloorRound {
         return this.#compare(context)
       case 'raise':
         return this.#enter('sweep', this.#owners, context)
+      case 'flush':
+        if (!this.#hasNoGaps) return this.#stop('this host has lost a write meanwhile')
+        this.#end = { why: '', purged: 0 }
+        return
       case 'sweep': {
         let purged = 0
         for (const reply of this.#replies) if (reply?.kind === 'swept') purged += reply.purged
         this.#end = { why: '', purged }
       }
     }
+  }
+
+  /** The owners are equal, except for the writes in flight that `#minting` lists. */
+  #agreed(roots: readonly TreeRoot[], context: RoundContext): void {
+    const { checked } = this
+    if (checked === undefined) return this.#raise(roots, context)
+    if (this.#minting.some((id, at) => at % 2 === 0 && checked.includes(id))) return this.#stop(differ)
+    this.#enter('flush', this.#view.hosts.filter(({ name }) => name === context.host), context)
   }
 
   /** Raises the floor that the owners prove with these roots. */
@@ -214,7 +258,7 @@ export class FloorRound {
     if (!areEqual(roots)) return this.#stop(differ)
     for (const at of this.#changed.keys())
       this.#minting.push(...unsettledIn(snapshots.map(({ records }) => decodeSiblingsOrEmpty(records[at]!))))
-    this.#raise(roots, context)
+    this.#agreed(roots, context)
   }
 
   #guarded(context: RoundContext): boolean {
@@ -241,6 +285,7 @@ export class FloorRound {
         return false
       }
       this.#minting.push(...reply.ids)
+      if (this.#asked[slot]?.name === context.host) this.#ownId = reply.ids[0] ?? 0
     }
     return true
   }

@@ -30,6 +30,7 @@ export interface SystemResources {
   readonly clusterFile: ClusterFile
   /** undefined: the host's directory is not checked, as in a simulation of gossip alone. */
   readonly run?: RunPort
+  readonly epochs?: EpochsPort
   /** undefined: the cluster has no users, as in a simulation. */
   readonly users?: UsersFile
   /** Called when this host was removed, or has left the cluster and the others know it. The process may then exit. */
@@ -89,6 +90,14 @@ export interface RunPort {
   outdated(): void
   /** The host must stop. @param why the cause, and what to do */
   refused(why: string): void
+}
+
+/** The epochs that the host's earlier runs have left: see `HostIdentity`. */
+export interface EpochsPort {
+  /** Their vnode ids. None of them mints in this run. */
+  readonly unsettled: readonly number[]
+  /** Every owner has all their versions, so later runs may continue them. */
+  settle(): void
 }
 
 export interface UsersFile {

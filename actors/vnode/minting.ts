@@ -7,6 +7,7 @@ import { limits } from '../../model/limits.ts'
 import { applied, nothingToRenew } from '../../model/mergeable/apply.ts'
 import {
   contextAfterWrite,
+  contextForClient,
   keptBy,
   merge,
   newest,
@@ -107,6 +108,11 @@ export function rivalStampOf(merged: Uint8Array, incoming: Uint8Array, resolver:
   return won.modifiedMs
 }
 
+const forgottenDots = fault(
+  'unavailable',
+  'the key has a value from a run that this host has forgotten, so it starts a new epoch: try again',
+  { outcome: 'refused' }
+)
 const unknownDots = fault(
   'bad_request',
   'the context refers to writes that this host never made: read the key again and send the context of that read',
@@ -126,7 +132,12 @@ export function withVersion(
 ): Siblings | Fault {
   const { vnode, counter } = sibling
   const seen = withoutEra(message.context ?? emptyContext)
-  if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) return unknownDots
+  if (counterSeen(seen, vnode) >= counter || counterSeen(local.context, vnode) >= counter) {
+    // A client can forge a context, but not a version. This one is from a run that the directory has forgotten.
+    if (!local.versions.some(version => version.vnode === vnode && version.counter >= counter)) return unknownDots
+    context.resources.dots.abandon()
+    return forgottenDots
+  }
   if (message.renews !== undefined)
     return (
       renewed(inEra(merge(local, message.renews), message), sibling, message.resolver, context.wallMs(), hasNoGaps) ??
@@ -159,5 +170,5 @@ function afterRemains(sibling: Sibling, known: Siblings): Sibling {
 
 /** The context for the reply to a write. One that covers a touch must also cover the values that it renewed. */
 export function writtenContext({ update, renews, context }: Write, written: Siblings, dot: Sibling): CausalContext {
-  return (update ?? renews) === undefined ? contextAfterWrite(written, context ?? emptyContext, dot) : written.context
+  return (update ?? renews) === undefined ? contextAfterWrite(written, context ?? emptyContext, dot) : contextForClient(written)
 }

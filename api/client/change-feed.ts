@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto'
 import { type Change, type ChangeKind, type ChangesPulled, sinceFirst } from '../../actors/feed/feed-protocol.ts'
 import { isToken } from '../../bus/bus.ts'
-import { emptyContext, encodeContext } from '../../model/causal-context.ts'
+import { encodeContext } from '../../model/causal-context.ts'
 import { keyBytesOf } from '../../model/key.ts'
-import { contextOfBytes } from '../../model/siblings-codec.ts'
+import { contextForClient } from '../../model/siblings.ts'
+import { decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
 import { limits } from '../../model/limits.ts'
 import { textOfKey } from '../key-text.ts'
 import { abortable, type AbortOptions, checkAbort, onAbort, signalOf } from './abort.ts'
@@ -193,7 +194,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     const got = { siblings, kind: 'got', strength: 'weak', answered: 0, epoch: '', receipt: undefined } as const
     const { versions } = op === 'put' ? readingOf(got, 0) : { versions: [] }
     const shown = versions.map(version => versionOf(version, this.#codec, undefined))
-    const context = encodeContext(siblings.length === 0 ? emptyContext : contextOfBytes(siblings))
+    const context = encodeContext(contextForClient(decodeSiblingsOrEmpty(siblings)))
     return {
       key: (textOfKey(bytes) ?? new Uint8Array(bytes)) as K,
       op,

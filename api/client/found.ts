@@ -2,7 +2,7 @@ import type { Got, Receipt, Strength, Written } from '../../actors/coordinator/c
 import { encodeContext, type CausalContext } from '../../model/causal-context.ts'
 import { hexOf } from '../../model/hex-word.ts'
 import { shownVersions } from '../../model/mergeable/folded.ts'
-import { newestFirst, type Sibling } from '../../model/siblings.ts'
+import { contextForClient, newestFirst, type Sibling } from '../../model/siblings.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { asWritten, etagOf } from '../reading.ts'
 import { JsonCodec, type ValueCodec } from './value-codec.ts'
@@ -64,7 +64,7 @@ export function readingOf(got: Got, nowMs: number): Reading {
   if (got.siblings.length === 0) return nothing
   const siblings = decodeSiblings(got.siblings)
   const shown = asWritten(shownVersions(siblings, nowMs))
-  return { versions: shown.length > 1 ? shown.slice().sort(newestFirst) : shown, context: siblings.context }
+  return { versions: shown.length > 1 ? shown.slice().sort(newestFirst) : shown, context: contextForClient(siblings) }
 }
 
 /**

@@ -36,6 +36,18 @@ export function serveEpochs(port: MessagePort, index: number, identity: HostIden
   port.unref()
 }
 
+/** What the system thread tells the main thread: see `EpochsPort.settle`. */
+export const epochsSettled = 'epochs-settled'
+
+export function settleEpochs(identity: HostIdentity, log: Log): void {
+  try {
+    identity.settle()
+    log.info({}, 'all owners have the writes of earlier runs, so their epochs can be used again')
+  } catch (error) {
+    log.warn({ error: String(error) }, 'settled epochs cannot be saved: the next run checks them again')
+  }
+}
+
 /** The data thread's side: the `renew` of its `CountingDotClock`. It retries until it gets an epoch. */
 export function epochSource(port: MessagePort, log: Log): (take: (epoch: Epoch) => void) => void {
   let waiting: ((epoch: Epoch) => void) | undefined

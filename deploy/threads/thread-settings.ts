@@ -60,6 +60,8 @@ export interface SystemThreadSettings extends CommonSettings {
   readonly uid: number
   /** Id of this run of the host: see `HostRun`. */
   readonly runId: string
+  /** See `HostIdentity.unsettled`. */
+  readonly unsettled: readonly number[]
   /** See `HostView.isAside`. */
   readonly isAside: boolean
   /** URL at which application clients reach this host. */

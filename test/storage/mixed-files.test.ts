@@ -108,7 +108,7 @@ void t.test('mixed files: a clean copy is laid over a later run → refused, unt
 void t.test('mixed files: an earlier release has used the directory → it opens, and is marked again', async t => {
   const harness = new LmdbHarness()
   t.teardown(() => harness.end())
-  await put(await harness.open(), 0, keyOf(1), 'kept')
+  await put(await harness.open(), 0, keyOf(1), Buffer.from('kept'))
   await harness.kill()
   const log = join(harness.directory, 'log')
   for (const file of readdirSync(log).filter(isMark)) rmSync(join(log, file))
