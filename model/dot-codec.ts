@@ -1,5 +1,3 @@
-import { limits } from './limits.ts'
-
 /**
  * Binary format of numbers and of flat, ascending lists of dots. Varints are LEB128, at most 2^53 - 1, in their shortest form
  * only, so that equal values have equal bytes. In a list each entry is encoded relative to the one before it:
@@ -11,9 +9,6 @@ const uidsMax = 0xffff_ffff
 const twoTo28 = 0x1000_0000
 
 const none: readonly number[] = Object.freeze([])
-
-/** Maximum number of entries read from one list. A replica's own context may be larger than one that a client may send. */
-const dotsReadMax = 16 * limits.contextEntriesMax
 
 /** Bytes that this codec did not write, or that have been damaged since. */
 export class MalformedBytes extends Error {
@@ -159,7 +154,7 @@ export function readDots(cursor: Cursor, oneCounterEach: boolean): readonly numb
   const start = cursor.at
   const count = readVarint(cursor)
   // An entry takes at least three bytes, so an impossible count is refused before anything is allocated for it.
-  if (count > dotsReadMax || count * 3 > cursor.bytes.length - cursor.at) {
+  if (count * 3 > cursor.bytes.length - cursor.at) {
     throw new MalformedBytes(`${count} entries are more than fit`, start)
   }
   if (count === 0) return none
