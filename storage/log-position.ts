@@ -60,7 +60,7 @@ function mixedFiles(directory: string, evidence: string): string {
 
 /**
  * Ties the table and the log's folder together, so that files from different times are noticed. Each of these is durable before
- * the next: a segment; the table's note that it was begun; its records; the next step in the table; that step in the name of the
+ * the next: a segment; its records, led by a note that it was begun; the next step in the table; that step in the name of the
  * mark; the removal of the segment. So after a crash the mark is at most one step behind, and the segments continue the table.
  */
 export class LogPosition {
@@ -97,8 +97,10 @@ export class LogPosition {
     if (startsSeries(name)) await flushPath(logDirectory(this.#directory))
     const before = this.#position ?? firstPosition
     const begun = { ...before, numbers: { ...before.numbers, [name.thread]: name.number } }
-    await this.#save({ ...begun, last: { name, entries, isDone: false } })
-    await apply()
+    // The note shares the commit of the first records. A retry must not start before both have ended.
+    const commits = [this.#save({ ...begun, last: { name, entries, isDone: false } }), apply()]
+    await Promise.allSettled(commits)
+    await Promise.all(commits)
     await this.#save({ ...begun, step: begun.step + 1, last: { name, entries, isDone: true } })
     await this.#moveMark()
   }
