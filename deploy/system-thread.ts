@@ -2,7 +2,13 @@ import { gossipAgentOf, type GossipMessage } from '../actors/membership/gossip-p
 import type { HostMessage } from '../actors/membership/host-protocol.ts'
 import { autoscaler } from '../actors/moves/autoscaler.ts'
 import type { ScaleSettings } from '../actors/moves/autoscaler-protocol.ts'
-import { type EpochsPort, gossipDefaults, type RunPort, type SystemResources, type UsersFile } from '../actors/ring/system-resources.ts'
+import {
+  type EpochsPort,
+  gossipDefaults,
+  type RunPort,
+  type SystemResources,
+  type UsersFile
+} from '../actors/ring/system-resources.ts'
 import { systemTree, userKeeperSpec, workBehaviours } from '../actors/tree.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../bus/bus.ts'
 import type { TlsMaterial } from '../bus/nats-tls.ts'
@@ -130,7 +136,13 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
 })
 
 /** @param left see `SystemResources.left` */
-function resourcesOf(settings: SystemThreadSettings, left: () => void, run: RunPort, epochs: EpochsPort, users: UsersFile): SystemResources {
+function resourcesOf(
+  settings: SystemThreadSettings,
+  left: () => void,
+  run: RunPort,
+  epochs: EpochsPort,
+  users: UsersFile
+): SystemResources {
   const { host } = settings
   return {
     clusterName: host.cluster,

@@ -238,7 +238,10 @@ export class HostIdentity {
   #newEpoch(): [Epoch, IdentityFile] {
     const { nextEpoch, drawn = [] } = this.#file
     if (this.#isUidNew && nextEpoch < drawnEpochMin)
-      return [{ vnode: vnodeIdOf(this.uid, nextEpoch), counter: 0 }, { ...this.#file, nextEpoch: nextEpoch + 1 }]
+      return [
+        { vnode: vnodeIdOf(this.uid, nextEpoch), counter: 0 },
+        { ...this.#file, nextEpoch: nextEpoch + 1 }
+      ]
     const least = Math.max(nextEpoch, drawnEpochMin)
     if (drawn.length + least - drawnEpochMin >= drawnMax)
       throw new RangeError(`the ${drawnMax} epochs of this host are used up: let it join again with an empty directory`)
@@ -246,7 +249,10 @@ export class HostIdentity {
     do epoch = least + (this.#terms.randomUint32() % (standInEpochs - least))
     while (drawn.includes(epoch))
     const counter = this.#terms.randomUint32() % firstCounters
-    return [{ vnode: vnodeIdOf(this.uid, epoch), counter }, { ...this.#file, drawn: [...drawn, epoch] }]
+    return [
+      { vnode: vnodeIdOf(this.uid, epoch), counter },
+      { ...this.#file, drawn: [...drawn, epoch] }
+    ]
   }
 
   #write(file: IdentityFile): void {
@@ -324,7 +330,9 @@ function readIdentity(path: string): IdentityFile {
     typeof read.epochs === 'object' &&
     read.epochs !== null &&
     Array.isArray(read.kept ?? []) &&
-    [...Object.values(read.epochs), ...(read.kept ?? [])].every(({ epoch, counter }) => Number.isSafeInteger(epoch) && Number.isSafeInteger(counter))
+    [...Object.values(read.epochs), ...(read.kept ?? [])].every(
+      ({ epoch, counter }) => Number.isSafeInteger(epoch) && Number.isSafeInteger(counter)
+    )
   if (!intact) throw new Error(`${path} is not an identity file of a known version; ${whatToDo}`)
   return read as IdentityFile
 }

@@ -3,7 +3,15 @@ import { rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { flushPath } from './durable-file.ts'
-import { bySegment, logExtension, segmentFile, type SegmentName, segmentNameOf, spareExtension, startsSeries } from './log-segment.ts'
+import {
+  bySegment,
+  logExtension,
+  segmentFile,
+  type SegmentName,
+  segmentNameOf,
+  spareExtension,
+  startsSeries
+} from './log-segment.ts'
 import { readSegment } from './segment-reader.ts'
 import { summariesStart, type TableChange } from './table-summaries.ts'
 import { logDirectory, type Table } from './table.ts'

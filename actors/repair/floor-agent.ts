@@ -80,7 +80,16 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
       'floors_raised_total',
       'Rounds in which all owners of a partition agreed on its obsolete versions'
     )
-    return { view: undefined, table: {}, led: new Map(), rounds: new Map(), waiting: new Map(), nextRound: firstRound, proved, check: new EpochCheck(context.resources.epochs) }
+    return {
+      view: undefined,
+      table: {},
+      led: new Map(),
+      rounds: new Map(),
+      waiting: new Map(),
+      nextRound: firstRound,
+      proved,
+      check: new EpochCheck(context.resources.epochs)
+    }
   },
 
   receive(state, message, context) {
@@ -199,7 +208,11 @@ function startRounds(state: AgentState, context: AgentContext): void {
     if (view === undefined || state.rounds.size >= roundsMax) return
     state.waiting.delete(partition)
     const led = state.led.get(partition)
-    if (led === undefined || [...state.rounds.values()].some(round => round.partition === partition && round.checked === undefined)) continue
+    if (
+      led === undefined ||
+      [...state.rounds.values()].some(round => round.partition === partition && round.checked === undefined)
+    )
+      continue
     led.attempt = { classes: classes.slice(1), purged: 0, why: '' }
     startRound(state, view, partition, classes[0]!, context)
   }
@@ -219,10 +232,22 @@ function startChecks(state: AgentState, view: RingView, context: AgentContext): 
   }
 }
 
-function startRound(state: AgentState, view: RingView, partition: number, n: number, context: AgentContext, checked?: readonly number[]): void {
+function startRound(
+  state: AgentState,
+  view: RingView,
+  partition: number,
+  n: number,
+  context: AgentContext,
+  checked?: readonly number[]
+): void {
   const id = state.nextRound++
-  const round = new FloorRound(partition, n, view, classesOf(state, view), (phase, slot) =>
-    context.replyRef(id * correlations + phases.indexOf(phase) * slots + slot), checked
+  const round = new FloorRound(
+    partition,
+    n,
+    view,
+    classesOf(state, view),
+    (phase, slot) => context.replyRef(id * correlations + phases.indexOf(phase) * slots + slot),
+    checked
   )
   state.rounds.set(id, round)
   round.start(context)

@@ -94,7 +94,14 @@ export class FloorRound {
   #end: RoundEnd | undefined
 
   /** @param replyToOf returns the reference to which the host in `slot` replies */
-  constructor(partition: number, n: number, view: RingView, classes: KeyClasses, replyToOf: ReplyToOf, checked?: readonly number[]) {
+  constructor(
+    partition: number,
+    n: number,
+    view: RingView,
+    classes: KeyClasses,
+    replyToOf: ReplyToOf,
+    checked?: readonly number[]
+  ) {
     this.checked = checked
     this.partition = partition
     this.n = n
@@ -231,7 +238,11 @@ export class FloorRound {
     const { checked } = this
     if (checked === undefined) return this.#raise(roots, context)
     if (this.#minting.some((id, at) => at % 2 === 0 && checked.includes(id))) return this.#stop(differ)
-    this.#enter('flush', this.#view.hosts.filter(({ name }) => name === context.host), context)
+    this.#enter(
+      'flush',
+      this.#view.hosts.filter(({ name }) => name === context.host),
+      context
+    )
   }
 
   /** Raises the floor that the owners prove with these roots. */

@@ -49,7 +49,10 @@ t.test('age: 3 hosts lose power in turn, 48 times → records of all types stop 
     if (run === 24) halfway = sizes()
   }
   t.same(sizes(), halfway)
-  t.same(keys.flatMap(key => read(key).values), ['48', '48', '[0,1]', '48'])
+  t.same(
+    keys.flatMap(key => read(key).values),
+    ['48', '48', '[0,1]', '48']
+  )
   t.same(cluster.crashes, [])
 })
 

@@ -171,7 +171,7 @@ void t.test('age: a host without peers ends in any way, 3,000 times → one id, 
     const clock = new CountingDotClock(identity.takeEpoch(0))
     const first = clock.next()
     clock.resume()
-    if (first <= last || clock.next() <= first) return void t.fail(`the counter went back in run ${run}`)
+    if (first <= last || clock.next() <= first) throw new Error(`the counter went back in run ${run}`)
     last = clock.counter
     ids.add(clock.vnode)
     if (dice.below(4) === 0) identity.close(new Map([[0, clock.last!]]))
@@ -180,15 +180,23 @@ void t.test('age: a host without peers ends in any way, 3,000 times → one id, 
   t.ok(JSON.stringify(file).length < 500)
 })
 
-void t.test('I6: a run uses more counters than it reserved at first, and crashes; the clock stands → none is used again', async t => {
-  let file: IdentityFile | undefined
-  const start = () => new HostIdentity(file, saved => (file = saved), terms({ peers: 'none', randomUint32: () => 0 }))
-  const one = start()
-  const clock = new CountingDotClock(one.takeEpoch(0), { failures: () => 0, now: () => 0, renew() {}, reserve: at => one.reserve(at) })
-  while (clock.counter <= reservedCounters) clock.next()
-  const next = start().takeEpoch(0)
-  t.ok(next.vnode === clock.vnode && next.counter >= clock.counter)
-})
+void t.test(
+  'I6: a run uses more counters than it reserved at first, and crashes; the clock stands → none is used again',
+  async t => {
+    let file: IdentityFile | undefined
+    const start = () => new HostIdentity(file, saved => (file = saved), terms({ peers: 'none', randomUint32: () => 0 }))
+    const one = start()
+    const clock = new CountingDotClock(one.takeEpoch(0), {
+      failures: () => 0,
+      now: () => 0,
+      renew() {},
+      reserve: at => one.reserve(at)
+    })
+    while (clock.counter <= reservedCounters) clock.next()
+    const next = start().takeEpoch(0)
+    t.ok(next.vnode === clock.vnode && next.counter >= clock.counter)
+  }
+)
 
 void t.test('I5: a volume is reverted in place, and the clock goes on → new counters are above all forgotten ones', async t => {
   fc.assert(

@@ -49,7 +49,12 @@ export class LmdbHarness implements StoreHarness {
 
   async open(): Promise<LmdbStore> {
     await this.writer?.close()
-    const started = await startTableWriter({ directory: this.directory, generation: this.#generation + 1, retryMs: 20, ...this.#tableOptions })
+    const started = await startTableWriter({
+      directory: this.directory,
+      generation: this.#generation + 1,
+      retryMs: 20,
+      ...this.#tableOptions
+    })
     this.writer = started.writer
     this.report = started.report
     this.#generation++
