@@ -74,8 +74,7 @@ runThread<SystemThreadSettings>(async (settings, seat) => {
   let usersInUse: UserTable = {}
   let { isAside } = settings
   const run = runPortIn(host.data, settings.runId, (name, why) => seat.tell(name, why))
-  const epochs = { unsettled: settings.unsettled, settle: () => seat.tell(epochsSettled, undefined) }
-  const resources = resourcesOf(settings, left, run, epochs, {
+  const resources = resourcesOf(settings, left, run, () => seat.tell(epochsSettled, undefined), {
     load: () => usersFile.load(),
     save(table) {
       try {
@@ -140,7 +139,7 @@ function resourcesOf(
   settings: SystemThreadSettings,
   left: () => void,
   run: RunPort,
-  epochs: EpochsPort,
+  settle: EpochsPort['settle'],
   users: UsersFile
 ): SystemResources {
   const { host } = settings
@@ -176,7 +175,7 @@ function resourcesOf(
     defaults: bucketDefaultsOf(host),
     clusterFile: clusterFileIn(host.data),
     run,
-    epochs,
+    epochs: { unsettled: settings.unsettled, settle },
     users,
     left,
     exchange: { bytesPerSecondMax: host.repairBytesPerSecond },
