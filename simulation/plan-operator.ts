@@ -58,9 +58,11 @@ export class PlanOperator {
     }
   }
 
-  /** Resumes plans, in case an earlier order was lost. */
+  /** Resumes plans, until none is paused: an order may be lost, or reach the plan's keeper while it starts. */
   resume(): void {
-    for (const { name, isRunning } of this.#cluster.present) if (isRunning) this.#order(name, { what: 'resume' })
+    const { present, simulation, clock } = this.#cluster
+    for (const { name, isRunning } of present) if (isRunning) this.#order(name, { what: 'resume' })
+    if (present.some(machine => this.rowOf(machine)?.plan?.isPaused === true)) simulation.at(clock.now() + orderMs, () => this.resume())
   }
 
   /** Member row of a machine's host, as found on its own disk. */
