@@ -24,7 +24,7 @@ export interface Act {
   readonly kind: ActKind
   /** Decides the details: hosts, buckets, flags and pauses. */
   readonly seed: number
-  /** For `restarts`: how many; omitted: a few dozen. */
+  /** For `restarts`: how many; omitted: enough to tell growth from a limit. */
   readonly times?: number
 }
 

@@ -1,6 +1,8 @@
 import { propertiesOf } from '../../actors/ring/bucket-table.ts'
 import { ownersOf } from '../../actors/ring/ring-view.ts'
+import { entriesOf } from '../../model/causal-context.ts'
 import { bucketOf, type Key, keyOfText, keyText, partitionOf, positionOf } from '../../model/key.ts'
+import type { Siblings } from '../../model/siblings.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import type { MachineSnapshot } from '../simulated-cluster.ts'
 import { type Act, pick, shuffled } from './act.ts'
@@ -11,8 +13,12 @@ import { insist, WayBack } from './way-back.ts'
 
 /** A younger snapshot cannot be told from a crash. */
 const snapshotAgeMs = 12_000
-const restartsDefault = 24
-const contextEntriesMax = 64
+const restartsDefault = 14
+/** Long enough for a host to coordinate requests again. */
+const runMs = 4_000
+/** A host takes new epochs in its first runs, and then uses them in turn. Other owners may still add their own. */
+const youngRuns = 7
+const laterPartsMax = 4
 
 /** Copies the disk of each host: while it runs, or stopped in turn. */
 export async function takeSnapshots(operator: Operator): Promise<Snapshots> {
@@ -133,26 +139,27 @@ export async function admit({ site }: Operator, at: string, hosts: readonly stri
   if (hosts.length > 0) await insist(site, 'commit', () => site.admin(at, 'plan.commit', {}))
 }
 
-/** Kills and starts all hosts again and again, and writes the same keys in each of their runs. */
+/** Kills and starts the first owner of a key again and again, and writes the key in each of its runs. */
 export async function restartOften(operator: Operator, { times = restartsDefault }: Act): Promise<void> {
   const { site, ports } = operator
   const bucket = pick(Object.keys(ownBuckets), operator.dice)
   const key = keyOfText(bucket, 'aging')
-  const value = operator.event()
-  ports.say(`${times} restarts without a clean stop`)
-  for (let round = 0; round < times; round++) {
-    const [host = ''] = (await ownersBy(operator))(key)
+  const element = operator.expected.properties(bucket).type === 'set' ? operator.event() : undefined
+  const [host = ''] = (await ownersBy(operator))(key)
+  const partsIn = ({ context, versions }: Siblings): number => entriesOf(context) + versions.length
+  const parts = (): number => Math.max(...site.records().map(([each, record]) => (each === key ? partsIn(decodeSiblings(record)) : 0)))
+  ports.say(`${host} restarts ${times} times without a clean stop`)
+  let youngParts = 0
+  for (let run = 1; run <= times; run++) {
     site.cluster.kill(host, operator.chance(0.5))
     site.cluster.start(host)
-    site.wait(500)
-    await operator.writeKey(bucket, 'aging', [operator.expected.properties(bucket).type === 'set' ? value : operator.event()])
+    site.wait(runMs)
+    await operator.writeKey(bucket, 'aging', [element ?? operator.event()], host)
+    if (run <= youngRuns) youngParts = parts()
   }
-  const entries = Math.max(
-    ...site.records().map(([each, record]) => (each === key ? decodeSiblings(record).context.vector.length / 2 : 0))
-  )
-  ports.say(`the context has ${entries} entries`)
-  if (entries > contextEntriesMax)
-    ports.check.report('I39', key, `after ${times} restarts, the context of ${keyText(key)} has ${entries} entries`)
+  const text = `${keyText(key)} has ${parts()} versions and context entries after ${times} restarts, and had ${youngParts} after ${youngRuns}`
+  ports.say(text)
+  if (parts() > youngParts + laterPartsMax) ports.check.report('I39', key, text)
 }
 
 function startNewcomer({ site, ports }: Operator, asksFirst: boolean): string {

@@ -151,14 +151,18 @@ export class Operator {
       }
   }
 
-  /** @param values a set gains all of them, another key takes the first; none: the key is deleted */
-  async writeKey(bucket: string, name: string, values: readonly string[]): Promise<void> {
+  /**
+   * @param values a set gains all of them, another key takes the first; none: the key is deleted
+   * @param host for a single value: the host that coordinates the write
+   */
+  async writeKey(bucket: string, name: string, values: readonly string[], host?: string): Promise<void> {
     const { site, expected } = this
     const key = keyOfText(bucket, name)
     const keys = site.store.bucket(bucket)
     const isSet = expected.properties(bucket).type === 'set'
     const send = (): Promise<unknown> => {
       if (values.length === 0) return keys.delete(name, strict)
+      if (host !== undefined) return site.writeAt(host, key, values[0]!, isSet)
       return isSet ? keys.apply(name, { add: values }, strict) : keys.set(name, values[0], strict)
     }
     await insist(site, `a write of ${keyText(key)}`, () => site.describe(this.anyHost()).then(() => site.during(send())))

@@ -5,8 +5,9 @@ import { clientDefaults } from '../../api/client/client-options.ts'
 import { readingOf } from '../../api/client/found.ts'
 import { Store } from '../../api/client/store.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
-import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import type { Key } from '../../model/key.ts'
+import { mutationType } from '../../model/mergeable/mutation.ts'
 import type { Sibling } from '../../model/siblings.ts'
 import { Admin } from '../../ops/admin.ts'
 import { adminAnswer } from '../../ops/admin-requests.ts'
@@ -123,9 +124,16 @@ export class Site {
 
   /** The versions that a client of this host sees. @throws {StoreError} */
   async read(host: string, key: Key, options: QuorumOptions): Promise<readonly Sibling[]> {
-    const coordinator = refTo(addressOf(threadAddressOf(host, 'data-0'), 'coordinator'))
     const get = { kind: 'get', key, options, hops: 0 }
-    return readingOf(await this.during(this.#core.ask<Got>(coordinator, get, requestMs)), this.clock.wallMs()).versions
+    return readingOf(await this.during(this.#core.ask<Got>(coordinatorOf(host), get, requestMs)), this.clock.wallMs()).versions
+  }
+
+  /** Replaces a key's value, or adds to its set, at this host. The client would choose an owner by itself. @throws {StoreError} */
+  async writeAt(host: string, key: Key, value: string, isSet: boolean): Promise<void> {
+    const form = isSet ? { mode: 'put', contentType: mutationType } : { mode: 'set', contentType: 'application/json' }
+    const bytes = Buffer.from(JSON.stringify(isSet ? { add: [value] } : value))
+    const put = { kind: 'put', key, value: bytes, ...form, ifMatch: '', ttlSeconds: 0, options: { sloppy: false }, hops: 0 }
+    await this.during(this.#core.ask(coordinatorOf(host), put, requestMs))
   }
 
   async #answer(host: string, name: string, request: unknown): Promise<unknown> {
@@ -150,4 +158,8 @@ export class Site {
     }
     this.#isRunning = false
   }
+}
+
+function coordinatorOf(host: string): Ref<never> {
+  return refTo(addressOf(threadAddressOf(host, 'data-0'), 'coordinator'))
 }
