@@ -62,7 +62,8 @@ export class PlanOperator {
   resume(): void {
     const { present, simulation, clock } = this.#cluster
     for (const { name, isRunning } of present) if (isRunning) this.#order(name, { what: 'resume' })
-    if (present.some(machine => this.rowOf(machine)?.plan?.isPaused === true)) simulation.at(clock.now() + orderMs, () => this.resume())
+    if (present.some(machine => this.rowOf(machine)?.plan?.isPaused === true))
+      simulation.at(clock.now() + orderMs, () => this.resume())
   }
 
   /** Member row of a machine's host, as found on its own disk. */

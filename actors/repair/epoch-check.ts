@@ -9,6 +9,9 @@ export interface CheckedPart {
   readonly n: number
 }
 
+/** After these, failed parts wait for the agent's usual rhythm. */
+const earlyRetriesMax = 3
+
 /**
  * Settles the epochs that this host's crashes have left. Each part of the ring has to pass one round, all under the same members
  * and classes, so that no key moves between parts unchecked. The floor agent runs the rounds.
@@ -18,6 +21,7 @@ export class EpochCheck {
   /** undefined once nothing is left to settle. */
   #port: EpochsPort | undefined
   #layout = ''
+  #earlyRetries = 0
   readonly #left = new Set<CheckedPart>()
   #waiting: CheckedPart[] = []
   /** By the number of their round. */
@@ -45,6 +49,14 @@ export class EpochCheck {
     }
     const running = new Set(this.#running.values())
     this.#waiting = [...this.#left].filter(part => !running.has(part))
+  }
+
+  /**
+   * Whether all parts have had their turn, and those that failed should get another soon. The first rounds of a run may reach hosts
+   * that have not heard of its start, and a host in a crash loop does not live long.
+   */
+  takeEarlyRetry(): boolean {
+    return this.#left.size > 0 && this.#waiting.length + this.#running.size === 0 && this.#earlyRetries++ < earlyRetriesMax
   }
 
   /** @returns the part that this round is to check; undefined if none waits */

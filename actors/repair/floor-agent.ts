@@ -21,6 +21,7 @@ type AgentMessage =
   | RingNews
   | RenewRing
   | { readonly kind: 'look' }
+  | { readonly kind: 'check-again' }
   | { readonly kind: 'late'; readonly round: number; readonly phase: string }
 
 type AgentContext = Context<AgentMessage, SystemResources>
@@ -62,6 +63,7 @@ const correlations = slots * phases.length
 const wantedCorrelation = 1
 const firstRound = 2
 const roundsMax = 4
+const checkAgainMs = 500
 const phaseMs = 15_000
 const sweepMs = 60_000
 
@@ -102,6 +104,8 @@ export const floorAgent: Behaviour<AgentState, AgentMessage, undefined, SystemRe
         return followRing(context, state.view)
       case 'look':
         return look(state, context)
+      case 'check-again':
+        return state.view && retryCheck(state, state.view, context)
       case 'late':
         return late(state, message, context)
       case 'ask-guard':
@@ -285,6 +289,7 @@ function settle(state: AgentState, id: number, round: FloorRound, context: Agent
   if (round.checked !== undefined) {
     if (why !== '') context.log.debug({ partition, n: round.n, why }, 'earlier epochs cannot be used again yet')
     state.check.end(id, why === '')
+    if (state.check.takeEarlyRetry()) context.after(checkAgainMs, { kind: 'check-again' })
     return startRounds(state, context)
   }
   if (why === '') state.proved.add()

@@ -147,7 +147,8 @@ export async function restartOften(operator: Operator, { times = restartsDefault
   const element = operator.expected.properties(bucket).type === 'set' ? operator.event() : undefined
   const [host = ''] = (await ownersBy(operator))(key)
   const partsIn = ({ context, versions }: Siblings): number => entriesOf(context) + versions.length
-  const parts = (): number => Math.max(...site.records().map(([each, record]) => (each === key ? partsIn(decodeSiblings(record)) : 0)))
+  const parts = (): number =>
+    Math.max(...site.records().map(([each, record]) => (each === key ? partsIn(decodeSiblings(record)) : 0)))
   ports.say(`${host} restarts ${times} times without a clean stop`)
   let youngParts = 0
   for (let run = 1; run <= times; run++) {

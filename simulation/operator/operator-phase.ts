@@ -26,7 +26,8 @@ const plays: Readonly<Record<ActKind, (operator: Operator, act: Act) => Promise<
   return: operator => growToThree(operator).then(() => returnStale(operator)),
   clear,
   read,
-  restarts: restartOften,
+  // A lone host that others could join takes a new epoch at each start: see docs/decisions/0046-epochs-are-used-again.md.
+  restarts: (operator, act) => growToThree(operator).then(() => restartOften(operator, act)),
   purge: operator => purge(operator, true)
 })
 

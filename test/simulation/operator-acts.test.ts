@@ -26,6 +26,11 @@ t.test('I36, I37, I38, I39: an operator carries out every kind of act → no vio
   t.same((await runWithOperator(scenarioOf(1, actKinds))).violations, [])
 })
 
+t.test('I39: one of 5 hosts crashes every 4 s, and the others hear late of each start → its records stop growing', async t => {
+  const scenario = drawScenario({ seed: 512, hosts: 5, minutes: 0.02, faults: [], acts: ['restarts'] })
+  t.same((await runWithOperator({ ...scenario, acts: scenario.acts!.slice(0, 1) })).violations, [])
+})
+
 t.test('I29: acts with backups in real files, twice → the same history', async t => {
   const scenario = scenarioOf(6, ['backup', 'clear', 'mirror', 'new-cluster', 'restore'])
   const [first, second] = await Promise.all([runWithOperator(scenario), runWithOperator(scenario)])
