@@ -1,3 +1,4 @@
+import { assert } from '../../model/assertion.ts'
 import { limits } from '../../model/limits.ts'
 import { wireOfLists } from '../../model/wire-version.ts'
 import type { Replica, ReplicaSet } from '../ring/ring-index.ts'
@@ -6,7 +7,7 @@ import { type CoordinatorContext, type CoordinatorState, type RequestInFlight, t
 import { setsOnly } from './option-table.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
-/** A request in a list. Its masks have one bit for each slot of its replica set. */
+/** A request in a list. Its masks have one bit for each slot of its replica set. Only slots that were asked answer. */
 export interface Listed<R extends StoreRequest> {
   readonly taken: Taken<R>
   asked: number
@@ -89,6 +90,7 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
 
   /** @param dueMs when the request is overdue @returns its place */
   protected enter(entry: Entry, dueMs: number, state: CoordinatorState, context: CoordinatorContext): number {
+    assert(!this.hasDeparted && !this.isFull, 'a request enters only a list that has room and has not departed')
     const { startedMs, deadlineMs } = entry.taken
     const place = this.entries.push(entry) - 1
     if (place === 0) track(this as this & RequestInFlight, state, context)
@@ -120,6 +122,7 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
 
   /** Adds a request to the message for the thread of the replica in `slot`. */
   protected ask(entry: Entry, slot: number, item: Item): void {
+    assert((entry.asked & (1 << slot)) === 0, 'a list asks each replica once for each request')
     const peer = this.peerFor(entry.taken.route.set.replicas[slot]!.lists)
     peer.items.push(item)
     peer.owed |= 1 << item.place
@@ -159,6 +162,7 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
 
   protected end(state: CoordinatorState): void {
     if (this.#hasEnded) return
+    assert(this.unanswered === 0, 'a list ends only when each request has its answer or an operation')
     this.#hasEnded = this.hasDeparted = true
     state.inFlight -= this.entries.length
     state.operations.delete(this.id)

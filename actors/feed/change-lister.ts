@@ -65,9 +65,7 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, Stor
         return
       }
       case 'expiries':
-        if (state.expiries.holds(message, context)) return
-        state.isWatching = false
-        return watchExpiries(state, context)
+        return watchExpiries(state, message, context)
     }
   },
 
@@ -82,7 +80,7 @@ function handleRequest(state: State, request: ListChanges, context: ListerContex
   const { changes, ring } = context.resources.shared
   const atMs = context.now()
   changes.ask(atMs)
-  watchExpiries(state, context)
+  if (!state.isWatching) watchExpiries(state, { kind: 'expiries' }, context)
   // The feed asks again. An answer now would report a break that the confirmation will soon rule out.
   const isEarly = ring.epoch === '' || atMs - changes.carriedMs < confirmMsMax
   if (request.vnode !== 0 && changes.carriedTo > 0 && !changes.isConfirmed && isEarly) return
@@ -94,11 +92,12 @@ function handleRequest(state: State, request: ListChanges, context: ListerContex
   listen(state, context)
 }
 
-function watchExpiries(state: State, context: ListerContext): void {
-  if (state.isWatching || !context.resources.shared.changes.isOpen) return
-  state.isWatching = true
-  if (state.expiries.step(context)) context.background('expiry', { kind: 'expiries' })
-  else context.after(expiriesMs, { kind: 'expiries' })
+function watchExpiries(state: State, step: { readonly kind: 'expiries' }, context: ListerContext): void {
+  state.isWatching = context.resources.shared.changes.isOpen
+  if (!state.isWatching) return
+  const progress = state.expiries.step(step, context)
+  if (progress === 'more') context.background('expiry', { kind: 'expiries' })
+  else if (progress === 'done') context.after(expiriesMs, { kind: 'expiries' })
 }
 
 function answer(state: State, waiting: WaitingRequest, isDue: boolean, context: ListerContext): void {

@@ -1,21 +1,24 @@
-import type { Message } from '../../bus/bus.ts'
 import { lastExpiryOf, nextExpiryOf } from '../../model/erasure.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import type { Context } from '../../runtime/actor.ts'
-import { readIfSound } from '../../storage/record-store.ts'
+import { readIfSound, type StorePage } from '../../storage/record-store.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
-import { bucketsWith, scanChosen } from '../vnode/chosen-keys.ts'
+import { bucketsWith } from '../vnode/chosen-keys.ts'
 import { wholeSecond } from '../vnode/expiries.ts'
-import type { StoreResources } from '../vnode/store-resources.ts'
+import { type ScanContext, scanSlice } from '../vnode/sliced-scan.ts'
 
-type WatchContext = Pick<Context<never, StoreResources>, 'resources' | 'now' | 'wallMs'>
+type Step = { readonly kind: 'expiries' }
+type WatchContext = ScanContext<Step> & Pick<Context, 'now' | 'wallMs'>
+/** If a step `waits` for the disk or the budget, its message comes again. */
+type Progress = 'done' | 'more' | 'waits'
 
 /** Maximum number of records that one step reads. */
 const scannedMax = 200
 /** A new scan starts this long before the tracked keys run out: see `Expiries.horizonMs`. */
 const aheadMs = 60_000
+const noPage: StorePage = { pairs: [], corrupt: [], next: undefined }
 
 /**
  * Lists the expiry of a value as a change. No write announces an expiry, so the thread's buckets that have expiring values
@@ -31,28 +34,19 @@ export class ExpiryWatch {
   /** Keys that have come due since the scan began, up to `limits.expiriesHeld`. The scan need not list them again. */
   readonly #due = new Set<Key>()
 
-  /** @returns true if the message that asks for a step comes again, once the next page of the scan has been prefetched */
-  holds(message: Message, context: Pick<Context<Message, StoreResources>, 'resources' | 'hold' | 'postpone'>): boolean {
-    if (this.#place === undefined) return false
-    const { cold } = context.resources.shared
-    return (
-      cold.holdsScan(this.#partitions[0]!, this.#place.after, scannedMax, message, context) || context.postpone('expiry', message)
-    )
-  }
-
-  /** Lists what has expired, and continues the scan. @returns whether to call it again soon, because there is more to read */
-  step(context: WatchContext): boolean {
+  /** Lists what has expired, and continues the scan. */
+  step(message: Step, context: WatchContext): Progress {
     const { changes } = context.resources.shared
-    if (!changes.isOpen) return false
+    if (!changes.isOpen) return 'done'
     const nowMs = context.wallMs()
     const heldToMs = (): number => Math.min(wholeSecond(nowMs), changes.expiries.horizonMs - 1_000)
     for (const [key, partition, dueMs] of changes.expiries.take(nowMs, scannedMax)) {
       if (this.#partitions.length > 0 && this.#due.size < limits.expiriesHeld) this.#due.add(key)
       this.#checkKey(key, partition, dueMs, context)
     }
-    if (changes.expiries.hasDue(nowMs)) return true
+    if (changes.expiries.hasDue(nowMs)) return 'more'
     // The vnodes have not started yet.
-    if (changes.partitions.size === 0) return false
+    if (changes.partitions.size === 0) return 'done'
     if (this.#scans !== changes.scansWanted || (this.#partitions.length === 0 && changes.expiries.horizonMs < nowMs + aheadMs)) {
       this.#scans = changes.scansWanted
       this.#sinceMs = Math.min(heldToMs(), changes.owesExpiries ? changes.expiredToMs : nowMs)
@@ -61,12 +55,12 @@ export class ExpiryWatch {
       this.#place = undefined
       this.#due.clear()
     }
-    const hasMore = this.#scan(nowMs, context)
-    changes.expiredToMs = hasMore ? this.#sinceMs : heldToMs()
-    if (hasMore) return true
+    const progress = this.#scan(nowMs, message, context)
+    changes.expiredToMs = progress === 'done' ? heldToMs() : this.#sinceMs
+    if (progress !== 'done') return progress
     changes.owesExpiries = false
     this.#due.clear()
-    return false
+    return 'done'
   }
 
   /** @param dueMs end of the second in which a value was to expire. A later write may have replaced that value */
@@ -79,13 +73,16 @@ export class ExpiryWatch {
     shared.changes.expiries.add(partition, key, nextExpiryOf(siblings, dueMs))
   }
 
-  #scan(nowMs: number, context: WatchContext): boolean {
+  #scan(nowMs: number, message: Step, context: WatchContext): Progress {
     const { resources } = context
     const [partition] = this.#partitions
-    if (partition === undefined) return false
+    if (partition === undefined) return 'done'
     const buckets = this.#place?.buckets ?? bucketsWith('expiring', resources.store.summary(partition))
     const after = this.#place?.after ?? systemKeysEnd
-    const { pairs = [], next } = buckets === undefined ? {} : scanChosen(resources.store, partition, after, scannedMax, buckets)
+    const page =
+      buckets === undefined ? noPage : scanSlice({ partition, after, pairsMax: scannedMax, buckets }, 'expiry', message, context)
+    if (page === undefined) return 'waits'
+    const { pairs, next } = page
     // A consumer may have read a value as expired before the restart, so these changes count as old.
     const atMs = context.now() - (resources.shared.changes.owesExpiries ? limits.changesKeptMs : 0)
     for (const { key, record } of pairs) {
@@ -96,6 +93,6 @@ export class ExpiryWatch {
     }
     this.#place = next === undefined || buckets === undefined ? undefined : { after: next, buckets }
     if (next === undefined) this.#partitions.shift()
-    return this.#partitions.length > 0
+    return this.#partitions.length > 0 ? 'more' : 'done'
   }
 }

@@ -13,11 +13,13 @@ import { newest, type Sibling } from '../../model/siblings.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
+import type { StorePage } from '../../storage/record-store.ts'
 import type { Accepted, ClearRequest, PutReply } from '../coordinator/coordinator-protocol.ts'
 import { defaultsIn, propertiesOf, type ServedProperties, versionOf } from '../ring/bucket-table.ts'
 import { epochOfAll } from '../ring/floor-owners.ts'
 import { type HostView, isReachableDirectly, ownersOf, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { ListReply } from '../vnode/list-protocol.ts'
+import { scanSlice } from '../vnode/sliced-scan.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
@@ -257,13 +259,13 @@ class Clearer {
 
   /** Reads for one slice, and replies if the step is over. A page that is on the disk is prefetched, and begins a new slice. */
   #scan(job: Job, message: ClearerMessage, context: ClearerContext): void {
-    const { cold } = context.resources.shared
+    const { prefetcher } = context.resources.store
     for (let scanned = 0; wantsMore(job); ) {
-      const { partition, after, pairsMax } = job.ranges.at(-1)!
-      const slice: ClearerMessage = scanned === 0 ? message : { kind: 'scan-on', id: job.id }
-      if (cold.holdsScan(partition, after, pairsMax, slice, context)) return
-      if ((scanned === 0 || scanned >= scannedMax) && context.postpone('clear', slice)) return
-      scanned += scanPage(job, context)
+      if (scanned >= scannedMax || (scanned > 0 && prefetcher.areScansCold()))
+        return void context.background('clear', { kind: 'scan-on', id: job.id })
+      const page = scanSlice(job.ranges.at(-1)!, 'clear', message, context)
+      if (page === undefined) return
+      scanned += takePage(job, page, context)
       if (context.now() >= job.startedMs + stepMs) break
     }
     this.#reply(job, context)
@@ -323,11 +325,10 @@ function wantsMore({ ranges, found, foundBytes, fault: why }: Job): boolean {
   return ranges.length > 0 && found.length < foundMax && foundBytes < foundBytesMax && why === undefined
 }
 
-/** Reads the next page of the last range. @returns a measure of the work, in records */
-function scanPage(job: Job, context: ClearerContext): number {
+/** Takes the next page of the last range. @returns a measure of the work, in records */
+function takePage(job: Job, { pairs, next }: StorePage, context: ClearerContext): number {
   const range = job.ranges.at(-1)!
-  const { partition, start, after, pairsMax } = range
-  const { pairs, next } = context.resources.store.scan(partition, after, pairsMax)
+  const { partition, start, pairsMax } = range
   for (const { key, record } of pairs) if (key.startsWith(start)) note(job, partition, key, record, context)
   if (next?.startsWith(start) === true) Object.assign(range, { after: next, pairsMax: Math.min(scannedMax, 8 * pairsMax) })
   else job.ranges.pop()

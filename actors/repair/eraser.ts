@@ -18,8 +18,9 @@ import { epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owner
 import { allBuckets, type BucketChoice } from '../ring/key-classes.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { type HostView, hostsOfAll, vnodeAddressOf } from '../ring/ring-view.ts'
-import { bucketsWith, scanChosen } from '../vnode/chosen-keys.ts'
+import { bucketsWith } from '../vnode/chosen-keys.ts'
 import type { Expiries } from '../vnode/expiries.ts'
+import { scanSlice } from '../vnode/sliced-scan.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
@@ -27,6 +28,8 @@ import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.t
 type Reply = VnodeReply | PutReply
 /** The replies, and two timers: look for expired values; stop waiting for replies, and take the next step. */
 type EraserMessage = Reply | { readonly kind: 'look' } | { readonly kind: 'step' }
+/** What a step did to its pass. If it `waits` for the disk, its message comes again. */
+type StepOutcome = 'advanced' | 'waits' | 'ended'
 type EraserContext = Context<EraserMessage, StoreResources>
 
 /** A partition whose first owner in its datacenter is this host. */
@@ -147,14 +150,14 @@ class Eraser {
   step(message: EraserMessage, context: EraserContext): void {
     this.#asked.clear()
     const pass = (this.#pass ??= this.#nextPass(context))
-    const { cold } = context.resources.shared
-    if (pass?.after !== undefined && cold.holdsScan(pass.led.partition, pass.after, scannedMax, message, context)) return
     if (context.postpone('expiry', message)) return
-    this.#timer = undefined
-    if (pass === undefined) return
+    if (pass === undefined) return void (this.#timer = undefined)
     for (const key of pass.batch) relist(pass.led, key, context)
     pass.batch = []
-    if (this.#advance(pass, context)) return this.#continue(context)
+    const outcome = this.#advance(pass, message, context)
+    if (outcome === 'waits') return
+    this.#timer = undefined
+    if (outcome === 'advanced') return this.#continue(context)
     for (const key of pass.keys) relist(pass.led, key, context)
     pass.led.expiries.isComplete = pass.led.scannedMs !== undefined
     this.#pass = undefined
@@ -171,28 +174,27 @@ class Eraser {
     return { led, ring, keys: [], batch: [], after, buckets: buckets ?? allBuckets, agreed: undefined, isAsked: false }
   }
 
-  /** @returns false if the pass has ended */
-  #advance(pass: Pass, context: EraserContext): boolean {
+  #advance(pass: Pass, message: EraserMessage, context: EraserContext): StepOutcome {
     const { led, agreed } = pass
     const ring = usableRing(context)
-    if (ring === undefined || epochOfAll(ring.view) !== epochOfAll(pass.ring.view)) return false
+    if (ring === undefined || epochOfAll(ring.view) !== epochOfAll(pass.ring.view)) return 'ended'
     if (pass.isAsked && agreed === undefined) return this.#postpone(context)
     if (!pass.isAsked && (pass.keys.length > 0 || led.expiries.hasDue(dueByMs(context)))) this.#askAll(pass, context)
     else if (agreed !== undefined && pass.keys.length > 0) {
       pass.batch = pass.keys.splice(-keysInFlightMax)
       for (const key of pass.batch) this.#erase(key, pass, agreed, context)
-    } else if (pass.after !== undefined) scan(pass, agreed?.byMs ?? dueByMs(context), context)
-    else return false
-    return true
+    } else if (pass.after !== undefined) return scan(pass, agreed?.byMs ?? dueByMs(context), message, context)
+    else return 'ended'
+    return 'advanced'
   }
 
-  #postpone(context: EraserContext): false {
+  #postpone(context: EraserContext): StepOutcome {
     if (!this.#isPostponed) context.log.info({}, 'expired values are kept until all hosts answer and see the same members')
     this.#isPostponed = true
     this.#postponed.add()
     // The other partitions would wait for the same host.
     this.#turns = []
-    return false
+    return 'ended'
   }
 
   /** Asks every host for its time, and whether it keeps hints of the partition. */
@@ -330,9 +332,11 @@ function startOver(led: Led, context: EraserContext): BucketChoice | undefined {
 }
 
 /** Reads the next page of the partition. Keys that are due join the pass, and those that expire later are listed. */
-function scan(pass: Pass, byMs: number, context: EraserContext): void {
-  const { led } = pass
-  const { pairs, next } = scanChosen(context.resources.store, led.partition, pass.after!, scannedMax, pass.buckets)
+function scan(pass: Pass, byMs: number, message: EraserMessage, context: EraserContext): StepOutcome {
+  const { led, after, buckets } = pass
+  const page = scanSlice({ partition: led.partition, after, pairsMax: scannedMax, buckets }, 'expiry', message, context)
+  if (page === undefined) return 'waits'
+  const { pairs, next } = page
   for (const { key, record } of pairs) {
     if (outlineOf(record).expiresMs === 0) continue
     const expiresMs = nextExpiryOf(decodeSiblings(record))
@@ -341,6 +345,7 @@ function scan(pass: Pass, byMs: number, context: EraserContext): void {
   }
   pass.after = next
   if (next === undefined) led.scannedMs = context.now()
+  return 'advanced'
 }
 
 /** Lists a key again if it still has a value that expires. */

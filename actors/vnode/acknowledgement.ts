@@ -1,8 +1,8 @@
 import type { Ref } from '../../bus/bus.ts'
+import { assert } from '../../model/assertion.ts'
 import type { Fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import type { Completion, Durability } from '../../storage/record-store.ts'
-import type { ListedChange } from './change-list.ts'
 import type { Settlement } from './floor-protocol.ts'
 import { ReplicaSpan } from './replica-span.ts'
 import type { VnodeContext, WriteFaults } from './store-resources.ts'
@@ -31,6 +31,7 @@ export class SettledWrites implements Completion {
 
   /** Announces one more write that uses this completion. */
   expect(): this {
+    assert(this.#outstanding > 0, 'no write joins a group that has reported its outcome')
     this.#outstanding++
     return this
   }
@@ -71,8 +72,6 @@ export class Acknowledgement implements Completion {
   readonly #context: VnodeContext
   readonly #reply: VnodeReply
   readonly #span: ReplicaSpan | undefined
-  /** Set if the change is listed for consumers of changes. */
-  listed: ListedChange | undefined = undefined
 
   /** @param reply sent once the write is stored */
   constructor(to: Ref<VnodeReply>, key: Key, vnode: Unsettled, context: VnodeContext, reply: VnodeReply) {
@@ -85,9 +84,9 @@ export class Acknowledgement implements Completion {
   }
 
   settled(why: Fault | undefined): void {
+    assert(this.#vnode.unsettled > 0, 'each write settles once')
     this.#vnode.unsettled--
     this.#span?.end(why)
-    this.listed?.settled(why === undefined)
     if (why === undefined) this.#context.resources.dots.recovered()
     else this.#context.resources.shared.writeFaults.add(this.#vnode.partition)
     this.#context.send(this.#to, why === undefined ? this.#reply : { kind: 'failed', fault: why })

@@ -54,10 +54,10 @@ export class ColdReads {
     return true
   }
 
-  /** For a message that scans a page. Call it before `context.postpone`. */
-  holdsScan(partition: number, after: Key | undefined, pairsMax: number, message: Message, context: Holder): boolean {
+  /** Whether the page that a message scans may be on the disk. It says so once for each message: see `scanSlice`. */
+  wantsPrefetch(message: Message): boolean {
     if (this.#released.has(message) || !this.#prefetcher.areScansCold()) return false
-    this.#prefetcher.fetchScan(partition, after, pairsMax, this.#hold(message, context))
+    this.#released.add(message)
     return true
   }
 

@@ -1,7 +1,6 @@
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { RequestLoads } from '../../model/busiest/request-loads.ts'
 import { SteadyClock } from '../../model/clock-offset.ts'
-import type { Key } from '../../model/key.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { SpanSink } from '../../runtime/finished-span.ts'
 import type { DotClock, RecordStore } from '../../storage/record-store.ts'
@@ -62,16 +61,6 @@ export interface SharedState {
   readonly changes: ChangeList
   readonly erasable: ErasureLists
   readonly clock: SteadyClock
-}
-
-/**
- * Tells the feeds and the eraser when to check a record that was just written.
- * @param expiresMs milliseconds since 1970; 0 if no value expires
- */
-export function noteExpiry({ changes, erasable }: SharedState, partition: number, key: Key, expiresMs: number): void {
-  if (expiresMs === 0) return
-  changes.expires(partition, key, expiresMs)
-  erasable.listOf(partition)?.add(partition, key, expiresMs)
 }
 
 export function storeResources(store: RecordStore, dots: DotClock, settings: StoreSettings, spans?: SpanSink): StoreResources {

@@ -25,14 +25,15 @@ import {
   type KeyClasses
 } from '../ring/key-classes.ts'
 import { acknowledge, refuse, SettledWrites } from './acknowledgement.ts'
-import { bucketsWith, firstChosen, scanChosen } from './chosen-keys.ts'
+import { bucketsWith, firstChosen } from './chosen-keys.ts'
 import type { NoteRepair } from './damage-protocol.ts'
 import type { FloorMessage, FloorReply, Settlement } from './floor-protocol.ts'
 import { FloorIntake, type LookedUpFloor, vectorIn, withLookup } from './kept-floors.ts'
 import { summaryOf } from './recounter.ts'
+import { scanSlice } from './sliced-scan.ts'
 import type { VnodeContext } from './store-resources.ts'
+import type { VnodeRecords } from './vnode-records.ts'
 import { isRestoreOpen } from './vnode-restore.ts'
-import type { VnodeTree } from './vnode-tree.ts'
 
 /** For each vnode id, the lowest counter among the versions received from other replicas since a floor was prepared. */
 export type ReceivedVersions = Map<number, number>
@@ -79,7 +80,7 @@ const floorsMax = 64
  */
 export class VnodeFloors {
   readonly #partition: number
-  readonly #tree: VnodeTree
+  readonly #records: VnodeRecords
   readonly #store: RecordStore
   readonly #purged: Counter
   readonly #refused: Counter
@@ -104,9 +105,9 @@ export class VnodeFloors {
   /** Those of this thread, which share `limits.tombstonesHeld`. */
   readonly #partitions: ReadonlySet<number>
 
-  constructor(partition: number, tree: VnodeTree, context: VnodeContext) {
+  constructor(partition: number, records: VnodeRecords, context: VnodeContext) {
     this.#partition = partition
-    this.#tree = tree
+    this.#records = records
     this.#store = context.resources.store
     this.#partitions = context.resources.shared.changes.partitions
     this.#purged = context.metrics.counter(
@@ -409,9 +410,9 @@ export class VnodeFloors {
     const lookup = new ClassLookup(this.#classes ?? { replicas: context.resources.settings.defaults.n, others: [] })
     const covered = new Map<Key, Uint8Array>()
     if (sweep.buckets !== undefined) {
-      if (context.resources.shared.cold.holdsScan(this.#partition, sweep.after, slicePairs, message, context)) return
-      if (context.postpone('floors', message)) return
-      const page = scanChosen(this.#store, this.#partition, sweep.after!, slicePairs, sweep.buckets)
+      const slice = { partition: this.#partition, after: sweep.after, pairsMax: slicePairs, buckets: sweep.buckets }
+      const page = scanSlice(slice, 'floors', message, context)
+      if (page === undefined) return
       for (const { key, record } of page.pairs) if (this.#consider(sweep, key, record, lookup, context)) covered.set(key, record)
       this.#purge(sweep, covered, context)
       sweep.after = page.next
@@ -466,7 +467,7 @@ export class VnodeFloors {
     if (!isNoted) return covered.forEach((_, key) => this.tombstoneCame(key))
     for (const [key, record] of covered) {
       const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.tombstoneCame(key))
-      this.#erase(key, record, new SettledWrites(this.#partition, context, settled), context)
+      this.#records.erase(key, record, new SettledWrites(this.#partition, context, settled), context)
       this.#purged.add()
       sweep.purged++
     }
@@ -480,10 +481,6 @@ export class VnodeFloors {
     return earlier.aged !== undefined && isPurgeable(earlier.aged, siblings)
   }
 
-  #erase(key: Key, record: Uint8Array, done: Completion, context: VnodeContext): void {
-    if (context.resources.store.erase(this.#partition, key, done)) this.#tree.changed(key, record, undefined)
-  }
-
   #strip(key: Key, others: Floor, replyTo: FloorRef, context: VnodeContext): void {
     const { store } = context.resources
     const record = store.read(this.#partition, key)
@@ -492,10 +489,12 @@ export class VnodeFloors {
     const left = stripped(held, this.vectorFor(key), others)
     if (left === held) return acknowledge(replyTo, undefined, context)
     const done = new SettledWrites(this.#partition, context, why => acknowledge(replyTo, why, context))
-    if (left === undefined) return this.#erase(key, record, done, context)
-    const bytes = encodeSiblings(left)
-    this.mayBeDeleted(key)
-    if (store.write(this.#partition, key, bytes, 'flushed', done)) this.#tree.changed(key, record, bytes)
+    if (left === undefined) return void this.#records.erase(key, record, done, context)
+    this.#records.commit(
+      { key, before: record, after: encodeSiblings(left), origin: 'upkeep', durability: 'flushed' },
+      done,
+      context
+    )
   }
 }
 

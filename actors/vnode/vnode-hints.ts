@@ -10,6 +10,7 @@ import { CorruptRecord, type Durability } from '../../storage/record-store.ts'
 import { refuse, stored } from './acknowledgement.ts'
 import type { HintLedger, PartitionHints } from './hint-ledger.ts'
 import { mergedBytes } from './merged-bytes.ts'
+import { scanSlice } from './sliced-scan.ts'
 import type { VnodeContext } from './store-resources.ts'
 import { updateFault } from './value-update.ts'
 import type { VnodeOwed } from './vnode-owed.ts'
@@ -194,7 +195,9 @@ export class VnodeHints {
     const start = hintsStartOf(target)
     const from = after === undefined ? start : hintKeyOf(target, after)
     const end = `${start}\xff` as Key
-    const page = context.resources.store.scan(this.#partition, from, Math.min(pairsMax, limits.listPageMax), end)
+    const slice = { partition: this.#partition, after: from, pairsMax: Math.min(pairsMax, limits.listPageMax), end }
+    const page = scanSlice(slice, message.work, message, context)
+    if (page === undefined) return
     if (page.corrupt.length > 0) {
       context.log.error(
         { partition: this.#partition, target, hints: page.corrupt.length },

@@ -2,10 +2,10 @@ import type { Fault } from '../../model/fault.ts'
 import { admitted, keptBeside } from '../../model/floor.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import type { Siblings } from '../../model/siblings.ts'
-import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
+import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import { limits } from '../../model/limits.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
-import { noteExpiry, type VnodeContext } from './store-resources.ts'
+import type { VnodeContext } from './store-resources.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import { damagedFrame, decodeFrame, type FramedPair, hasRoot, rootOf, scanFrame } from './record-frame.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
@@ -21,7 +21,7 @@ import {
   type Resolver,
   type VnodeReply
 } from './vnode-protocol.ts'
-import type { VnodeTree } from './vnode-tree.ts'
+import type { VnodeRecords } from './vnode-records.ts'
 
 type Take = Extract<IntakeMessage, { kind: 'take' }>
 
@@ -52,7 +52,7 @@ const roomWaitMsMax = 2_000
  */
 export class VnodeIntake {
   readonly #partition: number
-  readonly #tree: VnodeTree
+  readonly #records: VnodeRecords
   readonly #floors: VnodeFloors
   /** The page in flight; undefined if there is none. */
   #order: PullMessage | undefined
@@ -61,9 +61,9 @@ export class VnodeIntake {
   /** Whether many keys of the last page were here already. If not, it is not worth telling the owner which are. */
   #hasMany = false
 
-  constructor(partition: number, tree: VnodeTree, floors: VnodeFloors) {
+  constructor(partition: number, records: VnodeRecords, floors: VnodeFloors) {
     this.#partition = partition
-    this.#tree = tree
+    this.#records = records
     this.#floors = floors
   }
 
@@ -192,21 +192,13 @@ export class VnodeIntake {
   }
 
   #keep(key: Key, before: Uint8Array | undefined, record: Uint8Array | undefined, page: TakenPage, context: VnodeContext): void {
-    const { store } = context.resources
     if (record !== undefined) {
       // An identical record may not be flushed yet. One flushed write is enough for a page: it makes all earlier ones durable.
       if (record === before && page.hasWritten) return
       page.hasWritten = true
-      const { hasTombstone, expiresMs } = outlineOf(record)
-      if (!store.write(this.#partition, key, record, 'flushed', page.writes.expect())) page.isTaken = false
-      else this.#tree.changed(key, before, record)
-      if (record === before) return
-      if (hasTombstone) this.#floors.tombstoneCame(key)
-      noteExpiry(context.resources.shared, this.#partition, key, expiresMs)
-    } else if (before !== undefined) {
-      if (!store.erase(this.#partition, key, page.writes.expect())) page.isTaken = false
-      else this.#tree.changed(key, before, undefined)
-    }
+      const commit = { key, before, after: record, origin: 'upkeep', durability: 'flushed' } as const
+      if (!this.#records.commit(commit, page.writes.expect(), context)) page.isTaken = false
+    } else if (before !== undefined && !this.#records.erase(key, before, page.writes.expect(), context)) page.isTaken = false
   }
 
   #settled({ upTo, replyTo }: Take, comparedUpTo: Key | undefined, why: Fault | undefined, context: VnodeContext): void {

@@ -15,6 +15,7 @@ import { digestOf } from '../../model/siblings-codec.ts'
 import { type Completion, CorruptRecord } from '../../storage/record-store.ts'
 import type { NoteRepair } from './damage-protocol.ts'
 import { mergedBytes } from './merged-bytes.ts'
+import { scanSlice } from './sliced-scan.ts'
 import type { VnodeContext } from './store-resources.ts'
 import type { Resolver } from './vnode-protocol.ts'
 import type { OwedLedger } from './owed-ledger.ts'
@@ -143,11 +144,14 @@ export class VnodeOwed {
     this.#ledger.settled(this.#partition, tag, sinceMs, isDelivered)
   }
 
-  #page({ tag, after, pairsMax, keysOnly, replyTo }: Extract<OwedMessage, { kind: 'owed-page' }>, context: VnodeContext): void {
+  #page(message: Extract<OwedMessage, { kind: 'owed-page' }>, context: VnodeContext): void {
+    const { tag, after, pairsMax, keysOnly, replyTo } = message
     const start = owedStartOf(tag)
     const from = after === undefined ? start : owedKeyOf(tag, after)
     const end = `${start}\xff` as Key
-    const page = context.resources.store.scan(this.#partition, from, Math.min(pairsMax, limits.listPageMax), end)
+    const slice = { partition: this.#partition, after: from, pairsMax: Math.min(pairsMax, limits.listPageMax), end }
+    const page = scanSlice(slice, message.work, message, context)
+    if (page === undefined) return
     const pairs: OwedPair[] = []
     let damaged = page.corrupt.length
     let bytes = 0

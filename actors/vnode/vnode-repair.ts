@@ -4,7 +4,7 @@ import { hintsEnd, hintsStart } from '../../model/hint.ts'
 import { type Key, keyBytesOf, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { emptySiblings, merge } from '../../model/siblings.ts'
-import { decodeSiblings, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
+import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { type Completion, CorruptRecord, readIfSound } from '../../storage/record-store.ts'
 import type { RepairWanted } from '../repair/record-repairer-protocol.ts'
@@ -12,8 +12,10 @@ import { acknowledge, SettledWrites } from './acknowledgement.ts'
 import type { NoteRepair, RepairMessage, RepairReply, ScrubMark } from './damage-protocol.ts'
 import type { Settlement } from './floor-protocol.ts'
 import { recount } from './recounter.ts'
-import { noteExpiry, type VnodeContext } from './store-resources.ts'
+import { scanSlice } from './sliced-scan.ts'
+import type { VnodeContext } from './store-resources.ts'
 import type { Failed, VnodeMessage } from './vnode-protocol.ts'
+import type { VnodeRecords } from './vnode-records.ts'
 import type { VnodeTree } from './vnode-tree.ts'
 
 const scrubPairs = 128
@@ -29,6 +31,7 @@ const remindMs = 10_000
  */
 export class VnodeRepair {
   readonly #partition: number
+  readonly #records: VnodeRecords
   readonly #tree: VnodeTree
   readonly #repairNote: (key: Key) => NoteRepair
   /** Keys that were counted and reported to the repairer. Any beyond the limit will be found again later. */
@@ -39,8 +42,15 @@ export class VnodeRepair {
   #isReminding = false
 
   /** @param repairNote repairs records that only this vnode has: floors, and notes of writes owed to other datacenters */
-  constructor(partition: number, tree: VnodeTree, repairNote: (key: Key) => NoteRepair, { metrics }: VnodeContext) {
+  constructor(
+    partition: number,
+    records: VnodeRecords,
+    tree: VnodeTree,
+    repairNote: (key: Key) => NoteRepair,
+    { metrics }: VnodeContext
+  ) {
     this.#partition = partition
+    this.#records = records
     this.#tree = tree
     this.#repairNote = repairNote
     this.#corrupt = metrics.counter('corrupt_records_total', 'Records that failed their checksum and were not served')
@@ -55,7 +65,7 @@ export class VnodeRepair {
   receive(message: RepairMessage, context: VnodeContext): void {
     switch (message.kind) {
       case 'scrub':
-        return context.postpone('scrub', message) ? undefined : this.#scrub(message.after, message.replyTo, context)
+        return this.#scrub(message, context)
       case 'mark-scrub':
         return this.#mark(message.mark, context)
       case 'read-scrub-mark': {
@@ -130,8 +140,11 @@ export class VnodeRepair {
     resources.store.write(this.#partition, scrubMarkKey, Buffer.from(JSON.stringify(mark)), 'committed', ignored)
   }
 
-  #scrub(after: Key | undefined, replyTo: Ref<RepairReply | Settlement>, context: VnodeContext): void {
-    const { pairs, corrupt, next } = context.resources.store.scan(this.#partition, after, scrubPairs)
+  #scrub(message: Extract<RepairMessage, { kind: 'scrub' }>, context: VnodeContext): void {
+    const { after, replyTo } = message
+    const page = scanSlice({ partition: this.#partition, after, pairsMax: scrubPairs }, 'scrub', message, context)
+    if (page === undefined) return
+    const { pairs, corrupt, next } = page
     this.foundAll(corrupt, context)
     // The partition is still in the page cache, so it costs little to check its stored summary too.
     if (next === undefined) recount(this.#partition, context)
@@ -153,7 +166,7 @@ export class VnodeRepair {
     if (sound === undefined && siblings.length === 0 && !isHint) {
       // No owner knows the key, so there is nothing to repair it with. What only this replica had is lost; a permanent error
       // would not help.
-      if (store.erase(this.#partition, key, countedIn(this.#lost))) this.#tree.forget()
+      if (this.#records.erase(key, undefined, countedIn(this.#lost), context)) this.#tree.forget()
       return
     }
     const known = siblings.length === 0 ? emptySiblings : decodeSiblings(siblings)
@@ -164,8 +177,13 @@ export class VnodeRepair {
           ? encodeSiblings(emptySiblings)
           : siblings
         : encodeSiblings(merge(decodeSiblings(sound), known))
-    if (store.write(this.#partition, key, repaired, 'flushed', countedIn(this.#repaired))) this.#tree.forget()
-    if (!isHint) noteExpiry(context.resources.shared, this.#partition, key, outlineOf(repaired).expiresMs)
+    const done = countedIn(this.#repaired)
+    const commit = { key, before: sound, after: repaired, origin: 'merged', durability: 'flushed' } as const
+    const isTaken = isHint
+      ? store.write(this.#partition, key, repaired, 'flushed', done)
+      : this.#records.commit(commit, done, context)
+    // The digest of a damaged record is unknown, so it cannot be taken out of the tree.
+    if (isTaken) this.#tree.forget()
   }
 
   #settled(key: Key, counter: Counter, context: VnodeContext): void {

@@ -5,9 +5,9 @@ import { NodeSet } from '../../model/node-set.ts'
 import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
 import { readIfSound } from '../../storage/record-store.ts'
-import { scanChosen } from './chosen-keys.ts'
-import { encodeFrame, type FramedPair, hasRoot, scanFrame } from './record-frame.ts'
+import { encodeFrame, type FramedPair, hasRoot } from './record-frame.ts'
 import { summaryOf } from './recounter.ts'
+import { scanSlice } from './sliced-scan.ts'
 import type { VnodeContext } from './store-resources.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import type { FrameWanted, VnodeMessage } from './vnode-protocol.ts'
@@ -31,13 +31,9 @@ export function scan(state: Scanned, message: Scan, context: VnodeContext): void
   if (message.framed !== undefined) return sendFrame(state, message, message.framed, context)
   // A listing asks for one key more than fits on its page, to see whether more follow.
   const pairsMax = Math.min(message.pairsMax, limits.listPageMax + 1)
-  const { store } = context.resources
-  const { buckets } = message
-  const after = message.after ?? systemKeysEnd
-  const page =
-    buckets === undefined
-      ? store.scan(state.partition, after, pairsMax)
-      : scanChosen(store, state.partition, after, pairsMax, buckets)
+  const { after = systemKeysEnd, buckets, work } = message
+  const page = scanSlice({ partition: state.partition, after, pairsMax, buckets }, work, message, context)
+  if (page === undefined) return
   if (page.corrupt.length > 0) state.repair.foundAll(page.corrupt, context)
   const pairs: { key: Key; siblings: Uint8Array }[] = []
   let { next } = page
@@ -60,9 +56,18 @@ export function scan(state: Scanned, message: Scan, context: VnodeContext): void
 
 /** Sends the next records to a host that takes the partition over. Of those that it has already, only the digest is sent. */
 function sendFrame({ partition, repair, floors }: Scanned, message: Scan, wanted: FrameWanted, context: VnodeContext): void {
+  const { after = systemKeysEnd, work } = message
+  if (wanted.root !== undefined && work !== undefined && context.postpone(work, message)) return
   if (wanted.root !== undefined && hasRoot(context.resources.store, partition, wanted.root))
     return context.send(message.replyTo, { kind: 'page', pairs: [], sameRoot: wanted.root, next: undefined, floors: floors.kept })
-  const { pairs, corrupt, next } = scanFrame(context.resources.store, partition, message.after)
+  const page = scanSlice(
+    { partition, after, pairsMax: limits.framePairsMax, bytesMax: limits.frameBytes },
+    work,
+    message,
+    context
+  )
+  if (page === undefined) return
+  const { pairs, corrupt, next } = page
   repair.foundAll(corrupt, context)
   const known = new Set(wanted.known)
   const framed = pairs.map(({ key, record }): FramedPair => {
@@ -101,23 +106,25 @@ export function count(
     if (sign > 0 ? hasValue(siblings, nowMs) : hasValue(siblings, 0) && !hasValue(siblings, nowMs))
       add(bucketOf(key), sign, sign * (keyLengthOf(key) + plainRecordLength(siblings.versions, record.length)))
   }
-  const addPage = (from: Key, end?: Key): Key | undefined => {
-    const page = store.scan(partition, from, countedMax, end)
-    for (const { key, record } of page.pairs) addRecord(key, record, 1)
-    return page.next ?? end
-  }
-  let next = summary === undefined ? addPage(after) : undefined
+  let unsummed: { after: Key; end?: Key } | undefined = summary === undefined ? { after } : undefined
   const expired = shared.erasable.listOf(partition)?.expiredBy(nowMs)
   const summed = new Set<string>()
   for (const [bucket, { live, liveBytes, expiresMs }] of [...(summary?.buckets ?? [])].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const [start, end] = [`${bucket}\0` as Key, `${bucket}\x01` as Key]
     if (after >= end) continue
     if (after > start || (expiresMs <= nowMs && expired === undefined)) {
-      next = addPage(after > start ? after : start, end)
+      unsummed = { after: after > start ? after : start, end }
       break
     }
     add(bucket, live, liveBytes)
     summed.add(bucket)
+  }
+  let next: Key | undefined
+  if (unsummed !== undefined) {
+    const page = scanSlice({ partition, pairsMax: countedMax, ...unsummed }, 'counts', message, context)
+    if (page === undefined) return
+    for (const { key, record } of page.pairs) addRecord(key, record, 1)
+    next = page.next ?? unsummed.end
   }
   for (const key of expired ?? []) {
     const record = summed.has(bucketOf(key)) ? readIfSound(store, partition, key) : undefined

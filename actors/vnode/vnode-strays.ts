@@ -5,7 +5,7 @@ import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { contextOfBytes, digestOf } from '../../model/siblings-codec.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import { CorruptRecord } from '../../storage/record-store.ts'
+import { readIfSound } from '../../storage/record-store.ts'
 import { encodeFloor, floorsEnd, floorsStart } from '../ring/floor-codec.ts'
 import { allBuckets, type BucketChoice, isChosen } from '../ring/key-classes.ts'
 import { refuse, SettledWrites } from './acknowledgement.ts'
@@ -15,7 +15,7 @@ import type { Stray, StrayMessage, StrayReply } from './stray-protocol.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import type { VnodeOwed } from './vnode-owed.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
-import type { VnodeTree } from './vnode-tree.ts'
+import type { VnodeRecords } from './vnode-records.ts'
 
 type StrayRef = Ref<StrayReply | Settlement>
 
@@ -44,7 +44,7 @@ const emptiedFloor = encodeFloor({ n: 0, vector: [], classes: { replicas: 0, oth
  */
 export class VnodeStrays {
   readonly #partition: number
-  readonly #tree: VnodeTree
+  readonly #records: VnodeRecords
   readonly #floors: VnodeFloors
   readonly #owed: VnodeOwed
   readonly #cleared: Counter
@@ -56,10 +56,10 @@ export class VnodeStrays {
   /** Revision of the thread's ring when the token was issued; only set if some buckets stay. */
   #revision: string | undefined
 
-  constructor(partition: number, tree: VnodeTree, floors: VnodeFloors, owed: VnodeOwed, { metrics }: VnodeContext) {
+  constructor(partition: number, records: VnodeRecords, floors: VnodeFloors, owed: VnodeOwed, { metrics }: VnodeContext) {
     this.#owed = owed
     this.#partition = partition
-    this.#tree = tree
+    this.#records = records
     this.#floors = floors
     this.#cleared = metrics.counter(
       'strays_cleared_total',
@@ -141,13 +141,13 @@ export class VnodeStrays {
 
   #erase({ key, digest }: Stray, writes: SettledWrites, context: VnodeContext): boolean {
     const { store, dots } = context.resources
-    const record = key > systemKeysEnd ? readSound(this.#partition, key, context) : undefined
+    const record = key > systemKeysEnd ? readIfSound(store, this.#partition, key) : undefined
     if (record === undefined || digestOf(record) !== digest) return false
     // The record must still be sent to another datacenter from here.
     if (this.#owed.isOwed(key, context)) return false
     // With each dot, an owner claims to know everything that its id has minted for the key. That is no longer true for this id.
     if (counterSeen(contextOfBytes(record), dots.vnode) > 0) dots.abandon()
-    if (store.erase(this.#partition, key, writes.expect())) this.#tree.changed(key, record, undefined)
+    this.#records.erase(key, record, writes.expect(), context)
     return true
   }
 }
@@ -170,14 +170,4 @@ const interrupted = fault(
 function tooMany(size: number): Fault {
   const detail = `the request lists ${size} records, over the limit of ${limits.listPageMax}: send fewer at once`
   return fault('bad_request', detail, { limit: limits.listPageMax, size, outcome: 'refused' })
-}
-
-/** @returns undefined if the record is damaged or missing */
-function readSound(partition: number, key: Key, { resources }: VnodeContext): Uint8Array | undefined {
-  try {
-    return resources.store.read(partition, key)
-  } catch (error) {
-    if (error instanceof CorruptRecord) return undefined
-    throw error
-  }
 }

@@ -9,11 +9,12 @@ import type { Summary } from '../../model/summary.ts'
 import { encodeChildren, encodeListed, type ListedKey } from '../../model/tree-codec.ts'
 import type { VersionVector } from '../../model/version-vector.ts'
 import type { Context } from '../../runtime/actor.ts'
-import { readIfSound, type StoredPair } from '../../storage/record-store.ts'
+import { readIfSound, type StoredPair, type StorePage } from '../../storage/record-store.ts'
 import { ClassLookup, classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
 import { refuse } from './acknowledgement.ts'
 import type { RecentKeys } from './recent-keys.ts'
 import { recount, summaryOf } from './recounter.ts'
+import { scanSlice } from './sliced-scan.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeMessage } from './vnode-protocol.ts'
 import type { FetchedPair, TreeFailure, TreeMessage, TreeReply, TreeRoot } from './merkle-protocol.ts'
@@ -106,8 +107,6 @@ export class VnodeTree {
   readonly #listed = new Map<number, Key[]>()
   #keptUntilMs = 0
   #isScheduled = false
-  /** The slice that waits for its page to be prefetched. */
-  #held: TreeMessage | undefined
   #snapshot: Snapshot | undefined
 
   constructor(partition: number, recentKeys: RecentKeys) {
@@ -115,7 +114,7 @@ export class VnodeTree {
     this.#recentKeys = recentKeys
   }
 
-  /** A record has been replaced. Must be called for each write of a user's key, in the same turn. */
+  /** A record has been replaced. `VnodeRecords` calls this in the turn of the write. */
   changed(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
     if (before === after || key <= systemKeysEnd) return
     this.#recentKeys.add(this.#partition, key)
@@ -155,8 +154,6 @@ export class VnodeTree {
         if (context.postpone('exchange', message)) return
         return this.#handOut(message, floorOf, context)
       case 'fetch-page':
-        if (context.resources.shared.cold.holdsScan(this.#partition, message.after, slicePairs, message, context)) return
-        if (context.postpone('exchange', message)) return
         return this.#handOutPage(message, floorOf, context)
       case 'snapshot': {
         const tree = this.#built(message.n, context)
@@ -173,9 +170,7 @@ export class VnodeTree {
       case 'doubt':
         return this.forget()
       case 'slice':
-        if (this.#awaitsDisk(message, context)) return
-        this.#isScheduled = false
-        return this.#slice(context)
+        return this.#slice(message, context)
       case 'forget-listed':
         return this.#forgetListed(context)
     }
@@ -270,31 +265,24 @@ export class VnodeTree {
     context.background('trees', { kind: 'slice' })
   }
 
-  /** Has a cold page prefetched, and then waits for the budget again. @returns whether the slice comes again later */
-  #awaitsDisk(slice: TreeMessage, context: TreeContext): boolean {
-    if (slice === this.#held) {
-      this.#held = undefined
-      context.background('trees', slice)
-      return true
-    }
-    const after = this.#scan?.position ?? this.#listings[0]?.after
-    if (after !== undefined && context.resources.shared.cold.holdsScan(this.#partition, after, slicePairs, slice, context))
-      this.#held = slice
-    return this.#held !== undefined
-  }
-
-  #slice(context: TreeContext): void {
+  #slice(message: TreeMessage, context: TreeContext): void {
     this.#checkFaults(context)
-    if (this.#scan !== undefined) this.#build(this.#scan, context)
-    else this.#continueListing(context)
+    while (this.#listings[0] !== undefined && this.#listings[0].deadlineMs <= context.now()) this.#listings.shift()
+    const after = this.#scan?.position ?? this.#listings[0]?.after
+    if (after !== undefined) {
+      const page = scanSlice({ partition: this.#partition, after, pairsMax: slicePairs }, 'trees', message, context)
+      if (page === undefined) return
+      if (this.#scan !== undefined) this.#build(this.#scan, page, context)
+      else this.#continueListing(this.#listings[0]!, page, context)
+    }
+    this.#isScheduled = false
     const waiters = this.#waiters.splice(0).filter(waiter => waiter.deadlineMs > context.now())
     if (this.#scan !== undefined) this.#waiters = waiters
     else for (const waiter of waiters) this.#serve(waiter, context)
     if (this.#scan !== undefined || this.#listings.length > 0) this.#schedule(context)
   }
 
-  #build(scan: Scan, context: TreeContext): void {
-    const page = context.resources.store.scan(this.#partition, scan.position, slicePairs)
+  #build(scan: Scan, page: StorePage, context: TreeContext): void {
     for (const { key, record } of page.pairs) this.#put(scan.trees, key, undefined, record)
     scan.corrupt += page.corrupt.length
     if (page.next !== undefined) return void (scan.position = page.next)
@@ -346,14 +334,7 @@ export class VnodeTree {
     this.#schedule(context)
   }
 
-  #continueListing(context: TreeContext): void {
-    const listing = this.#listings[0]
-    if (listing === undefined) return
-    if (listing.deadlineMs <= context.now()) {
-      this.#listings.shift()
-      return
-    }
-    const page = context.resources.store.scan(this.#partition, listing.after, slicePairs)
+  #continueListing(listing: Listing, page: StorePage, context: TreeContext): void {
     for (const pair of page.pairs) this.#consider(listing, pair)
     listing.after = page.next
     if (listing.found.length > limits.treeListMax) {
@@ -422,9 +403,11 @@ export class VnodeTree {
     return found
   }
 
-  #handOutPage({ n, classes, after, replyTo }: PageMessage, floorOf: FloorOf, context: TreeContext): void {
+  #handOutPage(message: PageMessage, floorOf: FloorOf, context: TreeContext): void {
+    const { n, classes, after = systemKeysEnd, replyTo } = message
+    const page = scanSlice({ partition: this.#partition, after, pairsMax: slicePairs }, 'exchange', message, context)
+    if (page === undefined) return
     const lookup = classesHash(classes) === this.#classesHash ? this.#lookup : new ClassLookup(classes)
-    const page = context.resources.store.scan(this.#partition, after ?? systemKeysEnd, slicePairs)
     const pairs: FetchedPair[] = []
     let { next } = page
     let bytes = 0

@@ -1,17 +1,18 @@
 import type { Ref } from '../../bus/bus.ts'
+import { assert, costlyAssertions } from '../../model/assertion.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
-import { compareBallots, isIntent, noBallot, roundsId } from '../../model/consistent/ballot.ts'
+import { type Ballot, compareBallots, noBallot, roundsId } from '../../model/consistent/ballot.ts'
 import { heldIn, mergeHeld, replacesAll, votesFor } from '../../model/consistent/held.ts'
 import { hasVersion } from '../../model/siblings.ts'
-import { decodeSiblings, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
+import { decodeSiblings, encodeSiblings, outlineOf, type SiblingsOutline } from '../../model/siblings-codec.ts'
 import { counterOf } from '../../model/version-vector.ts'
 import { takesNoVotes } from '../ring/bucket-table.ts'
 import { Acknowledgement } from './acknowledgement.ts'
 import { ReplicaSpan } from './replica-span.ts'
-import { noteExpiry, type VnodeContext } from './store-resources.ts'
+import type { VnodeContext } from './store-resources.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import type { VnodeReply } from './vnode-protocol.ts'
-import type { VnodeTree } from './vnode-tree.ts'
+import type { VnodeRecords } from './vnode-records.ts'
 import type { VoteMessage, VoteReply } from './vote-protocol.ts'
 
 type Vote = Extract<VoteMessage, { kind: 'vote' }>
@@ -27,15 +28,15 @@ const abstained: VoteReply = Object.freeze({ kind: 'abstained' })
  */
 export class VnodeVoter {
   readonly #partition: number
-  readonly #tree: VnodeTree
+  readonly #records: VnodeRecords
   readonly #floors: VnodeFloors
   /** Number of votes that are not flushed yet. */
   readonly #votes: { readonly partition: number; unsettled: number }
 
-  constructor(partition: number, tree: VnodeTree, floors: VnodeFloors) {
+  constructor(partition: number, records: VnodeRecords, floors: VnodeFloors) {
     this.#partition = partition
     this.#votes = { partition, unsettled: 0 }
-    this.#tree = tree
+    this.#records = records
     this.#floors = floors
   }
 
@@ -69,7 +70,7 @@ export class VnodeVoter {
     if (before !== undefined) {
       const outline = outlineOf(siblings)
       if (replacesAll(outline, before) && this.#floors.admitsAll(key, outline.dots))
-        return this.#write(message, before, siblings, outline.expiresMs, voted, context)
+        return this.#write(message, before, siblings, outline, voted, context)
     }
     const own = before === undefined ? undefined : decodeSiblings(before)
     const proposed = decodeSiblings(siblings)
@@ -85,30 +86,23 @@ export class VnodeVoter {
       return context.send<VoteReply>(replyTo, { kind: 'outvoted', round: purgedRound })
     const merged = own === undefined ? admitted : mergeHeld(own, admitted)
     const record = merged === own ? before! : merged === proposed ? siblings : encodeSiblings(merged)
-    if (merged.versions.some(version => version.tombstone && !isIntent(version))) this.#floors.tombstoneCame(key)
-    // Most intents are soon replaced by a value. The others are counted the next time that the floors look for tombstones.
-    else if (isOpen) this.#floors.mayBeDeleted(key)
     const reply: VoteReply = isOpen && merged !== proposed ? { kind: 'voted', siblings: record } : voted
-    this.#write(message, before, record, isOpen ? 0 : outlineOf(record).expiresMs, reply, context)
+    this.#write(message, before, record, undefined, reply, context)
   }
 
   /** Writes the record even if it is already here: a vote promises durability, and the stored record may not be flushed yet. */
   #write(
-    { key, replyTo }: Vote,
+    { key, replyTo, siblings }: Vote,
     before: Uint8Array | undefined,
     record: Uint8Array,
-    expiresMs: number,
+    outline: SiblingsOutline | undefined,
     reply: VoteReply,
     context: VnodeContext
   ): void {
-    const { store, shared } = context.resources
+    if (costlyAssertions.areOn && before !== undefined) assertMayVote(before, siblings, record)
     const done = new Acknowledgement(replyTo as Ref<VnodeReply>, key, this.#votes, context, reply)
-    if (!store.write(this.#partition, key, record, 'flushed', done)) return
-    this.#tree.changed(key, before, record)
-    noteExpiry(shared, this.#partition, key, expiresMs)
     // Feeds have to read the key, since a single vote does not decide its value.
-    if (shared.changes.isNews(before, record, context)) done.listed = shared.changes.merged(key, [], context)
-    if (done.listed !== undefined) done.listed.expires = expiresMs !== 0
+    this.#records.commit({ key, before, after: record, outline, origin: 'merged', durability: 'flushed' }, done, context)
   }
 
   /** The highest round that a record purged from this replica can have had. */
@@ -116,6 +110,13 @@ export class VnodeVoter {
     const floor = this.#floors.isAny ? this.#floors.vectorFor(key) : undefined
     return floor === undefined ? 0 : counterOf(floor, roundsId)
   }
+}
+
+/** What Paxos needs of an acceptor. The shortcut for a value that replaces everything has to keep it too. */
+function assertMayVote(before: Uint8Array, proposed: Uint8Array, after: Uint8Array): void {
+  const highestIn = (record: Uint8Array): Ballot => heldIn(decodeSiblings(record)).ballot
+  assert(compareBallots(highestIn(proposed), highestIn(before)) >= 0, 'an owner never votes below a ballot that it holds')
+  assert(compareBallots(highestIn(after), highestIn(proposed)) === 0, 'an owner stores the ballot that it votes for')
 }
 
 const nothingHeld = Object.freeze({ ballot: noBallot, isOpen: false })

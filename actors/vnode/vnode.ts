@@ -1,18 +1,10 @@
-import { covers } from '../../model/causal-context.ts'
-import { isErased, nextExpiryOf } from '../../model/erasure.ts'
+import { isErased } from '../../model/erasure.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
 import { emptySiblings } from '../../model/siblings.ts'
-import {
-  contextOfBytes,
-  decodeSiblings,
-  digestOf,
-  encodeSiblings,
-  haveEqualHeaders,
-  outlineOf
-} from '../../model/siblings-codec.ts'
+import { decodeSiblings, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import { epochOf, uidOf, type VersionVector } from '../../model/version-vector.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
@@ -25,7 +17,7 @@ import type { OwedMessage } from './owed-protocol.ts'
 import type { PeekMessage } from './peek-protocol.ts'
 import type { ReplicaReader } from './replica-reader.ts'
 import { ReplicaSpan } from './replica-span.ts'
-import { noteExpiry, type StoreResources, type VnodeContext } from './store-resources.ts'
+import type { StoreResources, VnodeContext } from './store-resources.ts'
 import type { StrayMessage } from './stray-protocol.ts'
 import { updateFault } from './value-update.ts'
 import { VnodeFloors } from './vnode-floor.ts'
@@ -41,6 +33,7 @@ import {
   type VnodeReply,
   type Write
 } from './vnode-protocol.ts'
+import { VnodeRecords } from './vnode-records.ts'
 import { VnodeRepair } from './vnode-repair.ts'
 import { markRestore } from './vnode-restore.ts'
 import { count, scan } from './vnode-scan.ts'
@@ -56,7 +49,7 @@ interface VnodeState {
   readonly partition: number
   readonly repair: VnodeRepair
   readonly floors: VnodeFloors
-  /** Must be told of every write of a user's key. */
+  readonly records: VnodeRecords
   readonly tree: VnodeTree
   readonly hints: VnodeHints
   readonly intake: VnodeIntake
@@ -69,8 +62,6 @@ interface VnodeState {
   unsettled: number
 }
 
-/** Records that are prefetched for a slice of a count or a scrub. */
-const slicePairs = 256
 const nothing = new Uint8Array(0)
 const same: VnodeReply = Object.freeze({ kind: 'same' })
 const crowded: VnodeReply = Object.freeze({ kind: 'crowded' })
@@ -91,20 +82,24 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
     context.resources.shared.changes.partitions.add(partition)
     const tree = new VnodeTree(partition, context.resources.shared.recentKeys)
     const owed = new VnodeOwed(partition, context)
-    const floors = new VnodeFloors(partition, tree, context)
+    const records = new VnodeRecords(partition, tree, (key, hasTombstone) =>
+      hasTombstone ? floors.tombstoneCame(key) : floors.mayBeDeleted(key)
+    )
+    const floors: VnodeFloors = new VnodeFloors(partition, records, context)
     const repairNote = (key: Key): NoteRepair => {
       const outcome = floors.repair(key, context)
       return outcome === 'no-note' ? owed.repair(key, context) : outcome
     }
     return {
       partition,
+      records,
       tree,
       floors,
       hints: new VnodeHints(partition, owed, context),
-      repair: new VnodeRepair(partition, tree, repairNote, context),
-      intake: new VnodeIntake(partition, tree, floors),
-      strays: new VnodeStrays(partition, tree, floors, owed, context),
-      voter: new VnodeVoter(partition, tree, floors),
+      repair: new VnodeRepair(partition, records, tree, repairNote, context),
+      intake: new VnodeIntake(partition, records, floors),
+      strays: new VnodeStrays(partition, records, floors, owed, context),
+      voter: new VnodeVoter(partition, records, floors),
       owed,
       reader: context.resources.shared.reader,
       writes: 0,
@@ -132,7 +127,6 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
         case 'confirm':
           return state.voter.receive(message, context)
         case 'scan':
-          if (message.work !== undefined && context.postpone(message.work, message)) return
           return scan(state, message, context)
         case 'offer':
           return message.isDry && !context.resources.shared.ring.hasAllData
@@ -144,9 +138,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
           return inspect(state, message, context)
         case 'hint':
         case 'hint-delivered':
-          return state.hints.receive(message, context)
         case 'hints-page':
-          if (message.work !== undefined && context.postpone(message.work, message)) return
           return state.hints.receive(message, context)
         default:
           return maintain(state, message, context)
@@ -171,15 +163,10 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
   })
 }
 
-/** @returns true if the message comes again once its records are prefetched */
+/** @returns true if the message comes again once its record is prefetched */
 function waitsForDisk({ partition }: VnodeState, message: VnodeMessage, context: VnodeContext): boolean {
   const { cold } = context.resources.shared
-  if (message.kind !== 'scan' && message.kind !== 'count' && message.kind !== 'scrub')
-    return cold.isOn && 'key' in message && cold.holds(partition, message.key, message, context)
-  // The first page of a count comes from the summary.
-  if (message.kind === 'count' && message.after === undefined) return false
-  const pairsMax = message.kind === 'scan' ? Math.min(message.pairsMax, limits.framePairsMax) : slicePairs
-  return cold.holdsScan(partition, message.after, pairsMax, message, context)
+  return cold.isOn && 'key' in message && cold.holds(partition, message.key, message, context)
 }
 
 /** Handles the messages of background work. */
@@ -227,8 +214,6 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'list-receipts':
       return markRestore(state.partition, message, context)
     case 'owed-page':
-      if (message.work !== undefined && context.postpone(message.work, message)) return
-      return state.owed.receive(message, context)
     case 'owed-delivered':
     case 'owed-recount':
       return state.owed.receive(message, context)
@@ -275,7 +260,7 @@ function recordOf(state: VnodeState, key: Key, record: Uint8Array | undefined): 
 }
 
 function mint(state: VnodeState, message: Write, context: VnodeContext): void {
-  const { store, dots, shared } = context.resources
+  const { dots } = context.resources
   const before = read(state, message.key, context, true)
   if (message.standIn !== undefined) return state.hints.mint(message, message.standIn, before, context)
   const local = before === undefined ? emptySiblings : decodeSiblings(before)
@@ -299,19 +284,10 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
   state.writes++
   const done = new Acknowledgement(message.replyTo, message.key, state, context, stored[message.durability])
   if (message.owes !== undefined) state.owed.owe(message.key, message.owes, siblings, true, message.resolver, context)
+  const { key, durability } = message
+  const origin = isErased(message) ? 'upkeep' : 'minted'
   // If the store refuses at once, no other host knows the dot, so the write has no effect.
-  if (!store.write(state.partition, message.key, siblings, message.durability, done)) return
-  state.tree.changed(message.key, before, siblings)
-  const keepsExpiry = message.update?.keepsExpiry === true
-  noteExpiry(
-    shared,
-    state.partition,
-    message.key,
-    resolved.versions.length > 1 || keepsExpiry ? nextExpiryOf(resolved) : tombstone ? 0 : expiresMs
-  )
-  if (!isErased(message)) done.listed = shared.changes.minted(message.key, siblings, context)
-  if (done.listed !== undefined) done.listed.expires = expiresMs !== 0 || keepsExpiry
-  if (tombstone || resolved.versions[0]?.tombstone === true) state.floors.tombstoneCame(message.key)
+  if (!state.records.commit({ key, before, after: siblings, origin, durability }, done, context)) return
   context.send(message.replyTo, {
     kind: 'minted',
     siblings,
@@ -320,7 +296,6 @@ function mint(state: VnodeState, message: Write, context: VnodeContext): void {
 }
 
 function replicate(state: VnodeState, message: Replicate, context: VnodeContext): void {
-  const { store, shared } = context.resources
   const before = read(state, message.key, context, true)
   let incoming = message.siblings
   let outline = outlineOf(incoming)
@@ -338,27 +313,16 @@ function replicate(state: VnodeState, message: Replicate, context: VnodeContext)
   }
   // The incoming record is empty, so there is nothing to store.
   if (before === undefined && outline.dots.length === 0) return context.send<VnodeReply>(message.replyTo, stored.flushed)
-  if (outline.hasTombstone) state.floors.tombstoneCame(message.key)
   const merged = mergedBytes(before, incoming, message.resolver, outline)
   state.writes++
-  // Write even if nothing is new: the acknowledgement promises durability, and the current record may not be flushed yet.
   const newerMs = rivalStampOf(merged, incoming, message.resolver)
-  const { durability } = message
+  const { key, durability } = message
   const isPlain = purged === undefined && newerMs === undefined
   const reply: VnodeReply = isPlain ? stored[durability] : { kind: 'stored', durability, purged, newerMs }
   const done = new Acknowledgement(message.replyTo, message.key, state, context, reply)
-  if (!store.write(state.partition, message.key, merged, durability, done)) return
-  state.tree.changed(message.key, before, merged)
-  if (outline.expiresMs !== 0 && (before === undefined || !haveEqualHeaders(before, merged)))
-    noteExpiry(shared, state.partition, message.key, outline.expiresMs)
-  if (shared.changes.isNews(before, merged, context))
-    done.listed = shared.changes.merged(message.key, merged === incoming ? newDots(outline.dots, before) : [], context)
-  if (done.listed !== undefined) done.listed.expires = outline.expiresMs !== 0
-}
-
-/** A touch leaves the dot as it is, so a feed that knows the dot may still lack the change. */
-function newDots(dots: readonly number[], before: Uint8Array | undefined): readonly number[] {
-  return before !== undefined && dots.length > 0 && covers(contextOfBytes(before), dots[0]!, dots[1]!) ? [] : dots
+  if (merged === incoming)
+    state.records.commit({ key, before, after: merged, outline, origin: 'copied', durability }, done, context)
+  else state.records.commit({ key, before, after: merged, origin: 'merged', durability }, done, context)
 }
 
 function answer(state: VnodeState, message: Extract<VnodeMessage, { kind: 'read' }>, context: VnodeContext): void {

@@ -1,3 +1,4 @@
+import { assert } from '../../../model/assertion.ts'
 import { digestOf } from '../../../model/siblings-codec.ts'
 import { wantsRepair } from '../../ring/ring-view.ts'
 import type { Compared, ListReply } from '../../vnode/list-protocol.ts'
@@ -178,6 +179,8 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
   #answer(place: number, nowMs: number, state: CoordinatorState, context: CoordinatorContext): void {
     const entry = this.entries[place]!
     const { taken, record, answered } = entry
+    assert(countOf(answered & entry.asked) === taken.needs.needed, 'R different replicas have confirmed an answer')
+    assert((this.unanswered & (1 << place)) !== 0, 'a get is answered once')
     this.release(place, state)
     const { request, route, needs } = taken
     const acks = request.options.receipt === true ? replicasIn(answered, route.set) : undefined

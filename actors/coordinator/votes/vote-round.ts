@@ -1,4 +1,5 @@
 import type { Ref, UndeliveredReason } from '../../../bus/bus.ts'
+import { assert } from '../../../model/assertion.ts'
 import { roundsId } from '../../../model/consistent/ballot.ts'
 import type { Siblings } from '../../../model/siblings.ts'
 import { decodeSiblings } from '../../../model/siblings-codec.ts'
@@ -53,6 +54,7 @@ export class VoteRound implements RequestInFlight {
 
   constructor(options: VoteTerms) {
     const { id, set, needed, startedMs, trace } = options
+    assert(2 * needed > set.present, 'a round needs a majority of the owners')
     this.id = id
     this.deadlineMs = options.deadlineMs
     this.#options = options
@@ -141,6 +143,7 @@ export class VoteRound implements RequestInFlight {
   }
 
   #end(result: VoteResult, state: CoordinatorState, context: CoordinatorContext): void {
+    assert(this.result === 'waiting', 'a round has one result')
     this.result = result
     end(this, state)
     this.#options.counted(this, state, context)

@@ -1,4 +1,5 @@
 import type { UndeliveredReason } from '../../../bus/bus.ts'
+import { assert } from '../../../model/assertion.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Durability } from '../../../storage/record-store.ts'
 import type { ListReply, Replicated } from '../../vnode/list-protocol.ts'
@@ -209,9 +210,11 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
       return this.#passOn(place, slot, { kind: 'stored', durability: this.#durability }, state, context)
     entry.answered |= 1 << slot
     if (!isAnswer) return
+    assert(minted !== undefined, 'a write is minted before it is stored')
+    assert(countOf(entry.answered & entry.asked) === taken.needs.needed, 'W different replicas have stored an acknowledged write')
     this.release(place, state)
     const acks = taken.request.options.receipt === true ? replicasIn(entry.answered, taken.route.set) : undefined
-    acceptWrite(taken, entry.basis, minted!, { answered: taken.needs.needed, acks, isStrict: true }, nowMs, state, context)
+    acceptWrite(taken, entry.basis, minted, { answered: taken.needs.needed, acks, isStrict: true }, nowMs, state, context)
   }
 
   #passOn(

@@ -27,8 +27,9 @@ t.test('expiries: values expire before the scan reaches them → each expiry is 
     })
   }
   let wallMs = startMs
-  const resources = { store, shared: { changes } } as unknown as StoreResources
-  const context = { resources, now: () => wallMs - startMs, wallMs: () => wallMs }
+  const resources = { store, shared: { changes, cold: { wantsPrefetch: () => false } } } as unknown as StoreResources
+  const unlimited = { postpone: () => false, hold: () => () => {}, background: () => 0 }
+  const context = { resources, ...unlimited, now: () => wallMs - startMs, wallMs: () => wallMs }
   const listed = (): string[] => [...changes.after(changes.from)].map(({ key, how }) => `${key.slice(2)} ${how}`)
 
   put('long ago', startMs - 5_000)
@@ -37,13 +38,13 @@ t.test('expiries: values expire before the scan reaches them → each expiry is 
   for (const partition of records.keys()) changes.partitions.add(partition)
   changes.ask(0)
   const watch = new ExpiryWatch()
-  t.ok(watch.step(context), 'a partition is left')
+  t.equal(watch.step({ kind: 'expiries' }, context), 'more', 'a partition is left')
   changes.expires(1, put('written meanwhile', startMs + 400), startMs + 400)
   wallMs += 1_000
-  t.notOk(watch.step(context))
+  t.equal(watch.step({ kind: 'expiries' }, context), 'done')
   t.same(listed().sort(), ['soon expired', 'written meanwhile expired'])
   wallMs += 60_000
-  watch.step(context)
+  watch.step({ kind: 'expiries' }, context)
   t.same(listed().slice(2), ['later expired'])
   t.end()
 })
