@@ -338,5 +338,5 @@ t.test('B8: a bucket had other properties before it became consistent → a rest
   const earlier = { n: 1, r: 1, resolver: 'last-write-wins', durability: 'committed' } as const
   const properties = { ...earlier, type: 'consistent', w: 3, ttl: 60, home: 'dc1' } as const
   t.same(settableProperties(properties, 3), { type: 'consistent', w: 3, ttl: 60 })
-  t.equal(settableProperties(earlier, 3), earlier, 'other buckets keep theirs')
+  t.strictSame(settableProperties(earlier, 3), earlier, 'other buckets keep theirs')
 })
