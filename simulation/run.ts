@@ -174,7 +174,9 @@ class Run {
     const { acts = [] } = this.#scenario
     if (acts.length === 0 || this.#check.violations.length > 0) return
     this.#storeCheck.allowsRewrites = true
-    this.#cluster.simulation.host('observer').kill()
+    // Observers and consumers of feeds would poll for ever.
+    const { simulation, machines } = this.#cluster
+    for (const host of simulation.hosts.values()) if (machines.every(({ name }) => name !== host.name)) host.kill()
     await playOperatorPhase(this.#cluster, acts, this.#keys(), {
       check: this.#check,
       say: text => {
