@@ -12,6 +12,7 @@ import { systemClock } from '../runtime/system-clock.ts'
 import { DirectoryLock } from '../storage/directory-lock.ts'
 import { identityIn, openIdentity } from '../storage/host-identity.ts'
 import { checkGeneration } from '../storage/log-position.ts'
+import { checkCopiedTable } from '../storage/table-check.ts'
 import { tableDirectory } from '../storage/table.ts'
 import { readConfiguration } from './configuration/configuration.ts'
 import type { HostSettings, SettingName } from './configuration/configuration-schema.ts'
@@ -100,15 +101,20 @@ async function run(given: HostSettings, log: HostLog, exchange: PortExchange | u
     const namesake = settings.busServers.length > 0 ? undefined : await under('data_refused', () => namesakeOf(settings))
     if (namesake !== undefined) throw new HostStartError('data_refused', namesake)
     if (exchange !== undefined) await under('data_refused', () => claimForProgram(settings))
-    await under('data_refused', () => checkGeneration(settings.data, identityIn(settings.data)?.generation))
     const table = join(tableDirectory(settings.data), 'data.mdb')
+    const origin = (): string => String(statSync(table, { bigint: true, throwIfNoEntry: false })?.birthtimeNs)
+    await under('data_refused', async () => {
+      const last = identityIn(settings.data)
+      checkGeneration(settings.data, last?.generation)
+      if (last?.clean === false && last.origin !== origin()) await checkCopiedTable(settings.data)
+    })
     const identity = await under('data_refused', () =>
       openIdentity(settings.data, {
         cluster: settings.cluster,
         name: settings.name,
         randomUint32: () => randomInt(2 ** 32),
         wallMs: () => systemClock.wallMs(),
-        origin: () => String(statSync(table, { bigint: true, throwIfNoEntry: false })?.birthtimeNs),
+        origin,
         peers: peersOf(settings),
         // A vnode that has lost its records must not continue its old epoch.
         storeIsEmpty: !existsSync(table)

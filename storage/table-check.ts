@@ -2,13 +2,17 @@ import { spawn } from 'node:child_process'
 import { closeSync, existsSync, fstatSync, openSync, readSync, truncateSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { TablePage } from './table-page.ts'
 import { tableDirectory } from './table.ts'
 
 const whatToDo = 'empty the data directory and let the host take its data from the replicas, or restore a backup'
 const metaBytes = 4096
 const metaMagic = 0xbeefc0de
 const metaVersion = 2
+/** The root of an empty tree. */
+const noPage = 2 ** 48 - 1
 /** Time limit of the walk. An intact file needs far less. */
 const walkMsMin = 60_000
 const walkBytesPerMs = 10_000
@@ -23,6 +27,8 @@ export interface Meta {
   readonly overflowPages: number
   readonly entries: number
   readonly root: number
+  /** The root of the tree of free pages. */
+  readonly freeRoot: number
 }
 
 interface TableFile {
@@ -56,6 +62,38 @@ export async function checkTable(directory: string): Promise<void> {
   }
   // If a page of the free list is missing, its reader now gets an error instead of running past the end of the file.
   truncateSync(path, needed)
+}
+
+/**
+ * Checks a table that may have been copied while it was written. A copy reads the meta pages first. Later transactions reuse the
+ * pages that those lead to, and each page names the transaction that wrote it. This reads the whole table once.
+ * @throws {Error} if the pages come from different times
+ */
+export async function checkCopiedTable(directory: string): Promise<void> {
+  const file = tableFile(directory)
+  const meta = file && newestOf(file)
+  if (file === undefined || meta === undefined) return
+  const bytes = Buffer.alloc(meta.pageBytes)
+  const page = new TablePage(bytes)
+  const unread = [meta.root, meta.freeRoot].filter(root => root !== noPage)
+  const fd = openSync(file.path, 'r')
+  try {
+    for (let read = 0; unread.length > 0; read++) {
+      const number = unread.pop()!
+      const isThere = Math.max(read, number) <= meta.lastPage && readSync(fd, bytes, 0, bytes.length, number * bytes.length) > 0
+      if (!isThere || page.number !== number || page.transaction > meta.transaction)
+        throw new Error(
+          `${file.path} changed while it was copied, so its pages come from different times (page ${number}): ${whatToDo}. See docs/recovery.md`
+        )
+      for (let index = page.nodes - 1; index >= 0; index--) {
+        const child = page.childOf(index)
+        if (child !== undefined) unread.push(child)
+      }
+      if (page.isBranch) await nextTurn()
+    }
+  } finally {
+    closeSync(fd)
+  }
 }
 
 /** @returns what is wrong with the table's meta pages; undefined if they are intact */
@@ -111,7 +149,8 @@ function metaIn(page: Buffer): Meta | undefined {
     leaves: page.readUIntLE(112, 6),
     overflowPages: page.readUIntLE(120, 6),
     entries: page.readUIntLE(128, 6),
-    root: page.readUIntLE(136, 6)
+    root: page.readUIntLE(136, 6),
+    freeRoot: page.readUIntLE(88, 6)
   }
 }
 

@@ -6,6 +6,7 @@ import type { Key } from '../model/key.ts'
 import { endOfPairs } from './fence.ts'
 import type { Prefetcher } from './record-store.ts'
 import { type Meta, newestMeta } from './table-check.ts'
+import { TablePage } from './table-page.ts'
 import { type Table, tableDirectory, type TableKey, tablePrefix } from './table.ts'
 
 export interface PrefetcherParts {
@@ -232,31 +233,25 @@ export class TablePrefetcher implements Prefetcher {
   }
 }
 
-const pageHeaderBytes = 24
-const branchFlag = 1
-
 /**
  * One key in each of the first `count` leaves of a range, from the branch pages in the file: LMDB can prefetch only keys that are
  * known. No transaction protects the pages. If the writer reuses one meanwhile, the keys are merely useless.
- * @see LMDB, mdb.c: MDB_page_header, MDB_node
  */
 export async function leafKeys(file: FileHandle, meta: Meta, start: TableKey, end: TableKey, count: number): Promise<TableKey[]> {
   const keys = [start]
   const visit = async (number: number, depth: number): Promise<void> => {
-    const page = Buffer.alloc(meta.pageBytes)
-    await file.read(page, 0, page.length, number * page.length)
-    if ((page.readUInt16LE(18) & branchFlag) === 0) return
-    const nodes = page.readUInt16LE(20) >> 1
-    const nodeAt = (index: number): number => pageHeaderBytes + page.readUInt16LE(pageHeaderBytes + 2 * index)
-    const keyOf = (node: number): TableKey => page.latin1Slice(node + 8, node + 8 + page.readUInt16LE(node + 6))
+    const { buffer } = await file.read(Buffer.alloc(meta.pageBytes), 0, meta.pageBytes, number * meta.pageBytes)
+    const page = new TablePage(buffer)
+    if (!page.isBranch) return
+    const { nodes } = page
     // The first node has no key: its child begins where this page does.
     let first = 0
-    while (first + 1 < nodes && keyOf(nodeAt(first + 1)) <= start) first++
+    while (first + 1 < nodes && page.keyOf(first + 1) <= start) first++
     for (let index = first; index < nodes && keys.length < count; index++) {
-      const key = keyOf(nodeAt(index))
+      const key = page.keyOf(index)
       if (index > first && key >= end) return
       if (index > first) keys.push(key)
-      if (depth > 2) await visit(page.readUIntLE(nodeAt(index), 6), depth - 1)
+      if (depth > 2) await visit(page.childOf(index)!, depth - 1)
     }
   }
   if (meta.depth > 1) await visit(meta.root, meta.depth)

@@ -55,6 +55,6 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'storage/directory-lock.ts': own,
   'storage/log-position.ts': own,
   'storage/host-identity.ts': 'it reads a small file of its own, and checks every member',
-  'storage/table-prefetcher.ts': 'it reads pages of the table only to guess keys, and ignores every failure',
+  'storage/table-page.ts': 'test/storage/ mixes and damages the pages that it reads',
   'storage/table-check.ts': 'test/storage/ damages the pages that it reads'
 }
