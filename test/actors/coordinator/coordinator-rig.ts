@@ -10,7 +10,7 @@ import type {
 import type { SlowListed, SlowOrder, SlowRequest } from '../../../actors/coordinator/tracing/slow-protocol.ts'
 import type { BucketTable } from '../../../actors/ring/bucket-table.ts'
 import type { HostView, RingView } from '../../../actors/ring/ring-view.ts'
-import { type StoreResources, storeResources } from '../../../actors/vnode/store-resources.ts'
+import { type SharedState, type StoreResources, storeResources } from '../../../actors/vnode/store-resources.ts'
 import { dataTree } from '../../../actors/tree.ts'
 import { type CompareList, listServerName, type ReplicateList } from '../../../actors/vnode/list-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
@@ -24,6 +24,7 @@ import {
   threadAddressOf,
   type UndeliveredReason
 } from '../../../bus/bus.ts'
+import { costlyAssertions } from '../../../model/assertion.ts'
 import { bucketDefaults } from '../../../model/bucket-properties.ts'
 import { hintKeyOf } from '../../../model/hint.ts'
 import { type Key, keyOfText, partitionOf, positionOf } from '../../../model/key.ts'
@@ -103,6 +104,7 @@ export class CoordinatorRig {
   readonly passedTo: string[] = []
   /** Epochs of the rings under which the thread has reported that all earlier requests have ended. */
   readonly settled: string[] = []
+  readonly shared: SharedState
   readonly #options: RigOptions
   readonly #system: ActorSystem<StoreResources>
   #revision = 0
@@ -111,6 +113,7 @@ export class CoordinatorRig {
   #requests = 0
 
   constructor(options: RigOptions = {}) {
+    costlyAssertions.areOn = true
     this.#options = options
     const host = this.clock.host(self)
     const schedule = (delayMs: number, work: () => void) => void host.after(delayMs, work)
@@ -121,27 +124,29 @@ export class CoordinatorRig {
       },
       flush() {}
     }
+    const resources = storeResources(
+      new MemoryStore({ disk: this.disk, schedule, commitMs: 0.2, flushMs: 1 }),
+      new CountingDotClock({ vnode: vnodeIdOf(uidOfHost(self), 1), counter: 0 }),
+      {
+        defaults: bucketDefaults,
+        pairBytesMax: options.pairBytesMax ?? 10_240,
+        requestTimeoutMs: 2_000,
+        hedgeMs: options.hedgeMs ?? 50,
+        readRepairChance: options.readRepairChance ?? 0,
+        slowRequestMs: options.slowRequestMs ?? 250,
+        traceShare: options.traceShare ?? 0,
+        events: false
+      },
+      options.spans
+    )
+    this.shared = resources.shared
     this.#system = new ActorSystem<StoreResources>({
       host: self,
       thread: 'data-0',
       clock: host,
       random: new SeededRandom(1),
       gateways: new Map([...this.#order, 'client'].map(name => [name, gateway])),
-      resources: storeResources(
-        new MemoryStore({ disk: this.disk, schedule, commitMs: 0.2, flushMs: 1 }),
-        new CountingDotClock({ vnode: vnodeIdOf(uidOfHost(self), 1), counter: 0 }),
-        {
-          defaults: bucketDefaults,
-          pairBytesMax: options.pairBytesMax ?? 10_240,
-          requestTimeoutMs: 2_000,
-          hedgeMs: options.hedgeMs ?? 50,
-          readRepairChance: options.readRepairChance ?? 0,
-          slowRequestMs: options.slowRequestMs ?? 250,
-          traceShare: options.traceShare ?? 0,
-          events: false
-        },
-        options.spans
-      ),
+      resources,
       log: silentLog,
       metrics: silentMetrics
     })

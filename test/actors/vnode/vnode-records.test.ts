@@ -1,0 +1,63 @@
+import t from 'tap'
+import { encodeFrame } from '../../../actors/vnode/record-frame.ts'
+import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
+import type { Ref } from '../../../bus/bus.ts'
+import { vnodeIdOf } from '../../../model/version-vector.ts'
+import { CoordinatorRig, key } from '../coordinator/coordinator-rig.ts'
+import { recordOf } from '../records.ts'
+
+type Way = (siblings: Uint8Array, replyTo: Ref<VnodeReply>) => VnodeMessage
+
+const classes = { replicas: 3, others: [] }
+const page = { intake: 'i', after: undefined, upTo: undefined, resolvers: [], floors: [] }
+const pairsOf = (siblings: Uint8Array) => [{ key, siblings, digest: undefined }]
+const ways: Record<string, Way> = {
+  'a replica': (siblings, replyTo) => ({
+    kind: 'replicate',
+    key,
+    siblings,
+    resolver: 'siblings',
+    durability: 'flushed',
+    replyTo
+  }),
+  'a restore': (siblings, replyTo) => ({
+    kind: 'offer',
+    frame: encodeFrame(pairsOf(siblings)),
+    isDry: false,
+    work: 'backup',
+    replyTo
+  }),
+  'a repair': (siblings, replyTo) => ({ kind: 'repair-record', key, siblings, replyTo }),
+  'a transfer': (siblings, replyTo) => ({ kind: 'take', ...page, pairs: pairsOf(siblings), replyTo })
+}
+
+function ask(rig: CoordinatorRig, message: (replyTo: Ref<VnodeReply>) => VnodeMessage): unknown {
+  rig.sendToVnode(message)
+  rig.run(20)
+  return rig.replies.pop()
+}
+
+for (const [name, way] of Object.entries(ways)) {
+  t.test(`commit: ${name} brings a value that expires → the tree, the expiry lists and the feeds know`, async t => {
+    const rig = new CoordinatorRig()
+    const { changes, erasable } = rig.shared
+    const roots = (): unknown => ask(rig, replyTo => ({ kind: 'roots', classes, replyTo }))
+    changes.ask(0)
+    erasable.reset([0])
+    t.match(roots(), { trees: [{ keys: 0 }] })
+    const { from } = changes
+    ask(rig, replyTo => way(recordOf(vnodeIdOf(9, 1), 1, { expiresMs: 4e12 }), replyTo))
+    t.match(roots(), { trees: [{ keys: 1 }] })
+    t.same([changes.expiries.size, erasable.listOf(0)!.size], [1, 1])
+    if (name === 'a transfer') t.ok(changes.from > from, 'the list begins anew')
+    else t.match([...changes.after(from)], [{ key, state: 'stored', expires: true }])
+  })
+
+  t.test(`commit: ${name} brings a tombstone → the vnode wants a floor`, async t => {
+    const rig = new CoordinatorRig()
+    const wanted = (): unknown => ask(rig, replyTo => ({ kind: 'want-floor', classes, replyTo }))
+    t.match(wanted(), { tombstones: 0 })
+    ask(rig, replyTo => way(recordOf(vnodeIdOf(9, 1), 1, { tombstone: true, value: Buffer.alloc(0) }), replyTo))
+    t.match(wanted(), { classes: [3], tombstones: 1 })
+  })
+}
