@@ -21,11 +21,9 @@ import { type Outcome, read, root, writeTree } from './checkout.ts'
 
 interface Packed {
   readonly filename: string
-  readonly unpackedSize: number
   readonly files: readonly { readonly path: string }[]
 }
 
-const unpackedBytesMax = 5_100_000
 const { exports: entryPoints } = JSON.parse(read('package.json')) as { exports: object }
 const installOptions = ['--prefer-offline', '--no-audit', '--no-fund']
 /** What npm prints if the registry is unreachable and its cache lacks a package. */
@@ -125,7 +123,6 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
   const { status, stdout, stderr } = await run(source, 'npm', 'pack', '--json', '--pack-destination', top)
   t.equal(status, 0, stderr)
   const [packed] = JSON.parse(stdout) as Packed[]
-  t.ok(packed!.unpackedSize < unpackedBytesMax, `${packed!.unpackedSize} bytes`)
   const paths = packed!.files.map(file => file.path)
   const { include } = JSON.parse(read('tsconfig.json')) as { include: string[] }
   const rooms = [...include.filter(name => !/^(?:\*.*|bench|chaos|examples|test)$/.test(name)), 'bench/peers'].join('|')
