@@ -16,7 +16,7 @@ export interface WireRange {
  * host that was suspected starts its join over. 5: buckets have types. 6: owners vote on the keys of consistent buckets. 7: there
  * are users. 8: listings over NATS are in key order. 9: a bucket's n changes in steps, expired values are erased, operations
  * take any id, and requests travel in lists. 10: set, touch, clear and locks. 11: partitions move as they are stored.
- * 12: see `wireOfRecovery`.
+ * 12: hosts can be declared dead, a restore learns what was purged and can mirror, and buckets have eras.
  */
 export const wireRange: WireRange = Object.freeze({ least: 1, most: 12 })
 
@@ -65,7 +65,7 @@ export const wireOfEveryday = 10
 /** First version in which partitions move as they are stored. */
 export const wireOfCalm = 11
 
-/** First version in which hosts know the messages of a recovery. */
+/** First version in which hosts can be declared dead, answer a restore's questions about purges, and keep eras. */
 export const wireOfRecovery = 12
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
