@@ -191,7 +191,8 @@ export class ChaosHost {
 
   /** @returns a function that sums all series of a metric */
   async metrics(): Promise<(name: string) => number> {
-    const text = await this.text('/metrics')
+    // The first request loads a library, which takes seconds on a busy machine.
+    const text = await this.text('/metrics', 15_000)
     return name => {
       let total = 0
       for (const [, value] of text.matchAll(new RegExp(`^carillon_${name}(?:\\{[^}]*\\})? (\\S+)$`, 'gm'))) total += Number(value)
