@@ -63,7 +63,7 @@ export function checkGeneration(directory: string, generation: number | undefine
 
 /** Why a directory is refused, with the ways back. */
 function mixedFiles(directory: string, evidence: string): string {
-  return `the files in ${directory} come from different times (${evidence}), as after a copy over a used directory or of a running host. Empty the directory, then put back a copy of the stopped host, let the host join its cluster again, or restore a backup. If this is the only copy, move ${logDirectory(directory)} away to open the table alone, which may lack writes. See docs/recovery.md`
+  return `the files in ${directory} come from different times (${evidence}), as after a copy over a used directory or of a running host. Empty the directory, then put back a copy of the stopped host, let the host join its cluster again, or restore a backup. If this is the only copy, move ${logDirectory(directory)} away to open the table alone, which may lack writes. See docs/recovery.md#open-the-only-copy`
 }
 
 /**
