@@ -104,6 +104,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   const otherNames = members === message.members ? [] : otherDatacenters(message.members, dc)
   state.others = otherNames.map(name => datacenterViewOf(state, name, membersIn(message.members, name), shape))
   const gone = members === message.members ? [] : goneDatacenters(message.members)
+  const lost = members.filter(member => member.state === 'removed').length
   state.owned = owned
   const view = {
     cluster: context.resources.clusterName,
@@ -124,7 +125,8 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     ...(message.isUnconfirmed && { isUnconfirmed: message.isUnconfirmed }),
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),
     ...(state.others.length === 0 ? {} : { others: state.others }),
-    ...(gone.length === 0 ? {} : { gone })
+    ...(gone.length === 0 ? {} : { gone }),
+    ...(lost === 0 ? {} : { lost })
   }
   publish(state, view, context)
 }

@@ -74,6 +74,8 @@ export interface RingView {
   readonly others?: readonly DatacenterView[]
   /** Names of removed datacenters; not set if there are none. */
   readonly gone?: readonly string[]
+  /** How many members were ever removed or replaced without handing their data over; absent if none. */
+  readonly lost?: number
 }
 
 /** Limits that an operator has set for the current ring change. */

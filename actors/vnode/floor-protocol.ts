@@ -29,6 +29,8 @@ export interface CutReceipt {
   readonly bucket: string
   /** How many hosts must still have the receipt for it to count. */
   readonly needed: number
+  /** `RingView.lost` when the receipt was left. */
+  readonly lost: number
 }
 
 /** Messages about floors, handled by the vnode. They come from the same host only; see `model/floor.ts`. */

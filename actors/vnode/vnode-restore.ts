@@ -12,7 +12,7 @@ import type { VnodeContext } from './store-resources.ts'
 const restoresStart = '\0r' as Key
 /** … and its end. */
 const restoresEnd = '\0s' as Key
-/** The key of a receipt goes on with `CUT/BUCKET/NEEDED`. */
+/** The key of a receipt goes on with `CUT/BUCKET/NEEDED/LOST`. */
 const receiptsStart = '\0w' as Key
 const receiptsEnd = '\0x' as Key
 const idPattern = /^[A-Za-z0-9_-]{1,64}$/
@@ -30,7 +30,8 @@ export function markRestore(partition: number, message: RestoreMessage, context:
   if (message.kind === 'keep-receipt') {
     const kept = keysBetween(store, partition, receiptsStart, receiptsEnd)
     if (kept.length >= limits.receiptsMax) store.erase(partition, kept[0]!, writes.expect())
-    write(`${receiptsStart}${message.cut}/${message.receipt.bucket}/${message.receipt.needed}`)
+    const { bucket, needed, lost } = message.receipt
+    write(`${receiptsStart}${message.cut}/${bucket}/${needed}/${lost}`)
   } else if (message.kind === 'open-restore') write(`${restoresStart}${message.id}`)
   else store.erase(partition, `${restoresStart}${message.id}` as Key, writes.expect())
   writes.close()
@@ -39,8 +40,8 @@ export function markRestore(partition: number, message: RestoreMessage, context:
 function receiptsOf(store: RecordStore, partition: number, cut: string): CutReceipt[] {
   const start = `${receiptsStart}${cut}/` as Key
   return keysBetween(store, partition, start, `${start}\xff` as Key).map(key => {
-    const [, bucket = '', needed] = key.split('/')
-    return { bucket, needed: Number(needed) }
+    const [, bucket = '', needed, lost] = key.split('/')
+    return { bucket, needed: Number(needed), lost: Number(lost) }
   })
 }
 

@@ -201,7 +201,7 @@ async function restore(
     )
   if (figures.doubtful > 0)
     throw new CommandFailure(
-      `the cluster cannot tell whether the values of ${counted(figures.doubtful, 'key')} were deleted or lost: run it again with --as-new to bring back all keys without a value, with --keep-deleted to leave them out, or with --mirror to undo all changes since the cut. See docs/recovery.md#decide-for-a-restore`
+      `the cluster cannot tell whether the values of ${counted(figures.doubtful, 'key')} were deleted or lost: run it again with --as-new to bring back all keys without a later value, with --keep-deleted to leave them out, or with --mirror to undo all changes since the cut. See docs/recovery.md#decide-for-a-restore`
     )
   return run
 }

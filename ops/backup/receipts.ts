@@ -21,19 +21,23 @@ const askMs = 5_000
 export async function leaveReceipt(core: StoreCore, described: RingKeeperReply, cut: string, bucket: string): Promise<boolean> {
   // Any acknowledged write is on one of that many hosts.
   const needed = described.view.hosts.length - leastW(described) + 1
-  const replies = await askAll(core, described.view, { kind: 'keep-receipt', cut, receipt: { bucket, needed } })
+  const receipt = { bucket, needed, lost: described.view.lost ?? 0 }
+  const replies = await askAll(core, described.view, { kind: 'keep-receipt', cut, receipt })
   return replies.filter(reply => reply?.kind === 'stored').length >= needed
 }
 
 /** The buckets of a cut for which enough hosts still have a receipt; '' stands for all. */
-export async function heldBuckets(core: StoreCore, view: RingView, cut: string): Promise<readonly string[]> {
+export async function heldBuckets(core: StoreCore, described: RingKeeperReply, cut: string): Promise<readonly string[]> {
+  const { view } = described
+  const lostNow = (view.lost ?? 0) + view.hosts.filter(host => host.isReplaced || host.isRemoving).length
   const replies = await askAll(core, view, { kind: 'list-receipts', cut })
   const counts = new Map<string, number>()
   const held = new Set<string>()
-  for (const { bucket, needed } of replies.flatMap(reply => (reply?.kind === 'receipts' ? reply.receipts : []))) {
-    const count = (counts.get(`${bucket} ${needed}`) ?? 0) + 1
-    counts.set(`${bucket} ${needed}`, count)
-    if (count >= needed) held.add(bucket)
+  for (const { bucket, needed, lost } of replies.flatMap(reply => (reply?.kind === 'receipts' ? reply.receipts : []))) {
+    const count = (counts.get(`${bucket} ${needed} ${lost}`) ?? 0) + 1
+    counts.set(`${bucket} ${needed} ${lost}`, count)
+    // Records may have moved to hosts that never had the receipt, and have been lost there.
+    if (count >= needed && lostNow - lost < leastW(described)) held.add(bucket)
   }
   return [...held]
 }

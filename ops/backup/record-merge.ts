@@ -1,13 +1,15 @@
 import type { StoreCore } from '../../api/client/store-core.ts'
-import { counterSeen } from '../../model/causal-context.ts'
+import { counterSeen, covers } from '../../model/causal-context.ts'
+import { hasBallot } from '../../model/consistent/ballot.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { shownContext } from '../../model/consistent/shown-value.ts'
+import { isErased } from '../../model/erasure.ts'
 import { bucketOf } from '../../model/key.ts'
 import { isEntry } from '../../model/mergeable/entry.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
 import { emptySiblings, hasVersion, isDeleted, merge, newest, relation, type Siblings } from '../../model/siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
-import { deleteSeen, fitsType, restoreByValue, restoreIfLater } from './restore-as-new.ts'
+import { deleteSeen, fitsType, replaceSeen, restoreByValue, restoreIfLater } from './restore-as-new.ts'
 import {
   done,
   isHeld,
@@ -35,6 +37,11 @@ export async function mergeRecord(
   const how = relation(siblings, before)
   const wasHeld = isHeld(terms.held, bucketOf(key))
   const isInDoubt = terms.hasHistory === true && !wasHeld && !terms.isForeign && mayHideParts(before, siblings)
+  const seen = type === 'consistent' ? shownContext(heldIn(before).value) : before.context
+  if (isLive && !wasHeld && !terms.isForeign && hidesLaterValue(before, siblings))
+    return terms.asNew && hasValue(before, core.wallMs())
+      ? replaceSeen(core, key, siblings, seen, terms.isDry)
+      : leftOut('obsolete')
   // If the cluster has held the cut, whatever it has now came later, even under dots that do not show it.
   if (how === 'equal' || how === 'before' || (wasHeld && before !== emptySiblings)) {
     if (!terms.isDry) await spread(owners, before)
@@ -47,11 +54,14 @@ export async function mergeRecord(
   const merged = merge(before, siblings)
   // An id that went on minting after a return to a snapshot may have reused counters that the backup's context covers.
   const lastMs = Math.max(terms.endedMs, newest(siblings)?.modifiedMs ?? 0)
-  if (before.versions.some(version => version.modifiedMs > lastMs && !hasVersion(merged, version))) return leftOut('obsolete')
+  const dropped = before.versions.filter(version => !hasVersion(merged, version))
+  if (dropped.some(({ modifiedMs }) => modifiedMs > lastMs)) return leftOut('obsolete')
+  // What replaced these may be hidden itself, and the merge would have neither. In a counter, each id replaces only its own part.
+  if (isInDoubt && type !== 'counter' && dropped.length > 0) return leftOut('obsolete')
   const store = await wayToStore(owners, merged)
   // Floors refuse the backup's tombstone, but the cluster still has what it replaced.
   if (store === undefined && isDeleted(merged) && !isByValue && hasValue(before, core.wallMs())) {
-    if (!terms.isDry) await deleteSeen(core, key, type === 'consistent' ? shownContext(heldIn(before).value) : before.context)
+    if (!terms.isDry) await deleteSeen(core, key, seen)
     return done('merged')
   }
   if (store === undefined) return leftOut('obsolete')
@@ -61,6 +71,25 @@ export async function mergeRecord(
     return hasValue(before, core.wallMs()) ? restoreIfLater(core, key, heldIn(siblings).value, terms.isDry) : leftOut('obsolete')
   if (!terms.isDry) await store()
   return isInDoubt ? leftOut('obsolete') : done(before === emptySiblings ? 'new' : 'merged')
+}
+
+/**
+ * Whether a backup's value counts as replaced, although nothing that the key holds was written after it. After a return to a
+ * snapshot, a touch or an erasure of the snapshot's value covers the forgotten one. A slow clock has the same look.
+ */
+function hidesLaterValue(present: Siblings, { versions }: Siblings): boolean {
+  // The removal of a part need not leave a later version.
+  if (present.versions.some(version => isEntry(version) && !version.tombstone)) return false
+  // An erasure by vote is stamped with its own time, not with that of the value.
+  const stamps = present.versions.flatMap(version => (isErased(version) && hasBallot(version) ? [] : version.modifiedMs))
+  const writtenMs = Math.max(...stamps)
+  return versions.some(
+    version =>
+      !version.tombstone &&
+      version.modifiedMs > writtenMs &&
+      covers(present.context, version.vnode, version.counter) &&
+      !hasVersion(present, version)
+  )
 }
 
 /**

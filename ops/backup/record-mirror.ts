@@ -1,5 +1,6 @@
 import { errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
+import { withoutEra } from '../../model/era.ts'
 import { fault } from '../../model/fault.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { keptBy, merge, type Sibling, type Siblings } from '../../model/siblings.ts'
@@ -28,7 +29,8 @@ export async function mirrorRecord(
   const isVoted = type === 'consistent'
   const read = () => (isVoted ? readRecord(core, key) : owners.read())
   const shown = (record: Siblings): readonly Sibling[] => {
-    const values = keptBy(resolver, { context: record.context, versions: valuesOf(record, core.wallMs()) }).versions
+    // Values that are written again obey today's resolver, whatever the era of their record.
+    const values = keptBy(resolver, { context: withoutEra(record.context), versions: valuesOf(record, core.wallMs()) }).versions
     return isVoted || isMergeable(type) ? values.slice(-1) : values
   }
   const isMirrored = (record: Siblings): boolean => areSame(shown(record), shown(siblings))

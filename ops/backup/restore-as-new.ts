@@ -60,6 +60,19 @@ async function restoreAsNew(core: StoreCore, key: Key, siblings: Siblings): Prom
   return done('minted')
 }
 
+/** Writes what a reader saw of a record in place of the values that `context` covers. */
+export async function replaceSeen(
+  core: StoreCore,
+  key: Key,
+  siblings: Siblings,
+  context: CausalContext,
+  isDry: boolean
+): Promise<RestoredRecord> {
+  if (!isDry)
+    for (const version of valuesOf(siblings, core.wallMs())) await putValue(core, key, version, { mode: 'put', context })
+  return done('minted')
+}
+
 /** In a consistent bucket: writes the value or delete of a backup, unless the key has a later one or changes meanwhile. */
 export async function restoreIfLater(
   core: StoreCore,

@@ -102,11 +102,12 @@ function failureOf(error: unknown): RestoredRecord {
 /** @param buckets those that have properties in the cut */
 export async function historyOf(
   core: StoreCore,
-  { view, table, defaults }: RingKeeperReply,
+  described: RingKeeperReply,
   cut: string,
   buckets: readonly string[]
 ): Promise<CutHistory> {
-  const held = await heldBuckets(core, view, cut)
+  const { table, defaults } = described
+  const held = await heldBuckets(core, described, cut)
   const [removed, inUse]: [string[], string[]] = [[], []]
   for (const bucket of buckets) {
     const entry = entryOf(table, bucket)

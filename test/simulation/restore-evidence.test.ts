@@ -112,6 +112,63 @@ t.test('an id goes on after its store went back, and covers forgotten elements o
   t.same(site.read(['tags/k']), ['["newer"]'])
 })
 
+t.test(
+  'an id goes on after its store went back, and touches or erases old values → the later ones are doubtful, not lost',
+  async t => {
+    const [site, directory] = [new Site(464, 8, 1), backupDirectory(t)]
+    const { cluster, operator } = site
+    await operator.setBucket('latest', { resolver: 'last-write-wins' })
+    await operator.setBucket('single', { type: 'register' })
+    const [touched, erased] = [
+      ['plain/a', 'latest/a', 'single/a'],
+      ['plain/b', 'latest/b']
+    ]
+    for (const name of touched) site.put(name, '1')
+    for (const name of erased) site.put(name, '1', { ttlSeconds: 30 })
+    cluster.clock.advance(12_000)
+    const { disk } = cluster.machine('h1')
+    const earlier = [...disk.partitions()].flatMap(partition =>
+      [...disk.pairs(partition)!].map(([key, record]) => ({ partition, key, record }))
+    )
+    for (const name of [...touched, ...erased]) site.put(name, '2', { mode: 'set' })
+    const cut = { ...(await operator.backUp(directory)), id: 'without-receipt' }
+    disk.write(earlier)
+    disk.flush()
+    for (const name of touched) site.put(name, '', { mode: 'touch', ttlSeconds: 9_000 })
+    const { writes } = site
+    t.ok(
+      cluster.simulation.runUntil(() => site.writes === writes + erased.length, 60_000, 1),
+      'erased, but not purged yet'
+    )
+    t.match(await operator.restore(directory, cut), { doubtful: 5 })
+    t.same(site.read(touched), ['1', '1', '1'])
+    t.match(await operator.restore(directory, cut, { asNew: true }), { minted: 4, failed: 0 })
+    t.same(site.read(['plain/a', 'latest/a', ...erased]), ['2', '2', '2', '2'])
+  }
+)
+
+t.test(
+  'a host that joined after the cut loses the only copies → the receipt does not count, and counters get their parts',
+  async t => {
+    const [site, directory] = [new Site(465), backupDirectory(t)]
+    const { cluster, operator } = site
+    await operator.setBucket('invoices', { type: 'counter', n: 1 })
+    cluster.clock.advance(30_000)
+    for (const name of invoices) site.put(name, '{"increment":40}')
+    const cut = await operator.backUp(directory)
+    cluster.start(cluster.add().name)
+    cluster.clock.advance(90_000)
+    cluster.kill('h4', false)
+    cluster.wipe('h4')
+    cluster.start('h4')
+    cluster.clock.advance(30_000)
+    for (const name of invoices) site.put(name, '{"increment":2}')
+    t.ok(site.read(invoices).includes('2'), 'some were lost')
+    await operator.restore(directory, cut)
+    t.same(site.read(invoices), all('42'))
+  }
+)
+
 t.test('two of three hosts lose writes that the third had missed → none counts as deleted', async t => {
   const [site, directory] = [new Site(458), backupDirectory(t)]
   const { cluster } = site

@@ -129,3 +129,14 @@ t.test('mirror of one bucket, with a host down → other buckets stay, and the h
   t.same(site.read([...keys, 'ab/k']), ['1', '1', '1', '1', '', '', '', '', '2'])
   t.same(await site.buckets(), { ab: { ttl: 9_000 } })
 })
+
+t.test('mirror: a key has siblings from before the last write won again → it gets the one that readers saw', async t => {
+  const [site, directory] = [new Site(480, 8, 1), backupDirectory(t)]
+  for (const resolver of ['last-write-wins', 'siblings'] as const) await site.operator.setBucket('b', { resolver })
+  for (const value of ['1', '2']) site.put('b/k', value)
+  await site.operator.setBucket('b', { resolver: 'last-write-wins' })
+  const cut = await site.operator.backUp(directory)
+  site.put('b/k', '3')
+  t.match(await site.operator.restore(directory, cut, { isMirror }), { replaced: 1, failed: 0 })
+  t.same(site.read(['b/k']), ['2'])
+})
