@@ -99,7 +99,8 @@ export class BackupAdmin {
 
   async history(request: Members): Promise<CutHistory> {
     const [cut, buckets] = [cutOf(request), stringsOf(request, 'buckets').map(bucketNamed)]
-    return historyOf(this.#core, await this.#describe(), cut, buckets)
+    const { began_ms: beganMs } = request
+    return historyOf(this.#core, await this.#describe(), cut, typeof beganMs === 'number' ? beganMs : 0, buckets)
   }
 
   async openRestore(request: Members): Promise<object> {

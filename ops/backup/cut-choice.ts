@@ -32,7 +32,7 @@ export interface CutWanted {
 /**
  * The cut for a restore that names none: the latest one that holds the bucket, or all buckets. If none does, the latest one.
  * @returns with warnings about other cuts that the operator may have meant
- * @throws {WorkFailure} a later manifest is damaged, or a mirror cannot tell which cut is the latest
+ * @throws {WorkFailure} a later manifest is damaged, or the wrong cut would do harm and the right one is in doubt
  */
 export async function chooseCut(
   directory: BackupDirectory,
@@ -58,8 +58,13 @@ export async function chooseCut(
     warnings.push(doubt)
   }
   const foreign = fitting.find(({ cluster_id }) => cluster_id !== cut.cluster_id)
-  if (foreign !== undefined)
-    warnings.push(`the directory also has cuts of another cluster: for its latest, give --cut ${foreign.id}`)
+  if (foreign !== undefined) {
+    const doubt = `the directory also has cuts of another cluster: for its latest, give --cut ${foreign.id}`
+    // A cluster that has lost all its disks comes back as a new, empty one, and its timer goes on making cuts.
+    if (isMirror || cut.parts.every(({ records }) => records === 0))
+      throw new WorkFailure(`${doubt}; for the latest of all, give --cut ${cut.id}`)
+    warnings.push(doubt)
+  }
   const complete = fitting.find(({ cluster_id, isPartial }) => cluster_id === cut.cluster_id && !isPartial)
   if (cut.isPartial && complete !== undefined) warnings.push(`for the latest cut that is not partial, give --cut ${complete.id}`)
   return { cut, warnings }

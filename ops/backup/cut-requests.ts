@@ -161,7 +161,7 @@ export class CutRequests {
 
   /** Empty if the host runs an earlier release. */
   async history(cut: Manifest): Promise<CutHistory> {
-    const request = { cut: nameOf(cut), buckets: Object.keys(cut.buckets) }
+    const request = { cut: nameOf(cut), began_ms: Date.parse(cut.began), buckets: Object.keys(cut.buckets) }
     const reply = await this.#cluster.admin('restore-history', request, requestMs).catch(unlessUnknown)
     return reply === undefined ? { held: [], removed: [], in_use: [] } : shaped(reply, 'held', 'restore-history')
   }

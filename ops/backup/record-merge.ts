@@ -36,7 +36,8 @@ export async function mergeRecord(
   const before = await owners.read()
   const how = relation(siblings, before)
   const wasHeld = isHeld(terms.held, bucketOf(key))
-  const isInDoubt = terms.hasHistory === true && !wasHeld && !terms.isForeign && mayHideParts(before, siblings)
+  const mayHide = !wasHeld && !terms.isForeign && mayHideParts(before, siblings)
+  const isInDoubt = mayHide && terms.hasHistory === true
   const seen = type === 'consistent' ? shownContext(heldIn(before).value) : before.context
   if (isLive && !wasHeld && !terms.isForeign && hidesLaterValue(before, siblings))
     return terms.asNew && hasValue(before, core.wallMs())
@@ -57,7 +58,7 @@ export async function mergeRecord(
   const dropped = before.versions.filter(version => !hasVersion(merged, version))
   if (dropped.some(({ modifiedMs }) => modifiedMs > lastMs)) return leftOut('obsolete')
   // What replaced these may be hidden itself, and the merge would have neither. In a counter, each id replaces only its own part.
-  if (isInDoubt && type !== 'counter' && dropped.length > 0) return leftOut('obsolete')
+  if (mayHide && type !== 'counter' && dropped.length > 0) return leftOut('obsolete')
   const store = await wayToStore(owners, merged)
   // Floors refuse the backup's tombstone, but the cluster still has what it replaced.
   if (store === undefined && isDeleted(merged) && !isByValue && hasValue(before, core.wallMs())) {

@@ -74,7 +74,7 @@ export class RestoreRun {
     failed: 0
   }
   /** What happens to the properties of buckets. */
-  steps: readonly BucketStep[] = []
+  readonly steps: BucketStep[] = []
   /** Hosts that did not learn that the restore is over. */
   unreached: readonly string[] = []
   /** Undefined unless the users of the cut were restored. */
@@ -179,9 +179,9 @@ export class RestoreRun {
     // A cluster that cannot mirror says so before a bucket is changed.
     if (isMirror) await this.#retried(() => this.#requests.restore([], terms))
     const steps = isMirror ? mirrorSteps(cut, begun) : mergeSteps(cut, begun, history, asNew)
-    this.steps = steps.filter(({ bucket }) => only === undefined || bucket === only)
-    for (const step of this.steps) {
+    for (const step of steps.filter(({ bucket }) => only === undefined || bucket === only)) {
       if (!isDry) await this.#retried(() => takeStep(this.#requests, step))
+      this.steps.push(step)
       this.figures[setsProperties(step) ? 'bucketsSet' : 'bucketsKept']++
     }
     const changed = isDry ? [] : this.steps.filter(setsProperties)

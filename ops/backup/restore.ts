@@ -104,6 +104,7 @@ export async function historyOf(
   core: StoreCore,
   described: RingKeeperReply,
   cut: string,
+  beganMs: number,
   buckets: readonly string[]
 ): Promise<CutHistory> {
   const { table, defaults } = described
@@ -111,9 +112,11 @@ export async function historyOf(
   const [removed, inUse]: [string[], string[]] = [[], []]
   for (const bucket of buckets) {
     const entry = entryOf(table, bucket)
-    if (entry?.properties.type === undefined && changedAt(entry, 'type') > 0) removed.push(bucket)
     const isReset = entry === undefined ? isHeld(held, bucket) : entry.removal !== undefined
     if (isReset && (await hasKeys(core, bucket, filledOwnersOf(propertiesOf(table, bucket, defaults))))) inUse.push(bucket)
+    // A snapshot may bring back a drop from before the cut. Only clocks tell, so this must not affect any key.
+    else if (isReset && entry?.changed !== undefined && entry.version < beganMs) continue
+    if (entry?.properties.type === undefined && changedAt(entry, 'type') > 0) removed.push(bucket)
   }
   return { held, removed, in_use: inUse }
 }

@@ -168,6 +168,11 @@ t.test('restore without --cut: cuts of single buckets and of two clusters → th
   t.same([(await chosen('early')).cut.id, (await chosen('late')).cut.id], [whole, late])
   const other = await cut(4, 'd', { cluster_id: '2' })
   t.match(await chosen(), { cut: { id: other }, warnings: [new RegExp(`another cluster.*--cut ${whole}`)] })
+  const both = new RegExp(`--cut ${whole}; for the latest of all`)
+  await t.rejects(chooseCut(directory, { bucket: undefined, isMirror: true, nowMs: Date.now() }), both, 'a mirror does not guess')
+  const [part] = (await directory.manifest(other)).parts
+  await cut(9, '', { cluster_id: '2', parts: [{ ...part!, records: 0 }] })
+  await t.rejects(chosen(), both, 'nor is an empty cut taken')
 })
 
 t.test('a cut from a clock that was ahead → it displaces no other, and the next cut is the latest', async t => {

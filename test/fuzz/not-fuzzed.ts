@@ -50,6 +50,8 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'model/summary.ts': own,
   'runtime/random.ts': own,
   'simulation/expiry-crew.ts': own,
+  'simulation/operator/operator.ts': own,
+  'simulation/operator/site.ts': own,
   'simulation/tally-client.ts': own,
   'simulation/tally-crew.ts': own,
   'storage/directory-lock.ts': own,

@@ -203,3 +203,18 @@ t.test('restore: buckets were dropped, or the cut holds one → no properties re
   await other.operator.restore(directory, single)
   t.same(Object.keys(await other.buckets()), ['hits'])
 })
+
+t.test('a snapshot brings back a drop from before the cut → the bucket gets its type and its keys', async t => {
+  const [site, directory] = [new Site(466, 8, 1), backupDirectory(t)]
+  const { cluster, operator } = site
+  await operator.setBucket('hits', { ttl: 900 })
+  await operator.during(operator.requests.bucketDrop('hits'))
+  cluster.clock.advance(5_000)
+  const snapshot = cluster.backUp('h1')
+  await operator.setBucket('hits', { type: 'counter' })
+  site.put('hits/k', '{"increment":5}')
+  const cut = await operator.backUp(directory)
+  site.restart(name => cluster.restore(name, snapshot))
+  await operator.restore(directory, cut)
+  t.same([await site.buckets(), site.read(['hits/k'])], [{ hits: { type: 'counter' } }, ['5']])
+})
