@@ -9,7 +9,7 @@ import type { CutBegun } from './backup.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { type BucketStep, mergeSteps, mirrorSteps, setsProperties, takeStep } from './bucket-restore.ts'
 import { type CutRequests, isPassing, pauseBetween } from './cut-requests.ts'
-import type { Manifest } from './manifest.ts'
+import { BadManifest, type Manifest } from './manifest.ts'
 import { type PartRecord, recordsOfPart } from './part-records.ts'
 import { formOf, isHeld, type RestoredRecord, type RestoreOutcome, type RestoreTerms } from './restore-outcome.ts'
 import { checkReadable, surplusKeys } from './surplus-keys.ts'
@@ -171,7 +171,7 @@ export class RestoreRun {
       asNew,
       isMirror,
       isForeign,
-      held: history.held,
+      held: isForeign && !isMirror ? [...history.held, ...(await this.#heldOfLater(cut))] : history.held,
       endedMs: Date.parse(cut.ended),
       buckets: [],
       forms: []
@@ -187,6 +187,18 @@ export class RestoreRun {
     const changed = isDry ? [] : this.steps.filter(setsProperties)
     const buckets = changed.flatMap(({ bucket, wanted: { n } }) => (n === undefined ? [] : [[bucket, n] as const]))
     return { ...terms, buckets, forms: changed.map(({ bucket, wanted }) => formOf(bucket, wanted)) }
+  }
+
+  /** The buckets that this cluster has got from later cuts of their own. What they lack of this cut was deleted. */
+  async #heldOfLater(cut: Manifest): Promise<string[]> {
+    const held: string[] = []
+    for (const id of (await this.#directory.cuts()).filter(each => each > cut.id)) {
+      const later = await this.#directory.manifest(id).catch(unlessDamaged)
+      if (later?.cluster_id !== cut.cluster_id || later.bucket === null || later.isPartial) continue
+      const history = await this.#retried(() => this.#requests.history(later))
+      if (isHeld(history.held, later.bucket)) held.push(later.bucket)
+    }
+    return held
   }
 
   async *#recordsOf(cut: Manifest, partition: number): AsyncGenerator<PartRecord> {
@@ -301,4 +313,10 @@ async function* batchesOf(pairs: AsyncIterable<PartRecord>): AsyncGenerator<read
     bytes += size
   }
   if (batch.length > 0) yield batch
+}
+
+/** A damaged cut must not keep an earlier one from being restored. */
+function unlessDamaged(error: unknown): undefined {
+  if (error instanceof BadManifest) return undefined
+  throw error
 }

@@ -218,3 +218,16 @@ t.test('a snapshot brings back a drop from before the cut → the bucket gets it
   await operator.restore(directory, cut)
   t.same([await site.buckets(), site.read(['hits/k'])], [{ hits: { type: 'counter' } }, ['5']])
 })
+
+t.test('a new cluster gets a later cut of one bucket, then a full one → deleted consistent keys stay deleted', async t => {
+  const [source, target, directory] = [new Site(467, 8, 1), new Site(468, 8, 1), backupDirectory(t)]
+  const names = ['voted/before', 'voted/after', 'voted/kept', 'other/k']
+  await source.operator.setBucket('voted', { type: 'consistent' })
+  for (const name of names) source.put(name, '1')
+  const full = await source.operator.backUp(directory)
+  source.purge(['voted/before'])
+  await target.operator.restore(directory, await source.operator.backUp(directory, { bucket: 'voted' }))
+  target.purge(['voted/after'])
+  t.match(await target.operator.restore(directory, full), { doubtful: 0, failed: 0 })
+  t.same(target.read(names), ['', '', '1', '1'])
+})
