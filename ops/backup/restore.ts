@@ -116,7 +116,8 @@ export async function historyOf(
     if (isReset && (await hasKeys(core, bucket, filledOwnersOf(propertiesOf(table, bucket, defaults))))) inUse.push(bucket)
     // A snapshot may bring back a drop from before the cut. Only clocks tell, so this must not affect any key.
     else if (isReset && entry?.changed !== undefined && entry.version < beganMs) continue
-    if (entry?.properties.type === undefined && changedAt(entry, 'type') > 0) removed.push(bucket)
+    const hasLostType = entry?.properties.type === undefined && changedAt(entry, 'type') > 0
+    if (hasLostType || entry?.removal !== undefined) removed.push(bucket)
   }
   return { held, removed, in_use: inUse }
 }

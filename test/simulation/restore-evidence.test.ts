@@ -197,6 +197,8 @@ t.test('restore: buckets were dropped, or the cut holds one → no properties re
   site.put('reused/k', '1')
   await operator.restore(directory, cut)
   t.same(await site.buckets(), {})
+  await operator.restore(directory, { ...cut, id: 'without-receipt' })
+  t.same(await site.buckets(), {}, 'the drops alone show it')
   await operator.restore(directory, cut, { asNew: true })
   t.same([await site.buckets(), site.read(['hits/k'])], [{ hits: { type: 'counter' } }, ['5']])
   const other = new Site(460, 8, 1)
