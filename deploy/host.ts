@@ -115,7 +115,7 @@ async function run(given: HostSettings, log: HostLog, exchange: PortExchange | u
         randomUint32: () => randomInt(2 ** 32),
         wallMs: () => systemClock.wallMs(),
         origin,
-        peers: peersOf(settings),
+        peers: peersOf(settings.data, exchange !== undefined),
         // A vnode that has lost its records must not continue its old epoch.
         storeIsEmpty: !existsSync(table)
       })

@@ -92,10 +92,10 @@ export function mayResumeEpochs({
   return (isLoopback(bind) && busServers.length === 0) || !isAloneIn(data)
 }
 
-/** See `IdentityTerms.peers`. */
-export function peersOf(settings: Configuration['settings']): NonNullable<IdentityTerms['peers']> {
-  if (!isAloneIn(settings.data)) return 'members'
-  return mayResumeEpochs(settings) && settings.join.length === 0 ? 'none' : 'unknown'
+/** See `IdentityTerms.peers`. Only a store inside a program can be sure that no member will connect to it. */
+export function peersOf(directory: string, isInProgram: boolean): NonNullable<IdentityTerms['peers']> {
+  if (!isAloneIn(directory)) return 'members'
+  return isInProgram ? 'none' : 'unknown'
 }
 
 /**
