@@ -234,16 +234,16 @@ export class Decision {
   /** Asks a majority of the owners to promise to ignore lower rounds, and to report what they hold. */
   #announce(state: CoordinatorState, context: CoordinatorContext): void {
     const { dots } = context.resources
+    const { vnode } = dots
     // The rounds of locks follow the clock, so that fences also rise in a cluster that replaces this one.
     const round = (this.#round = Math.max(this.#round + 1, this.#isLock ? Math.floor(context.wallMs()) : 0))
     // Once a value has been sent, the intent is sent alone, so that the replies show whether the owners had seen that value.
-    const intent = withIntent(this.#sent.isAny ? emptySiblings : this.#known, round, {
-      vnode: dots.vnode,
-      counter: dots.next()
-    })
+    const intent = withIntent(this.#sent.isAny ? emptySiblings : this.#known, round, { vnode, counter: dots.next() })
     this.#ask(this.#voteOn(intent), 'read', state, context, (votes, state, context) => {
       if (votes.result !== 'won') return this.#onVoteLost(votes, state, context)
       this.#known = [intent, ...votes.records].reduce(mergeHeld, this.#known)
+      // The id is part of the ballot. Under a new one, the value could rank below versions that the promise was to rule out.
+      if (dots.vnode !== vnode) return this.#announce(state, context)
       this.#onPromised(round, votes.records, state, context)
     })
   }

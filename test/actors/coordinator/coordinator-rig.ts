@@ -62,6 +62,7 @@ export interface RigOptions {
   readonly order?: readonly string[]
   /** States of the hosts that are not up. */
   readonly states?: Readonly<Record<string, HostState>>
+  readonly dots?: CountingDotClock
   readonly hedgeMs?: number
   readonly readRepairChance?: number
   readonly pairBytesMax?: number
@@ -73,7 +74,7 @@ export interface RigOptions {
 }
 
 const partitions = 4
-const self = 'h1'
+export const self = 'h1'
 /** A key in partition 0. */
 export const key: Key = Array.from({ length: 64 }, (_, index) => keyOfText('b', `k${index}`)).find(
   candidate => partitionOf(positionOf(candidate), partitions) === 0
@@ -126,7 +127,7 @@ export class CoordinatorRig {
     }
     const resources = storeResources(
       new MemoryStore({ disk: this.disk, schedule, commitMs: 0.2, flushMs: 1 }),
-      new CountingDotClock({ vnode: vnodeIdOf(uidOfHost(self), 1), counter: 0 }),
+      options.dots ?? new CountingDotClock({ vnode: vnodeIdOf(uidOfHost(self), 1), counter: 0 }),
       {
         defaults: bucketDefaults,
         pairBytesMax: options.pairBytesMax ?? 10_240,

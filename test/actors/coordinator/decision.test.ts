@@ -1,0 +1,27 @@
+import t from 'tap'
+import { type Ballot, compareBallots } from '../../../model/consistent/ballot.ts'
+import { heldIn } from '../../../model/consistent/held.ts'
+import { bucketOf } from '../../../model/key.ts'
+import { decodeSiblings } from '../../../model/siblings-codec.ts'
+import { vnodeIdOf } from '../../../model/version-vector.ts'
+import { CountingDotClock } from '../../../storage/dot-clock.ts'
+import { CoordinatorRig, key, self, uidOfHost } from './coordinator-rig.ts'
+
+t.test('votes: the host gets a lower id between its intent and its value → a new round, so its ballots only rise', async t => {
+  const epochOf = (number: number) => ({ vnode: vnodeIdOf(uidOfHost(self), number), counter: 0 })
+  const dots = new CountingDotClock(epochOf(9), { failures: () => 0, now: () => 0, renew: take => take(epochOf(2)) })
+  const rig = new CoordinatorRig({ dots })
+  rig.setBuckets({ [bucketOf(key)]: { version: 1, writer: self, properties: { type: 'consistent' } } })
+  rig.put()
+  dots.abandon()
+  const ballots: Ballot[] = []
+  for (let step = 0; step < 3; step++) {
+    const asked = rig.vnodeRequests[0]?.message
+    if (asked?.kind === 'vote') ballots.push(heldIn(decodeSiblings(asked.siblings)).ballot)
+    rig.answerAll({ kind: 'voted' })
+  }
+  t.match(ballots, [{ round: 1 }, { round: 2 }, { round: 2 }])
+  t.same(ballots.toSorted(compareBallots), ballots)
+  t.match(rig.replies, [{ kind: 'written' }])
+  t.same(rig.crashes, [])
+})
