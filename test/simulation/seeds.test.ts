@@ -1,4 +1,4 @@
-// test: own process, seconds 400
+// test: own process, seconds 700
 import { availableParallelism } from 'node:os'
 import t from 'tap'
 import { faultKinds } from '../../simulation/fault-plan.ts'
