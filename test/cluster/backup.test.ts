@@ -1,4 +1,4 @@
-// test: own process, own process, seconds 300
+// test: own process, seconds 300
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
