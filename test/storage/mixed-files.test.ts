@@ -30,7 +30,8 @@ async function recordMoments(): Promise<void> {
     for (let count = 0; count < 7; count++) {
       await put(store, 0, keyOf(++written), Buffer.alloc(1_500))
       await put(store, 0, keyOf('last'), Buffer.from(String(written)))
-      while (harness.writer!.figures().queued > 0) await new Promise(resolve => setTimeout(resolve, 1))
+      for (const untilMs = Date.now() + 30_000; harness.writer!.figures().queued > 0; await new Promise(setImmediate))
+        if (Date.now() > untilMs) throw new Error('the table writer has not emptied its queue')
       note()
     }
     if (end === 'close') await store.close()
