@@ -241,7 +241,7 @@ export function resolveLastWriteWins(siblings: Siblings): Siblings {
   return versions.length === siblings.versions.length ? siblings : { context: siblings.context, versions }
 }
 
-/** The newest plain version; undefined if there is none, or if the record says that its bucket keeps siblings by now. */
+/** The newest plain version; undefined if there is none, or if the record says that its bucket now keeps siblings. */
 function winnerOf(siblings: Siblings): Sibling | undefined {
   const { context, versions } = siblings
   if (keepsSiblings(context)) return undefined

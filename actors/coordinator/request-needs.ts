@@ -49,7 +49,7 @@ export function askedOf({ kind, options }: Taken['request'], step: 'read' | 'wri
   return step === 'read' && kind !== 'get' ? { level: options.level, primaries: options.primaries } : options
 }
 
-/** The guarantee of a read that needed so many answers. */
+/** The guarantee of a read with a quorum of `needed`. */
 export function readStrengthOf({ set, properties }: Route, needed: number, isStrict: boolean): Strength {
   return strength(needed, properties.w || quorumOf(set.present), set.present, !isStrict)
 }

@@ -34,7 +34,7 @@ const lostHosts: Chain = {
     await follow(0)
   },
 
-  // Two of the three disks that saw the first backup are gone by now.
+  // Two of the three disks that saw the first backup are already gone.
   async 'Decide for a restore'({ t, site, shop, firstBackup, follow }) {
     await shop.untilPurged(firstBackup, 'orders')
     await shop.untilPurged(firstBackup, 'sessions')

@@ -46,7 +46,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
       const [first, second, third] = cluster.hosts as [TargetHost, TargetHost, TargetHost]
       const ask = async <T>(host: TargetHost, path: string): Promise<T> => (await host.ask(path)).json() as Promise<T>
       const shown = (host: TargetHost) => ask<ClusterView>(host, '/api/v1/cluster')
-      /** At every host: the token is an admin's, and nobody gets in without one. */
+      /** At every host: the token is an admin's, and a request without one is refused. */
       const checkToken = async (): Promise<void> => {
         if (token === '') return
         for (const host of cluster.hosts) {

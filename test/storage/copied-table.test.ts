@@ -20,7 +20,7 @@ t.test('a table changes while it is copied → the copy holds what the table hel
   }
   await table.close()
 
-  /** The copy reads so many pages after one round, and the rest after another. */
+  /** The copy reads the first pages after one round, and the rest after another. */
   const outcomeOf = async (round: number, pages: number, laterRound: number): Promise<string> => {
     const copy = mkdtempSync(join(top, 'copy-'))
     mkdirSync(tableDirectory(copy))

@@ -49,7 +49,7 @@ for (const [name, way] of Object.entries(ways)) {
     ask(rig, replyTo => way(recordOf(vnodeIdOf(9, 1), 1, { expiresMs: 4e12 }), replyTo))
     t.match(roots(), { trees: [{ keys: 1 }] })
     t.same([changes.expiries.size, erasable.listOf(0)!.size], [1, 1])
-    if (name === 'a transfer') t.ok(changes.from > from, 'the list begins anew')
+    if (name === 'a transfer') t.ok(changes.from > from, 'the list starts over')
     else t.match([...changes.after(from)], [{ key, state: 'stored', expires: true }])
   })
 
