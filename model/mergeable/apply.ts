@@ -30,6 +30,7 @@ import {
 import { contentOf, expiryOf, hasValue, shownVersions } from './folded.ts'
 import { isRemoval, misuseOf, type Mutation, type Step } from './mutation.ts'
 import { encodeLog, fieldHashOf, fingerprintOf, type MutationLog, trimmedLog } from './mutation-log.ts'
+import { fitsInto } from './part-types.ts'
 import { type RepeatedShare, repeatsIn, withoutShare } from './repeats.ts'
 
 /** A change to a mergeable value, with what a quorum of replicas knew before. */
@@ -138,7 +139,7 @@ class Change {
       if (refusal !== undefined) return refusal
     }
     // A touch adds nothing that would outlive a concurrent delete.
-    if (!isTouch) this.#markEmpty()
+    if (!isTouch) this.#markType()
     this.#keepId()
     this.#setExpiry()
     return this.#written()
@@ -173,14 +174,15 @@ class Change {
   }
 
   #valueOf(field: string | undefined): unknown {
-    return contentOf(this.#parts.filter(({ entry }) => entry.field === field))
+    return contentOf(this.#parts.filter(({ entry }) => entry.field === field && this.#fits(entry)))
   }
 
   #applyStep(step: Step): Fault | undefined {
     if (step.kind === 'increment') return this.#increment(step.field, step.by)
     if (step.kind === 'add') this.#addElements(step.field, step.elements)
     else if (step.kind === 'remove') this.#removeElements(step.field, textsOf(step.elements))
-    else this.#replace(({ entry }) => isValue(entry) && (step.kind === 'clear' || entry.field === step.field))
+    else
+      this.#replace(({ entry }) => isValue(entry) && this.#fits(entry) && (step.kind === 'clear' || entry.field === step.field))
     if (step.kind === 'set') this.#set(step.field, step.value)
     return undefined
   }
@@ -233,10 +235,18 @@ class Change {
     return this.#mutation.type === 'map' ? 'map' : 'set'
   }
 
-  #markEmpty(): void {
-    if (this.#parts.some(({ entry }) => isValue(entry))) this.#replace(({ entry }) => entry.kind === 'empty')
-    else if (!this.#parts.some(({ entry }) => entry.kind === 'empty'))
-      this.#mint({ kind: 'empty', field: undefined, content: this.#emptyType })
+  /** Parts of another type stay, since it may be this host whose properties are outdated. */
+  #fits(entry: Entry): boolean {
+    return fitsInto(this.#mutation.type, entry)
+  }
+
+  /** Names the type if the other parts do not show it: there are none, or they are of several types. */
+  #markType(): void {
+    const isMixed = this.#parts.some(({ entry }) => !this.#fits(entry))
+    const isEmpty = !this.#parts.some(({ entry }) => isValue(entry))
+    if (isMixed || !isEmpty) this.#replace(({ entry }) => entry.kind === 'empty')
+    if ((isMixed || isEmpty) && !this.#parts.some(({ entry }) => entry.kind === 'empty'))
+      this.#mint({ kind: 'empty', field: undefined, content: this.#mutation.type })
   }
 
   /** Remembers the id, and those that a replaced tombstone held. */

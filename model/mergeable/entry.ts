@@ -16,7 +16,7 @@ import { familyMarks, familyOf } from '../version-family.ts'
  * | `value` | the value of a register | one, or several that were set concurrently |
  * | `flag` | true or false | as `value` |
  * | `ids` | ids of the last mutations of a vnode that changed anything else | one for each vnode |
- * | `empty` | nothing: the set or map has no elements | while there is no other part |
+ * | `empty` | only the type | one, while a set or map has no elements, or while there are parts of another type |
  * | `expiry` | nothing: the expiry times of older parts no longer count | one, after a mutation that needed it |
  * | `log` | the last mutations with ids; a tombstone holds those of a deleted value | one, or several after concurrent mutations |
  *

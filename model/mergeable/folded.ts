@@ -5,6 +5,7 @@ import { live, type Sibling, type Siblings } from '../siblings.ts'
 import { isPlainVersion } from '../version-family.ts'
 import { countedTwice } from './applied-ids.ts'
 import { isEntry, isValue, kindOf, logIfRepeated, type Part, partsOf, totalOf } from './entry.ts'
+import { ofLatestType } from './part-types.ts'
 import { withoutRepeats } from './repeats.ts'
 
 /** The expiry time of a version that never expires. It sorts after all others. */
@@ -83,7 +84,7 @@ export function expiryOf(parts: readonly Sibling[]): number {
  */
 function folded(versions: readonly Sibling[]): unknown {
   const stored = partsOf(versions)
-  const parts = withoutRepeats(stored, logIfRepeated(versions))
+  const parts = ofLatestType(withoutRepeats(stored, logIfRepeated(versions)))
   const fields = new Map<string | undefined, Part[]>()
   for (const part of parts.filter(({ entry }) => isValue(entry))) {
     const others = fields.get(part.entry.field)
@@ -93,8 +94,9 @@ function folded(versions: readonly Sibling[]): unknown {
   const whole = fields.get(undefined)
   if (whole !== undefined) return contentOf(whole)
   if (fields.size === 0) {
-    const isDeleted = versions.some(({ tombstone }) => tombstone) && !parts.some(({ entry }) => entry.kind === 'empty')
-    return isDeleted ? undefined : stored.some(({ entry }) => !isValue(entry) && entry.content === 'map') ? {} : []
+    const empty = parts.find(({ entry }) => entry.kind === 'empty')
+    if (empty === undefined && versions.some(({ tombstone }) => tombstone)) return undefined
+    return (empty === undefined ? stored : [empty]).some(({ entry }) => !isValue(entry) && entry.content === 'map') ? {} : []
   }
   const sorted = ([...fields] as [string, Part[]][]).sort(([a], [b]) => (a < b ? -1 : 1))
   return Object.fromEntries(sorted.map(([field, own]) => [field, contentOf(own)]))

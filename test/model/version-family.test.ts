@@ -2,9 +2,12 @@ import t from 'tap'
 import { emptyContext } from '../../model/causal-context.ts'
 import { balloted, intentType } from '../../model/consistent/ballot.ts'
 import { keepsSiblings, withEra, withoutEra } from '../../model/era.ts'
+import { applied } from '../../model/mergeable/apply.ts'
+import type { MergeableType } from '../../model/mergeable/bucket-type.ts'
 import { storedEntry } from '../../model/mergeable/entry.ts'
 import { hasValue, shownVersions } from '../../model/mergeable/folded.ts'
-import { emptySiblings, keptBy, renewed, type Sibling, write } from '../../model/siblings.ts'
+import { type Mutation, mutationOf } from '../../model/mergeable/mutation.ts'
+import { emptySiblings, keptBy, renewed, type Sibling, type Siblings, write } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
 import { isPlainVersion } from '../../model/version-family.ts'
 import fc from '../properties.ts'
@@ -50,6 +53,32 @@ t.test('families: any record is resolved or touched by last-write-wins → all e
         ({ versions }) => typedIn(versions) === typedIn(before.versions) && versions.length <= typedIn(versions) + 1
       )
     })
+  )
+})
+
+t.test('types: hosts that disagree change one key in turns → the last one reads what it would without the others', async () => {
+  const change = fc.constantFrom<readonly [MergeableType, object]>(
+    ['counter', { increment: 2 }],
+    ['set', { add: ['a'] }],
+    ['set', { add: ['b'] }],
+    ['set', { remove: ['a'] }],
+    ['map', { set: { f: 1 } }],
+    ['register', { set: 'text' }]
+  )
+  const shownAfter = (changes: readonly (readonly [MergeableType, object])[]): string => {
+    let counter = 0
+    const minter = { vnode: 10, next: () => ++counter, hasNoGaps: true, nowMs, modifiedMs: 1, expiresMs: 0 }
+    const changed = changes.reduce((known, [type, body]) => {
+      const mutation = mutationOf(Buffer.from(JSON.stringify(body)), type) as Mutation
+      return applied(known, { mutation, known }, minter) as Siblings
+    }, emptySiblings)
+    return Buffer.from(shownVersions(changed, nowMs)[0]?.value ?? '[]').toString()
+  }
+  fc.assert(
+    fc.property(
+      fc.array(change, { minLength: 1 }),
+      changes => shownAfter(changes) === shownAfter(changes.filter(([type]) => type === changes.at(-1)![0]))
+    )
   )
 })
 
