@@ -9,7 +9,15 @@ import { isEntry } from '../../model/mergeable/entry.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
 import { emptySiblings, hasVersion, isDeleted, merge, newest, relation, type Siblings } from '../../model/siblings.ts'
 import type { KeyOwners } from './key-owners.ts'
-import { deleteSeen, fitsType, replaceSeen, restoreByValue, restoreIfLater } from './restore-as-new.ts'
+import {
+  deleteSeen,
+  fitsType,
+  isHalfWritten,
+  keptValuesOf,
+  replaceSeen,
+  restoreByValue,
+  restoreIfLater
+} from './restore-as-new.ts'
 import {
   done,
   isHeld,
@@ -30,10 +38,12 @@ export async function mergeRecord(
   terms: RestoreTerms
 ): Promise<RestoredRecord> {
   const { type } = owners.properties
-  const byValue = () => restoreByValue(core, key, siblings, terms.isDry)
+  const values = () => keptValuesOf(siblings, owners.properties, core.wallMs())
+  const byValue = () => restoreByValue(core, key, values(), terms.isDry)
   const isLive = hasValue(siblings, core.wallMs())
   const leftOut = (outcome: RestoreOutcome) => (terms.asNew ? byValue() : done(isLive ? outcome : 'known'))
   const before = await owners.read()
+  if (terms.asNew && isHalfWritten(before, values())) return replaceSeen(core, key, values(), before.context, terms.isDry)
   const how = relation(siblings, before)
   const wasHeld = isHeld(terms.held, bucketOf(key))
   const mayHide = !wasHeld && !terms.isForeign && mayHideParts(before, siblings)
@@ -41,7 +51,7 @@ export async function mergeRecord(
   const seen = type === 'consistent' ? shownContext(heldIn(before).value) : before.context
   if (isLive && !wasHeld && !terms.isForeign && hidesLaterValue(before, siblings))
     return terms.asNew && hasValue(before, core.wallMs())
-      ? replaceSeen(core, key, siblings, seen, terms.isDry)
+      ? replaceSeen(core, key, values(), seen, terms.isDry)
       : leftOut('obsolete')
   // If the cluster has held the cut, whatever it has now came later, even under dots that do not show it.
   if (how === 'equal' || how === 'before' || (wasHeld && before !== emptySiblings)) {

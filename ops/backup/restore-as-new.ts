@@ -1,14 +1,17 @@
+import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { CausalContext } from '../../model/causal-context.ts'
 import { hasBallot } from '../../model/consistent/ballot.ts'
 import { shownRecord } from '../../model/consistent/shown-value.ts'
-import { bucketOf, type Key } from '../../model/key.ts'
+import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { type BucketType, isMergeable } from '../../model/mergeable/bucket-type.ts'
-import { type Entry, isEntry, isValue, partsOf } from '../../model/mergeable/entry.ts'
+import { isEntry, partsOf } from '../../model/mergeable/entry.ts'
 import { hasValue, shownVersions } from '../../model/mergeable/folded.ts'
-import { newest, newestFirst, type Sibling, type Siblings } from '../../model/siblings.ts'
+import { fitsInto } from '../../model/mergeable/part-types.ts'
+import { live, newest, newestFirst, type Sibling, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
 import { plainVersions } from '../../model/value-coding.ts'
+import { isSameDot } from '../../model/version-vector.ts'
 import { done, type RestoredRecord } from './restore-outcome.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
@@ -20,57 +23,66 @@ const flushed = { durability: 'flushed' } as const
 export function fitsType({ versions }: Siblings, type: BucketType = 'plain'): boolean {
   if (versions.some(hasBallot)) return type === 'consistent'
   if (!isMergeable(type)) return !versions.some(isEntry)
-  const fits = ({ kind, field, content }: Entry): boolean => {
-    if (kind === 'empty') return content === type
-    if (!isValue({ kind, field, content })) return true
-    if (type === 'map' || field !== undefined) return type === 'map' && field !== undefined
-    if (kind === 'value') return type === 'register' || (type === 'counter' && Number.isSafeInteger(content))
-    return kind === 'flag' ? type === 'flag' || type === 'register' : type === (kind === 'total' ? 'counter' : 'set')
-  }
-  return versions.every(version => version.tombstone || isEntry(version)) && partsOf(versions).every(({ entry }) => fits(entry))
+  return (
+    versions.every(version => version.tombstone || isEntry(version)) &&
+    partsOf(versions).every(({ entry }) => fitsInto(type, entry))
+  )
 }
 
-/** Restores what a reader saw of a record that cannot be merged here, unless the key has a value. */
-export async function restoreByValue(core: StoreCore, key: Key, siblings: Siblings, isDry: boolean): Promise<RestoredRecord> {
-  const nowMs = core.wallMs()
-  if (shownVersions(siblings, nowMs).length === 0) return done('known')
-  if (!isDry) return restoreAsNew(core, key, siblings)
-  return done(hasValue(await readRecord(core, key), nowMs) ? 'known' : 'minted')
+/** The values that a bucket with these properties would keep of a record, the oldest first. */
+export function keptValuesOf(
+  siblings: Siblings,
+  { type = 'plain', resolver }: BucketProperties,
+  nowMs: number
+): readonly Sibling[] {
+  return valuesOf(siblings, nowMs).slice(type === 'plain' && resolver === 'siblings' ? 0 : -1)
+}
+
+/** Writes values as new ones, with dots of this cluster, unless the key has a value. A concurrent write is never replaced. */
+export async function restoreByValue(
+  core: StoreCore,
+  key: Key,
+  values: readonly Sibling[],
+  isDry: boolean
+): Promise<RestoredRecord> {
+  if (values.length === 0) return done('known')
+  if (isDry || values.length > 1) {
+    const present = await readRecord(core, key)
+    return hasValue(present, core.wallMs()) ? done('known') : replaceSeen(core, key, values, present.context, isDry)
+  }
+  try {
+    await putValue(core, key, values[0]!, { mode: 'create' })
+    return done('minted')
+  } catch (error) {
+    if (error instanceof StoreError && error.code === 'key_exists') return done('known')
+    throw error
+  }
 }
 
 /**
- * Writes what a reader saw of a record as new values, with dots of this cluster, if the key has no value now. The oldest value is
- * created only if the key is still empty, so concurrent writes are safe. The others are written blindly and become its siblings;
- * in a bucket without siblings, the newest stays.
+ * Writes values in place of those that `context` covers. Several take one write each. So a tombstone goes first, which only the
+ * last write replaces: see `isHalfWritten`.
  */
-async function restoreAsNew(core: StoreCore, key: Key, siblings: Siblings): Promise<RestoredRecord> {
-  const versions = valuesOf(siblings, core.wallMs())
-  for (const [index, version] of versions.entries()) {
-    try {
-      await putValue(core, key, version, index === 0 ? { mode: 'create' } : { mode: 'put' })
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error
-      if (index === 0 && error.code === 'key_exists') return done('known')
-      const written =
-        index === 0 ? '' : `${index} of ${versions.length} concurrent values of bucket ${bucketOf(key)} are written: `
-      // After the first value is written, another attempt would find a value and do nothing.
-      return { outcome: 'failed', why: `${written}${error.message}`, mayRetry: index === 0 && error.outcome === 'refused' }
-    }
-  }
-  return done('minted')
-}
-
-/** Writes what a reader saw of a record in place of the values that `context` covers. */
 export async function replaceSeen(
   core: StoreCore,
   key: Key,
-  siblings: Siblings,
+  values: readonly Sibling[],
   context: CausalContext,
   isDry: boolean
 ): Promise<RestoredRecord> {
-  if (!isDry)
-    for (const version of valuesOf(siblings, core.wallMs())) await putValue(core, key, version, { mode: 'put', context })
+  if (isDry) return done('minted')
+  const last = values.length > 1 ? await deleteSeen(core, key, context) : context
+  for (const value of values) await putValue(core, key, value, { mode: 'put', context: value === values.at(-1) ? last : context })
   return done('minted')
+}
+
+/** Whether `replaceSeen` was interrupted: a tombstone is left beside copies of some of the values, and nothing else. */
+export function isHalfWritten(present: Siblings, values: readonly Sibling[]): boolean {
+  if (values.length < 2 || !present.versions.some(({ tombstone }) => tombstone)) return false
+  const isCopy = (version: Sibling): boolean =>
+    values.some(each => !isSameDot(each, version) && Buffer.compare(each.value, version.value) === 0)
+  const copies = plainVersions(live(present))
+  return copies.length > 0 && copies.every(isCopy)
 }
 
 /** In a consistent bucket: writes the value or delete of a backup, unless the key has a later one or changes meanwhile. */
@@ -113,6 +125,7 @@ export async function putValue(core: StoreCore, key: Key, version: Sibling, { mo
   await core.put({ key, value, contentType, context, mode, ifMatch: '', ttlSeconds }, flushed, requestMs)
 }
 
-export async function deleteSeen(core: StoreCore, key: Key, context: CausalContext | undefined): Promise<void> {
-  await core.delete({ key, context, ifMatch: '' }, flushed, requestMs)
+/** @returns a context that covers the tombstone */
+export async function deleteSeen(core: StoreCore, key: Key, context: CausalContext | undefined): Promise<CausalContext> {
+  return (await core.delete({ key, context, ifMatch: '' }, flushed, requestMs)).context
 }

@@ -35,7 +35,7 @@ export class BackupOperator {
   before: (name: string) => void = () => {}
   readonly #cluster: SimulatedCluster
   readonly #clock: Clock
-  readonly #core: StoreCore
+  readonly core: StoreCore
   readonly #host: string
 
   constructor(cluster: SimulatedCluster, host = 'h1') {
@@ -43,8 +43,8 @@ export class BackupOperator {
     this.#host = host
     this.#clock = cluster.clock.host('operator')
     const bus = cluster.network.bus(threadAddressOf('operator', 'api'))
-    this.#core = new StoreCore({ bus, clock: this.#clock, random: () => 0.5 })
-    const admin = new Admin({ core: this.#core, host })
+    this.core = new StoreCore({ bus, clock: this.#clock, random: () => 0.5 })
+    const admin = new Admin({ core: this.core, host })
     this.requests = new CutRequests({
       admin: async (name, request) => {
         this.before(name)
@@ -104,7 +104,7 @@ export class BackupOperator {
 
   async #learnRing(): Promise<void> {
     const keeper = refTo(addressOf(threadAddressOf(this.#host, 'system'), 'ring-keeper'))
-    const { view } = await this.#core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, 2_000)
-    this.#core.setView(view)
+    const { view } = await this.core.ask<RingKeeperReply>(keeper, { kind: 'describe-cluster' }, 2_000)
+    this.core.setView(view)
   }
 }

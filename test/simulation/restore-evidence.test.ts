@@ -1,10 +1,12 @@
 import t, { type Test } from 'tap'
 import { decodeFloor, encodeFloor, floorsEnd, floorsStart } from '../../actors/ring/floor-codec.ts'
+import { errorOf } from '../../api/client/errors.ts'
+import { fault } from '../../model/fault.ts'
 import type { MachineSnapshot } from '../../simulation/simulated-cluster.ts'
 import { backupDirectory, BackupOperator } from './backup-rig.ts'
 import { areAllEqual, datacenters } from './datacenters-cluster.ts'
 import { areEqual, crashesOf } from './exchange-cluster.ts'
-import { namesIn, Site } from './restore-site.ts'
+import { keyNamed, namesIn, Site } from './restore-site.ts'
 
 const [invoices, tokens] = [namesIn('invoices'), namesIn('tokens', 48)]
 const all = (value: string): string[] => invoices.map(() => value)
@@ -233,3 +235,26 @@ t.test('a new cluster gets a later cut of one bucket, then a full one → delete
   t.match(await target.operator.restore(directory, full), { doubtful: 0, failed: 0 })
   t.same(target.read(names), ['', '', '1', '1'])
 })
+
+t.test(
+  'restore as new is interrupted between the siblings of a key → the next run completes it, but no resolved key',
+  async t => {
+    const [site, directory, name] = [new Site(471), backupDirectory(t), invoices[0]!]
+    const { operator, client } = site
+    const key = keyNamed(name)
+    for (const value of ['1', '2', '3']) client.put('h1', key, value, undefined, { level: 'all' })
+    const cut = await operator.backUp(directory)
+    site.purge([name])
+    const put = operator.core.put.bind(operator.core)
+    let left = 1
+    operator.core.put = (...all) => (left-- > 0 ? put(...all) : Promise.reject(errorOf(fault('bad_request', 'interrupted'))))
+    t.match(await operator.restore(directory, cut, { asNew: true }), { failed: 1 })
+    t.same(client.values('h1', key), ['1'])
+    left = 3
+    t.match(await operator.restore(directory, cut, { asNew: true }), { minted: 1, failed: 0 })
+    t.same(client.values('h1', key), ['1', '2', '3'])
+    t.match(await operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 })
+    site.put(name, '1', { mode: 'set' })
+    t.match(await operator.restore(directory, cut, { asNew: true }), { minted: 0, failed: 0 })
+  }
+)

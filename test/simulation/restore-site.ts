@@ -77,6 +77,6 @@ export function namesIn(bucket: string, count = 24): string[] {
   return Array.from({ length: count }, (_, at) => `${bucket}/k${at}`)
 }
 
-function keyNamed(name: string) {
+export function keyNamed(name: string) {
   return keyOfText(...(name.split('/') as [string, string]))
 }
