@@ -1,6 +1,6 @@
 /// <reference types="node" preserve="true" />
 import type { Store } from './api/client/store.ts'
-import type { OpenOptions } from './deploy/embedded-store.ts'
+import type { OpenOptions } from './deploy/embedded/open-options.ts'
 import type { Host, HostOptions } from './deploy/host.ts'
 
 /*
@@ -21,18 +21,18 @@ export async function startHost(options?: HostOptions): Promise<Host> {
 /**
  * Opens a store inside this program, in threads of its own: it needs no other process and opens no port. Its directory can later
  * become the first host of a cluster.
- * @throws {BadRequest} an option is unknown, or not a text
- * @throws {ConfigurationError} the name or the path is not valid
+ * @throws {BadRequest} an option is unknown, or one of the client's is not valid
+ * @throws {ConfigurationError} a setting of the host is not valid
  * @throws {HostStartError} the directory is in use, belongs to a cluster of several hosts, etc.: see its `code`
  */
 export async function openStore(options: OpenOptions): Promise<Store> {
-  const embedded = await import('./deploy/embedded-store.ts')
+  const embedded = await import('./deploy/embedded/open-store.ts')
   return embedded.openStore(options)
 }
 
-export type { OpenOptions } from './deploy/embedded-store.ts'
+export type { OpenOptions } from './deploy/embedded/open-options.ts'
 export type { Host, HostOptions } from './deploy/host.ts'
-export type { HostLogger } from './deploy/configuration/log-output.ts'
+export type { HostLogger } from './deploy/configuration/host-logger.ts'
 export { HostStartError, type HostStartCode } from './deploy/host-start-error.ts'
 export { ConfigurationError, type ConfigurationProblem } from './deploy/configuration/configuration-error.ts'
 export * from './api/client/index.ts'

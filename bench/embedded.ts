@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { open } from 'lmdb'
-import { openStore } from '../deploy/embedded-store.ts'
+import { openStore } from '../deploy/embedded/open-store.ts'
 import { ask, cpuNs, type Row } from './question.ts'
 
 interface Subject {

@@ -1,12 +1,13 @@
-import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+import { type MessagePort, workerData } from 'node:worker_threads'
 import { threadAddressOf } from '../bus/bus.ts'
+import type { LogLevel } from '../model/log/log-level.ts'
 import { type Act, AuditTrail } from '../ops/audit/audit-trail.ts'
 import { errorOf } from '../runtime/crash.ts'
+import { type LogFields, silentLog } from '../runtime/log.ts'
 import { PortExchange } from '../runtime/port-bus.ts'
 import { systemClock } from '../runtime/system-clock.ts'
 import { identityIn } from '../storage/host-identity.ts'
-import { readConfiguration } from './configuration/configuration.ts'
-import { ConfigurationError, type ConfigurationProblem } from './configuration/configuration-error.ts'
+import type { HostSettings } from './configuration/configuration-schema.ts'
 import { runHost } from './host.ts'
 import { type HostStartCode, HostStartError, under } from './host-start-error.ts'
 import type { RunningHost } from './running-host.ts'
@@ -17,7 +18,13 @@ import type { RunningHost } from './running-host.ts'
  */
 
 export interface EmbeddedBirth {
-  readonly given: { readonly data: string; readonly name: string | undefined }
+  readonly settings: HostSettings
+  /** See `OpenSettings.isNamed`. */
+  readonly isNamed: boolean
+  /** Whether the program has a logger. */
+  readonly sendsLog: boolean
+  /** The port to the program. `parentPort` is not used, since Node sends messages of its own there under `--watch`. */
+  readonly program: MessagePort
   /** Shared memory, set to 1 when the host has ended. */
   readonly ended: Int32Array
 }
@@ -29,36 +36,39 @@ export type EmbeddedOrder =
   /** Stop the host, and end this thread. */
   | { readonly kind: 'stop' }
 
-/** The only message to the program. Errors would lose their class and members on the way. */
-export type Opened =
-  | { readonly kind: 'open'; readonly host: string; readonly opening: string; readonly busPort: MessagePort }
-  | { readonly kind: 'refused'; readonly code: HostStartCode; readonly message: string }
-  | { readonly kind: 'invalid'; readonly problems: readonly ConfigurationProblem[] }
+export interface Opened {
+  readonly kind: 'open'
+  readonly host: string
+  readonly opening: string
+  readonly busPort: MessagePort
+}
 
-const { given, ended } = workerData as EmbeddedBirth
-const program = parentPort!
-/** The log stays in the host's memory, where the admin request `log` finds it. */
-const noOutput = { debug() {}, info() {}, warn() {}, error() {} }
+/** To the program. */
+export type EmbeddedNews =
+  | Opened
+  /** The members of a `HostStartError`, which would lose its class on the way. */
+  | { readonly kind: 'refused'; readonly code: HostStartCode; readonly message: string }
+  | { readonly kind: 'log'; readonly level: LogLevel; readonly fields: LogFields; readonly text: string }
+
+const { settings, isNamed, sendsLog, program, ended } = workerData as EmbeddedBirth
+const tell = (news: EmbeddedNews, ...ports: MessagePort[]): void => program.postMessage(news, ports)
+const logAt = (level: LogLevel) => (fields: LogFields, text: string) => tell({ kind: 'log', level, fields, text })
+const output = sendsLog ? { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') } : silentLog
 const audit = new AuditTrail(systemClock, note => host?.note(note))
 let host: RunningHost | undefined
 let failure: Error | undefined
 
 async function start(): Promise<void> {
   try {
-    // One data thread serves about as many requests as the program's one thread can send.
-    const from = { hostname: 'carillon', workingDirectory: process.cwd(), given: { ...given, threads: 1 } }
-    const { settings } = readConfiguration(from)
     const { name, cluster } = (await under('data_refused', () => identityIn(settings.data))) ?? settings
     const exchange = new PortExchange()
-    host = await runHost({ ...settings, name: given.name ?? name, cluster }, noOutput, 'name', exchange)
+    host = await runHost({ ...settings, name: isNamed ? settings.name : name, cluster }, output, 'name', exchange)
     void host.ended.then(stop)
     const busPort = exchange.attach(threadAddressOf(host.name, 'api'))
-    program.postMessage({ kind: 'open', host: host.name, opening: exchange.id, busPort } satisfies Opened, [busPort])
+    tell({ kind: 'open', host: host.name, opening: exchange.id, busPort }, busPort)
   } catch (error) {
-    if (error instanceof ConfigurationError) program.postMessage({ kind: 'invalid', problems: error.problems } satisfies Opened)
-    else if (error instanceof HostStartError)
-      program.postMessage({ kind: 'refused', code: error.code, message: error.message } satisfies Opened)
-    else throw error
+    if (!(error instanceof HostStartError)) throw error
+    tell({ kind: 'refused', code: error.code, message: error.message })
   }
 }
 

@@ -125,14 +125,25 @@ export function clientSettings(options: ConnectOptions): ClientSettings {
     tls: tlsOf(options.tls, servers),
     cluster,
     name,
-    timeoutMs: whole('timeoutMs', options.timeoutMs, 1, limits.requestTimeoutMsMax),
+    ...requestLimitsOf(options),
     connectTimeoutMs: whole('connectTimeoutMs', options.connectTimeoutMs, 1, 600_000),
-    requestsMax: whole('requestsMax', options.requestsMax, 1, 1_000_000),
     pairBytesMax: whole('pairBytesMax', options.pairBytesMax, 1, limits.pairBytesCeiling),
-    inFlightMax: whole('inFlightMax', options.inFlightMax, 1, 1_000_000),
     readsFrom: asked('readsFrom', options.readsFrom),
     acksFrom: asked('acksFrom', options.acksFrom),
     traces: flag('traces', options.traces) ?? clientDefaults.traces
+  }
+}
+
+/** The options of `connect` that a store inside the program takes, too. */
+export const requestLimitNames = ['timeoutMs', 'requestsMax', 'inFlightMax'] as const
+export type RequestLimits = Pick<ConnectOptions, (typeof requestLimitNames)[number]>
+
+/** @throws {BadRequest} */
+export function requestLimitsOf(options: RequestLimits): Pick<ClientSettings, keyof RequestLimits> {
+  return {
+    timeoutMs: whole('timeoutMs', options.timeoutMs, 1, limits.requestTimeoutMsMax),
+    requestsMax: whole('requestsMax', options.requestsMax, 1, 1_000_000),
+    inFlightMax: whole('inFlightMax', options.inFlightMax, 1, 1_000_000)
   }
 }
 

@@ -1,5 +1,5 @@
 import type { ChangesPulled, PullChanges } from '../../actors/feed/feed-protocol.ts'
-import { clientDefaults } from '../../api/client/client-options.ts'
+import { type RequestLimits, requestLimitNames, requestLimitsOf } from '../../api/client/client-options.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import type { Lock, LockOptions } from '../../api/client/lock.ts'
 import { bad, checkNames, wholeNumber } from '../../api/client/operation-options.ts'
@@ -17,7 +17,7 @@ import { TestClock } from './test-clock.ts'
  * What applications import from 'carillon/testing'.
  */
 
-export interface TestStoreOptions {
+export interface TestStoreOptions extends RequestLimits {
   /** Limit on the bytes of key and value together; set it if your cluster has a different limit. Default 10,240. */
   readonly pairBytesMax?: number | undefined
 }
@@ -64,11 +64,12 @@ export class TestStore extends Store {
  * @throws {BadRequest} an option is not valid
  */
 export async function testStore(options: TestStoreOptions = {}): Promise<TestStore> {
-  checkNames(options, ['pairBytesMax'])
+  checkNames(options, ['pairBytesMax', ...requestLimitNames])
+  const requestLimits = requestLimitsOf(options)
   const pairBytesMax = wholeNumber('pairBytesMax', options.pairBytesMax ?? limits.pairBytesDefault, 1, limits.pairBytesCeiling)
   const time: TestClock = new TestClock(() => core.isAwaited)
   const clock = time.host
-  const core = new TestCore(startTestHost(host, clock, pairBytesMax), time)
+  const core = new TestCore(startTestHost(host, clock, pairBytesMax), time, requestLimits.requestsMax)
   const local = localPorts({ core, clock, host })
   await core.awaited(core.ready())
   const ports: StorePorts = {
@@ -78,7 +79,7 @@ export async function testStore(options: TestStoreOptions = {}): Promise<TestSto
     admin: (name, request, timeoutMs) => core.administered(local.admin(name, request, timeoutMs)),
     close: () => local.close().finally(() => time.close())
   }
-  return new TestStore(ports, { ...clientDefaults, pairBytesMax }, core)
+  return new TestStore(ports, { ...requestLimits, pairBytesMax }, core)
 }
 
 /** A core that knows whether the program waits for the store. */
@@ -91,8 +92,8 @@ class TestCore extends StoreCore {
   #requestsSeen = 0
   #feedAliveUntilMs = 0
 
-  constructor(bus: Bus, time: TestClock) {
-    super({ bus, clock: time.host, random: Math.random, preferredHost: host })
+  constructor(bus: Bus, time: TestClock, requestsMax: number) {
+    super({ bus, clock: time.host, random: Math.random, preferredHost: host, requestsMax })
     this.#time = time
   }
 

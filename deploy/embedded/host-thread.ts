@@ -1,0 +1,88 @@
+import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
+import { guardExit, guardProcessExit } from '../../runtime/exit-guard.ts'
+import type { EmbeddedBirth, EmbeddedNews, EmbeddedOrder, Opened } from '../embedded-thread.ts'
+import { HostStartError } from '../host-start-error.ts'
+import { moduleOf } from '../threads/thread-settings.ts'
+import type { OpenSettings } from './open-options.ts'
+
+/** How long the exit of the process waits for a store that is still open. */
+const exitMsMax = 10_000
+
+/** The hosts that run in this process. `exit` is one event for all of them. */
+const running = new Set<HostThread>()
+
+/** The exit terminates all threads, and would hang if the table writer were in a transaction. So the hosts stop first. */
+function stopAtExit(): void {
+  for (const thread of running) void thread.stop()
+  for (const thread of running) Atomics.wait(thread.ended, 0, 0, exitMsMax)
+}
+
+/** The main thread of an embedded host, as the program sees it. */
+export class HostThread {
+  readonly ended = new Int32Array(new SharedArrayBuffer(4))
+  /** Resolves when the host has started. Otherwise it rejects once the thread has exited, usually with a `HostStartError`. */
+  readonly opened: Promise<Opened>
+  /** Resolves when the thread has exited: with the error that ended it, if any. */
+  readonly exited: Promise<Error | undefined>
+  readonly #worker: Worker
+  readonly #port: MessagePort
+  readonly #log: OpenSettings['log']
+  #open: (opened: Opened) => void = () => {}
+  #failure: Error | undefined
+
+  constructor({ host, isNamed, log }: OpenSettings) {
+    const { port1, port2: program } = new MessageChannel()
+    const workerData: EmbeddedBirth = { settings: host, isNamed, sendsLog: log !== undefined, program, ended: this.ended }
+    guardProcessExit()
+    // The program's flags are not meant for this thread: some load modules, and `--input-type` makes it fail.
+    this.#worker = new Worker(moduleOf('embedded-thread'), {
+      name: 'carillon',
+      workerData,
+      transferList: [program],
+      execArgv: []
+    })
+    this.#worker.on('error', (error: Error) => (this.#failure ??= error))
+    this.#port = port1.on('message', (news: EmbeddedNews) => this.#receive(news))
+    this.#log = log
+    if (running.add(this).size === 1) process.on('exit', stopAtExit)
+    this.exited = new Promise(resolve => this.#worker.once('exit', () => resolve(this.#finish())))
+    this.opened = new Promise((resolve, reject) => {
+      this.#open = resolve
+      void this.exited.then(error =>
+        reject(error ?? new HostStartError('failed', `the store in ${host.data} ended while it opened`))
+      )
+    })
+  }
+
+  tell(order: EmbeddedOrder): void {
+    this.#port.postMessage(order)
+  }
+
+  /** Idempotent. */
+  stop(): Promise<Error | undefined> {
+    guardExit(this.#worker)
+    this.tell({ kind: 'stop' })
+    return this.exited
+  }
+
+  #receive(news: EmbeddedNews): void {
+    switch (news.kind) {
+      case 'open':
+        return this.#open(news)
+      case 'log':
+        return this.#log?.[news.level](news.fields, news.text)
+      case 'refused':
+        this.#failure ??= new HostStartError(news.code, news.message)
+        void this.stop()
+    }
+  }
+
+  #finish(): Error | undefined {
+    // The exit may overtake the last lines of the log.
+    for (let left; (left = receiveMessageOnPort(this.#port)) !== undefined; ) this.#receive(left.message as EmbeddedNews)
+    this.#port.close()
+    running.delete(this)
+    if (running.size === 0) process.off('exit', stopAtExit)
+    return this.#failure
+  }
+}

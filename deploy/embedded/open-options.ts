@@ -1,0 +1,64 @@
+import { type RequestLimits, requestLimitNames, requestLimitsOf } from '../../api/client/client-options.ts'
+import { bad, checkNames } from '../../api/client/operation-options.ts'
+import type { Log } from '../../runtime/log.ts'
+import { readConfiguration } from '../configuration/configuration.ts'
+import type { HostSettings, SettingName } from '../configuration/configuration-schema.ts'
+import { type HostLogger, logInto } from '../configuration/host-logger.ts'
+
+/** The settings of a host that apply without a network. Their types, defaults and checks are those of the host's schema. */
+const hostSettingNames = [
+  'pairBytesMax',
+  'durability',
+  'hotCacheBytes',
+  'storageCompression',
+  'storageHighWater',
+  'storageKeys',
+  'storageKeysFile',
+  'storageKeysCommand',
+  'logLevel',
+  'logParts'
+] as const satisfies readonly SettingName[]
+
+type GivenHostSettings = { readonly [P in (typeof hostSettingNames)[number]]?: HostSettings[P] | undefined }
+
+/** See docs/embedding.md. */
+export interface OpenOptions extends GivenHostSettings, RequestLimits {
+  /** Directory of the data, created if missing. A relative path starts at the working directory. */
+  readonly data: string
+  /** Name of the host that the directory may become. Default: the name that it has, or `carillon` if it is new. */
+  readonly name?: string | undefined
+  /** Receives the store's log, from `logLevel` up. Default: the log stays in memory, where the admin request `log` finds it. */
+  readonly log?: HostLogger | undefined
+}
+
+/** The same options, checked and with all defaults. */
+export interface OpenSettings {
+  /** Its `data` is an absolute path. */
+  readonly host: HostSettings
+  /** Whether the program chose the host's name. Otherwise a directory keeps the one that it has. */
+  readonly isNamed: boolean
+  readonly client: ReturnType<typeof requestLimitsOf> & Pick<HostSettings, 'pairBytesMax'>
+  readonly log: Log | undefined
+}
+
+/**
+ * @throws {BadRequest} an option is unknown, or one of the client's is not valid
+ * @throws {ConfigurationError} a setting of the host is not valid
+ */
+export function openSettings(options: OpenOptions): OpenSettings {
+  checkNames(options, ['data', 'name', 'log', ...requestLimitNames, ...hostSettingNames])
+  const { data, name, log } = options
+  if (typeof data !== 'string') throw bad('data', data, 'the path of a directory')
+  if (name !== undefined && typeof name !== 'string') throw bad('name', name, 'a text')
+  const limits = requestLimitsOf(options)
+  const chosen = Object.fromEntries(hostSettingNames.map(setting => [setting, options[setting]]))
+  // One data thread serves about as many requests as the program's one thread can send.
+  const given = { ...chosen, data, name, threads: 1 }
+  const { settings: host } = readConfiguration({ hostname: 'carillon', workingDirectory: process.cwd(), given })
+  return {
+    host,
+    isNamed: name !== undefined,
+    client: { ...limits, pairBytesMax: host.pairBytesMax },
+    log: log === undefined ? undefined : logInto(log, host)
+  }
+}

@@ -1,0 +1,64 @@
+import { clientDefaults } from '../../api/client/client-options.ts'
+import { errorOf, Unavailable } from '../../api/client/errors.ts'
+import { Store } from '../../api/client/store.ts'
+import { StoreCore } from '../../api/client/store-core.ts'
+import { threadAddressOf } from '../../bus/bus.ts'
+import { fault } from '../../model/fault.ts'
+import { probeKeyOf } from '../../model/probe-key.ts'
+import { localPorts } from '../../ops/local-store.ts'
+import { pause } from '../../runtime/clock.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
+import type { Opened } from '../embedded-thread.ts'
+import { EmbeddedBus } from '../threads/embedded-bus.ts'
+import { HostThread } from './host-thread.ts'
+import { type OpenOptions, type OpenSettings, openSettings } from './open-options.ts'
+
+/** How often, and at what interval, a store that opens checks that its data thread serves. After that, requests say what is wrong. */
+const probesMax = 500
+const probePauseMs = 10
+
+/** See `openStore` in index.ts. */
+export async function openStore(options: OpenOptions): Promise<Store> {
+  const settings = openSettings(options)
+  const thread = new HostThread(settings)
+  return await storeOn(thread, await thread.opened, settings)
+}
+
+/** The program's thread takes the place of the host's api thread. */
+async function storeOn(thread: HostThread, { host, opening, busPort }: Opened, settings: OpenSettings): Promise<Store> {
+  const clock = systemClock
+  const bus = new EmbeddedBus(threadAddressOf(host, 'api'), busPort)
+  const core = new StoreCore({ bus, clock, random: Math.random, requestsMax: settings.client.requestsMax })
+  const ports = localPorts({ core, clock, host, note: act => thread.tell({ kind: 'note', act }) })
+  const failed = (error: Error | undefined) =>
+    errorOf(
+      fault('unavailable', `the store in ${settings.host.data} has failed: ${error?.message ?? 'it has ended'}; open it again`)
+    )
+  const ended = thread.exited.then(async error => {
+    // Requests only say that the store is closed, so the cause would otherwise be lost.
+    if (!core.isClosed) process.emitWarning(failed(error).message)
+    await ports.close()
+    return error
+  })
+  await Promise.race([serving(core), ended])
+  if (core.isClosed) throw failed(await ended)
+  let closing: Promise<void> | undefined
+  const close = async (): Promise<void> => {
+    if (core.isClosed) return
+    await ports.close()
+    const error = await thread.stop()
+    if (error !== undefined) throw failed(error)
+  }
+  return new Store({ ...ports, opening, close: () => (closing ??= close()) }, settings.client)
+}
+
+/** Waits until the data thread knows the ring. It may learn it after the program, and refuses requests until then. */
+async function serving(core: StoreCore): Promise<void> {
+  await core.ready()
+  const key = probeKeyOf('get', 0, core.view!.partitions)
+  for (let left = probesMax; left > 0 && !core.isClosed; left--) {
+    const answer: unknown = await core.get(key, {}, clientDefaults.timeoutMs).catch((error: unknown) => error)
+    if (!(answer instanceof Unavailable)) return
+    await pause(systemClock, probePauseMs)
+  }
+}
