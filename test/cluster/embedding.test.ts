@@ -15,14 +15,14 @@ import { examplesOf, ofThisBuild, patternOf, run } from './document-examples.ts'
 /** Other programs may use the default ports. */
 const anyPorts = 'httpPort: 0, natsPort: 0, routePort: 0, monitorPort: 0, threads: 1'
 
-const examples = examplesOf(readFileSync(join(root, 'docs', 'typescript.md'), 'utf8'))
+const examples = ['typescript.md', 'embedding.md'].flatMap(page => examplesOf(readFileSync(join(root, 'docs', page), 'utf8')))
 const codeOf = (mark: string) => {
   const example = examples.find(({ code }) => code.includes(mark))
-  if (example === undefined) throw new Error(`docs/typescript.md has no example with ${mark}`)
+  if (example === undefined) throw new Error(`the manual has no example with ${mark}`)
   return example
 }
 
-t.test('docs/typescript.md: a store inside a program → it prints the documented output and exits', async t => {
+t.test('docs/embedding.md: a store inside a program → it prints the documented output and exits', async t => {
   const { code, printed } = codeOf('openStore({')
   const file = join(t.testdir(), 'store.mjs')
   writeFileSync(file, ofThisBuild(code).replace('./data/app', join(t.testdirName, 'app')))
