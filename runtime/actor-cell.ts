@@ -442,7 +442,7 @@ export class ActorCell implements Child, ContextOwner {
       if (reason !== undefined && hasState) void this.#callStop(this.#actorState, reason, context)
       context.alive = false
     }
-    const reply = reason instanceof Error ? crashReplyTo(postponedIn(item) ?? item, reason) : undefined
+    const reply = reason instanceof Error ? crashReplyTo(postponedIn(item) ?? item, reason, this.#host.thread) : undefined
     // Sent together with a restart, and as data, so that it does not overtake a reply.
     if (reply !== undefined) this.#host.soon(() => this.#host.tell(undefined, reply.to, reply.message, 'data', 0, undefined))
     this.#awaited = undefined

@@ -135,7 +135,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   }
 
   /**
-   * Starts an actor below the root supervisor. If there is no tree yet, the root gets the default rules.
+   * Starts an actor below the root supervisor. If there is no tree yet, the root counts each actor's restarts by themselves.
    * @throws {Error} if the name is invalid or taken, the root takes no children, or the actor failed to start
    */
   spawn<S, M extends Message, A = undefined>(
@@ -145,7 +145,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
   ): Ref<M> {
     const spec = actor<S, M, A, R>(name, behaviour, ...options)
     checkSpecification(spec, each => this.#isTaken(each) || (each === 'root' && this.#root === undefined))
-    if (this.#root === undefined && this.#stopping === undefined) this.start(supervisor('root', []))
+    if (this.#root === undefined && this.#stopping === undefined) this.start(supervisor('root', [], { intensityPer: 'child' }))
     const root = this.#root
     if (root?.state !== 'running') throw new Error(`${name} did not start: the root supervisor of ${this.thread} is not running`)
     if (root.spec.strategy !== 'one-for-one')

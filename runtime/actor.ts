@@ -161,6 +161,8 @@ export interface SupervisorSpec {
   /** After more than `intensity` restarts within `periodMs`, the supervisor gives up, and its own supervisor decides. */
   readonly intensity: number
   readonly periodMs: number
+  /** Whether the restarts of all children count together, as in OTP and by default, or those of each child by themselves. */
+  readonly intensityPer?: 'supervisor' | 'child'
   /** Delay before a restart: base × 2^(restarts in the period − 1), at most max. Default: none, as in OTP. */
   readonly backoff?: { readonly baseMs: number; readonly maxMs: number }
   readonly restart?: RestartType

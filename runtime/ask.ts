@@ -1,7 +1,7 @@
 import { type Address, actorOf, addressOf, type Message, type Ref, type ThreadAddress, threadOf } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
 import type { Cancellable, Clock } from './clock.ts'
-import { errorText } from './crash.ts'
+import { type ErrorCopy, copyOfError, errorFromCopy, errorText } from './crash.ts'
 import { IdTable } from './id-table.ts'
 import type { Metrics } from './metrics.ts'
 import { undeliveredReasonOf } from './signal.ts'
@@ -29,13 +29,16 @@ const failures = {
 /** Why an `ask` has no reply. After the first three reasons, the message was certainly not handled. */
 export type AskFailure = keyof typeof failures
 
-/** The rejection of an `ask`. */
+/** The rejection of an `ask`. If the reason is `crashed`, `cause` is the actor's error, or a copy if it ran on another thread. */
 export class AskError extends Error {
   override readonly name = 'AskError'
   readonly reason: AskFailure
 
-  constructor(reason: AskFailure, to: Address, kind: string, detail?: string) {
-    super(`asking ${to} for '${kind}' failed: ${failures[reason]}${detail === undefined ? '' : ` (${detail})`}`)
+  constructor(reason: AskFailure, to: Address, kind: string, detail?: string, cause?: Error) {
+    super(
+      `asking ${to} for '${kind}' failed: ${failures[reason]}${detail === undefined ? '' : ` (${detail})`}`,
+      cause && { cause }
+    )
     this.reason = reason
   }
 }
@@ -50,13 +53,20 @@ export const askerName = '__ask'
 interface Crashed extends Message {
   readonly kind: '~crashed'
   readonly error: string
+  /** The error itself within a thread, and otherwise a copy. Earlier releases do not send it. */
+  readonly cause?: Error | ErrorCopy
 }
 
 /** The report to an `ask` whose message was being handled when its receiver ended; undefined if `item` is not such a message. */
-export function crashReplyTo(item: unknown, error: Error): { readonly to: Ref; readonly message: Crashed } | undefined {
+export function crashReplyTo(
+  item: unknown,
+  error: Error,
+  from: ThreadAddress
+): { readonly to: Ref; readonly message: Crashed } | undefined {
   const to = (item as Message | undefined)?.replyTo
   if (typeof to?.address !== 'string' || actorOf(to.address) !== askerName) return undefined
-  return { to, message: { kind: '~crashed', error: errorText(error) } }
+  const cause = threadOf(to.address) === from ? error : copyOfError(error)
+  return { to, message: { kind: '~crashed', error: errorText(error), cause } }
 }
 
 /** The incarnation that asks. */
@@ -130,8 +140,10 @@ export class Asks {
     const reason = undeliveredReasonOf(message)
     // A restart without backoff is queued at the same time, so a caller that retries finds the new incarnation.
     if (reason !== undefined) this.#host.soon(() => this.#fail(id, reason === 'expired' ? 'timeout' : reason))
-    else if (message.kind === '~crashed') this.#fail(id, 'crashed', (message as Crashed).error)
-    else this.#take(id)?.resolve(message)
+    else if (message.kind === '~crashed') {
+      const { error, cause } = message as Crashed
+      this.#fail(id, 'crashed', error, cause instanceof Error ? cause : cause && errorFromCopy(cause))
+    } else this.#take(id)?.resolve(message)
   }
 
   unreachable(thread: ThreadAddress): void {
@@ -144,14 +156,14 @@ export class Asks {
     for (const { id } of this.#waiting.values()) this.#fail(id, 'stopped')
   }
 
-  #fail(id: number, reason: AskFailure, detail?: string): void {
+  #fail(id: number, reason: AskFailure, detail?: string, cause?: Error): void {
     const waiting = this.#take(id)
-    waiting?.reject(this.#error(reason, waiting.to, waiting.kind, detail))
+    waiting?.reject(this.#error(reason, waiting.to, waiting.kind, detail, cause))
   }
 
-  #error(reason: AskFailure, to: Address, kind: string, detail?: string): AskError {
+  #error(reason: AskFailure, to: Address, kind: string, detail?: string, cause?: Error): AskError {
     this.#host.metrics.counter('asks_failed_total', 'Calls of ask that got no reply, by reason', { reason }).add()
-    return new AskError(reason, to, kind, detail)
+    return new AskError(reason, to, kind, detail, cause)
   }
 
   /** Ends the wait. @returns undefined if it had ended, or the incarnation that asked has: its code must not continue */

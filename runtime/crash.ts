@@ -19,18 +19,47 @@ export interface CrashReport {
 }
 
 export function errorOf(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(`thrown: ${String(thrown)}`)
+  return thrown instanceof Error ? thrown : new Error(`thrown: ${String(thrown)}`, { cause: thrown })
 }
+
+const causesMax = 4
 
 /** `name: message`, followed by the causes. */
 export function errorText(error: Error): string {
   let text = `${error.name}: ${error.message}`
   let cause = error.cause
-  for (let depth = 0; cause instanceof Error && depth < 4; depth += 1) {
+  for (let depth = 0; cause instanceof Error && depth < causesMax; depth += 1) {
     text += `; because ${cause.name}: ${cause.message}`
     cause = cause.cause
   }
   return text
+}
+
+/** An error as plain values, which any bus can carry. */
+export interface ErrorCopy {
+  readonly name: string
+  readonly message: string
+  readonly stack: string
+  readonly code?: string | number
+  readonly cause?: ErrorCopy
+}
+
+const copiedCharactersMax = 8_000
+
+export function copyOfError(error: Error & { readonly code?: unknown }, depth = 0): ErrorCopy {
+  const { name, message, stack = '', code, cause } = error
+  const cut = (text: unknown): string => String(text).slice(0, copiedCharactersMax)
+  return {
+    name: cut(name),
+    message: cut(message),
+    stack: cut(stack),
+    ...((typeof code === 'string' || typeof code === 'number') && { code }),
+    ...(cause instanceof Error && depth < causesMax && { cause: copyOfError(cause, depth + 1) })
+  }
+}
+
+export function errorFromCopy({ message, cause, ...members }: ErrorCopy): Error {
+  return Object.assign(new Error(message, cause && { cause: errorFromCopy(cause) }), members)
 }
 
 /** A crash as a supervision tree lists it. */

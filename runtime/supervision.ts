@@ -89,11 +89,13 @@ function checkSupervisor(
   taken: (name: string) => boolean,
   depth: number
 ): void {
-  const { strategy, intensity, periodMs, backoff, children } = spec
+  const { strategy, intensity, intensityPer = 'supervisor', periodMs, backoff, children } = spec
   if (!strategies.includes(strategy)) {
     refuse(path, `strategy is ${JSON.stringify(strategy)}: use ${strategies.join(', ')}`)
   }
   if (!Number.isSafeInteger(intensity) || intensity < 0) refuse(path, `intensity is ${intensity}: use a whole number from 0`)
+  if (intensityPer !== 'supervisor' && intensityPer !== 'child')
+    refuse(path, `intensityPer is ${JSON.stringify(intensityPer)}: use supervisor or child`)
   if (!(periodMs > 0) || !Number.isFinite(periodMs)) refuse(path, `periodMs is ${periodMs}: use a finite number above 0`)
   if (backoff !== undefined && !(backoff.baseMs >= 0 && backoff.maxMs >= backoff.baseMs && Number.isFinite(backoff.maxMs))) {
     refuse(path, `backoff is from ${backoff.baseMs} to ${backoff.maxMs} ms: use 0 ≤ baseMs ≤ maxMs`)

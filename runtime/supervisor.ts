@@ -31,7 +31,8 @@ export class Supervisor implements Child, Parent {
   #children = new Map<string, Child>()
   /** Children of the specification. Others were added later, and are removed when this supervisor ends. */
   readonly #own: ReadonlySet<ChildSpec>
-  #window: RestartWindow
+  /** Recent restarts of each child, or under this supervisor if they count together. */
+  readonly #windows = new Map<Child, RestartWindow>()
   #starts = 0
   /** Children that are draining because they were stopped individually. */
   readonly #leaving = new Set<Child>()
@@ -49,7 +50,6 @@ export class Supervisor implements Child, Parent {
     this.spec = spec
     this.name = spec.name
     this.#own = new Set(spec.children)
-    this.#window = restartWindow(spec.intensity, spec.periodMs)
     host.addSupervisor(this)
   }
 
@@ -61,7 +61,7 @@ export class Supervisor implements Child, Parent {
   start(): Error | undefined {
     this.#starts += 1
     this.state = 'starting'
-    this.#window = restartWindow(this.spec.intensity, this.spec.periodMs)
+    this.#windows.clear()
     const children = new Map<string, Child>()
     for (const spec of this.spec.children) children.set(spec.name, this.#children.get(spec.name) ?? this.#create(spec))
     this.#children = children
@@ -180,7 +180,8 @@ export class Supervisor implements Child, Parent {
 
   restarterOf(child: Child): string | null {
     if (this.state === 'draining' || this.#leaving.has(child) || restartTypeOf(child.spec) === 'temporary') return null
-    const givesUp = this.state !== 'running' || this.#window.restartsWithin(this.#host.clock.now()) >= this.spec.intensity
+    const givesUp =
+      this.state !== 'running' || this.#windowOf(child).restartsWithin(this.#host.clock.now()) >= this.spec.intensity
     return givesUp ? (this.#parent.restarterOf?.(this) ?? null) : this.name
   }
 
@@ -207,15 +208,23 @@ export class Supervisor implements Child, Parent {
       : new Supervisor(this.#host, this, spec)
   }
 
+  #windowOf(child: Child): RestartWindow {
+    const counted = this.spec.intensityPer === 'child' ? child : this
+    const window = this.#windows.get(counted) ?? restartWindow(this.spec.intensity, this.spec.periodMs)
+    this.#windows.set(counted, window)
+    return window
+  }
+
   /** Restarts a child that ended: counts the restart, stops the children that restart with it, and schedules the start. */
   #restart(child: Child, error: Error): void {
     const now = this.#host.clock.now()
-    if (this.#window.record(now) === 'escalate') {
+    const window = this.#windowOf(child)
+    if (window.record(now) === 'escalate') {
       this.#giveUp(error)
       return
     }
     // Adds 1, so that the first restart is delayed too.
-    const delayMs = this.spec.backoff === undefined ? 0 : backoffMs(this.#window.restartsWithin(now) + 1, this.spec.backoff)
+    const delayMs = this.spec.backoff === undefined ? 0 : backoffMs(window.restartsWithin(now) + 1, this.spec.backoff)
     this.#schedule(child, delayMs)
   }
 
@@ -321,6 +330,7 @@ export class Supervisor implements Child, Parent {
   #forget(child: Child): void {
     // A new child with the same name may already exist.
     if (this.#children.get(child.name) === child) this.#children.delete(child.name)
+    this.#windows.delete(child)
     child.remove()
   }
 }

@@ -69,6 +69,20 @@ for (const place of ['its thread', 'another host']) {
     t.equal(world.crashes.length, 3)
   })
 
+  t.test(`ask from ${place}: an error with a code, a function and circular causes → it is the cause, or its copy is`, async t => {
+    const { world, home, system } = setting()
+    const thrown = Object.assign(new RangeError('no seat is left'), { code: 'SOLD_OUT', retry() {} })
+    thrown.cause = new TypeError('the hall is closed', { cause: thrown })
+    const to = home.spawn('seats', { ...server, receive: () => Promise.reject(thrown) })
+    const { cause } = await world.clock.until(system.ask(to, { kind: 'ignore' }).catch(error => error))
+    t.type(cause, Error)
+    t.equal(cause === thrown, system === home)
+    t.strictSame(
+      [String(cause), cause.stack, cause.code, String(cause.cause)],
+      ['RangeError: no seat is left', thrown.stack, 'SOLD_OUT', 'TypeError: the hall is closed']
+    )
+  })
+
   t.test(`ask from ${place}: no actor, a full mailbox, a crash before or after the reply, silence → its reason`, async t => {
     const { world, system, to, outcomes } = setting()
     const double = () => system.ask(to, { kind: 'double', value: 1 })
@@ -269,4 +283,21 @@ t.test('spawn and ref: a bad name, a failed start, the wrong root → an error t
   t.throws(() => awaiting(() => ({})).system.spawn('b', server), /the root supervisor is rest-for-one/)
   await clock.until(system.stop())
   t.throws(() => system.spawn('b', server), /is not running/)
+})
+
+t.test('spawn: three errors in each of ten actors → all restart; a fourth in one of them → the root gives up', async t => {
+  const clock = new VirtualClock()
+  const errors: Error[] = []
+  const system = new ActorSystem({ clock, log: silentLog, onGiveUp: error => errors.push(error) })
+  const all = Array.from({ length: 10 }, (_, at) => system.spawn(`server-${at}`, server))
+  const crash = (to: Ref<Request>) => clock.until(outcomeOf(system.ask(to, { kind: 'throw' })))
+  for (const to of [...all, ...all, ...all]) await crash(to)
+  t.match(
+    system.describe().children,
+    all.map(() => ({ state: 'running', restarts: 3 }))
+  )
+  t.strictSame([errors, system.crashes().at(-1)?.restarted_by], [[], 'root'])
+  await crash(all[7]!)
+  t.strictSame([errors.length, system.crashes().at(-1)?.restarted_by], [1, null])
+  t.throws(() => rig().system.start(supervisor('root', [], { intensityPer: 'actor' as never })), /intensityPer is "actor"/)
 })
