@@ -4,6 +4,7 @@ import { stringifyWithBigints } from '../json-numbers.ts'
 import type { BucketPorts } from './bucket-ports.ts'
 import { badRequest, StoreError } from './errors.ts'
 import { type Stored, storedOf } from './found.ts'
+import type { CallKind } from './key-line.ts'
 import { optionNames, timeoutOf, traceparentOf, type Ttl, ttlOf, type WriteOptions, writeQuorum } from './operation-options.ts'
 
 /** A change to a counter, set, map, register or flag. In a map, each argument names the fields. */
@@ -54,14 +55,27 @@ export async function applyOperation(
     ifMatch: '',
     ttlSeconds: ttlOf(options?.ttl)
   } as const
-  for (let attempt = 1; ; attempt++) {
-    try {
-      const written = await ports.core.put(put, quorum, timeoutMs, traceparentOf(options))
-      const value = JSON.parse(Buffer.from(written.value ?? []).toString('utf8') || 'null') as unknown
-      return { value, stored: storedOf(written) }
-    } catch (error) {
-      const isIndeterminate = error instanceof StoreError && error.outcome === 'indeterminate'
-      if (!isIndeterminate || operation.id === undefined || attempt === attemptsMax) throw error
+  const traceparent = traceparentOf(options)
+  const hasId = operation?.id !== undefined
+  const send = async (): Promise<AppliedValue> => {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const written = await ports.core.put(put, quorum, timeoutMs, traceparent)
+        const value = JSON.parse(Buffer.from(written.value ?? []).toString('utf8') || 'null') as unknown
+        return { value, stored: storedOf(written) }
+      } catch (error) {
+        const isIndeterminate = error instanceof StoreError && error.outcome === 'indeterminate'
+        if (!isIndeterminate || !hasId || attempt === attemptsMax) throw error
+      }
     }
   }
+  return ports.order.run(key, kindOf(operation, put.ttlSeconds), timeoutMs, send, ports.window)
+}
+
+/** Increments and additions give the same value in any order, and so do removals among themselves. */
+function kindOf(operation: ValueOperation, ttlSeconds: number): CallKind {
+  const { increment, add, remove, set } = operation ?? {}
+  if (set !== undefined) return 'alone'
+  if (remove === undefined) return `shared add ${ttlSeconds}`
+  return increment === undefined && add === undefined ? `shared remove ${ttlSeconds}` : 'alone'
 }

@@ -37,6 +37,9 @@ const votedBucketsMax = 1024
 /** Interval between two requests for the ring. It doubles for as long as the ring does not change. */
 const staleMsMin = 200
 const staleMsMax = 5_000
+/** A timer that is this late shows that the program was blocked. A request gets that time back, a limited number of times. */
+const blockedMsMin = 100
+const extensionsMax = 3
 /** While the bus is reconnecting, a request is retried until its deadline. */
 const reconnecting: Setback = { ...noRoute, retriesMax: Number.POSITIVE_INFINITY }
 
@@ -85,6 +88,7 @@ export class Attempts {
   routes: Routes | undefined = undefined
   /** The latest number that was given to a message. */
   correlation = 0
+  resumedMs = Number.NEGATIVE_INFINITY
   readonly #bus: Bus
   readonly #clock: Clock
   readonly #options: AttemptsOptions
@@ -110,7 +114,11 @@ export class Attempts {
     this.#clock = options.clock
     this.#options = options
     this.#directReads = new DirectReads(() => options.random())
-    this.#wheel = new TimeoutWheel<Request>(options.clock, request => this.#due(request))
+    this.#wheel = new TimeoutWheel<Request>(
+      options.clock,
+      request => this.#due(request),
+      lateMs => this.#resumed(lateMs)
+    )
   }
 
   nextCorrelation(): number {
@@ -196,6 +204,22 @@ export class Attempts {
   close(): void {
     this.#wheel.close()
     this.failAll('unavailable', 'the client was closed before the answer came')
+  }
+
+  /** While the program was blocked, its requests could neither leave nor take their next step. */
+  #resumed(lateMs: number): void {
+    if (lateMs < blockedMsMin) return
+    this.resumedMs = this.#clock.now()
+    for (const request of this.inFlight.values()) {
+      if (request.extensions++ >= extensionsMax) continue
+      const awaitsDeadline = request.dueMs >= request.deadlineMs
+      request.deadlineMs = Math.min(request.deadlineMs + lateMs, this.resumedMs + request.timeoutMs)
+      this.#enter(
+        request,
+        request.state,
+        awaitsDeadline ? request.deadlineMs : Math.max(request.dueMs, this.resumedMs + blockedMsMin)
+      )
+    }
   }
 
   /** The time of the request's state is up. */
@@ -313,7 +337,7 @@ export class Attempts {
   /** @param failed a coordinator that is asked only if there is no other */
   #askCoordinator(request: Request, nowMs: number, failed?: Coordinator): void {
     this.#stopPeeking(request)
-    const isForFirst = isConditional(request.message as StoreRequest) || this.#isVoted(request)
+    const isForFirst = request.isInSeries || isConditional(request.message as StoreRequest) || this.#isVoted(request)
     const coordinator = this.routes?.pick(request.position, nowMs, isForFirst, failed, this.#flush)
     if (coordinator === undefined) {
       this.#doubtRing(nowMs)

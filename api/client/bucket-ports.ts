@@ -1,8 +1,9 @@
 import type { AbortOptions } from './abort.ts'
+import type { BatchWindow } from './batch-window.ts'
 import type { Cleared, ClearOptions } from './clear.ts'
 import type { DoubtfulReads } from './doubtful-reads.ts'
 import type { FeedCore } from './feed-reader.ts'
-import type { KeyQueue } from './key-queue.ts'
+import type { KeyOrder } from './key-order.ts'
 import type { Resolvers } from './resolvers.ts'
 import type { KeyStore } from './store-core.ts'
 import type { StoreKey } from './store-key.ts'
@@ -43,7 +44,9 @@ export interface BucketPorts {
   clear(bucket: string, options: ClearOptions): Promise<Cleared>
   watch(bucket: string, options: WatchOptions): StoreWatch
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
-  readonly updates: KeyQueue
+  readonly order: KeyOrder
+  /** Set for the calls of a batch. */
+  readonly window: BatchWindow | undefined
   readonly doubtful: DoubtfulReads
   readonly resolvers: Resolvers
   readonly timeoutMs: number

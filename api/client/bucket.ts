@@ -1,5 +1,5 @@
 import type { Got, Written } from '../../actors/coordinator/coordinator-protocol.ts'
-import { noOptions } from '../../actors/coordinator/option-table.ts'
+import { keepTtl, noOptions } from '../../actors/coordinator/option-table.ts'
 import { hostsOfAll } from '../../actors/ring/ring-view.ts'
 import type { BucketProperties, PropertyChanges } from '../../model/bucket-properties.ts'
 import { decodeContext, join, type CausalContext } from '../../model/causal-context.ts'
@@ -13,17 +13,20 @@ import type { AdminReply } from '../../ops/operations.ts'
 import { bytesType } from '../json-value.ts'
 import { abortable, type AbortOptions, abortableWrite, type CallOptions, checkAbort, signalOf } from './abort.ts'
 import { type AppliedValue, applyOperation, type ApplyOptions, type ValueOperation } from './apply-operation.ts'
+import { BatchWindow } from './batch-window.ts'
 import { type BatchOptions, carryOut, checkBatch, type KeyOutcome, type Operation, type Outcome, together } from './batch.ts'
 import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
 import { ChangeFeed, type ChangesOptions } from './change-feed.ts'
 import type { Cleared, ClearOptions } from './clear.ts'
 import { badRequest, errorOf, type StoreError } from './errors.ts'
 import { foundOf, readingOf, storedOf, valueOf, type Found, type Reading, type Stored } from './found.ts'
-import { checkListing, type Entry, listedEntries } from './listed-keys.ts'
+import type { CallKind, KeyLine } from './key-line.ts'
+import { checkedListing, type Entry, listedEntries } from './listed-keys.ts'
 import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
 import { type MergeTrial, pagesOf, type TrialOptions, trialOf, trialPageKeys } from './merge-trial.ts'
 import { mergedTtl } from './merged-expiry.ts'
 import {
+  bad,
   checkNames,
   flag,
   ifMatchOf,
@@ -43,8 +46,8 @@ import {
   type WriteOptions
 } from './operation-options.ts'
 import type { SessionMemory } from './session-memory.ts'
-import { touchOf } from './store-core.ts'
-import { keyIn, type StoreKey } from './store-key.ts'
+import { StoreCore, touchOf } from './store-core.ts'
+import { copyOfKey, keyIn, type StoreKey } from './store-key.ts'
 import {
   update,
   updateAttemptsDefault,
@@ -54,7 +57,7 @@ import {
   type UpdatedKey,
   type UpdateOptions
 } from './update.ts'
-import { JsonCodec, type EncodedValue, type ValueCodec } from './value-codec.ts'
+import { JsonCodec, ownBytesOf, type EncodedValue, type ValueCodec } from './value-codec.ts'
 import type { StoreWatch, WatchOptions } from './watch.ts'
 
 /** A host waits up to this long for the others to learn of a new type or n, before it answers. */
@@ -91,11 +94,10 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
    */
   async get(key: StoreKey, options?: ReadOptions): Promise<Found<T> | undefined> {
     const name = keyIn(this.name, key)
+    if (this.#ports.resolvers.isAny) return this.#getMerged(name, copyOfKey(key), options)
     // The usual read awaits a single promise.
     const got = await this.#ask(name, options)
-    const found = this.#found(name, got, readingOf(got, this.#ports.wallMs()))
-    const isMergeable = found !== undefined && found.siblings.length > 1 && this.#ports.resolvers.isAny
-    return isMergeable ? this.#merged(key, got, found, options) : found
+    return this.#found(name, got, readingOf(got, this.#ports.wallMs()))
   }
 
   /** Whether the key has a value. It costs as much as `get`, but decodes nothing. @throws {StoreError} */
@@ -135,10 +137,13 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const name = keyIn(this.name, key)
     const quorum = writeQuorum(options, optionNames.touch)
     const timeoutMs = timeoutOf(options?.timeoutMs, this.#ports.timeoutMs)
+    if (seconds === undefined) throw bad('ttl', seconds, 'a number of seconds; 0 for no expiry')
     const touch = touchOf(name, ttlOf(seconds), ifMatchOf(options?.ifMatch))
-    const send = () => this.#ports.core.put(touch, quorum, timeoutMs, traceparentOf(options))
+    const traceparent = traceparentOf(options)
+    const send = () => this.#ports.core.put(touch, quorum, timeoutMs, traceparent)
+    const kind: CallKind = touch.ifMatch === '' ? `shared touch ${touch.ttlSeconds}` : 'alone'
     // A session does not remember the context of the reply, which covers values that it has not seen.
-    return (await (this.#session?.queue.run(name, send) ?? send())).digest !== undefined
+    return (await this.#inTurn(name, kind, timeoutMs, send)).digest !== undefined
   }
 
   /**
@@ -155,7 +160,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   /** Stores the value only if the key has none. @throws {KeyExists} */
   async create(key: StoreKey, value: T, options?: PutOptions): Promise<Stored> {
     if (options?.create === false) throw badRequest('create is false in a create: leave it out, or use put')
-    const written = await this.#write(keyIn(this.name, key), this.#codec.encode(value), options, optionNames.put, 'create')
+    const written = await this.#write(keyIn(this.name, key), ownBytesOf(this.#codec, value), options, optionNames.put, 'create')
     return storedOf(written)
   }
 
@@ -179,8 +184,9 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const traceparent = traceparentOf(options)
     const send = () => this.#ports.core.delete({ key: name, context: given, ifMatch }, quorum, timeoutMs, traceparent)
     const session = this.#session
-    if (session === undefined) return storedOf(await send())
-    return session.queue.run(name, async () => {
+    const kind = given === undefined && ifMatch === '' ? 'shared delete' : 'alone'
+    if (session === undefined) return storedOf(await this.#inTurn(name, kind, timeoutMs, send))
+    return this.#inTurn(name, 'alone', timeoutMs, async () => {
       const written = await send()
       session.remember(name, written.context)
       return storedOf(written)
@@ -205,9 +211,12 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       const attemptsMax =
         options.attempts === undefined ? updateAttemptsDefault : wholeNumber('attempts', options.attempts, 1, updateAttemptsMax)
       const name = keyIn(this.name, key)
-      // Queued, because concurrent updates of one key by one client would only disturb each other.
-      const updated = this.#updated(name, timeoutOf(options.timeoutMs, this.#ports.timeoutMs), ttlOf(options.ttl))
-      return this.#ports.updates.run(name, () => update(updated, change, options.merge, attemptsMax))
+      const timeoutMs = timeoutOf(options.timeoutMs, this.#ports.timeoutMs)
+      const ttlSeconds = ttlOf(options.ttl)
+      const { merge } = options
+      return this.#inTurn(name, 'update', timeoutMs, line =>
+        update(this.#updated(line, timeoutMs, ttlSeconds), change, merge, attemptsMax)
+      )
     } catch (error) {
       return Promise.reject(error)
     }
@@ -230,26 +239,28 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   async getMany(keys: readonly K[], options?: ReadOptions): Promise<KeyOutcome<T, K>[]> {
     if (!Array.isArray(keys)) throw badRequest('keys is not an array: use get for a single key')
     readQuorum(options)
+    const bucket = this.#forBatch()
     const outcomeOf = async (key: K): Promise<KeyOutcome<T, K>> => {
       try {
-        return { key, ok: true, found: await this.get(key, options) }
+        return { key, ok: true, found: await bucket.get(key, options) }
       } catch (error) {
         return { key, ok: false, error: error as StoreError }
       }
     }
-    return abortable(options ?? {}, () => together(keys as readonly K[], this.#ports.inFlightMax, outcomeOf))
+    return abortable(options ?? {}, () => Promise.all(Array.from(keys as readonly K[], outcomeOf)))
   }
 
   /**
-   * Runs many operations at once, in no particular order. It is not a transaction: a failure is reported in the operation's outcome
-   * and does not stop the others. So is an abort after the batch has begun.
+   * Runs many operations at once; those on one key run in order. It is not a transaction: a failure is reported in the
+   * operation's outcome and does not stop the others. So is an abort after the batch has begun.
    * @returns one outcome for each operation, in the order of `operations`
    * @throws {BadRequest} `operations` is not an array of objects, or one of `options` is unknown
    */
   async batch(operations: readonly Operation<T>[], options?: BatchOptions): Promise<Outcome<T>[]> {
     checkBatch(operations, options)
     checkAbort(signalOf(options ?? {}), 'refused')
-    return together(operations, this.#ports.inFlightMax, operation => carryOut(this, this.#apply, operation, options))
+    const bucket = this.#forBatch()
+    return Promise.all(operations.map(operation => carryOut(bucket, bucket.#apply, operation, options)))
   }
 
   /**
@@ -290,8 +301,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   keys(options?: KeysOptions & { readonly keysAs?: undefined }): AsyncIterable<K>
   keys(options?: KeysOptions): AsyncIterable<StoreKey>
   keys(options: KeysOptions = {}): AsyncIterable<StoreKey> {
-    checkListing(options)
-    return this.#ports.keys(this.name, options)
+    return this.#ports.keys(this.name, checkedListing(options))
   }
 
   /**
@@ -302,10 +312,10 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   entries(options?: KeysOptions & { readonly keysAs?: 'text' | undefined }): AsyncIterable<Entry<T>>
   entries(options?: KeysOptions): AsyncIterable<Entry<T, StoreKey>>
   entries(options: KeysOptions = {}): AsyncIterable<Entry<T, StoreKey>> {
-    checkListing(options)
+    const listing = checkedListing(options)
     const { timeoutMs, signal } = options
     const get = (key: StoreKey) => this.get(key, { timeoutMs, signal })
-    return listedEntries(each => this.keys(each), get, options, this.#ports.inFlightMax)
+    return listedEntries(each => this.keys(each), get, listing, this.#ports.inFlightMax)
   }
 
   /** @throws {StoreError} */
@@ -327,7 +337,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   }
 
   /**
-   * Deletes all keys with a prefix, or all keys. The hosts do the work, and writes that begin after it has resolved stay.
+   * Deletes all keys with a prefix, or all keys. The hosts do the work, and this client's later calls on these keys wait for it.
    * @throws {StoreError} some keys may be left: call it again
    */
   clear(options: ClearOptions = {}): Promise<Cleared> {
@@ -356,6 +366,15 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       ? applyOperation(this.#ports, keyIn(this.name, key), operation, options)
       : this.#abortably(options, (bucket, rest) => bucket.#apply(key, operation, rest))
 
+  #inTurn<R>(key: Key, kind: CallKind, timeoutMs: number, work: (line: KeyLine) => Promise<R>): Promise<R> {
+    return this.#ports.order.run(key, kind, timeoutMs, work, this.#ports.window)
+  }
+
+  /** A twin of this bucket that has at most `inFlightMax` calls in flight. */
+  #forBatch(): Bucket<T> {
+    return new Bucket(this.name, { ...this.#ports, window: new BatchWindow(this.#ports.inFlightMax) }, this.#codec, this.#session)
+  }
+
   /** Runs a write that has a signal. @param write gets a twin of this bucket that obeys the signal, and the other options */
   #abortably<O extends AbortOptions, R>(options: O, write: (bucket: Bucket<T>, rest: O) => Promise<R>): Promise<R> {
     return abortableWrite(options, this.#ports.core, core =>
@@ -381,7 +400,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
 
   /** @throws {BadRequest} the read that this write is based on rounded a number, so the write would change that number */
   #encoded(key: Key, value: T, options: PutOptions | undefined): EncodedValue {
-    const encoded = this.#codec.encode(value)
+    const encoded = ownBytesOf(this.#codec, value)
     const { doubtful } = this.#ports
     if (options !== undefined && this.#codec instanceof JsonCodec) {
       doubtful.check(key, options.context, encoded)
@@ -390,15 +409,29 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     return encoded
   }
 
-  #ask(name: Key, options: ReadOptions | undefined): Promise<Got> {
-    if (options?.signal !== undefined) return this.#askAbortably(name, options)
+  /** @param finish runs before later writes of the key */
+  #ask<R = Got>(name: Key, options: ReadOptions | undefined, finish?: (got: Got, line: KeyLine) => R | Promise<R>): Promise<R> {
     const quorum = readQuorum(options)
-    return this.#ports.core.get(name, quorum, timeoutOf(options?.timeoutMs, this.#ports.timeoutMs), traceparentOf(options))
+    const timeoutMs = timeoutOf(options?.timeoutMs, this.#ports.timeoutMs)
+    const traceparent = traceparentOf(options)
+    const signal = options?.signal
+    const read = (line: KeyLine): Promise<R> => {
+      checkAbort(signal)
+      const asked = this.#ports.core.get(name, quorum, timeoutMs, traceparent)
+      return finish === undefined ? (asked as Promise<R>) : asked.then(got => finish(got, line))
+    }
+    if (signal === undefined) return this.#inTurn(name, 'shared read', timeoutMs, read)
+    return abortable({ signal }, () => this.#inTurn(name, 'shared read', timeoutMs, read))
   }
 
-  /** A method of its own, since its closure would cost every `#ask` an allocation. */
-  #askAbortably(name: Key, options: ReadOptions): Promise<Got> {
-    return abortable(options, () => this.#ask(name, { ...options, signal: undefined }))
+  #getMerged(name: Key, key: StoreKey, options: ReadOptions | undefined): Promise<Found<T> | undefined> {
+    const taken = options && { ...options }
+    return this.#ask(name, options, (got, line) => {
+      const found = this.#found(name, got, readingOf(got, this.#ports.wallMs()))
+      if (found === undefined || found.siblings.length < 2) return found
+      checkAbort(taken?.signal)
+      return this.#ports.order.callBack(line, () => this.#merged(key, got, found, taken))
+    })
   }
 
   /** Reads concurrent values without resolving them. A coordinator merges the replicas, so that the ETag covers all of them. */
@@ -425,7 +458,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       record = again.got.siblings
       return again.found
     }
-    return abortable(options ?? {}, () => this.#ports.resolvers.merge({ bucket: this.name, key, write, read }, found))
+    return this.#ports.resolvers.merge({ bucket: this.name, key, write, read }, found)
   }
 
   #write(
@@ -449,8 +482,12 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const session = this.#session
     const { core } = this.#ports
     const put = { key, value: bytes, contentType, context: given, mode, ifMatch, ttlSeconds } as const
-    if (session === undefined) return core.put(put, quorum, timeoutMs, traceparent)
-    return session.queue.run(key, async () => {
+    // A burst relies on its last writes to replace the others. One with a signal has a core of its own, and may never be sent.
+    const isBlind = mode !== 'create' && ifMatch === '' && given === undefined && ttlSeconds !== keepTtl
+    const kind = isBlind && core instanceof StoreCore ? mode : 'alone'
+    if (session === undefined)
+      return this.#inTurn(key, kind, timeoutMs, line => core.put(put, quorum, timeoutMs, traceparent, line.first?.kind === mode))
+    return this.#inTurn(key, 'alone', timeoutMs, async () => {
       const own = session.recall(key)
       const context = own === undefined ? given : given === undefined ? own : join(given, own)
       const written = await core.put({ isContextImplied: given === undefined, ...put, context }, quorum, timeoutMs, traceparent)
@@ -459,7 +496,8 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     })
   }
 
-  #updated(key: Key, timeoutMs: number, ttlSeconds: number): UpdatedKey<T> {
+  #updated(line: KeyLine, timeoutMs: number, ttlSeconds: number): UpdatedKey<T> {
+    const { key } = line
     const { core, pause, random, nowMs, resolvers } = this.#ports
     const codec = this.#codec
     let doubtful: string[] = []
@@ -476,7 +514,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
       },
       valuesOf: ({ versions }) => versions.map(version => valueOf(version, codec, doubtful)),
       write: async (value, { context }, ifMatch) => {
-        const encoded = codec.encode(value)
+        const encoded = ownBytesOf(codec, value)
         if (codec instanceof JsonCodec) codec.checkNumbers(encoded, doubtful)
         const { bytes, contentType } = encoded
         this.#checkSize(key, bytes)
@@ -489,6 +527,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
         this.#session?.remember(key, written.context)
         return written
       },
+      callBack: run => this.#ports.order.callBack(line, run),
       pause,
       random,
       nowMs
@@ -520,7 +559,7 @@ function typed(bytes: Uint8Array, options: SetBytesOptions | undefined): Encoded
   const max = limits.contentTypeCharactersMax
   if (typeof contentType !== 'string' || contentType.length > max || !/^[\x20-\x7e]*$/.test(contentType))
     throw badRequest(`contentType has to be printable ASCII of at most ${max} characters`)
-  return { bytes, contentType }
+  return { bytes: Buffer.from(bytes), contentType }
 }
 
 function contextOf(token: string | undefined): CausalContext | undefined {

@@ -92,7 +92,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     const share = group === undefined ? undefined : { group, member: randomUUID() }
     this.#reader = new FeedReader(core, { bucket, prefix: Buffer.from(prefix, 'utf8').latin1Slice(), since, share })
     this.#waitMs = group === undefined ? waitMs : waitMsOfMember
-    this.#options = options
+    this.#options = { ...options }
     this.#bucket = bucket
     this.#codec = codec
     this.#position = since === sinceFirst ? '' : since

@@ -1,7 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { clearStepMsMax } from '../../actors/repair/clearer-protocol.ts'
-import { checkAbort, signalOf } from './abort.ts'
+import { keyOf } from '../../model/key.ts'
+import { abortable, checkAbort, signalOf } from './abort.ts'
 import { badRequest, StoreError } from './errors.ts'
+import type { KeyOrder } from './key-order.ts'
 import { bad, checkNames, timeoutOf } from './operation-options.ts'
 
 export interface Cleared {
@@ -24,6 +26,8 @@ export interface ClearOptions extends DropOptions {
 }
 
 type Ask = (name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number) => Promise<unknown>
+/** Waits for the client's earlier calls on the keys. */
+type Earlier = () => Promise<void>
 
 export const stepMsDefault = clearStepMsMax + 2_000
 /** Most requests for one step, which is idempotent. The pause doubles after each. */
@@ -33,31 +37,35 @@ const passingCodes: readonly string[] = ['timeout', 'unavailable', 'overloaded']
 const dropNames = ['onProgress', 'timeoutMs', 'signal']
 
 /** Deletes the keys of a bucket that have a prefix. @throws {StoreError} */
-export async function clearKeys(admin: Ask, bucket: string, options: ClearOptions): Promise<Cleared> {
+export async function clearKeys(admin: Ask, bucket: string, options: ClearOptions, order?: KeyOrder): Promise<Cleared> {
   checkNames(options, ['prefix', ...dropNames])
   // A variable that is undefined by mistake must not delete the whole bucket.
   const prefix = 'prefix' in options ? options.prefix : ''
   if (typeof prefix !== 'string' && !(prefix instanceof Uint8Array))
     throw bad('prefix', prefix, 'a string or bytes; leave it out to delete all keys')
   const named = typeof prefix === 'string' ? { prefix } : { prefix_base64: Buffer.from(prefix).toString('base64') }
-  return stepwise(admin, 'clear', { bucket, ...named }, options)
+  const run = (earlier?: Earlier) => stepwise(admin, 'clear', { bucket, ...named }, options, earlier)
+  return order?.runOnPrefix(keyOf(bucket, Buffer.from(prefix)), run) ?? run()
 }
 
 /** Deletes the keys and the properties of a bucket. @throws {StoreError} */
-export async function dropBucket(admin: Ask, bucket: string, options: DropOptions): Promise<Cleared> {
+export async function dropBucket(admin: Ask, bucket: string, options: DropOptions, order?: KeyOrder): Promise<Cleared> {
   checkNames(options, dropNames)
-  return stepwise(admin, 'bucket-drop', { bucket }, options)
+  const run = (earlier?: Earlier) => stepwise(admin, 'bucket-drop', { bucket }, options, earlier)
+  return order?.runOnPrefix(keyOf(bucket, Buffer.alloc(0)), run) ?? run()
 }
 
 async function stepwise(
   admin: Ask,
   name: string,
   request: object,
-  { onProgress, timeoutMs, signal }: DropOptions
+  { onProgress, timeoutMs, signal }: DropOptions,
+  earlier: Earlier | undefined
 ): Promise<Cleared> {
   if (onProgress !== undefined && typeof onProgress !== 'function') throw badRequest('onProgress has to be a function')
   checkAbort(signalOf({ signal }), 'refused')
   const stepMs = timeoutOf(timeoutMs, stepMsDefault)
+  if (earlier !== undefined) await abortable({ signal }, earlier, () => false)
   for (let cursor = '', attempt = 1; ; ) {
     checkAbort(signal, 'indeterminate')
     let reply: Cleared & { readonly cursor: string | null }

@@ -9,7 +9,7 @@ import { badRequest, errorOf, StoreError } from './errors.ts'
 import type { Found } from './found.ts'
 import { pagesOf } from './merge-trial.ts'
 import { bad, checkNames, flag, timeoutOf, wholeNumber } from './operation-options.ts'
-import { keyIn, type StoreKey } from './store-key.ts'
+import { copyOfKey, keyIn, type StoreKey } from './store-key.ts'
 
 /** Listing a page takes longer on a large cluster. */
 const timeoutMsMin = 10_000
@@ -32,8 +32,8 @@ export interface Entry<T, K extends StoreKey = string> extends Found<T> {
   readonly key: K
 }
 
-/** @throws {BadRequest} */
-export function checkListing(options: KeysOptions): void {
+/** @returns a copy, since a listing reads its options only when its loop begins @throws {BadRequest} */
+export function checkedListing(options: KeysOptions): KeysOptions {
   checkNames(options, ['prefix', 'from', 'to', 'limit', 'keysAs', 'strict', 'pageSize', 'timeoutMs', 'signal'])
   const { limit, pageSize, keysAs } = options
   if (typeof (options.prefix ?? '') !== 'string') throw bad('prefix', options.prefix, 'a string')
@@ -42,6 +42,7 @@ export function checkListing(options: KeysOptions): void {
   if (limit !== undefined) wholeNumber('limit', limit, 0, Number.MAX_SAFE_INTEGER)
   if (pageSize !== undefined) wholeNumber('pageSize', pageSize, 1, limits.listPageMax)
   if (keysAs !== undefined && keysAs !== 'text' && keysAs !== 'bytes') throw bad('keysAs', keysAs, 'text or bytes')
+  return { ...options, from: options.from && copyOfKey(options.from), to: options.to && copyOfKey(options.to) }
 }
 
 /**

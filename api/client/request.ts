@@ -47,7 +47,7 @@ export class Request extends Waiting {
   message: Message
   /** Position of the key in the ring; 0 if the request goes to the actor in `to`. */
   readonly position: number
-  readonly deadlineMs: number
+  deadlineMs: number
   readonly timeoutMs: number
   readonly promise: Promise<Answer>
   readonly resolve: Resolve
@@ -67,6 +67,10 @@ export class Request extends Waiting {
   /** Number of the flush that carried the current attempt. */
   flush = 0
   retries = 0
+  /** For a write: it goes to the first owner, so that it stays behind those that left before it. */
+  isInSeries = false
+  /** How often the deadline was moved because the program was blocked. */
+  extensions = 0
   /** How many coordinators a get has asked because earlier ones were slow. */
   hedges = 0
 

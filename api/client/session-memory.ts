@@ -1,7 +1,6 @@
 import { join, type CausalContext } from '../../model/causal-context.ts'
 import { stampIn } from '../../model/consistent/shown-value.ts'
 import type { Key } from '../../model/key.ts'
-import { KeyQueue } from './key-queue.ts'
 
 /**
  * Default and highest number of keys that a session remembers. Beyond it, keys that were not used recently are forgotten.
@@ -17,8 +16,6 @@ interface Seen {
 
 /** What a session has seen of the keys that it wrote, so that its next write follows the last. */
 export class SessionMemory {
-  /** Writes of one session to one key run one at a time. Otherwise the second could not know of the first. */
-  readonly queue = new KeyQueue()
   readonly #keysMax: number
   /**
    * Entries that were not checked for longest come first. A use only sets a flag: moving an entry in a large map costs more than

@@ -73,8 +73,8 @@ export interface StoreCoreFigures extends Readonly<AttemptFigures> {
  */
 export class StoreCore implements Receiver {
   readonly #bus: Bus
-  readonly #clock: Clock
-  readonly #requestsMax: number
+  readonly clock: Clock
+  readonly requestsMax: number
   readonly #beginSpan: StoreCoreOptions['beginSpan']
   readonly #self: Address
   readonly #incarnation: number
@@ -88,8 +88,8 @@ export class StoreCore implements Receiver {
   constructor(options: StoreCoreOptions) {
     const { bus, clock } = options
     this.#bus = bus
-    this.#clock = clock
-    this.#requestsMax = options.requestsMax ?? limits.clientRequestsMax
+    this.clock = clock
+    this.requestsMax = options.requestsMax ?? limits.clientRequestsMax
     this.#beginSpan = options.beginSpan
     this.#self = addressOf(bus.thread, 'store')
     // After a restart, a host's door has the same address. This number tells replies to the old door from new ones.
@@ -103,22 +103,27 @@ export class StoreCore implements Receiver {
     return this.#isClosed
   }
 
+  /** When requests last got more time, because the program had been blocked. */
+  get resumedMs(): number {
+    return this.#attempts.resumedMs
+  }
+
   get view(): RingView | undefined {
     return this.#attempts.routes?.view
   }
 
   /** Milliseconds since 1970, by this machine's clock. */
   wallMs(): number {
-    return this.#clock.wallMs()
+    return this.clock.wallMs()
   }
 
   /** Monotonic milliseconds. Operations take their time from here, so that they also run in a simulation. */
   now(): number {
-    return this.#clock.now()
+    return this.clock.now()
   }
 
   pause(ms: number): Promise<void> {
-    return pause(this.#clock, ms)
+    return pause(this.clock, ms)
   }
 
   /** Uses this ring for routing from now on. */
@@ -147,9 +152,10 @@ export class StoreCore implements Receiver {
 
   /**
    * @param put do not change its `value` until the reply, even though a bus may encode it before this returns
+   * @param isInSeries whether more writes of the key may leave with it, which then all take one path
    * @throws {StoreError} its `outcome` says whether the write may have been stored
    */
-  put(put: PutOf, options: QuorumOptions, timeoutMs: number, traceparent?: string): Promise<Written> {
+  put(put: PutOf, options: QuorumOptions, timeoutMs: number, traceparent?: string, isInSeries = false): Promise<Written> {
     const tooNew = this.#attempts.routes?.tooNewFault(put)
     if (tooNew !== undefined) return Promise.reject(errorOf(tooNew))
     const correlation = this.#attempts.nextCorrelation()
@@ -168,7 +174,7 @@ export class StoreCore implements Receiver {
       timeoutMs,
       replyTo: this.#ref(correlation)
     }
-    return this.#submit(correlation, message, timeoutMs, traceparent) as Promise<Written>
+    return this.#submit(correlation, message, timeoutMs, traceparent, isInSeries) as Promise<Written>
   }
 
   /** @throws {StoreError} its `outcome` says whether the delete may have been stored */
@@ -196,7 +202,7 @@ export class StoreCore implements Receiver {
     const refusal = this.#refusal()
     if (refusal !== undefined) return Promise.reject(refusal)
     const correlation = this.#attempts.nextCorrelation()
-    const nowMs = this.#clock.now()
+    const nowMs = this.clock.now()
     const request = new Request(correlation, { ...message, replyTo: this.#ref(correlation) }, 0, nowMs + timeoutMs, timeoutMs)
     request.to = to
     this.#attempts.begin(request, nowMs)
@@ -272,15 +278,17 @@ export class StoreCore implements Receiver {
     correlation: number,
     message: GetRequest | PutRequest | DeleteRequest,
     timeoutMs: number,
-    traceparent: string | undefined
+    traceparent: string | undefined,
+    isInSeries = false
   ): Promise<Answer> {
     const refusal = this.#refusal()
     if (refusal !== undefined) return Promise.reject(refusal)
     if (this.view === undefined) {
       return Promise.reject(errorOf(fault('unavailable', 'the ring is not known yet: wait for ready()', { outcome: 'refused' })))
     }
-    const nowMs = this.#clock.now()
+    const nowMs = this.clock.now()
     const request = new Request(correlation, message, positionOf(message.key), nowMs + timeoutMs, timeoutMs)
+    request.isInSeries = isInSeries
     const span = this.#beginSpan?.(message, traceparent)
     request.traceparent = span === undefined ? traceparent : span.traceparent
     if (span !== undefined)
@@ -296,7 +304,7 @@ export class StoreCore implements Receiver {
     if (this.#isClosed) return errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))
     if (this.#unauthorized !== undefined) return errorOf({ ...this.#unauthorized, outcome: 'refused' })
     const { size } = this.#attempts.inFlight
-    const limit = this.#requestsMax
+    const limit = this.requestsMax
     if (size < limit) return undefined
     this.#attempts.figures.refused += 1
     const detail = `${size} requests are in flight, over the limit of ${limit}: wait for some to complete`

@@ -22,3 +22,8 @@ export function keyIn(bucket: string, key: StoreKey): Key {
   if (wrong !== undefined) throw errorOf(wrong)
   return keyOf(bucket, key)
 }
+
+/** The key as it is now, even if the caller reuses its buffer. */
+export function copyOfKey(key: StoreKey): StoreKey {
+  return key instanceof Uint8Array ? new Uint8Array(key) : key
+}

@@ -12,7 +12,7 @@ import type { BucketPorts } from './bucket-ports.ts'
 import { type Cleared, clearKeys, dropBucket, type DropOptions } from './clear.ts'
 import { DoubtfulReads } from './doubtful-reads.ts'
 import { badRequest, errorOf } from './errors.ts'
-import { KeyQueue } from './key-queue.ts'
+import { KeyOrder } from './key-order.ts'
 import { listedKeys } from './listed-keys.ts'
 import { type Lock, type LockOptions, Locks } from './lock.ts'
 import type { MergeSource } from './merge-function.ts'
@@ -66,6 +66,8 @@ export interface SessionOptions {
 }
 
 export interface StoreFigures extends StoreCoreFigures {
+  /** Calls that are waiting for earlier ones on their keys. */
+  readonly queued: number
   /** Concurrent values that a merge function replaced by one. */
   readonly merged: number
   /** Calls of merge functions that failed, or whose result could not be stored. */
@@ -91,12 +93,14 @@ export class Store implements Session {
   readonly #forBuckets: BucketPorts
   readonly #resolvers: Resolvers
   readonly #locks: Locks
+  readonly #order: KeyOrder
 
   constructor(ports: StorePorts, settings: StoreSettings) {
     const { core, clock } = ports
     this.#ports = ports
     this.#settings = settings
     this.#locks = new Locks(ports, settings.timeoutMs)
+    this.#order = new KeyOrder(core, settings.timeoutMs)
     this.#resolvers = new Resolvers(
       bucket => this.#mergeOf(bucket),
       () => clock.now()
@@ -109,10 +113,11 @@ export class Store implements Session {
       random: () => ports.random(),
       pause: ms => ports.pause?.(ms) ?? pause(clock, ms),
       keys: (bucket, options) => listedKeys(ports.admin, bucket, options, settings.timeoutMs),
-      clear: (bucket, options) => clearKeys(ports.admin, bucket, options),
+      clear: (bucket, options) => clearKeys(ports.admin, bucket, options, this.#order),
       watch: (bucket, options) => this.#watch(bucket, options),
       admin: (name, request, timeoutMs) => ports.admin(name, request, timeoutMs),
-      updates: new KeyQueue(),
+      order: this.#order,
+      window: undefined,
       doubtful: new DoubtfulReads(),
       resolvers: this.#resolvers,
       timeoutMs: settings.timeoutMs,
@@ -131,7 +136,7 @@ export class Store implements Session {
    * @throws {StoreError} some keys may be left: call it again
    */
   dropBucket(name: string, options: DropOptions = {}): Promise<Cleared> {
-    return dropBucket(this.#ports.admin, name, options)
+    return dropBucket(this.#ports.admin, name, options, this.#order)
   }
 
   /**
@@ -189,7 +194,7 @@ export class Store implements Session {
   /** Counts since the client connected. */
   figures(): StoreFigures {
     const { merged, failed } = this.#resolvers
-    return { ...this.#ports.core.figures(), merged, mergesFailed: failed }
+    return { ...this.#ports.core.figures(), queued: this.#order.waiting, merged, mergesFailed: failed }
   }
 
   /**
@@ -217,6 +222,7 @@ export class Store implements Session {
   /** Releases locks, ends requests in flight with `Unavailable`, ends watches, and closes the connections. */
   async close(): Promise<void> {
     for (const released of this.#locks.close()) await released
+    this.#order.close()
     await Promise.all([this.#ports.close(), this.#resolvers.calls.close()])
   }
 
@@ -255,7 +261,7 @@ export class Store implements Session {
       if (options[name] !== undefined && typeof options[name] !== 'function') throw badRequest(`${name} has to be a function`)
     const eventsMax =
       options.eventsMax === undefined ? watchEventsDefault : wholeNumber('eventsMax', options.eventsMax, 1, watchEventsMax)
-    const events = this.#ports.watch(bucket, eventsMax, options)
+    const events = this.#ports.watch(bucket, eventsMax, { ...options })
     if (signal !== undefined) events.endOn(signal)
     return events
   }

@@ -15,12 +15,14 @@ export abstract class Waiting {
 
 /**
  * Deadlines of many requests on a single timer. Adding and removing allocate nothing, and removed entries are released at once.
- * An entry is due at `dueMs` or up to two slots later, never earlier.
+ * An entry is due at `dueMs` or up to two slots later, never earlier. If the timer is later than that, the thread was blocked,
+ * and the wheel first lets it read the input that has arrived meanwhile.
  * @see Varghese, Lauck: Hashed and Hierarchical Timing Wheels (SOSP 1987), scheme 6
  */
 export class TimeoutWheel<E extends Waiting> {
   readonly #clock: Clock
   readonly #onDue: (entry: E) => void
+  readonly #onLate: ((lateMs: number) => void) | undefined
   readonly #heads: (Waiting | undefined)[] = new Array<Waiting | undefined>(slots).fill(undefined)
   #count = 0
   /** Number of the last slot that was processed. */
@@ -29,7 +31,9 @@ export class TimeoutWheel<E extends Waiting> {
   #armedFor = Number.POSITIVE_INFINITY
   #timer: Cancellable | undefined = undefined
 
-  constructor(clock: Clock, onDue: (entry: E) => void) {
+  /** @param onLate called with the delay of a late timer, before any entry is due */
+  constructor(clock: Clock, onDue: (entry: E) => void, onLate?: (lateMs: number) => void) {
+    this.#onLate = onLate
     this.#clock = clock
     this.#onDue = onDue
     this.#passed = Math.floor(clock.now() / slotMs)
@@ -79,7 +83,16 @@ export class TimeoutWheel<E extends Waiting> {
   #arm(number: number): void {
     this.#timer?.cancel()
     this.#armedFor = number
-    this.#timer = this.#clock.after(number * slotMs - this.#clock.now(), () => this.#turn())
+    this.#timer = this.#clock.after(number * slotMs - this.#clock.now(), () => this.#wake(number * slotMs, true))
+  }
+
+  /** @param mayWait false after one wait, so that entries become due on a thread that is always late, too */
+  #wake(expectedMs: number, mayWait: boolean): void {
+    const nowMs = this.#clock.now()
+    if (nowMs - expectedMs <= 2 * slotMs) return this.#turn()
+    this.#onLate?.(nowMs - expectedMs)
+    if (!mayWait) return this.#turn()
+    this.#timer = this.#clock.after(slotMs, () => this.#wake(nowMs + slotMs, false))
   }
 
   #turn(): void {

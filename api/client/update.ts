@@ -41,6 +41,8 @@ export interface UpdatedKey<T> {
   valuesOf(reading: Reading): readonly T[]
   /** The merge function that the bucket names, if this program has it. */
   merge(): Promise<((values: readonly T[]) => Promise<T>) | undefined>
+  /** Runs functions of the program, which may make calls on the key. */
+  callBack<R>(run: () => Promise<R>): Promise<R>
   nowMs(): number
   pause(ms: number): Promise<void>
   random(): number
@@ -72,7 +74,7 @@ export async function update<T>(
     let { got, reading } = await key.read(attempts === 1 ? noOptions : byCoordinator)
     if (reading.versions.length > 1 && attempts === 1) ({ got, reading } = await key.read(byCoordinator))
     const isNew = reading.versions.length === 0
-    const value = await change(isNew ? undefined : await oneOf(key, reading, merge))
+    const value = await key.callBack(async () => change(isNew ? undefined : await oneOf(key, reading, merge)))
     if (value === undefined) return undefined
     try {
       const written = await key.write(value, reading, isNew ? '' : etagOf(got.siblings))

@@ -90,6 +90,13 @@ export class JsonCodec implements ValueCodec<unknown> {
 export const anyValue = new JsonCodec(false)
 export const anyValueWithBigints = new JsonCodec(true)
 
+/** Encodes a value into bytes that the caller cannot change while the write waits or is retried. */
+export function ownBytesOf<T>(codec: ValueCodec<T>, value: T): EncodedValue {
+  const encoded = codec.encode(value)
+  const { bytes, contentType } = encoded
+  return codec instanceof JsonCodec && contentType === jsonType ? encoded : { bytes: Buffer.from(bytes), contentType }
+}
+
 function jsonOf(value: unknown, bigints: boolean): string {
   let text: string | undefined
   try {

@@ -69,7 +69,7 @@ t.test('signal: aborted while the hosts are silent → each call ends at once, a
   core.setView({ ...view, hosts: view.hosts.map(host => ({ ...host, version: versionWithRange('1') })) })
   const stop = new AbortController()
   const calls = Object.entries({ ...reads, ...writes })
-  const errors = calls.map(([, call]) => rejection(call(store.bucket('b'), { signal: stop.signal }, store)))
+  const errors = calls.map(([name, call]) => rejection(call(store.bucket(name.toLowerCase()), { signal: stop.signal }, store)))
   await new Promise(resolve => setImmediate(resolve))
   t.equal(listeners(stop.signal), 1, 'the calls share a listener')
   stop.abort()
