@@ -1,4 +1,6 @@
+import { createHash } from 'node:crypto'
 import { limits } from '../../model/limits.ts'
+import type { KeyOutcome } from '../client/batch.ts'
 import type { Bucket } from '../client/bucket.ts'
 import { badRequest, PreconditionFailed } from '../client/errors.ts'
 import { bad, checkNames } from '../client/operation-options.ts'
@@ -30,20 +32,38 @@ export function bucketOf<T>(store: AdaptedStore | undefined, name: string, usage
 /**
  * Deletes with a condition, so that the key's owner orders the delete among other conditional writes. A plain delete would leave
  * the value of a concurrent one.
- * @returns whether there was a value
+ * @returns whether each key had a value
  */
-export async function deleteValue<T>(bucket: Bucket<T>, key: string): Promise<boolean> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      await bucket.delete(key, { ifMatch: '*' })
-      return true
-    } catch (error) {
-      if (!(error instanceof PreconditionFailed)) throw error
-      // Either there is no value, or other writers kept winning.
-      if (!(await bucket.has(key))) return false
-      if (attempt === deleteAttemptsMax) throw error
-    }
-  }
+export async function deleteValues<T>(bucket: Bucket<T>, keys: readonly string[], attempt = 1): Promise<boolean[]> {
+  // The reads take their places at once. Later, they could find the value of a set that was called after this delete.
+  const [deletes, reads] = await Promise.all([
+    bucket.batch(keys.map(key => ({ op: 'delete', key, ifMatch: '*' }))),
+    bucket.getMany(keys)
+  ])
+  const existed = deletes.map(async (deleted, at) => {
+    if (deleted.ok) return true
+    if (!(deleted.error instanceof PreconditionFailed)) throw deleted.error
+    // Either there is no value, or other writers kept winning.
+    if (valueIn(reads[at]!) === undefined) return false
+    if (attempt === deleteAttemptsMax) throw deleted.error
+    return (await deleteValues(bucket, [keys[at]!], attempt + 1))[0]!
+  })
+  return Promise.all(existed)
+}
+
+/** @throws {StoreError} the read failed */
+export function valueIn<T>(read: KeyOutcome<T>): T | undefined {
+  if (!read.ok) throw read.error
+  return read.found?.value
+}
+
+export function fitsKey(text: string): boolean {
+  return Buffer.byteLength(text) <= limits.keyBytesMax
+}
+
+/** Stands for a text that is too long for a key. */
+export function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex')
 }
 
 /** A time to live for the store. A longer time than it can hold means no expiry. */

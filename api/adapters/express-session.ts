@@ -2,7 +2,8 @@
 import session, { type SessionData } from 'express-session'
 import type { Bucket } from '../client/bucket.ts'
 import { bad } from '../client/operation-options.ts'
-import { type AdaptedStore, bucketOf, deleteValue, secondsOf, withDefaults } from './adapted-bucket.ts'
+import { anyValue } from '../client/value-codec.ts'
+import { type AdaptedStore, bucketOf, deleteValues, secondsOf, withDefaults } from './adapted-bucket.ts'
 
 export interface CarillonStoreOptions {
   readonly store: AdaptedStore
@@ -28,8 +29,8 @@ export class CarillonStore extends session.Store {
   readonly #store: AdaptedStore
   readonly #bucket: Bucket<SessionData>
   readonly #settings: typeof defaults
-  /** Sessions that requests have loaded, with their ids. */
-  readonly #loaded = new WeakMap<SessionData, string>()
+  /** Whether a request's session has ever been in the store. It is a promise once the request has begun to save it. */
+  readonly #wasStored = new WeakMap<SessionData, true | Promise<boolean>>()
 
   /** @throws {BadRequest} */
   constructor(options: CarillonStoreOptions) {
@@ -42,7 +43,7 @@ export class CarillonStore extends session.Store {
 
   override createSession(...[request, data]: Parameters<session.Store['createSession']>): session.Session & SessionData {
     const created = super.createSession(request, data)
-    this.#loaded.set(created, created.id)
+    this.#wasStored.set(created, true)
     return created
   }
 
@@ -57,10 +58,9 @@ export class CarillonStore extends session.Store {
     return answer(callback, async () => {
       const key = this.#settings.prefix + id
       const ttl = this.#ttlOf(data)
-      if (ttl <= 0) await deleteValue(this.#bucket, key)
-      else if (this.#loaded.get(data) !== id) await this.#bucket.set(key, data, { ttl })
-      // A request that was running during a logout must not bring the session back.
-      else await this.#bucket.update(key, stored => stored && data, { ttl, merge: ([newest]) => newest! })
+      if (ttl <= 0) await deleteValues(this.#bucket, [key])
+      else if (isOfRequest(data, id)) await this.#save(key, data, ttl)
+      else await this.#bucket.set(key, data, { ttl })
     })
   }
 
@@ -69,12 +69,12 @@ export class CarillonStore extends session.Store {
       if (this.#settings.disableTouch) return
       const key = this.#settings.prefix + id
       const ttl = this.#ttlOf(data)
-      await (ttl <= 0 ? deleteValue(this.#bucket, key) : this.#bucket.touch(key, ttl))
+      await (ttl <= 0 ? deleteValues(this.#bucket, [key]) : this.#bucket.touch(key, ttl))
     })
   }
 
   destroy(id: string, callback?: Callback): Promise<void> {
-    return answer(callback, async () => void (await deleteValue(this.#bucket, this.#settings.prefix + id)))
+    return answer(callback, async () => void (await deleteValues(this.#bucket, [this.#settings.prefix + id])))
   }
 
   /** All sessions, each with its `id`. */
@@ -100,6 +100,27 @@ export class CarillonStore extends session.Store {
     return answer(callback, async () => void (await this.#bucket.clear({ prefix: this.#settings.prefix })))
   }
 
+  /** A request creates its session at most once. So if it is still running after a logout, it does not bring the session back. */
+  #save(key: string, data: SessionData, ttl: number): Promise<unknown> {
+    const wasStored = this.#wasStored.get(data)
+    // The request may change its session before the update has read the stored one.
+    const { bytes, contentType } = anyValue.encode(data)
+    const copy = anyValue.decode(bytes, contentType) as SessionData
+    const change = async (stored: SessionData | undefined) => (stored === undefined && (await wasStored) ? undefined : copy)
+    const saved: Promise<unknown> =
+      wasStored === undefined
+        ? this.#bucket.set(key, copy, { ttl })
+        : this.#bucket.update(key, change, { ttl, merge: ([newest]) => newest! })
+    this.#wasStored.set(
+      data,
+      saved.then(
+        () => true,
+        () => wasStored ?? false
+      )
+    )
+    return saved
+  }
+
   #ttlOf({ cookie }: SessionData): number {
     return cookie?.expires ? secondsOf(new Date(cookie.expires).getTime() - Date.now()) : this.#settings.ttl
   }
@@ -115,6 +136,11 @@ export class CarillonStore extends session.Store {
 }
 
 export default CarillonStore
+
+/** Whether this is a `request.session` under its own id, rather than data that the program stores by itself. */
+function isOfRequest(data: SessionData & Partial<session.Session>, id: string): boolean {
+  return typeof data.save === 'function' && data.id === id
+}
 
 /** With a callback, the promise never rejects. The callback runs outside of it, so that what it throws is not swallowed. */
 function answer<T>(callback: Callback<T> | undefined, work: () => Promise<T>): Promise<T> {

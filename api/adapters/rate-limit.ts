@@ -1,15 +1,13 @@
-import { createHash } from 'node:crypto'
 import type { ClientRateLimitInfo, Options, Store } from 'express-rate-limit'
-import { limits } from '../../model/limits.ts'
 import type { Bucket } from '../client/bucket.ts'
 import { bad } from '../client/operation-options.ts'
-import { type AdaptedStore, bucketOf, deleteValue, withDefaults } from './adapted-bucket.ts'
+import { type AdaptedStore, bucketOf, fitsKey, hashOf, secondsOf, withDefaults } from './adapted-bucket.ts'
 
 export interface CarillonStoreOptions {
   readonly store: AdaptedStore
   /** A plain or consistent bucket; default `rate-limits`. */
   readonly bucket?: string | undefined
-  /** Put before each client's key; default `rl:`. Limiters with the same prefix count together. */
+  /** Put before each client's key; default `rl:`. Limiters that are given the same prefix and `windowMs` count together. */
   readonly prefix?: string | undefined
 }
 
@@ -18,16 +16,30 @@ interface Window {
   readonly hits: number
   /** By the hosts' clocks. */
   readonly endMs: number
+  /** The settings of the limiter that counts. Earlier releases do not store them. */
+  readonly limiter?: string | undefined
 }
 
-/** Changes of one key that are written together. */
+/** A client's windows. That of the last writer is at the top, where earlier releases look for theirs. */
+interface Windows extends Window {
+  readonly others?: readonly Window[]
+}
+
+type Step = 'increment' | 'decrement' | 'reset' | 'get'
+
+/** Calls for one key that are written together. */
 interface Round {
-  added: number
-  removed: number
-  readonly written: Promise<Window | undefined>
+  readonly steps: Step[]
+  /** Whether it still takes steps. */
+  isOpen: boolean
+  /** The limiter's window after each step. */
+  readonly results: Promise<(Window | undefined)[]>
 }
 
 const defaults = { bucket: 'rate-limits', prefix: 'rl:' }
+
+/** How far two servers may disagree on the hosts' time. */
+const skewMsMax = 1_000
 
 /**
  * A store for express-rate-limit; see docs/adapters.md.
@@ -36,92 +48,145 @@ const defaults = { bucket: 'rate-limits', prefix: 'rl:' }
  * the same number.
  */
 export class CarillonStore implements Store {
-  readonly prefix: string
+  /** Tells express-rate-limit whether two limiters count together. */
+  prefix: string
   readonly localKeys = false
   readonly #store: AdaptedStore
-  readonly #bucket: Bucket<Window>
-  /** Rounds that still take changes. A flood from one client so costs one write at a time, and no queue. */
-  readonly #open = new Map<string, Round>()
+  readonly #bucket: Bucket<Windows>
+  readonly #keyPrefix: string
+  readonly #hasOwnPrefix: boolean
+  /** The last round of each key. A flood from one client so costs one write at a time, and no queue. */
+  readonly #rounds = new Map<string, Round>()
+  /** The last `resetAll`, which later rounds wait for. */
+  #lastReset: Promise<unknown> = Promise.resolve()
   #windowMs = 60_000
+  /** Undefined without a limiter, as in a script that unblocks a client. All windows are then its own. */
+  #limiter: string | undefined
 
   /** @throws {BadRequest} */
   constructor(options: CarillonStoreOptions) {
     this.#bucket = bucketOf(options?.store, options?.bucket ?? defaults.bucket, 'new CarillonStore({ store })')
-    this.prefix = withDefaults(options, defaults).prefix
+    this.#keyPrefix = withDefaults(options, defaults).prefix
+    this.#hasOwnPrefix = options.prefix !== undefined
     this.#store = options.store
+    this.prefix = this.#keyPrefix
   }
 
   /** Called by express-rate-limit. */
-  init({ windowMs }: Pick<Options, 'windowMs'>): void {
-    this.#windowMs = windowMs
+  init({ windowMs, limit }: Pick<Options, 'windowMs'> & Partial<Pick<Options, 'limit'>>): void {
+    // It may be text from an environment variable.
+    this.#windowMs = Number(windowMs as number | string)
+    const isByLimit = !this.#hasOwnPrefix && limit !== undefined && typeof limit !== 'function'
+    this.#limiter = isByLimit ? `${limit}/${windowMs}` : `${windowMs}`
+    if (!this.#hasOwnPrefix) this.prefix = `${this.#keyPrefix}${this.#limiter}:`
   }
 
   async get(client: string): Promise<ClientRateLimitInfo | undefined> {
-    const found = await this.#bucket.get(this.#keyOf(client))
-    const window = this.#running(found && merged(found.siblings.map(({ value }) => value)))
-    return window && this.#infoOf(window.hits, window)
+    const window = await this.#take('get', client)
+    return window && this.#infoOf(window)
   }
 
   async increment(client: string): Promise<ClientRateLimitInfo> {
-    // Not in `init`, whose errors are only logged.
-    if (!(this.#windowMs > 0)) throw bad('windowMs', this.#windowMs, 'a number above 0')
-    const round = this.#roundOf(this.#keyOf(client))
-    const place = ++round.added
-    const window = (await round.written)!
-    return this.#infoOf(window.hits - round.added + place, window)
+    return this.#infoOf((await this.#take('increment', client))!)
   }
 
   async decrement(client: string): Promise<void> {
-    const round = this.#roundOf(this.#keyOf(client))
-    round.removed++
-    await round.written
+    await this.#take('decrement', client)
   }
 
   async resetKey(client: string): Promise<void> {
-    await deleteValue(this.#bucket, this.#keyOf(client))
+    await this.#take('reset', client)
   }
 
+  /** Resets all limiters with this prefix. */
   async resetAll(): Promise<void> {
-    await this.#bucket.clear({ prefix: this.prefix })
+    const earlier = [...this.#rounds.values()].map(({ results }) => results)
+    this.#rounds.clear()
+    this.#lastReset = Promise.allSettled([this.#lastReset, ...earlier]).then(() =>
+      this.#bucket.clear({ prefix: this.#keyPrefix })
+    )
+    await this.#lastReset
   }
 
-  #roundOf(key: string): Round {
-    const open = this.#open.get(key)
-    if (open !== undefined) return open
-    const close = () => this.#open.get(key) === round && this.#open.delete(key)
-    const change = (stored: Window | undefined): Window | undefined => {
-      close()
-      const window = this.#running(stored)
-      if (window !== undefined) return { hits: Math.max(0, window.hits - round.removed) + round.added, endMs: window.endMs }
-      return round.added === 0 ? undefined : { hits: round.added, endMs: this.#store.wallMs() + this.#windowMs }
-    }
-    // The client runs updates of one key in order. `endMs` ends the window; the ttl only frees its space.
-    const updated = this.#bucket.update(key, change, { merge: merged, ttl: Math.ceil(this.#windowMs / 1_000) })
-    const round: Round = { added: 0, removed: 0, written: updated.then(result => result?.value).finally(close) }
-    this.#open.set(key, round)
+  /** @returns the limiter's window after the step */
+  async #take(step: Step, client: string): Promise<Window | undefined> {
+    // Not in `init`, whose errors are only logged.
+    if (!(this.#windowMs > 0 && Number.isFinite(this.#windowMs))) throw bad('windowMs', this.#windowMs, 'a number above 0')
+    const round = this.#openRound(this.#keyOf(client))
+    const place = round.steps.push(step) - 1
+    return (await round.results)[place]
+  }
+
+  #openRound(key: string): Round {
+    const last = this.#rounds.get(key)
+    if (last?.isOpen) return last
+    const write = () => this.#write(key, round).finally(() => this.#rounds.get(key) === round && this.#rounds.delete(key))
+    const round: Round = { steps: [], isOpen: true, results: (last?.results ?? this.#lastReset).then(write, write) }
+    this.#rounds.set(key, round)
     return round
   }
 
-  #running(window: Window | undefined): Window | undefined {
-    return window !== undefined && window.endMs > this.#store.wallMs() ? window : undefined
+  /** @param ttlMs only frees the space, since `endMs` ends a window. It has to outlast the windows of all limiters. */
+  async #write(key: string, round: Round, ttlMs = this.#windowMs): Round['results'] {
+    let results: (Window | undefined)[] = []
+    let neededMs = 0
+    const change = (stored: Windows | undefined): Windows | undefined => {
+      round.isOpen = false
+      const nowMs = this.#store.wallMs()
+      const running = windowsIn(stored).filter(({ endMs }) => endMs > nowMs)
+      const before = running.find(window => this.#isOwn(window, nowMs))
+      let own = before
+      results = round.steps.map(step => (own = this.#after(step, own, nowMs)))
+      const others = running.filter(window => (own === undefined ? !this.#isOwn(window, nowMs) : window !== before))
+      const windows = own === undefined ? others : [own, ...others]
+      neededMs = own === before ? 0 : Math.max(...windows.map(({ endMs }) => endMs - nowMs))
+      return own === before || neededMs > ttlMs + skewMsMax ? undefined : recordOf(windows)
+    }
+    await this.#bucket.update(key, change, { merge: merged, ttl: Math.ceil(secondsOf(ttlMs + skewMsMax)) })
+    return neededMs > ttlMs + skewMsMax ? this.#write(key, round, neededMs) : results
+  }
+
+  #after(step: Step, window: Window | undefined, nowMs: number): Window | undefined {
+    if (step === 'get') return window
+    if (step === 'reset') return undefined
+    if (step === 'decrement') return window && { ...window, hits: Math.max(0, window.hits - 1) }
+    const limiter = window?.limiter ?? this.#limiter
+    return { hits: (window?.hits ?? 0) + 1, endMs: window?.endMs ?? nowMs + this.#windowMs, limiter }
+  }
+
+  /** A window of an earlier release goes to the first limiter that could have begun it. */
+  #isOwn({ limiter, endMs }: Window, nowMs: number): boolean {
+    if (this.#limiter === undefined) return true
+    return limiter === undefined ? endMs <= nowMs + this.#windowMs + skewMsMax : limiter === this.#limiter
   }
 
   /** The limiter compares `resetTime` with this machine's clock, and shows whole seconds. */
-  #infoOf(totalHits: number, { endMs }: Window): ClientRateLimitInfo {
+  #infoOf({ hits, endMs }: Window): ClientRateLimitInfo {
     const aheadMs = Math.round((this.#store.wallMs() - Date.now()) / 1_000) * 1_000
-    return { totalHits, resetTime: new Date(endMs - aheadMs) }
+    return { totalHits: hits, resetTime: new Date(endMs - aheadMs) }
   }
 
   /** A client may be named by a token that is too long for a key. */
   #keyOf(client: string): string {
-    const key = this.prefix + client
-    return Buffer.byteLength(key) <= limits.keyBytesMax ? key : this.prefix + createHash('sha256').update(key).digest('hex')
+    const key = this.#keyPrefix + client
+    return fitsKey(key) ? key : this.#keyPrefix + hashOf(key)
   }
 }
 
 export default CarillonStore
 
-/** After a partition: the window that ends last, with the higher count of the two sides. */
-function merged(windows: readonly Window[]): Window {
-  return windows.toSorted((a, b) => b.endMs - a.endMs || b.hits - a.hits)[0]!
+function windowsIn(stored: Windows | undefined): Window[] {
+  if (stored === undefined) return []
+  const { others = [], ...first } = stored
+  return [first, ...others]
+}
+
+function recordOf([first = { hits: 0, endMs: 0 }, ...others]: readonly Window[]): Windows {
+  return others.length === 0 ? first : { others, ...first }
+}
+
+/** After a partition, each limiter keeps the window that ends last, with the higher count of the two sides. */
+function merged(records: readonly Windows[]): Windows {
+  const all = records.flatMap(windowsIn).sort((a, b) => b.endMs - a.endMs || b.hits - a.hits)
+  return recordOf(all.filter(window => window === all.find(({ limiter }) => limiter === window.limiter)))
 }

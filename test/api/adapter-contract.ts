@@ -193,4 +193,29 @@ export async function keyvContract(t: Test, { stores }: AdaptedStores): Promise<
     t.equal(await caches[1]!.has('b:key'), false)
     t.strictSame(await Promise.all(others.map(other => other.get('key'))), [1, 1, 1])
   })
+
+  await t.test('Keyv: any two calls on a key, the first not awaited → the same results as one after the other', async t => {
+    const cache = createKeyv<string>(stores[0], { namespace: 'order' })
+    const calls = Object.entries<(key: string) => Promise<unknown>>({
+      set: key => cache.set(key, 'one'),
+      setMany: key => cache.setMany([{ key, value: 'many' }]),
+      failingSet: key => cache.set(key, 'x'.repeat(600_000)),
+      // What a delete returns after a failed set depends on which of them removes the old value.
+      delete: async key => void (await cache.delete(key)),
+      deleteMany: async key => void (await cache.deleteMany([key])),
+      get: key => cache.get(key),
+      hasMany: key => cache.hasMany([key])
+    })
+    const results = (isAwaited: boolean, old: string | undefined) =>
+      calls.flatMap(([one, first]) =>
+        calls.map(async ([other, second]) => {
+          const key = `${one} ${other} ${old} ${isAwaited}`
+          if (old !== undefined) await cache.set(key, old)
+          const replies = await Promise.all([isAwaited ? await first(key) : first(key), second(key)])
+          return [one, other, ...replies, await cache.get(key)]
+        })
+      )
+    for (const old of ['old', undefined])
+      t.strictSame(await Promise.all(results(false, old)), await Promise.all(results(true, old)))
+  })
 }

@@ -1,12 +1,14 @@
 // test: slow, own process
 import suite, { keyvIteratorTests } from '@keyv/test-suite'
 import { build } from 'esbuild'
+import session from 'express-session'
 import { Keyv, type KeyvStoreAdapter } from 'keyv'
 import t, { type Test } from 'tap'
 import SessionStore from '../../api/adapters/express-session.ts'
 import { createKeyv, KeyvCarillon } from '../../api/adapters/keyv.ts'
 import RateLimitStore from '../../api/adapters/rate-limit.ts'
 import { testStore } from '../../deploy/testing/test-store.ts'
+import { limits } from '../../model/limits.ts'
 import { until } from '../cluster/cluster-rig.ts'
 import { root } from '../project/checkout.ts'
 import { type AdaptedStores, keyvContract, rateLimitContract, sessionContract } from './adapter-contract.ts'
@@ -86,8 +88,100 @@ t.test('Keyv: a ttl in milliseconds → the store expires the value; failures �
   const errors: unknown[] = []
   cache.on('error', error => errors.push(error))
   t.equal(await cache.set('large', 'x'.repeat(11_000)), false)
-  t.equal(await cache.get('k'.repeat(600)), undefined)
-  t.match(errors, [{ code: 'too_large' }, { message: /512/ }])
+  await store.close()
+  t.equal(await cache.get('endless'), undefined)
+  t.match(errors, [{ code: 'too_large' }, { code: 'unavailable' }])
+})
+
+t.test('Keyv: a set fails for its size or its ttl → no process reads the old value; a ttl as text → it counts', async t => {
+  const store = await storeOf(t)
+  const [cache, other] = [createKeyv(store), createKeyv(store)]
+  for (const ttl of [Number.NaN, '1h', '', false, {}] as number[]) {
+    await cache.set('menu', 'old')
+    t.strictSame([await cache.set('menu', 'new', ttl), await other.get('menu')], [false, undefined])
+    t.throws(() => createKeyv(store, { ttl }), { message: /^ttl is .*milliseconds/ })
+  }
+  await cache.set('menu', 'old')
+  await cache.setMany([
+    { key: 'menu', value: 'x'.repeat(20_000) },
+    { key: 'hours', value: 'new', ttl: '600000' as never }
+  ])
+  t.strictSame(await other.get(['menu', 'hours']), [undefined, 'new'])
+  await store.advance(600_000)
+  t.equal(await other.has('hours'), false)
+})
+
+t.test('Keyv: a set fails while the client takes no requests → later a miss, which deletes the old value', async t => {
+  const store = await storeOf(t)
+  const [cache, other] = [createKeyv(store), createKeyv(store)]
+  await cache.set('menu', 'old')
+  const busy = store.bucket('busy')
+  const flood = Promise.allSettled(Array.from({ length: limits.clientRequestsMax }, (_, at) => busy.has(`${at}`)))
+  t.equal(await cache.set('menu', 'new'), false)
+  await flood
+  t.strictSame([await other.get('menu'), await cache.get('menu'), await other.get('menu')], ['old', undefined, undefined])
+  await other.set('menu', 'newer')
+  t.equal(await cache.get('menu'), 'newer')
+})
+
+t.test('Keyv: keys beyond 512 bytes → stored apart, listed whole, deleted and cleared', async t => {
+  const store = await storeOf(t)
+  const cache = createKeyv(store)
+  const keys = ['a', 'b'].map(end => 'ü'.repeat(300) + end)
+  for (const [at, key] of keys.entries()) await cache.set(key, at)
+  t.strictSame(await cache.get(keys), [0, 1])
+  for await (const { key } of store.bucket('keyv').entries()) t.equal(await cache.has(key.slice('keyv:'.length)), false)
+  t.equal(await cache.delete(keys[0]!), true)
+  const listed = []
+  for await (const entry of cache.iterator!(undefined)) listed.push(entry)
+  t.strictSame(listed, [[keys[1], 1]])
+  await Promise.all([cache.set('early', 1), cache.clear(), cache.set('late', 1)])
+  t.strictSame(await cache.hasMany([keys[1]!, 'early', 'late']), [false, false, true])
+})
+
+t.test('express-session: a request saves its new session again → as it was at the call, and never after a logout', async t => {
+  const sessions = new SessionStore({ store: await storeOf(t) })
+  const plain = { cookie: { originalMaxAge: null }, visits: 1, text: '' }
+  const begun = (sessionID: string): typeof plain => Reflect.construct(session.Session, [{ sessionID }, plain])
+  for (const [data, wanted] of [
+    [begun('id'), null],
+    [plain, plain]
+  ] as const) {
+    await Promise.all([sessions.set('id', data), sessions.destroy('id'), sessions.set('id', data)])
+    t.strictSame(await sessions.get('id'), wanted)
+  }
+
+  const retried = Object.assign(begun('retried'), { text: 'x'.repeat(11_000) })
+  await t.rejects(sessions.set('retried', retried), { code: 'too_large' })
+  const saved = sessions.set('retried', Object.assign(retried, { text: '' }))
+  retried.visits++
+  await saved
+  t.strictSame(await sessions.get('retried'), plain)
+  const undated = { ...plain, cookie: { originalMaxAge: null, expires: new Date(Number.NaN) } }
+  await t.rejects(sessions.touch('retried', undated), { code: 'bad_request' })
+})
+
+t.test('rate limit: other windows or limits → counted and reset apart; a count of an earlier release → goes on', async t => {
+  const store = await storeOf(t)
+  const limiter = (windowMs: number, limit: number) => {
+    const made = new RateLimitStore({ store })
+    made.init({ windowMs, limit })
+    return made
+  }
+  const all = [limiter(86_400_000, 3), limiter(86_400_000, 50), limiter('600000' as never, 3)] as const
+  const [strict, mild, short] = all
+  const counts = () => Promise.all(all.map(async each => (await each.get('ip'))?.totalHits))
+  await store.bucket('rate-limits').set('rl:ip', { hits: 10, endMs: store.wallMs() + 80_000_000 })
+  for (const each of [short, strict, mild, limiter(86_400_000, 3), short]) await each.increment('ip')
+  t.strictSame(await counts(), [12, 1, 2])
+  t.equal(new Set(all.map(({ prefix }) => prefix)).size, 3, 'express-rate-limit does not warn of a double count')
+  await store.advance(700_000)
+  t.strictSame(await counts(), [12, 1, undefined])
+  await Promise.all((['increment', 'resetKey', 'increment', 'decrement'] as const).map(call => mild[call]('ip')))
+  t.strictSame(await counts(), [12, 0, undefined])
+  await new RateLimitStore({ store }).resetKey('ip')
+  t.strictSame(await counts(), [undefined, undefined, undefined])
+  await t.rejects(limiter(Number.NaN, 3).increment('ip'), { message: /^windowMs is/ })
 })
 
 t.test(
@@ -144,7 +238,8 @@ t.test('rate limit: hits → do not move the end of their window; a flood → fe
   await hits.increment('other')
   await Promise.all([hits.decrement('other'), hits.decrement('other')])
   t.equal((await hits.increment('other')).totalHits, 1)
-  await hits.resetAll()
+  const [, , first] = await Promise.all([hits.increment('other'), hits.resetAll(), hits.increment('late')])
+  t.strictSame([first.totalHits, (await hits.get('late'))?.totalHits], [1, 1])
   t.strictSame([await hits.get(client), await hits.get('other')], [undefined, undefined])
 })
 
