@@ -209,6 +209,8 @@ export const limits = Object.freeze({
   ratedClientsMax: 16_384,
   /** Requests that one client has in flight. */
   clientRequestsMax: 16_384,
+  /** Most stores that are open on one embedded host, in all processes together. */
+  embeddedStoresMax: 512,
   logSegmentBytes: 16 * 1024 * 1024,
   logBatchBytesMax: 4 * 1024 * 1024,
   /** Bytes in the memory table above which writes are refused until the table writer has caught up. */

@@ -200,16 +200,18 @@ function hostViewOf(member: SeenMember): HostView {
 function publish(state: KeeperState, view: RingView, context: KeeperContext): void {
   state.view = view
   const news: RingNews = { kind: 'ring', view, table: state.table }
-  const nowMs = context.now()
-  for (const [id, subscription] of state.subscriptions) {
-    if (subscription.untilMs < nowMs) state.subscriptions.delete(id)
-    else context.signal(subscription.to, news)
-  }
+  dropExpired(state, context.now())
+  for (const { to } of state.subscriptions.values()) context.signal(to, news)
+}
+
+function dropExpired({ subscriptions }: KeeperState, nowMs: number): void {
+  for (const [id, { untilMs }] of subscriptions) if (untilMs < nowMs) subscriptions.delete(id)
 }
 
 function subscribe(state: KeeperState, message: Extract<RingKeeperMessage, { kind: 'subscribe' }>, context: KeeperContext): void {
   const { replyTo, have } = message
   const id = `${replyTo.address}/${replyTo.correlation}`
+  if (state.subscriptions.size >= subscriptionsMax) dropExpired(state, context.now())
   if (!state.subscriptions.has(id) && state.subscriptions.size >= subscriptionsMax) {
     return context.log.warn({ id, limit: subscriptionsMax }, 'refused a subscription to the ring: too many subscribers')
   }

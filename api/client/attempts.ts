@@ -55,6 +55,8 @@ export interface AttemptsOptions {
   readonly preferredHost?: string | undefined
   /** Whether gets go directly to the owners of a key when that is sufficient; default false. */
   readonly asksOwners?: boolean | undefined
+  /** Whether requests wait for `resume` while the bus has no connection, instead of trying at intervals; default false. */
+  readonly awaitsResume?: boolean | undefined
 }
 
 /** Counts since the client was created. */
@@ -195,6 +197,36 @@ export class Attempts {
   /** The connection is lost: answers on their way will not arrive. */
   disconnected(): void {
     this.#cutMs = this.#clock.now()
+  }
+
+  /**
+   * The only connection has ended, so no further reply will arrive. Requests that are safe to repeat wait for `resume`.
+   * @param lastFlush number of the last flush that the host may have received
+   */
+  suspend(lastFlush: number, why: string): void {
+    for (const request of this.inFlight.values()) {
+      if (request.state === 'paused') continue
+      if (request.flush > lastFlush || request.message.kind === 'get') this.#awaitResume(request)
+      else {
+        if (request.isWrite) this.figures.lost += 1
+        this.#fail(request, unanswered(request, 'unavailable', why))
+      }
+    }
+  }
+
+  /** The bus has a connection again. Sends the waiting requests, oldest first. */
+  resume(): void {
+    const nowMs = this.#clock.now()
+    const waiting = this.inFlight.values().filter(({ state, deadlineMs }) => state === 'paused' && deadlineMs > nowMs)
+    for (const request of waiting.sort((one, other) => one.correlation - other.correlation)) {
+      if (request.to === undefined) this.#askCoordinator(request, nowMs)
+      else this.#send(request, request.to, nowMs)
+    }
+  }
+
+  #awaitResume(request: Request): void {
+    request.coordinator = undefined
+    this.#enter(request, 'paused', request.deadlineMs)
   }
 
   failAll(code: 'unauthorized' | 'unavailable', why: string): void {
@@ -350,6 +382,7 @@ export class Attempts {
   #send(request: Request, to: Ref, nowMs: number): void {
     const { deadlineMs, traceparent, message, timeoutMs, hedges } = request
     if (!this.#bus.send({ to, lane: 'data', budgetMs: deadlineMs - nowMs, traceparent, message })) {
+      if (!this.#bus.connected && this.#options.awaitsResume === true) return this.#awaitResume(request)
       if (!this.#bus.connected) return this.#retry(request, noRoute, 'there is no connection to the cluster', nowMs)
       this.figures.refused += 1
       return this.#fail(request, notTaken(request))

@@ -1,5 +1,5 @@
 import type { Accepted } from '../../actors/coordinator/coordinator-protocol.ts'
-import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf, threadOf } from '../../bus/bus.ts'
 import { encodeContext } from '../../model/causal-context.ts'
 import { fault } from '../../model/fault.ts'
 import { bucketOf, keyBytesOf } from '../../model/key.ts'
@@ -19,14 +19,14 @@ const relayName = 'event-publisher'
 /** An accepted write, with its context as text. */
 type Relayed = Omit<Accepted, 'kind' | 'context'> & { readonly kind: 'relayed'; readonly context: string }
 
-/** Identifies an incarnation of a relay, and counts the events that it has sent. */
+/** Identifies a subscription at a relay, and counts the events that it was sent. */
 interface RelayCount {
   readonly kind: 'relay-count'
   readonly id: number
   readonly count: number
 }
 
-/** From the program's store: the buckets whose events it wants from now on. */
+/** From a store: the buckets whose events it wants from now on. */
 interface RelayEvents {
   readonly kind: 'relay-events'
   readonly buckets: readonly string[]
@@ -34,30 +34,51 @@ interface RelayEvents {
   readonly replyTo: Ref<RelayCount>
 }
 
-interface RelayState {
+/** From a store that closes, or from the door that has lost its connection. */
+interface EndRelay {
+  readonly kind: 'end-relay'
+  readonly store: ThreadAddress
+}
+
+interface Subscription {
   readonly id: number
-  buckets: ReadonlySet<string>
-  to: Ref<Relayed> | undefined
+  readonly buckets: ReadonlySet<string>
+  readonly to: Ref<Relayed>
   count: number
 }
 
-const eventRelay: Behaviour<RelayState, Accepted | RelayEvents> = {
+/** The state has the subscription of each store, the least recently renewed one first. */
+const eventRelay: Behaviour<Map<ThreadAddress, Subscription>, Accepted | RelayEvents | EndRelay> = {
   kind: relayName,
-  start: (_, context) => ({ id: context.random(), buckets: new Set(), to: undefined, count: 0 }),
-  receive(state, message, context) {
+  start: () => new Map(),
+  receive(subscriptions, message, context) {
+    if (message.kind === 'end-relay') return void subscriptions.delete(message.store)
     if (message.kind === 'relay-events') {
-      state.buckets = new Set(message.buckets)
-      state.to = message.to
-      return context.send(message.replyTo, { kind: 'relay-count', id: state.id, count: state.count })
+      const store = threadOf(message.to.address)
+      const { id, count } = subscriptions.get(store) ?? { id: context.random(), count: 0 }
+      subscriptions.delete(store)
+      if (subscriptions.size >= limits.embeddedStoresMax) subscriptions.delete(subscriptions.keys().next().value!)
+      subscriptions.set(store, { id, count, buckets: new Set(message.buckets), to: message.to })
+      return context.send(message.replyTo, { kind: 'relay-count', id, count })
     }
-    if (state.to === undefined || state.buckets.size === 0 || !state.buckets.has(bucketOf(message.key))) return
-    state.count += 1
-    context.send(state.to, { ...message, kind: 'relayed', context: encodeContext(message.context) })
+    if (subscriptions.size === 0) return
+    for (const subscription of subscriptions.values()) {
+      if (subscription.buckets.size === 0 || !subscription.buckets.has(bucketOf(message.key))) continue
+      subscription.count += 1
+      context.send(subscription.to, { ...message, kind: 'relayed', context: encodeContext(message.context) })
+    }
   },
-  summary: ({ buckets, count }) => ({ buckets: buckets.size, events: count })
+  summary: subscriptions => ({
+    buckets: new Set([...subscriptions.values()].flatMap(({ buckets }) => [...buckets])).size,
+    events: [...subscriptions.values()].reduce((sum, { count }) => sum + count, 0)
+  })
 }
 
-/** Takes the place of the event publisher in a host without NATS: it sends accepted writes to one store, over the bus. */
+export function relayAt(thread: ThreadAddress): Ref<EndRelay> {
+  return refTo(addressOf(thread, relayName))
+}
+
+/** Takes the place of the event publisher in a host without NATS: it sends accepted writes to its stores, over the bus. */
 export const eventRelaySpec: ActorSpec = Object.freeze({
   type: 'actor',
   name: relayName,
@@ -81,7 +102,7 @@ interface Relay {
   received: number
 }
 
-/** The watches of a store whose only host is in the same process. Like those over NATS, they report missed events. */
+/** The watches of a store whose only host is embedded. Like those over NATS, they report missed events. */
 export class LocalWatches {
   readonly #core: StoreCore
   readonly #clock: Clock
@@ -110,6 +131,10 @@ export class LocalWatches {
   close(): void {
     this.#timer?.cancel()
     for (const { queue } of [...this.#watches]) queue.end()
+    for (const { ref, to } of this.#relays.splice(0)) {
+      const end: EndRelay = { kind: 'end-relay', store: threadOf(to.address) }
+      this.#core.tell(ref, end)
+    }
   }
 
   /** Repeats while there are watches, since a relay that restarts forgets its subscription. */
@@ -149,7 +174,7 @@ export class LocalWatches {
   }
 
   #relayOf(thread: number): Relay {
-    const ref = refTo(addressOf(threadAddressOf(this.#host, `data-${thread}`), relayName))
+    const ref = relayAt(threadAddressOf(this.#host, `data-${thread}`))
     const to = this.#core.listen<Relayed>(relayed => {
       // Replies are handled in a later microtask, so events are too: this keeps their order.
       void Promise.resolve().then(() => this.#take(relay, relayed))

@@ -181,7 +181,7 @@ export class Locks {
     const wakeAll = (): void => [...this.#waiting.keys()].forEach(key => this.#wakeFirst(key))
     // A release before the watch began has no event.
     const onReady = (): void => queueMicrotask(() => ((watch.isWorking = true), wakeAll()))
-    const events = this.#ports.watch(lockBucket, watchEventsDefault, { onReady })[Symbol.asyncIterator]()
+    const events = this.#ports.watch(lockBucket, watchEventsDefault, { onReady, onGap: wakeAll })[Symbol.asyncIterator]()
     const watch = (this.#watch = { events, isWorking: false as boolean })
     try {
       for (let next = await events.next(); next.done !== true; next = await events.next())

@@ -249,6 +249,15 @@ export class StoreCore implements Receiver {
     this.#attempts.disconnected()
   }
 
+  /** See `Attempts.suspend`. */
+  suspend(lastFlush: number, why: string): void {
+    this.#attempts.suspend(lastFlush, why)
+  }
+
+  resume(): void {
+    this.#attempts.resume()
+  }
+
   /** Fails all requests, also those in flight, because the cluster refuses the credentials. @param why undefined ends that */
   refuse(why: Fault | undefined): void {
     this.#unauthorized = why
