@@ -1,7 +1,7 @@
 import type { NatsConnection } from 'nats'
 import { dataTree } from '../actors/tree.ts'
 import { type StoreResources, storeResources, type HostRoom } from '../actors/vnode/store-resources.ts'
-import { eventRelaySpec } from '../api/client/local-watches.ts'
+import { eventRelaySpec, relayAt } from '../api/client/local-watches.ts'
 import { ClientLimits } from '../api/client-limits.ts'
 import type { DoorTraces } from '../api/door-traces.ts'
 import { ClientDoor } from '../api/nats/client-door.ts'
@@ -33,10 +33,12 @@ import { connectTableWriter } from '../storage/table-writer-protocol.ts'
 import { timedFlushes } from '../storage/timed-flushes.ts'
 import { restoreChanges, saveChanges } from './disk/changes-file.ts'
 import { ThreadEncryption } from './disk/thread-encryption.ts'
+import { GuestDoor, type GuestDoorParts } from './embedded/guest-door.ts'
 import { ThreadOperations } from './inspection/thread-operations.ts'
 import { requestPrefixOf } from './nats/host-gateway.ts'
 import { ThreadUsers } from './security/thread-users.ts'
 import { closeFlushed, doorConnection } from './threads/door-connection.ts'
+import type { EmbeddedBus } from './threads/embedded-bus.ts'
 import { epochSource } from './threads/epoch-port.ts'
 import { type Fault, FaultyBus, FaultyStore } from './threads/fault-injection.ts'
 import type { KeyPort } from './threads/http-port.ts'
@@ -110,17 +112,11 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   restoreChanges(settings, resources.shared.changes, seat.log)
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
   const system = new ActorSystem<StoreResources>({
-    host: host.name,
-    thread: seat.name,
-    clock: systemClock,
-    random: systemRandom(),
     bus: http?.bus ?? faultyBus ?? bus,
     gateways: new Map(door && [[clientHost, door]]),
     resources,
-    log: logOfActors(seat.log),
     metrics,
-    hurryBelow: quietTurnMessages,
-    ...supervisedBy(seat)
+    ...systemOptionsOf(host.name, seat)
   })
   const operations = new ThreadOperations(system)
   observeThread(metrics, { store, opened, bus, clients, endpoint })
@@ -129,6 +125,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   door?.open(system)
   await http?.listen()
 
+  let guests: GuestDoor | undefined
   let closing: Promise<void> | undefined
   const close = () => (closing ??= closeInOrder())
   return {
@@ -138,6 +135,10 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     stop: close,
     async command(name, argument) {
       if (name === 'fault' && faulty !== undefined && faultyBus !== undefined) return inject(argument as Fault, faulty, faultyBus)
+      if (name === 'guests') {
+        guests ??= guestDoor(settings, system, resources, { bus: bus as EmbeddedBus, log: seat.log, metrics, audit: users.audit })
+        return argument === true ? guests.open() : guests.stopTaking()
+      }
       if (name === 'keys')
         return encryption?.use(argument as readonly Uint8Array[], opened, settings.threads, slice =>
           system.background('renewal', slice)
@@ -152,6 +153,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   /** Clients are moved to other hosts first, while the requests that they have already sent are still served. */
   async function drained(): Promise<void> {
     operations.close()
+    guests?.stopTaking()
     await Promise.all([endpoint?.announceEnd(), http?.close()])
     await system.stop()
   }
@@ -160,12 +162,25 @@ runThread<DataThreadSettings>(async (settings, seat) => {
     await drained()
     await store.close()
     saveChanges(settings, resources.shared.changes, seat.log)
-    await doors?.close()
+    await Promise.all([doors?.close(), guests?.close()])
     await bus.close()
     await Promise.all([endpoint?.close(), traces.close()])
     for (const each of [port, settings.epochs]) each.close()
   }
 })
+
+function guestDoor(
+  settings: DataThreadSettings,
+  system: ActorSystem<StoreResources>,
+  { shared }: StoreResources,
+  parts: Omit<GuestDoorParts, 'isServing' | 'onGone'>
+): GuestDoor {
+  return new GuestDoor(settings, {
+    isServing: () => shared.ring.epoch !== '',
+    onGone: store => system.send(relayAt(parts.bus.thread), { kind: 'end-relay', store }),
+    ...parts
+  })
+}
 
 interface DoorParts {
   readonly endpoint: ThreadEndpoint | undefined
@@ -193,8 +208,18 @@ async function openDoors(settings: DataThreadSettings, seat: Seat, { endpoint, u
   }
 }
 
-function supervisedBy(seat: Seat): Pick<ActorSystemOptions<StoreResources>, 'incarnationBase' | 'onGiveUp' | 'onCrash'> {
-  return { incarnationBase: seat.incarnationBase, onGiveUp: error => seat.gaveUp(error), onCrash: report => seat.crashed(report) }
+function systemOptionsOf(host: string, seat: Seat): Partial<ActorSystemOptions<StoreResources>> {
+  return {
+    host,
+    thread: seat.name,
+    clock: systemClock,
+    random: systemRandom(),
+    log: logOfActors(seat.log),
+    hurryBelow: quietTurnMessages,
+    incarnationBase: seat.incarnationBase,
+    onGiveUp: error => seat.gaveUp(error),
+    onCrash: report => seat.crashed(report)
+  }
 }
 
 interface Told {

@@ -1,7 +1,8 @@
 import { type MessagePort, workerData } from 'node:worker_threads'
-import { threadAddressOf } from '../bus/bus.ts'
+import type { ThreadAddress } from '../bus/bus.ts'
 import type { LogLevel } from '../model/log/log-level.ts'
-import { type Act, AuditTrail } from '../ops/audit/audit-trail.ts'
+import { AuditTrail } from '../ops/audit/audit-trail.ts'
+import type { LocalAct } from '../ops/local-store.ts'
 import { errorOf } from '../runtime/crash.ts'
 import { type LogFields, silentLog } from '../runtime/log.ts'
 import { PortExchange } from '../runtime/port-bus.ts'
@@ -21,6 +22,7 @@ export interface EmbeddedBirth {
   readonly settings: HostSettings
   /** See `OpenSettings.isNamed`. */
   readonly isNamed: boolean
+  readonly isShared: boolean
   /** Whether the program has a logger. */
   readonly sendsLog: boolean
   /** The port to the program. `parentPort` is not used, since Node sends messages of its own there under `--watch`. */
@@ -32,7 +34,9 @@ export interface EmbeddedBirth {
 /** From the program. */
 export type EmbeddedOrder =
   /** An admin request belongs in the audit. */
-  | { readonly kind: 'note'; readonly act: Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'> }
+  | { readonly kind: 'note'; readonly act: LocalAct }
+  /** Connect a store to the bus. */
+  | { readonly kind: 'attach'; readonly address: ThreadAddress; readonly port: MessagePort }
   /** Stop the host, and end this thread. */
   | { readonly kind: 'stop' }
 
@@ -40,7 +44,6 @@ export interface Opened {
   readonly kind: 'open'
   readonly host: string
   readonly opening: string
-  readonly busPort: MessagePort
 }
 
 /** To the program. */
@@ -50,25 +53,27 @@ export type EmbeddedNews =
   | { readonly kind: 'refused'; readonly code: HostStartCode; readonly message: string }
   | { readonly kind: 'log'; readonly level: LogLevel; readonly fields: LogFields; readonly text: string }
 
-const { settings, isNamed, sendsLog, program, ended } = workerData as EmbeddedBirth
-const tell = (news: EmbeddedNews, ...ports: MessagePort[]): void => program.postMessage(news, ports)
+const { settings, isNamed, isShared, sendsLog, program, ended } = workerData as EmbeddedBirth
+const tell = (news: EmbeddedNews): void => program.postMessage(news)
 const logAt = (level: LogLevel) => (fields: LogFields, text: string) => tell({ kind: 'log', level, fields, text })
 const output = sendsLog ? { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') } : silentLog
 const audit = new AuditTrail(systemClock, note => host?.note(note))
+const exchange = new PortExchange()
 let host: RunningHost | undefined
 let failure: Error | undefined
 
 async function start(): Promise<void> {
   try {
     const { name, cluster } = (await under('data_refused', () => identityIn(settings.data))) ?? settings
-    const exchange = new PortExchange()
     host = await runHost({ ...settings, name: isNamed ? settings.name : name, cluster }, output, 'name', exchange)
     void host.ended.then(stop)
-    const busPort = exchange.attach(threadAddressOf(host.name, 'api'))
-    tell({ kind: 'open', host: host.name, opening: exchange.id, busPort }, busPort)
+    if (isShared) await host.share()
+    tell({ kind: 'open', host: host.name, opening: host.opening! })
   } catch (error) {
     if (!(error instanceof HostStartError)) throw error
-    tell({ kind: 'refused', code: error.code, message: error.message })
+    const advice =
+      error.code === 'data_in_use' ? '. Programs can use one directory together if all open it with shared: true' : ''
+    tell({ kind: 'refused', code: error.code, message: error.message + advice })
   }
 }
 
@@ -95,5 +100,6 @@ process.on('uncaughtException', error => void stop(error))
 const starting = start()
 program.on('message', (order: EmbeddedOrder) => {
   if (order.kind === 'stop') void stop()
+  else if (order.kind === 'attach') exchange.adopt(order.address, order.port)
   else audit.act({ ...order.act, door: 'program', address: null, identity: 'none' })
 })

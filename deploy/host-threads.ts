@@ -21,6 +21,8 @@ import { hostPort, type TlsMaterial } from '../bus/nats-tls.ts'
 import { addressOfHost } from './configuration/configuration-security.ts'
 import type { User, UserTable } from '../model/access/user-table.ts'
 import { runOutdated, runRefused } from './disk/cluster-file.ts'
+import { continuedOpening } from './embedded/shared-folder.ts'
+import { guestDoorThread } from './threads/embedded-bus.ts'
 import { epochsSettled, serveEpochs, settleEpochs } from './threads/epoch-port.ts'
 import type { Fault as Injection } from './threads/fault-injection.ts'
 import { auditNote } from '../ops/audit/thread-audit.ts'
@@ -94,7 +96,8 @@ export class HostThreads {
   readonly #metrics = new MetricRegistry()
   readonly #log: Log
   readonly #isEmbedded: boolean
-  readonly #opening: string | undefined
+  /** See `StoreSettings.opening`. */
+  readonly opening: string | undefined
   readonly #runId = randomBytes(8).toString('hex')
   /** The start of the threads, or their start under a new identity. A stop waits for it. */
   #starting: Promise<void> | undefined
@@ -105,6 +108,7 @@ export class HostThreads {
   #users: readonly User[] | undefined
   #fullShare = 0
   #isAside = true
+  #takesGuests = false
   httpPort: number
 
   constructor(
@@ -117,7 +121,7 @@ export class HostThreads {
     exchange?: PortExchange
   ) {
     this.#isEmbedded = exchange !== undefined
-    this.#opening = exchange?.id
+    this.opening = exchange && (continuedOpening(host.data) ?? exchange.id)
     this.#host = host
     this.#threads = threads
     this.#identity = identity
@@ -326,6 +330,13 @@ export class HostThreads {
       .catch(() => {})
   }
 
+  /** Opens the socket of a shared store, or stops taking its requests for good. @throws the socket cannot be opened */
+  async takeGuests(takesGuests: boolean): Promise<void> {
+    if (takesGuests === this.#takesGuests) return
+    this.#takesGuests = takesGuests
+    await this.#group.thread(guestDoorThread)?.command('guests', takesGuests)
+  }
+
   /** Makes the data threads encrypt under the first of these keys. @returns whether all records use it */
   async useKeys(keys: readonly Uint8Array[]): Promise<boolean> {
     const threads = this.#group.threads().filter(({ name }) => name.startsWith('data-'))
@@ -343,8 +354,9 @@ export class HostThreads {
   #replaced(name: string): void {
     const thread = this.#group.thread(name)
     const room = name.startsWith('data-') && this.#fullShare > 0 ? this.#fullShare : undefined
+    const guests = name === guestDoorThread && this.#takesGuests ? true : undefined
     if (name === 'system') void this.standAside(this.#isAside)
-    for (const [command, argument] of Object.entries({ tls: this.#renewedTls, users: this.#users, room })) {
+    for (const [command, argument] of Object.entries({ tls: this.#renewedTls, users: this.#users, room, guests })) {
       if (argument === undefined) continue
       thread
         ?.command(command, argument)
@@ -399,7 +411,7 @@ export class HostThreads {
       defaults: bucketDefaultsOf(host),
       pairBytesMax: host.pairBytesMax,
       requestTimeoutMs: host.requestTimeoutMs,
-      opening: this.#opening,
+      opening: this.opening,
       hedgeMs: 50,
       readRepairChance: 1 / 16,
       slowRequestMs: host.slowRequestMs,

@@ -30,7 +30,7 @@ import { HostReports } from './inspection/host-reports.ts'
 import { dataThreadsOf } from './disk/host-room.ts'
 import { ServerLives, startHostNats } from './nats/host-nats.ts'
 import { HostRoutes } from './nats/host-routes.ts'
-import { under } from './host-start-error.ts'
+import { HostStartError, under } from './host-start-error.ts'
 import { withCertificates } from './security/host-secrets.ts'
 import { HostStore } from './host-store.ts'
 import { HostTable } from './disk/host-table.ts'
@@ -253,6 +253,18 @@ export class RunningHost implements Host {
     )
   }
 
+  /** See `StoreSettings.opening`. */
+  get opening(): string | undefined {
+    return this.#threads?.opening
+  }
+
+  /** Makes an embedded host serve the stores of other processes. @throws {HostStartError} */
+  async share(): Promise<void> {
+    await this.#threads?.takeGuests(true).catch((cause: Error) => {
+      throw new HostStartError('data_unusable', `${this.#settings.data} cannot hold a socket: ${cause.message}`, { cause })
+    })
+  }
+
   /** Adds an entry to the audit. */
   note(note: AuditNote): void {
     this.#audit.note(note)
@@ -296,6 +308,7 @@ export class RunningHost implements Host {
   }
 
   async #announceStop(): Promise<void> {
+    await this.#threads?.takeGuests(false).catch(() => {})
     if (this.#nats === undefined) return
     await this.#threads?.standAside(true)
     this.#nats.announceEnd()

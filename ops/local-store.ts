@@ -10,17 +10,20 @@ import { type Cancellable, type Clock, untilNextMs } from '../runtime/clock.ts'
 import type { Admin } from './admin.ts'
 import type { Act } from './audit/audit-trail.ts'
 
+/** An admin request of a program, for the audit. */
+export type LocalAct = Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>
+
 export interface LocalOptions {
   /** A core on the bus of the host's threads. The ports close it. */
   readonly core: StoreCore
   readonly clock: Clock
   readonly host: string
   /** Called for each admin request that belongs in the audit. */
-  readonly note?: ((act: Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>) => void) | undefined
+  readonly note?: ((act: LocalAct) => void) | undefined
 }
 
 /**
- * The ports of a `Store` whose only host is in the same process, without NATS. The host's data threads must run
+ * The ports of a `Store` whose only host is embedded, without NATS. The host's data threads must run
  * `eventRelaySpec` as their publisher. Await `core.ready()` before the first request.
  */
 export function localPorts({ core, clock, host, note }: LocalOptions): StorePorts {

@@ -43,19 +43,24 @@ export class PortExchange {
    * replaces the previous one
    */
   attach(thread: ThreadAddress): MessagePort {
-    this.detach(thread)
     const { port1, port2 } = new MessageChannel()
-    const attached: Attached = { port: port1, introduced: new Map() }
-    port1.on('message', (message: Introduction) => {
+    this.adopt(thread, port1)
+    return port2
+  }
+
+  /** As `attach`, for a thread that has made the channel itself. @internal */
+  adopt(thread: ThreadAddress, port: MessagePort): void {
+    this.detach(thread)
+    const attached: Attached = { port, introduced: new Map() }
+    port.on('message', (message: Introduction) => {
       if (message.kind === 'connect') this.#connect(thread, attached, message.to, message.seen)
     })
-    port1.once('close', () => {
+    port.once('close', () => {
       if (this.#threads.get(thread) === attached) this.#threads.delete(thread)
     })
     // This port alone must not keep the process alive.
-    port1.unref()
+    port.unref()
     this.#threads.set(thread, attached)
-    return port2
   }
 
   detach(thread: ThreadAddress): void {

@@ -16,13 +16,17 @@ import { join } from 'node:path'
 import { threadId } from 'node:worker_threads'
 import { lockFile } from './kernel-lock.ts'
 
-interface Holder {
+/** Tells a process from all others, also from later ones. */
+export interface ProcessName {
   readonly pid: number
   /** Start time of the process, in the kernel's ticks since boot. It is needed because process ids are reused. */
   readonly started: string
   readonly boot: string
   /** The PID namespace of `pid`. */
   readonly namespace: string
+}
+
+interface Holder extends ProcessName {
   /** The process had the kernel's lock when it wrote this. */
   readonly isHeldByKernel?: boolean
 }
@@ -184,7 +188,13 @@ function hasEnded(pid: number): boolean {
   return /^[ZX]/.test(stat.slice(stat.lastIndexOf(')') + 2))
 }
 
-function thisProcess(): Holder {
+/** False only if a process of this machine has certainly ended. That cannot be known of one in another container. */
+export function mayBeRunning(name: ProcessName): boolean {
+  const self = thisProcess()
+  return name.boot === self.boot && isAlive(name, self, 0)
+}
+
+export function thisProcess(): ProcessName {
   return {
     pid: process.pid,
     started: startOf(process.pid),

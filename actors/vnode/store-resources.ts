@@ -91,7 +91,7 @@ export function storeResources(store: RecordStore, dots: DotClock, settings: Sto
 export interface StoreSettings {
   /** Properties of buckets that do not set their own. */
   readonly defaults: BucketProperties
-  /** In an embedded host: a random id of the call of `openStore`. A directory has one opening at a time. */
+  /** In an embedded host: a random id that lasts until all stores of the directory have ended. It has one opening at a time. */
   readonly opening?: string | undefined
   /** Limit on the size of key and value together, in bytes. */
   readonly pairBytesMax: number

@@ -1,4 +1,5 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
+import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { guardExit, guardProcessExit } from '../../runtime/exit-guard.ts'
 import type { EmbeddedBirth, EmbeddedNews, EmbeddedOrder, Opened } from '../embedded-thread.ts'
 import { HostStartError } from '../host-start-error.ts'
@@ -29,10 +30,18 @@ export class HostThread {
   readonly #log: OpenSettings['log']
   #open: (opened: Opened) => void = () => {}
   #failure: Error | undefined
+  #attached = 0
 
-  constructor({ host, isNamed, log }: OpenSettings) {
+  constructor({ host, isNamed, isShared, log }: OpenSettings) {
     const { port1, port2: program } = new MessageChannel()
-    const workerData: EmbeddedBirth = { settings: host, isNamed, sendsLog: log !== undefined, program, ended: this.ended }
+    const workerData: EmbeddedBirth = {
+      settings: host,
+      isNamed,
+      isShared,
+      sendsLog: log !== undefined,
+      program,
+      ended: this.ended
+    }
     guardProcessExit()
     // The program's flags are not meant for this thread: some load modules, and `--input-type` makes it fail.
     this.#worker = new Worker(moduleOf('embedded-thread'), {
@@ -52,6 +61,14 @@ export class HostThread {
         reject(error ?? new HostStartError('failed', `the store in ${host.data} ended while it opened`))
       )
     })
+  }
+
+  /** A place on the host's bus for one more store. The first takes that of the api thread. */
+  attach(host: string): { readonly address: ThreadAddress; readonly port: MessagePort } {
+    const address = threadAddressOf(host, ++this.#attached === 1 ? 'api' : `api-${this.#attached}`)
+    const { port1, port2 } = new MessageChannel()
+    this.#port.postMessage({ kind: 'attach', address, port: port2 } satisfies EmbeddedOrder, [port2])
+    return { address, port: port1 }
   }
 
   tell(order: EmbeddedOrder): void {

@@ -1,23 +1,16 @@
 import { type RequestLimits, requestLimitNames, requestLimitsOf } from '../../api/client/client-options.ts'
-import { bad, checkNames } from '../../api/client/operation-options.ts'
+import { bad, checkNames, flag } from '../../api/client/operation-options.ts'
 import type { Log } from '../../runtime/log.ts'
 import { readConfiguration } from '../configuration/configuration.ts'
 import type { HostSettings, SettingName } from '../configuration/configuration-schema.ts'
 import { type HostLogger, logInto } from '../configuration/host-logger.ts'
+import { sharedSettingNames } from './shared-terms.ts'
 
 /** The settings of a host that apply without a network. Their types, defaults and checks are those of the host's schema. */
-const hostSettingNames = [
-  'pairBytesMax',
-  'durability',
-  'hotCacheBytes',
-  'storageCompression',
-  'storageHighWater',
-  'storageKeys',
-  'storageKeysFile',
-  'storageKeysCommand',
-  'logLevel',
-  'logParts'
-] as const satisfies readonly SettingName[]
+const hostSettingNames = [...sharedSettingNames, 'logLevel', 'logParts'] as const satisfies readonly SettingName[]
+
+/** Long enough for calls to wait while another process takes over. */
+const sharedTimeoutMsDefault = 10_000
 
 type GivenHostSettings = { readonly [P in (typeof hostSettingNames)[number]]?: HostSettings[P] | undefined }
 
@@ -27,6 +20,8 @@ export interface OpenOptions extends GivenHostSettings, RequestLimits {
   readonly data: string
   /** Name of the host that the directory may become. Default: the name that it has, or `carillon` if it is new. */
   readonly name?: string | undefined
+  /** Whether several processes may have the directory open at once. All of them have to set it. Default false. */
+  readonly shared?: boolean | undefined
   /** Receives the store's log, from `logLevel` up. Default: the log stays in memory, where the admin request `log` finds it. */
   readonly log?: HostLogger | undefined
 }
@@ -37,6 +32,7 @@ export interface OpenSettings {
   readonly host: HostSettings
   /** Whether the program chose the host's name. Otherwise a directory keeps the one that it has. */
   readonly isNamed: boolean
+  readonly isShared: boolean
   readonly client: ReturnType<typeof requestLimitsOf> & Pick<HostSettings, 'pairBytesMax'>
   readonly log: Log | undefined
 }
@@ -46,11 +42,13 @@ export interface OpenSettings {
  * @throws {ConfigurationError} a setting of the host is not valid
  */
 export function openSettings(options: OpenOptions): OpenSettings {
-  checkNames(options, ['data', 'name', 'log', ...requestLimitNames, ...hostSettingNames])
+  checkNames(options, ['data', 'name', 'shared', 'log', ...requestLimitNames, ...hostSettingNames])
   const { data, name, log } = options
   if (typeof data !== 'string') throw bad('data', data, 'the path of a directory')
   if (name !== undefined && typeof name !== 'string') throw bad('name', name, 'a text')
-  const limits = requestLimitsOf(options)
+  const isShared = flag('shared', options.shared) === true
+  const { timeoutMs = isShared ? sharedTimeoutMsDefault : undefined } = options
+  const limits = requestLimitsOf({ ...options, timeoutMs })
   const chosen = Object.fromEntries(hostSettingNames.map(setting => [setting, options[setting]]))
   // One data thread serves about as many requests as the program's one thread can send.
   const given = { ...chosen, data, name, threads: 1 }
@@ -58,6 +56,7 @@ export function openSettings(options: OpenOptions): OpenSettings {
   return {
     host,
     isNamed: name !== undefined,
+    isShared,
     client: { ...limits, pairBytesMax: host.pairBytesMax },
     log: log === undefined ? undefined : logInto(log, host)
   }

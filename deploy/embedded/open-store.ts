@@ -2,16 +2,15 @@ import { clientDefaults } from '../../api/client/client-options.ts'
 import { errorOf, Unavailable } from '../../api/client/errors.ts'
 import { Store } from '../../api/client/store.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
-import { threadAddressOf } from '../../bus/bus.ts'
 import { fault } from '../../model/fault.ts'
 import { probeKeyOf } from '../../model/probe-key.ts'
 import { localPorts } from '../../ops/local-store.ts'
 import { pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
-import type { Opened } from '../embedded-thread.ts'
 import { EmbeddedBus } from '../threads/embedded-bus.ts'
-import { HostThread } from './host-thread.ts'
 import { type OpenOptions, type OpenSettings, openSettings } from './open-options.ts'
+import { useHost } from './process-hosts.ts'
+import { openShared, type Role, type StoreParts } from './shared-store.ts'
 
 /** How often, and at what interval, a store that opens checks that its data thread serves. After that, requests say what is wrong. */
 const probesMax = 500
@@ -19,17 +18,23 @@ const probePauseMs = 10
 
 /** See `openStore` in index.ts. */
 export async function openStore(options: OpenOptions): Promise<Store> {
-  const settings = openSettings(options)
-  const thread = new HostThread(settings)
-  return await storeOn(thread, await thread.opened, settings)
+  const { ports, client } = await openParts(openSettings(options))
+  return new Store(ports, client)
+}
+
+export async function openParts(settings: OpenSettings, role: Role = 'program'): Promise<StoreParts> {
+  return await (settings.isShared ? openShared(settings, role) : openUnshared(settings))
 }
 
 /** The program's thread takes the place of the host's api thread. */
-async function storeOn(thread: HostThread, { host, opening, busPort }: Opened, settings: OpenSettings): Promise<Store> {
+async function openUnshared(settings: OpenSettings): Promise<StoreParts> {
+  const { thread, host, opening, release } = await useHost(settings)
+  const { address, port } = thread.attach(host)
   const clock = systemClock
-  const bus = new EmbeddedBus(threadAddressOf(host, 'api'), busPort)
+  const bus = new EmbeddedBus(address, port)
+  const note: StoreParts['note'] = act => thread.tell({ kind: 'note', act })
   const core = new StoreCore({ bus, clock, random: Math.random, requestsMax: settings.client.requestsMax })
-  const ports = localPorts({ core, clock, host, note: act => thread.tell({ kind: 'note', act }) })
+  const ports = localPorts({ core, clock, host, note })
   const failed = (error: Error | undefined) =>
     errorOf(
       fault('unavailable', `the store in ${settings.host.data} has failed: ${error?.message ?? 'it has ended'}; open it again`)
@@ -46,10 +51,10 @@ async function storeOn(thread: HostThread, { host, opening, busPort }: Opened, s
   const close = async (): Promise<void> => {
     if (core.isClosed) return
     await ports.close()
-    const error = await thread.stop()
+    const error = await release()
     if (error !== undefined) throw failed(error)
   }
-  return new Store({ ...ports, opening, close: () => (closing ??= close()) }, settings.client)
+  return { ports: { ...ports, opening, close: () => (closing ??= close()) }, client: settings.client, host, note }
 }
 
 /** Waits until the data thread knows the ring. It may learn it after the program, and refuses requests until then. */

@@ -1,7 +1,7 @@
 // test: seconds 240
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { connect, KeyExists, openStore, type Store, startHost } from '../../index.ts'
@@ -75,7 +75,12 @@ t.test(
     await feed.return()
     await users.set('eve', 2)
 
-    await t.rejects(openStore({ data }), { name: 'HostStartError', code: 'data_in_use', message: /in use by this very process/ })
+    await t.rejects(openStore({ data, shared: true }), {
+      name: 'HostStartError',
+      code: 'data_in_use',
+      message: /this very process.*shared: true/
+    })
+    await t.rejects(openStore({ data, shared: 'yes' } as never), { code: 'bad_request', message: /shared/ })
     await t.rejects(openStore({ data, name: 'a b' }), { name: 'ConfigurationError', message: /name is "a b"/ })
     await t.rejects(openStore({ data, port: 1 } as never), { code: 'bad_request', message: /port/ })
     await t.rejects(openStore({} as never), { code: 'bad_request', message: /data/ })
@@ -179,3 +184,26 @@ t.test(
     await store.close()
   }
 )
+
+t.test('openStore: one directory twice in a process, also by a link → one host, which runs until the last close', async t => {
+  const folder = temporaryDirectory(t)
+  const data = join(folder, 'data')
+  symlinkSync(folder, join(folder, 'link'))
+  const stores = await Promise.all([openStore({ data }), openStore({ data: join(folder, 'link', 'data') })])
+  const [first, second] = stores
+  t.teardown(() => Promise.all(stores.map(store => store.close())))
+  await t.rejects(openStore({ data, pairBytesMax: 20_000 }), { name: 'ConfigurationError', message: /is 20000, .* with 10240/ })
+  let ready = 0
+  const watches = stores.map(store => store.bucket('b').watch({ onReady: () => ready++ }))
+  await until('both stores watch', () => ready === 2)
+  await first.bucket('b').set('k', 1)
+  for (const events of watches) t.match((await events[Symbol.asyncIterator]().next()).value, { key: 'k' })
+  await Promise.all([first.close(), first.close()])
+  await t.rejects(first.bucket('b').get('k'), { code: 'unavailable' })
+  t.ok(await second.bucket('b').has('k'))
+  const closing = second.close()
+  await new Promise(setImmediate)
+  const [third] = await Promise.all([openStore({ data }), closing])
+  t.ok(await third.bucket('b').has('k'), 'an open waits for a close in progress')
+  await third.close()
+})

@@ -43,6 +43,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'ops/profile/profile-job.ts': own,
   'deploy/disk/changes-file.ts': own,
   'deploy/disk/host-encryption.ts': own,
+  'deploy/embedded/shared-folder.ts': own,
   'deploy/scale/kubernetes-actuator.ts': trusted,
   'deploy/traces/otlp-receiver.ts': trusted,
   'deploy/version.ts': own,

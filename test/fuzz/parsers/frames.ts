@@ -13,6 +13,7 @@ import { Inbox } from '../../../bus/inbox.ts'
 import { pieceCountOf, PieceCollector, writePiece } from '../../../bus/pieces.ts'
 import { readPlain, writePlain } from '../../../bus/plain-value.ts'
 import { clientThread } from '../../../bus/subject.ts'
+import { PacketReader, packetBytes } from '../../../deploy/embedded/packets.ts'
 import { isFault } from '../../../model/fault.ts'
 import { keyOfText } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
@@ -48,6 +49,27 @@ export const frameParsers: readonly FuzzedParser[] = [
     covers: ['api/nats/client-request.ts'],
     make: draw => frameOf(draw, client, () => ({ ...drawnEnvelope(draw, client), message: drawnRequest(draw) })),
     call: bytes => delivered(clientInbox, bytes, message => clientRequestOf(message, limits.pairBytesDefault))
+  }),
+  fuzzed<Buffer>({
+    name: 'packets of a shared store',
+    covers: ['deploy/embedded/packets.ts'],
+    make: draw =>
+      Buffer.concat([
+        packetBytes({ kind: 'hello', guest: draw.token(8), version: draw.token(8), isHolder: false }),
+        packetBytes({ kind: 'frame', flush: draw.below(1_000), thread: host, bytes: draw.bytes(64) }),
+        packetBytes({ kind: 'goodbye', flush: draw.below(1_000) })
+      ]),
+    call(bytes) {
+      const whole = new PacketReader().read(bytes)
+      const reader = new PacketReader()
+      const cuts = [0, 1, 3, 5, 5 + (bytes.length >> 1)]
+      assert.deepEqual(
+        cuts.flatMap((at, index) => reader.read(bytes.subarray(at, cuts[index + 1]))),
+        whole
+      )
+      return whole
+    },
+    refusals: [MalformedFrame]
   }),
   fuzzed<Buffer>({
     name: 'pieces of a message',

@@ -1,0 +1,66 @@
+import { createConnection, type Socket } from 'node:net'
+import { systemClock } from '../../runtime/system-clock.ts'
+import { HostStartError } from '../host-start-error.ts'
+import { type FramePacket, type Hello, type Packet, receivePackets, sendPacket, type Welcome } from './packets.ts'
+import { withSocketPath } from './shared-folder.ts'
+
+/** How long a holder may take to answer a hello. */
+const welcomeMsMax = 5_000
+/** Errors that only mean that no holder accepts connections at the moment. */
+const absenceCodes: readonly unknown[] = ['ENOENT', 'ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'EAGAIN']
+
+/** One connection of a guest to one holder. */
+export class HolderConnection {
+  readonly welcome: Welcome
+  /** Resolves when no further reply will arrive, with the last flush that may have had an effect. */
+  readonly ended: Promise<number>
+  onFrame: ((frame: FramePacket) => void) | undefined
+  readonly #socket: Socket
+  #flush = 0
+
+  private constructor(socket: Socket, welcome: Welcome) {
+    this.#socket = socket
+    this.welcome = welcome
+    this.ended = new Promise(resolve => socket.once('close', () => resolve(this.#flush)))
+  }
+
+  /** @returns undefined if no holder answers @throws {HostStartError} the holder refuses, or its socket cannot be used */
+  static open(data: string, hello: Hello): Promise<HolderConnection | undefined> {
+    const greet = (path: string) =>
+      new Promise<HolderConnection | undefined>((resolve, reject) => {
+        let connection: HolderConnection | undefined
+        const socket = createConnection(path)
+        const silent = systemClock.after(welcomeMsMax, () => socket.destroy())
+        socket.on('error', (cause: NodeJS.ErrnoException) => {
+          if (absenceCodes.includes(cause.code)) return
+          reject(new HostStartError('failed', `the shared store in ${data} cannot be joined: ${cause.message}`, { cause }))
+        })
+        socket.once('close', () => (silent.cancel(), resolve(undefined)))
+        receivePackets(socket, packet => {
+          if (connection !== undefined) return connection.#receive(packet)
+          silent.cancel()
+          if (packet.kind === 'welcome') resolve((connection = new HolderConnection(socket, packet)))
+          else socket.destroy(new Error(packet.kind === 'refusal' ? packet.why : `its holder has sent ${packet.kind}`))
+        })
+        sendPacket(socket, hello)
+      })
+    return withSocketPath(data, greet)
+  }
+
+  /** @returns false if the packet will certainly not arrive */
+  send(packet: Packet): boolean {
+    const isSent = sendPacket(this.#socket, packet)
+    if (isSent && packet.kind === 'frame') this.#flush = Math.max(this.#flush, packet.flush)
+    return isSent
+  }
+
+  close(): void {
+    this.#socket.destroy()
+  }
+
+  #receive(packet: Packet): void {
+    if (packet.kind === 'frame') return this.onFrame?.(packet)
+    if (packet.kind === 'goodbye') this.#flush = packet.flush
+    this.close()
+  }
+}

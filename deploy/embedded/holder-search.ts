@@ -1,0 +1,93 @@
+import { closeSync } from 'node:fs'
+import { pause } from '../../runtime/clock.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
+import { thisProcess } from '../../storage/directory-lock.ts'
+import { HostStartError } from '../host-start-error.ts'
+import { newGuestName } from '../threads/embedded-bus.ts'
+import { version } from '../version.ts'
+import { HolderConnection } from './holder-connection.ts'
+import { HostThread } from './host-thread.ts'
+import type { OpenSettings } from './open-options.ts'
+import { electHolder, forgetGuest } from './shared-folder.ts'
+
+const connectPauseMs = 20
+/** Interval between attempts to become the holder. On Linux, each one runs a program. */
+const electionPauseMs = 200
+/** How long another process may take to start the host. */
+const searchMsMax = 60_000
+
+/** Finds the holder of a shared directory for one store. If there is none, that store becomes the holder. */
+export class HolderSearch {
+  readonly guest = newGuestName()
+  /** The settings with which this store starts the host; undefined if it cannot. */
+  settings: OpenSettings | undefined
+  readonly #data: string
+  readonly #onFailure: (error: Error) => void
+  /** Set for as long as this store has the lock of the election. */
+  #thread: HostThread | undefined
+  #isRecorded = false
+  #isClosed = false
+
+  /** @param onFailure called if a host that this store has started fails later */
+  constructor(settings: OpenSettings, onFailure: (error: Error) => void) {
+    this.settings = settings
+    this.#data = settings.host.data
+    this.#onFailure = onFailure
+  }
+
+  /** @throws {HostStartError} the host cannot start, its holder refuses or is silent, or the search was closed */
+  async connect(): Promise<HolderConnection> {
+    let deadlineMs = systemClock.now() + searchMsMax
+    let electionMs = Number.NEGATIVE_INFINITY
+    while (!this.#isClosed && systemClock.now() < deadlineMs) {
+      const connection = await HolderConnection.open(this.#data, {
+        kind: 'hello',
+        guest: this.guest,
+        version,
+        isHolder: this.#thread !== undefined,
+        process: this.#isRecorded ? undefined : thisProcess()
+      })
+      if (connection !== undefined) {
+        this.#isRecorded = true
+        return connection
+      }
+      const isDue = systemClock.now() >= electionMs
+      if (isDue) electionMs = systemClock.now() + electionPauseMs
+      if (isDue && (await this.#tryToHold())) deadlineMs = systemClock.now() + searchMsMax
+      else await pause(systemClock, connectPauseMs)
+    }
+    const text = `the process that holds ${this.#data} has not answered for ${searchMsMax / 1000} s: resume it, or end it`
+    throw new HostStartError('data_in_use', text)
+  }
+
+  /** Stops the host if this store runs it. @returns the error with which that host ended, if any */
+  async close(): Promise<Error | undefined> {
+    this.#isClosed = true
+    const error = await this.#thread?.stop()
+    forgetGuest(this.#data, this.guest)
+    return error
+  }
+
+  /** @returns whether this store has started the host */
+  async #tryToHold(): Promise<boolean> {
+    if (this.#isClosed || this.#thread !== undefined || this.settings === undefined) return false
+    const lock = electHolder(this.#data)
+    if (lock === undefined) return false
+    const resign = (): void => {
+      this.#thread = undefined
+      closeSync(lock)
+    }
+    try {
+      this.#thread = new HostThread(this.settings)
+      await this.#thread.opened
+    } catch (error) {
+      resign()
+      throw error
+    }
+    void this.#thread.exited.then(error => {
+      resign()
+      if (error !== undefined && !this.#isClosed) this.#onFailure(error)
+    })
+    return true
+  }
+}

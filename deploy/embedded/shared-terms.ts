@@ -1,0 +1,51 @@
+import { createHash } from 'node:crypto'
+import { ConfigurationError } from '../configuration/configuration-error.ts'
+import type { HostSettings } from '../configuration/configuration-schema.ts'
+
+const valueNames = ['pairBytesMax', 'durability', 'hotCacheBytes', 'storageCompression', 'storageHighWater'] as const
+const keyNames = ['storageKeys', 'storageKeysFile', 'storageKeysCommand'] as const
+
+/** The options of `openStore` that belong to the host, so that all of its stores have to agree on them. */
+export const sharedSettingNames = [...valueNames, ...keyNames] as const
+
+export interface SharedTerms {
+  readonly values: Pick<HostSettings, (typeof valueNames)[number]>
+  /** A digest of each option for keys that is set. */
+  readonly keys: Readonly<Record<string, string>>
+}
+
+export function termsOf(settings: HostSettings): SharedTerms {
+  const digestOf = (text: string): string => createHash('sha256').update(text).digest('base64')
+  return {
+    values: Object.fromEntries(valueNames.map(name => [name, settings[name]])) as SharedTerms['values'],
+    keys: Object.fromEntries(keyNames.filter(name => settings[name] !== '').map(name => [name, digestOf(settings[name])]))
+  }
+}
+
+export function isEncrypted({ keys }: SharedTerms): boolean {
+  return Object.keys(keys).length > 0
+}
+
+/** @returns an error that names each option in which a store differs from the running host; undefined if they agree */
+export function disagreementOf(
+  { host: settings, isNamed }: { readonly host: HostSettings; readonly isNamed: boolean },
+  { host, pid, terms }: { readonly host: string; readonly pid: number; readonly terms: SharedTerms }
+): ConfigurationError | undefined {
+  const own = termsOf(settings)
+  const differences: [key: string, here: unknown, there: unknown][] = []
+  if (isNamed && settings.name !== host) differences.push(['name', settings.name, host])
+  for (const name of valueNames)
+    if (own.values[name] !== terms.values[name]) differences.push([name, own.values[name], terms.values[name]])
+  for (const name of keyNames) {
+    const [here, there] = [own.keys[name], terms.keys[name]]
+    if (here !== undefined && !isEncrypted(terms)) differences.push([name, 'set', 'no keys'])
+    else if (there !== undefined && !isEncrypted(own)) differences.push([name, 'not set', 'keys'])
+    else if (here !== undefined && there !== undefined && here !== there) differences.push([name, 'set', 'another value'])
+  }
+  const problems = differences.map(([key, here, there]) => ({
+    key,
+    source: 'openStore',
+    text: `${key} is ${String(here)}, but process ${pid} has ${settings.data} open with ${String(there)}: give the same options, or close all of its stores first`
+  }))
+  return problems.length === 0 ? undefined : new ConfigurationError(problems)
+}
