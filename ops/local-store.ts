@@ -1,5 +1,6 @@
 import { ringKeeperOf, type RingKeeperMessage, ringLeaseMs } from '../actors/membership/ring-keeper-protocol.ts'
 import { isOutdated, type RingNews } from '../actors/ring/ring-news.ts'
+import { timeoutAfter } from '../api/client/blocked-time.ts'
 import { errorOf, StoreError } from '../api/client/errors.ts'
 import { LocalWatches } from '../api/client/local-watches.ts'
 import type { StorePorts } from '../api/client/store.ts'
@@ -31,13 +32,16 @@ export function localPorts({ core, clock, host, note }: LocalOptions): StorePort
   const watches = new LocalWatches(core, clock, host)
   let admin: Admin | undefined
   const answer = async (name: string, request: object, timeoutMs: number): Promise<unknown> => {
+    const body = Buffer.from(JSON.stringify(request))
     // Loaded on demand, since the table of operations takes longer to load than the store itself. That time is not the request's.
     const [{ Admin }, { adminAnswer }] = await Promise.all([import('./admin.ts'), import('./admin-requests.ts')])
     if (core.isClosed) throw errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))
     admin ??= new Admin({ core, host, isOpen: true })
     const text = await new Promise<string>((resolve, reject) => {
-      const answered = adminAnswer(admin!, name, Buffer.from(JSON.stringify(request)), note)
-      const late = clock.after(timeoutMs, () => reject(errorOf(fault('timeout', `there was no answer to ${name} in time`))))
+      const answered = adminAnswer(admin!, name, body, note)
+      const late = timeoutAfter(clock, timeoutMs, () =>
+        reject(errorOf(fault('timeout', `there was no answer to ${name} in time`)))
+      )
       answered
         .finally(() => late.cancel())
         .then(resolve, (error: Error) => reject(error instanceof StoreError ? error : unexpected(name, error)))

@@ -5,6 +5,7 @@ import type { BucketPorts } from './bucket-ports.ts'
 import { badRequest, StoreError } from './errors.ts'
 import { type Stored, storedOf } from './found.ts'
 import type { CallKind } from './key-line.ts'
+import { checkContent, warnOfLostMembers } from './lost-content.ts'
 import { optionNames, timeoutOf, traceparentOf, type Ttl, ttlOf, type WriteOptions, writeQuorum } from './operation-options.ts'
 
 /** A change to a counter, set, map, register or flag. In a map, each argument names the fields. */
@@ -46,6 +47,8 @@ export async function applyOperation(
   const timeoutMs = timeoutOf(options?.timeoutMs, ports.timeoutMs)
   const text = stringifyWithBigints(operation)
   if (text === undefined) throw badRequest('the operation is undefined: use an object such as { increment: 1 }')
+  for (const [name, argument] of Object.entries(operation ?? {})) checkContent(`the argument of ${name}`, argument)
+  warnOfLostMembers(operation, text)
   const put = {
     key,
     value: Buffer.from(text, 'utf8'),

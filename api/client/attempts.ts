@@ -8,6 +8,7 @@ import { bucketOf } from '../../model/key.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { undeliveredKind, undeliveredReasonOf } from '../../runtime/signal.ts'
+import type { PauseWatch } from './blocked-time.ts'
 import { type DirectRead, DirectReads, PeekList } from './direct-reads.ts'
 import { errorOf } from './errors.ts'
 import { type Answer, identifyFailure, notTaken, ownDoubt, type Request, unanswered, whereOf, withoutEffect } from './request.ts'
@@ -51,6 +52,8 @@ export interface AttemptsOptions {
   random(): number
   /** The ring may be outdated: fetch it and call `setView`. Called at most every 200 ms. */
   onStale?(): void
+  /** Set if the other end drops the connection of a program that is blocked for long. */
+  readonly pauses?: PauseWatch | undefined
   /** Host whose coordinators are asked first for the keys that it owns: the one on which this door runs. */
   readonly preferredHost?: string | undefined
   /** Whether gets go directly to the owners of a key when that is sufficient; default false. */
@@ -137,7 +140,10 @@ export class Attempts {
   /** @param request a request to the store, or to the actor in its `to` */
   begin(request: Request, nowMs: number): void {
     this.inFlight.set(request.correlation, request)
+    const holdMs = this.#options.pauses?.holdMs(nowMs) ?? 0
+    request.deadlineMs += holdMs
     if (request.to !== undefined) this.#send(request, request.to, nowMs)
+    else if (holdMs > 0) this.#enter(request, 'paused', nowMs + holdMs)
     else if (request.isWrite || this.#options.asksOwners !== true) this.#askCoordinator(request, nowMs)
     else this.#read(request, nowMs)
   }

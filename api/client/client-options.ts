@@ -39,7 +39,7 @@ export interface ConnectOptions {
   readonly name?: string | undefined
   /** Timeout of each request; default 2,000, at most 60,000. */
   readonly timeoutMs?: number | undefined
-  /** Timeout for connecting and learning the ring; default 10,000. */
+  /** Timeout for connecting and learning the ring; default 10,000. If it is given, `connect` also waits for a host to start. */
   readonly connectTimeoutMs?: number | undefined
   /** Limit on requests in flight; further ones are refused with `Overloaded`. Default 16,384. */
   readonly requestsMax?: number | undefined

@@ -8,17 +8,20 @@ import { clientThread, subjectScheme, userThread } from '../../bus/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
+import { type Cancellable, pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import { abortable } from './abort.ts'
+import { timeoutAfter } from './blocked-time.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
 import { errorOf } from './errors.ts'
-import { connectError, ClusterConnection, isSilence } from './cluster-connection.ts'
+import { connectError, ClusterConnection, isSilence, isUnreached } from './cluster-connection.ts'
 import { HostsTime, RingSource } from './ring-source.ts'
 import { nearServerOf, reachable } from './near-server.ts'
 import { StoreCore } from './store-core.ts'
 import { Store } from './store.ts'
 
 const ringTimeoutMs = 1_000
+const retryPauseMs = 100
 
 /**
  * Connects to a cluster. Resolves once a server has answered and the ring is known; afterwards the client reconnects by itself.
@@ -26,7 +29,12 @@ const ringTimeoutMs = 1_000
  */
 export async function connect(options: ConnectOptions): Promise<Store> {
   const settings = clientSettings(options)
-  return await connectWith(await abortable(options, () => loggedIn(settings)), {}, options.signal)
+  const { signal, connectTimeoutMs } = options
+  const awaitsHost = connectTimeoutMs !== undefined
+  const untilMs = systemClock.now() + (connectTimeoutMs ?? 0)
+  const mayRetry = (error: unknown) => isUnreached(error) && signal?.aborted !== true && systemClock.now() < untilMs
+  const login = await abortable({ signal }, () => retried(() => loggedIn(settings), mayRetry))
+  return await connectWith(login, { awaitsHost }, signal)
 }
 
 /**
@@ -39,8 +47,10 @@ export async function loggedIn(settings: ClientSettings): Promise<ClientSettings
   return withCertificate(settings)
 }
 
-/** What a host knows about a store in its own process. */
+/** What the caller knows about the hosts. Most of it is for a host's store in its own process. */
 export interface StorePlace {
+  /** Whether a host may still be starting, so that it is worth retrying while no server listens. */
+  readonly awaitsHost?: boolean
   /** Host that is asked first for the keys that it owns. */
   readonly preferredHost?: string
   /** Credentials for the other hosts, if those in the settings are known only to this host's server. */
@@ -51,10 +61,15 @@ export interface StorePlace {
 
 /** @throws {StoreError} as `connect` */
 export async function connectWith(settings: ClientSettings, place: StorePlace = {}, signal?: AbortSignal): Promise<Store> {
-  const opening: Opening = { opened: [], lastError: undefined, isOver: false }
-  let timer: NodeJS.Timeout | undefined
+  const opening: Opening = {
+    opened: [],
+    lastError: undefined,
+    isOver: false,
+    mayPass: place.awaitsHost === true ? isUnreached : isSilence
+  }
+  let timer: Cancellable | undefined
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(lateError(settings, opening.lastError)), settings.connectTimeoutMs)
+    timer = timeoutAfter(systemClock, settings.connectTimeoutMs, () => reject(lateError(settings, opening.lastError)))
   })
   try {
     return await abortable({ signal }, () => Promise.race([open(settings, opening, place), late]))
@@ -66,12 +81,12 @@ export async function connectWith(settings: ClientSettings, place: StorePlace = 
     throw error
   } finally {
     opening.isOver = true
-    clearTimeout(timer)
+    timer?.cancel()
   }
 }
 
 function lateError({ servers, cluster, connectTimeoutMs }: ClientSettings, last: Error | undefined): Error {
-  if (last !== undefined && isSilence(last)) return last
+  if (last !== undefined && isUnreached(last)) return last
   const why = last === undefined ? '' : `: ${last.message}`
   const detail = `${servers.join(', ')} did not give the ring of a cluster named ${cluster} within ${connectTimeoutMs} ms${why}`
   return errorOf(fault('timeout', detail))
@@ -89,20 +104,30 @@ interface Opening {
   lastError: Error | undefined
   /** Whether the caller no longer waits. */
   isOver: boolean
+  /** Whether a failure to connect is retried. Silence always is, since a server may only have paused for a moment. */
+  readonly mayPass: (error: unknown) => boolean
 }
 
-/** Retries `connect` as long as it times out, since a server may only have paused for a moment. */
-async function retryOnSilence<Connection>(opening: Opening, connect: () => Promise<Connection>): Promise<Connection> {
+async function retried<R>(attempt: () => Promise<R>, mayRetry: (error: unknown) => boolean): Promise<R> {
   while (true) {
     try {
-      const connection = await connect()
-      opening.lastError = undefined
-      return connection
+      return await attempt()
     } catch (error) {
-      if (opening.isOver || !isSilence(error)) throw error
-      opening.lastError = error as Error
+      if (!mayRetry(error)) throw error
+      await pause(systemClock, retryPauseMs)
+      if (!mayRetry(error)) throw error
     }
   }
+}
+
+/** Retries `connect` as long as the caller waits and the failure may pass. */
+async function reach<Connection>(opening: Opening, connect: () => Promise<Connection>): Promise<Connection> {
+  const connection = await retried(connect, error => {
+    opening.lastError = error as Error
+    return !opening.isOver && opening.mayPass(error)
+  })
+  opening.lastError = undefined
+  return connection
 }
 
 async function open(settings: ClientSettings, opening: Opening, place: StorePlace): Promise<Store> {
@@ -115,7 +140,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   // The credentials of a host's own store never end, but other servers refuse them while its own restarts.
   const refused = place.application === undefined ? (why: Fault | undefined) => openCore?.refuse(why) : undefined
   const others = (): readonly string[] => (view?.hosts ?? []).flatMap(({ name }) => nearServerOf(view, name, settings)?.url ?? [])
-  const connection = await retryOnSilence(opening, () =>
+  const connection = await reach(opening, () =>
     ClusterConnection.connect({ servers, cluster, name, user, password, tls, others, refused })
   )
   opened.push(connection)
@@ -124,7 +149,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     reach: address => reachable(address, peerSettings),
     serverOf: host => nearServerOf(view, host, peerSettings)
   }
-  const bus = await retryOnSilence(opening, () => openBus(settings, others, links, () => core.disconnected()))
+  const bus = await reach(opening, () => openBus(settings, others, links, () => core.disconnected()))
   opened.push(bus)
   const refresh = (): void => void source.refresh().catch(() => {})
   const core: StoreCore = new StoreCore({
@@ -135,6 +160,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     preferredHost: place.preferredHost,
     asksOwners: settings.readsFrom === 'owners',
     beginSpan: spans?.beginClientSpan,
+    pauses: connection.pauses,
     onStale: refresh
   })
   opened.push(core)

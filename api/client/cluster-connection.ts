@@ -4,7 +4,10 @@ import { isRefusal } from '../../bus/nats-connect.ts'
 import { adminSubject, ringSubject, timeHeader } from '../../bus/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { fault, faultStatus, type Fault, type FaultCode } from '../../model/fault.ts'
+import { pause } from '../../runtime/clock.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
 import { textOfBytes } from '../json-value.ts'
+import { PauseWatch } from './blocked-time.ts'
 import { errorOf, StoreError } from './errors.ts'
 import type { EventQueue } from './event-queue.ts'
 import { type HostsTime, ringOfJson } from './ring-source.ts'
@@ -26,6 +29,7 @@ export interface ClusterConnectionOptions extends ServerCredentials {
 
 /** The client's connection for everything except data requests: the ring, events and administration. */
 export class ClusterConnection {
+  readonly pauses = new PauseWatch(systemClock)
   readonly #cluster: string
   readonly #user: string | undefined
   readonly #connection: StandingConnection
@@ -98,11 +102,14 @@ export class ClusterConnection {
   }
 
   async close(): Promise<void> {
+    this.pauses.close()
     this.#watches.end()
     await this.#connection.close()
   }
 
   async #request(subject: string, data: Uint8Array, timeoutMs: number): Promise<{ message: Msg; tookMs: number }> {
+    const holdMs = this.pauses.holdMs(systemClock.now())
+    if (holdMs > 0) await pause(systemClock, holdMs)
     const startedMs = performance.now()
     const connection = await this.#connection.connection(timeoutMs)
     const sentMs = performance.now()
@@ -181,6 +188,11 @@ export function connectError(error: unknown, servers: readonly string[]): StoreE
 /** Whether an attempt to connect timed out without an answer from the server. */
 export function isSilence(error: unknown): boolean {
   return error instanceof StoreError && error.cause instanceof errors.TimeoutError
+}
+
+/** Whether an attempt to connect found no server, as opposed to one that refused the client. */
+export function isUnreached(error: unknown): boolean {
+  return error instanceof StoreError && error.code === 'unavailable' && error.cause !== undefined
 }
 
 /** The original cause of an error. */

@@ -162,6 +162,7 @@ export function bad(name: string, value: unknown, allowed: string) {
 }
 
 function shown(value: unknown): string {
+  if (typeof value === 'number') return String(value)
   try {
     return (JSON.stringify(value) ?? String(value)).slice(0, 80)
   } catch {

@@ -1,10 +1,12 @@
-import type { Msg, MsgCallback, NatsConnection, Subscription } from 'nats'
+import { errors, type Msg, type MsgCallback, type NatsConnection, type Subscription } from 'nats'
 import { unnamedClient } from '../../bus/connection-name.ts'
 import { connectToNats } from '../../bus/nats-connect.ts'
 import { natsTls, type TlsMaterial } from '../../bus/nats-tls.ts'
 import { SilenceWatch } from '../../bus/silence-watch.ts'
 import { inboxPrefixOf } from '../../bus/user-subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
+import { systemClock } from '../../runtime/system-clock.ts'
+import { timeoutAfter } from './blocked-time.ts'
 
 export interface ServerCredentials {
   /** Name of the connection, by which operators recognize it; default: none. */
@@ -19,6 +21,8 @@ const pingIntervalMs = 5_000
 const pingsUnansweredMax = 2
 /** Number of successive checks without an answer after which a connection is closed. */
 const checksUnansweredMax = 3
+/** The library's own timeout comes this much later than ours, since it would pass a reply that waits for a blocked program. */
+const blockedMsMax = 60_000
 
 /** Why a connection ended. */
 export type ConnectionEnd = 'connection-lost' | 'server-silent'
@@ -105,7 +109,13 @@ export class ServerConnection {
 
   async request(subject: string, payload: Uint8Array, timeoutMs: number): Promise<Msg> {
     this.#silence.sent()
-    const reply = this.#nc.request(subject, payload, { timeout: timeoutMs })
+    const reply = new Promise<Msg>((resolve, reject) => {
+      const timer = timeoutAfter(systemClock, timeoutMs, () => reject(new errors.TimeoutError()))
+      this.#nc
+        .request(subject, payload, { timeout: timeoutMs + blockedMsMax })
+        .finally(() => timer.cancel())
+        .then(resolve, reject)
+    })
     this.#requests.add(reply)
     try {
       return await reply

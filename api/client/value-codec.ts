@@ -3,6 +3,7 @@ import { markedText } from '../file-text.ts'
 import { changedNumberIn, mayRound, parseWithBigints, roundedNumbersOf, stringifyWithBigints } from '../json-numbers.ts'
 import { textOfBytes, jsonType, bytesType, jsonTypes, textTypes } from '../json-value.ts'
 import { badRequest } from './errors.ts'
+import { checkContent, warnOfLostMembers } from './lost-content.ts'
 
 /** Converts a bucket's values to bytes and back. */
 export interface ValueCodec<T> {
@@ -41,13 +42,16 @@ export class JsonCodec implements ValueCodec<unknown> {
       if (value instanceof Uint8Array) return { bytes: value, contentType: bytesType }
       if (ArrayBuffer.isView(value))
         return { bytes: new Uint8Array(value.buffer, value.byteOffset, value.byteLength), contentType: bytesType }
-      if (value instanceof ArrayBuffer) return { bytes: new Uint8Array(value), contentType: bytesType }
+      if (isArrayBuffer(value)) return { bytes: new Uint8Array(value), contentType: bytesType }
       if (value instanceof Map || value instanceof Set)
         throw badRequest('a Map or Set has no JSON form: store an object or an array, or give the bucket a codec')
     } else if (typeof value === 'number' && !Number.isFinite(value)) {
       throw badRequest(`${value} has no JSON form: store a finite number, or give the bucket a codec`)
     }
-    return { bytes: Buffer.from(jsonOf(value, this.bigints), 'utf8'), contentType: jsonType }
+    checkContent('the value', value)
+    const json = jsonOf(value, this.bigints)
+    warnOfLostMembers(value, json)
+    return { bytes: Buffer.from(json, 'utf8'), contentType: jsonType }
   }
 
   /** @param doubtful collects the text if a number in it may have been rounded */
@@ -109,4 +113,9 @@ function jsonOf(value: unknown, bigints: boolean): string {
       `${typeof value === 'undefined' ? 'undefined' : `a ${typeof value}`} has no JSON form: store null, or delete the key`
     )
   return text
+}
+
+/** Also one of another realm, as under Jest. */
+function isArrayBuffer(value: object): value is ArrayBuffer {
+  return (value as ArrayBuffer)[Symbol.toStringTag] === 'ArrayBuffer'
 }

@@ -136,13 +136,6 @@ t.test('order: the function of an update awaits a later call → that passes aft
   request.disable()
 })
 
-t.test('blocked program: its calls have not even left when their time is up → they succeed', async t => {
-  const bucket = store.bucket('blocked')
-  const calls = [bucket.set('k', 1, { timeoutMs: 1_000 }), bucket.get('k', { timeoutMs: 1_000 })] as const
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_300)
-  t.equal((await Promise.all(calls))[1]?.value, 1)
-})
-
 t.test('order: all calls have ended → none is left waiting', async t => {
   t.equal(store.figures().queued, 0)
   await store.close()

@@ -1,4 +1,5 @@
 // test: slow
+import type { Socket } from 'node:net'
 import t from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { ClusterConnection } from '../../api/client/cluster-connection.ts'
@@ -48,4 +49,12 @@ t.test('client: a server is silent at first → it connects once that answers; a
     message: /^no server answers at .*: timeout$/
   })
   await Promise.all([connects(), fails])
+})
+
+t.test('client: a server does not serve yet → connect fails at once, but waits for it if connectTimeoutMs is given', async t => {
+  const rig = await natsRig(t)
+  const drops = Array.from({ length: 9 }, () => (socket: Socket) => void socket.destroy())
+  const servers = await unsteadyFront(t, rig.server.ports.client, drops)
+  await t.rejects(connect({ servers }), { code: 'unavailable' })
+  await t.resolves(connect({ servers, connectTimeoutMs: 60_000 }).then(store => store.close()))
 })

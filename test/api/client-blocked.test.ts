@@ -1,0 +1,71 @@
+import t from 'tap'
+import { PauseWatch, timeoutAfter } from '../../api/client/blocked-time.ts'
+import { noOptions } from '../../actors/coordinator/option-table.ts'
+import { keyOfText } from '../../model/key.ts'
+import { type Clock, pause } from '../../runtime/clock.ts'
+import { acceptAll, Coordinators, putOf, rejection, type RequestHandler } from './client-coordinators.ts'
+import { view } from './client-store-rig.ts'
+
+/** A client whose thread can be blocked: time passes, and then its timers fire before any input is read. */
+function blockable(answer: RequestHandler) {
+  const cluster = new Coordinators(['a', 'b', 'c'], answer)
+  const timers = new Map<() => void, number>()
+  let blockedMs = 0
+  const clock: Clock = {
+    now: () => cluster.clock.now() + blockedMs,
+    wallMs: () => clock.now(),
+    defer: run => cluster.clock.defer(run),
+    after(delayMs, run) {
+      const fire = (): void => void (timers.delete(fire) && run())
+      timers.set(fire, clock.now() + delayMs)
+      cluster.clock.after(delayMs, fire)
+      return { cancel: () => void timers.delete(fire) }
+    }
+  }
+  const block = (ms: number): void => {
+    blockedMs += ms
+    for (const [fire, dueMs] of timers) if (dueMs <= clock.now()) fire()
+  }
+  const core = cluster.core({ view, clock, pauses: new PauseWatch(clock) })
+  return { cluster, clock, block, put: () => core.put(putOf(keyOfText('b', 'k')), noOptions, 500) }
+}
+
+t.test('blocked program: the time of a write is up before its reply is read → it succeeds', async t => {
+  const { cluster, block, put } = blockable(acceptAll)
+  const written = put()
+  block(3_000)
+  t.match(await cluster.settle(written), { kind: 'written' })
+})
+
+t.test('blocked program: again and again, and the hosts are silent → a write still times out', async t => {
+  const { block, put } = blockable(() => undefined)
+  const failed = rejection(put())
+  for (let round = 0; round < 6; round++) block(1_000)
+  t.match(await failed, { code: 'timeout' })
+})
+
+t.test(
+  'blocked program: long enough to lose its connection → the next write waits for news of it; after idling, not',
+  async t => {
+    const { cluster, block, put } = blockable(acceptAll)
+    const tookMs = async (): Promise<number> => {
+      const startedMs = cluster.clock.now()
+      await cluster.settle(put())
+      return cluster.clock.now() - startedMs
+    }
+    block(30_000)
+    t.ok((await tookMs()) >= 100)
+    await cluster.settle(pause(cluster.clock, 15_000))
+    t.equal(await tookMs(), 2)
+  }
+)
+
+t.test('blocked program: the timeout of an admin request is late → it waits once more', async t => {
+  const { clock, block } = blockable(acceptAll)
+  let timeouts = 0
+  timeoutAfter(clock, 500, () => timeouts++)
+  block(2_000)
+  t.equal(timeouts, 0)
+  block(2_000)
+  t.equal(timeouts, 1)
+})
