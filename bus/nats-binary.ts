@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 /** Debian installs daemons in folders that are not on an ordinary user's PATH. */
 const systemFolders = ['/usr/sbin', '/usr/local/sbin', '/usr/local/bin', '/opt/homebrew/bin']
 /** Folder used by earlier versions of the checkout's set-up. */
-const checkoutFolder = fileURLToPath(new URL('../../.setup/bin', import.meta.url))
+const checkoutFolder = join(fileURLToPath(import.meta.url), '../../../.setup/bin')
 const versionMin = [2, 9] as const
 const answerMsMax = 5_000
 /** For each minor release, the first patch that fixes the flaws described at `isStoppable`. Later minors never had them. */

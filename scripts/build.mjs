@@ -1,7 +1,7 @@
 // Compiles the sources into build/. By itself: npm run build
 import './node-version.mjs'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { attempt, describeFailure } from './command.mjs'
@@ -11,7 +11,6 @@ import { fail, SetUpError } from './set-up-error.mjs'
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
 
 const stampName = '.stamp'
-const packageStampName = '.package-stamp'
 const consoleFolder = 'console'
 const sourceName = /(?<!\.d)\.[cm]?tsx?$|\.(?:json|css|html)$/
 const outputName = /\.(?:js|d\.ts|js\.map|d\.ts\.map)$/
@@ -23,43 +22,23 @@ export function buildIsCurrent(top = root) {
 
 /**
  * Compiles the sources, and removes the output of deleted ones. Writes the stamp last, so that an interrupted build is repeated.
+ * @param options.check false: skip type checks
  * @throws {SetUpError} with the compiler's messages, if there are errors; nothing is emitted then
  */
-export async function build(top = root) {
+export async function build(top = root, { check = true } = {}) {
   const before = fingerprint(top)
   const out = join(top, 'build')
-  for (const name of [stampName, packageStampName]) rmSync(join(out, name), { force: true })
-  await Promise.all([compile(top, 'tsconfig.json'), checkConsole(top)])
+  rmSync(join(out, stampName), { force: true })
+  if (check) await Promise.all([compile(top, 'tsconfig.json'), checkConsole(top)])
+  else await compile(top, 'tsconfig.json', ['--noCheck'])
   mkdirSync(out, { recursive: true })
   for (const folder of sourceFolders(top)) removeStale(join(out, folder), join(top, folder))
   // Imported on demand: this file is loaded before packages are installed.
   const { bundleConsole, bundleThreads } = await import('./bundle.mjs')
+  const { writeCommonJs } = await import('./commonjs.mjs')
   await Promise.all([bundleThreads(out), bundleConsole(join(top, consoleFolder), out)])
+  await writeCommonJs(top)
   writeFileSync(join(out, stampName), before)
-}
-
-/** Whether build/ is the output of `buildPackage`, and up to date with the sources. */
-export function packageIsCurrent(top = root) {
-  return readIfThere(join(top, 'build', packageStampName)) === fingerprint(top)
-}
-
-/**
- * Replaces build/ with what users of the package need: no tests, no old files, and nothing that its entry points do not load.
- * @param options.check false: skip type checks
- * @throws {SetUpError} with the compiler's messages, if there are errors; build/ is unchanged then
- */
-export async function buildPackage({ check = true } = {}, top = root) {
-  const before = fingerprint(top)
-  const [out, fresh] = [join(top, 'build'), join(top, '.setup', 'package')]
-  rmSync(fresh, { recursive: true, force: true })
-  await compile(top, join('scripts', 'tsconfig.package.json'), check ? [] : ['--noCheck'])
-  if (check) await checkConsole(top)
-  const { bundleConsole, shrinkToPackage } = await import('./bundle.mjs')
-  await shrinkToPackage(top, fresh)
-  await bundleConsole(join(top, consoleFolder), fresh)
-  writeFileSync(join(fresh, packageStampName), before)
-  rmSync(out, { recursive: true, force: true })
-  renameSync(fresh, out)
 }
 
 async function compile(top, project, options = []) {

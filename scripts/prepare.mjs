@@ -1,8 +1,8 @@
 // npm runs this before it packs the folder: on `npm pack`, on `npm publish`, and for installations from git or from a folder.
 import './node-version.mjs'
-import { realpathSync, writeFileSync } from 'node:fs'
+import { realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { buildIsCurrent, buildPackage, packageIsCurrent, root } from './build.mjs'
+import { build, buildIsCurrent, root } from './build.mjs'
 import { run } from './command.mjs'
 import { npmCommand } from './dependencies.mjs'
 import { exclusively } from './exclusive.mjs'
@@ -17,11 +17,13 @@ try {
   if (!isOwnInstallation)
     await exclusively(join(root, '.setup', 'lock'), async () => {
       if (isReleased) {
-        await buildPackage()
+        // No file of an earlier build may get into the package.
+        rmSync(join(root, 'build'), { recursive: true, force: true })
+        await build()
         await listParts()
       }
       // Committed code has already passed the type checks, so an installation skips them to save time.
-      else if (!buildIsCurrent() && !packageIsCurrent()) await buildPackage({ check: false })
+      else if (!buildIsCurrent()) await build(root, { check: false })
     })
 } catch (error) {
   fail(error)

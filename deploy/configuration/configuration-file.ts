@@ -20,7 +20,7 @@ const linesMax = 2_000
 /** Limit on brackets that are open at once, and on markers such as `- ` and `: ` in one line. */
 const nestingMax = 64
 const groupDepthMax = 4
-const require = createRequire(import.meta.url)
+const load = createRequire(import.meta.url)
 
 /**
  * @param path the requested file; undefined: carillon.yaml in the working directory, if it exists
@@ -47,7 +47,7 @@ export function flattenedFile(file: ConfigurationFile): readonly FileEntry[] {
   const excess = excessIn(file.text)
   if (excess !== undefined) throw problem(file.path, excess)
   // Loaded only when there is a file: most hosts are configured by flags and variables.
-  const { parseDocument, LineCounter } = require('yaml') as typeof Yaml
+  const { parseDocument, LineCounter } = load('yaml') as typeof Yaml
   const lines = new LineCounter()
   const document = parseDocument(file.text, { prettyErrors: false, lineCounter: lines })
   // With an unknown tag, as in `!env NAME`, the rest would be taken for the value.

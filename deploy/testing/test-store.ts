@@ -1,3 +1,4 @@
+import { createRequire } from 'node:module'
 import type { ChangesPulled, PullChanges } from '../../actors/feed/feed-protocol.ts'
 import { type RequestLimits, requestLimitNames, requestLimitsOf } from '../../api/client/client-options.ts'
 import { errorOf } from '../../api/client/errors.ts'
@@ -22,9 +23,8 @@ export interface TestStoreOptions extends RequestLimits {
   readonly pairBytesMax?: number | undefined
 }
 
-// The host comes from the threads' bundles, since its hundreds of modules take long to load one by one.
-const hostBundle = new URL('../bundles/test-host-modules.js', import.meta.url)
-const { startTestHost } = (await import(hostBundle.href)) as typeof TestHost
+// The host comes from a bundle, since its hundreds of modules take long to load one by one.
+const { startTestHost } = createRequire(import.meta.url)('../bundles/test-host.cjs') as typeof TestHost
 
 const host = 'test'
 /** A hundred years. */

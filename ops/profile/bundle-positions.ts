@@ -1,5 +1,5 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { createRequire, SourceMap, type SourceMapPayload } from 'node:module'
+import { readFileSync } from 'node:fs'
+import { SourceMap, type SourceMapPayload } from 'node:module'
 import { fileURLToPath } from 'node:url'
 
 /** The original position of bundled code. Lines and columns count from 0. */
@@ -63,15 +63,8 @@ function mapOf(url: string): SourceMap | undefined {
 /** Traces must not fail, so a missing or damaged map is ignored. */
 function readMap(path: string): SourceMap | undefined {
   try {
-    const bytes = existsSync(path) ? readFileSync(path) : decompressed(`${path}.br`)
-    return new SourceMap(JSON.parse(bytes.toString()) as SourceMapPayload)
+    return new SourceMap(JSON.parse(readFileSync(path, 'utf8')) as SourceMapPayload)
   } catch {
     return undefined
   }
-}
-
-/** The package has its maps compressed. zlib is not imported, since every thread would keep it in memory. */
-function decompressed(path: string): Buffer {
-  const zlib = createRequire(import.meta.url)('node:zlib') as { brotliDecompressSync(bytes: Buffer): Buffer }
-  return zlib.brotliDecompressSync(readFileSync(path))
 }
