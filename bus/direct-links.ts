@@ -2,6 +2,7 @@ import { hostOf, type ThreadAddress } from './bus.ts'
 import { isRefusal } from './nats-connect.ts'
 import { NatsLink } from './nats-link.ts'
 import type { PeerConnection } from '../model/peer-connection.ts'
+import { clearInterval, performance, setInterval } from './real-time.ts'
 import { lingering } from './server-change.ts'
 import type { TlsMaterial } from './nats-tls.ts'
 

@@ -1,5 +1,5 @@
-import { setTimeout as wait } from 'node:timers/promises'
 import { NatsLink, type NatsLinkOptions } from './nats-link.ts'
+import { wait } from './real-time.ts'
 import { connectToOther, known, lingering } from './server-change.ts'
 import { serversBeside, greetingServers, tlsFor } from './server-search.ts'
 

@@ -14,6 +14,7 @@ import type { NatsLink } from './nats-link.ts'
 import type { Credentials } from './nats-config.ts'
 import { type TlsMaterial, withNames } from './nats-tls.ts'
 import type { PeerConnection } from '../model/peer-connection.ts'
+import { performance, queueMicrotask } from './real-time.ts'
 import { replyOf, type Route, Routes } from './routes.ts'
 import {
   clientHost,

@@ -1,6 +1,6 @@
-import { setTimeout as wait } from 'node:timers/promises'
 import { connect, type ConnectionOptions, errors, type NatsConnection } from 'nats'
 import { takeOverWire } from './nats-wire.ts'
+import { wait } from './real-time.ts'
 
 /** Maximum number of attempts if the server keeps closing the new connection. */
 const endingsMax = 4

@@ -3,6 +3,7 @@ import { userOf } from '../model/access/user-token.ts'
 import type { Writer } from './codec.ts'
 import { connectToNats } from './nats-connect.ts'
 import { natsTls, type TlsMaterial } from './nats-tls.ts'
+import { clearTimeout, setTimeout } from './real-time.ts'
 import { SilenceWatch } from './silence-watch.ts'
 import { inboxPrefixOf, replySubject } from './user-subject.ts'
 

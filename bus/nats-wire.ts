@@ -12,6 +12,7 @@ import {
 } from 'nats'
 import { LinkOutput } from './link-output.ts'
 import { readChunks, type ServerCommands, ServerParser } from './link-parser.ts'
+import { setImmediate } from './real-time.ts'
 
 /*
  * The `nats` library connects, logs in, pings, subscribes and reconnects. Its way of reading and writing messages costs more than

@@ -1,5 +1,5 @@
-import { setTimeout as wait } from 'node:timers/promises'
 import type { NatsLink } from './nats-link.ts'
+import { wait } from './real-time.ts'
 
 /** Attempts to reach a server that is not about to end, since servers are chosen at random. */
 const attemptsMax = 12

@@ -1,6 +1,6 @@
 import { connect } from 'node:net'
-import { setTimeout as wait } from 'node:timers/promises'
 import { hostnameOf, type TlsMaterial, withNames } from './nats-tls.ts'
+import { wait } from './real-time.ts'
 
 /** What a nats-server sends on every new connection. */
 export interface Greeting {

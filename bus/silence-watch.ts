@@ -1,5 +1,6 @@
 import type { NatsConnection } from 'nats'
 import { socketOf } from './nats-wire.ts'
+import { clearTimeout, setTimeout } from './real-time.ts'
 
 /**
  * Detects whether the other end of a connection is alive. There are two signs of life: bytes arrive from it, or it accepts more

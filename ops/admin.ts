@@ -6,6 +6,7 @@ import { hostsOfAll, type HostView, ownersOf, type RingView } from '../actors/ri
 import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
 import type { StoreCore } from '../api/client/store-core.ts'
 import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../bus/bus.ts'
+import { performance, realWallMs } from '../bus/real-time.ts'
 import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
 import { fault } from '../model/fault.ts'
 import { bucketFault, keyFault, keyOf, partitionOf, positionOf } from '../model/key.ts'
@@ -196,7 +197,7 @@ export class Admin {
   /** Which hosts cannot reach each other. @param host if set, lists all connections of this host instead */
   reach(host: string | undefined): Promise<ReachOfHosts> {
     const hosts = hostsOfAll(this.#view()).filter(({ state }) => state !== 'down' && !isGone(state))
-    return reachOfHosts(this.#core, hosts, host, this.#surveyMs, Date.now())
+    return reachOfHosts(this.#core, hosts, host, this.#surveyMs, realWallMs())
   }
 
   /** The repair work of every host. */
@@ -206,7 +207,7 @@ export class Admin {
 
   /** What every host reports about its machine, connections, crashes and pending hints. */
   async checkup(access: Access = fullAccess): Promise<CheckupShown> {
-    const checkup = await checkupOf(this.#core, await this.#describe(), this.#surveyMs, Date.now())
+    const checkup = await checkupOf(this.#core, await this.#describe(), this.#surveyMs, realWallMs())
     return { ...checkup, buckets: checkup.buckets.filter(({ bucket }) => knowsBucket(access, bucket)) }
   }
 

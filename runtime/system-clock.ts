@@ -1,3 +1,4 @@
+import { clearTimeout, performance, realWallMs, setImmediate, setTimeout } from '../bus/real-time.ts'
 import type { Cancellable, Clock } from './clock.ts'
 
 /** Maximum delay of setTimeout, 32 bits. Longer timers fire early and are set again. */
@@ -23,8 +24,8 @@ class Timeout implements Cancellable {
 /** The machine's time. `defer` runs after pending input, so that messages that arrive together are handled together. */
 export const systemClock: Clock = Object.freeze({
   now: () => performance.now(),
-  wallMs: () => Date.now(),
-  sleptMs: () => Date.now() - performance.now(),
+  wallMs: realWallMs,
+  sleptMs: () => realWallMs() - performance.now(),
   after: (delayMs: number, run: () => void) => new Timeout(delayMs, run),
   defer: (run: () => void) => {
     setImmediate(run)

@@ -31,6 +31,7 @@ export const layers = {
   storage: ['model/'],
   // The entry point gives the library its bus between hosts.
   'runtime/index.ts': ['runtime/', 'model/', ...ports, 'bus/actor-nats.ts'],
+  'runtime/system-clock.ts': ['runtime/', 'bus/real-time.ts'],
   runtime: ['model/', ...ports],
   actors: ['runtime/', 'model/', ...ports, 'bus/codec.ts'],
   // Of the operations only the types, for `store.admin`.

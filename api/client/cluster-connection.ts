@@ -1,6 +1,7 @@
 import { errors, type Msg } from 'nats'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { isRefusal } from '../../bus/nats-connect.ts'
+import { performance } from '../../bus/real-time.ts'
 import { adminSubject, ringSubject, timeHeader } from '../../bus/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { fault, faultStatus, type Fault, type FaultCode } from '../../model/fault.ts'

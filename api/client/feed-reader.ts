@@ -1,5 +1,6 @@
 import type { ChangesPulled, FeedShare, PullChanges } from '../../actors/feed/feed-protocol.ts'
 import { type HostView, isReachable } from '../../actors/ring/ring-view.ts'
+import { performance } from '../../bus/real-time.ts'
 import { fault } from '../../model/fault.ts'
 import { pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'

@@ -1,3 +1,4 @@
+import { clearTimeout, setTimeout } from '../../bus/real-time.ts'
 import type { JobPool } from '../../runtime/jobs.ts'
 import { badRequest } from './errors.ts'
 

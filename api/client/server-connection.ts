@@ -2,6 +2,7 @@ import { errors, type Msg, type MsgCallback, type NatsConnection, type Subscript
 import { unnamedClient } from '../../bus/connection-name.ts'
 import { connectToNats } from '../../bus/nats-connect.ts'
 import { natsTls, type TlsMaterial } from '../../bus/nats-tls.ts'
+import { realWallMs } from '../../bus/real-time.ts'
 import { SilenceWatch } from '../../bus/silence-watch.ts'
 import { inboxPrefixOf } from '../../bus/user-subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
@@ -33,7 +34,7 @@ export class ServerConnection {
   readonly #requests = new Set<Promise<Msg>>()
   readonly #silence: SilenceWatch
   #unanswered = 0
-  #provenMs = Date.now()
+  #provenMs = realWallMs()
   #isSilent = false
   /** Resolves when the connection has ended, on either side. */
   readonly ended: Promise<ConnectionEnd>
@@ -126,7 +127,7 @@ export class ServerConnection {
 
   /** Waits until the server has read everything that was sent. @throws {Error} the connection ends first */
   async flush(): Promise<void> {
-    const askedMs = Date.now()
+    const askedMs = realWallMs()
     await this.#nc.flush()
     this.#provenMs = askedMs
     this.#unanswered = 0

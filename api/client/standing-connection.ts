@@ -1,5 +1,5 @@
-import { setTimeout as wait } from 'node:timers/promises'
 import { isRefusal } from '../../bus/nats-connect.ts'
+import { clearTimeout, setTimeout, wait } from '../../bus/real-time.ts'
 import { greetingServers, tlsFor } from '../../bus/server-search.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { errorOf } from './errors.ts'

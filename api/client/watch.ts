@@ -1,3 +1,4 @@
+import { queueMicrotask } from '../../bus/real-time.ts'
 import { textOfBytes } from '../json-value.ts'
 import type { AbortOptions } from './abort.ts'
 import type { StoreKey } from './store-key.ts'

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Msg, Subscription } from 'nats'
+import { clearInterval, realWallMs, setInterval } from '../../bus/real-time.ts'
 import { eventCountsSubject, eventSubscriptions } from '../../bus/subject.ts'
 import { userInboxes } from '../../bus/user-subject.ts'
 import { textOfBytes } from '../json-value.ts'
@@ -65,7 +66,7 @@ export class Watches {
     const watch: Watch = {
       bucket,
       options,
-      ledger: new EventLedger(Date.now()),
+      ledger: new EventLedger(realWallMs()),
       subscriptions: new Map(),
       unnumbered: new Set(),
       readyMs: undefined,
@@ -89,7 +90,7 @@ export class Watches {
 
   /** Events are received again. */
   resumed({ fromMs, why }: Interruption): void {
-    const nowMs = Date.now()
+    const nowMs = realWallMs()
     for (const watch of [...this.#watches]) {
       watch.ledger.restart(nowMs)
       reportGap(watch, fromMs, nowMs, why, [])
@@ -143,7 +144,7 @@ export class Watches {
     // A silent server says nothing about the publishers.
     const answers = current?.look() === true
     if (!answers || isInterrupted) return
-    const nowMs = Date.now()
+    const nowMs = realWallMs()
     for (const watch of [...this.#watches]) {
       const missing = watch.ledger.tick(nowMs)
       if (missing !== undefined) reportGap(watch, missing.fromMs, nowMs, missing.why, missing.hosts)
@@ -180,7 +181,7 @@ export class Watches {
 }
 
 function begin(watch: Watch): void {
-  watch.readyMs = Date.now()
+  watch.readyMs = realWallMs()
   const { onReady } = watch.options
   if (onReady !== undefined) callBack(onReady)
 }
@@ -221,7 +222,7 @@ function countsOf(data: Uint8Array): EventCounts | undefined {
       publisher,
       host,
       interruptions: Number(interruptions ?? 0),
-      interruptedMs: typeof interruptedMsAgo === 'number' ? Date.now() - interruptedMsAgo : undefined,
+      interruptedMs: typeof interruptedMsAgo === 'number' ? realWallMs() - interruptedMsAgo : undefined,
       // Without a prototype, since `constructor` is a valid name for a bucket.
       buckets: Object.setPrototypeOf(buckets, null) as Readonly<Record<string, number>>,
       hasEnded: ended === true

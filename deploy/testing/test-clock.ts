@@ -1,9 +1,6 @@
-import { performance } from 'node:perf_hooks'
-import timers from 'node:timers'
+import { clearTimeout, performance, setImmediate, setTimeout } from '../../bus/real-time.ts'
 import type { Cancellable, Clock } from '../../runtime/clock.ts'
 
-// Taken once, so that fake timers of a test framework do not stop the store.
-const { setTimeout, clearTimeout, setImmediate } = timers
 const realNow = performance.now.bind(performance)
 
 /** How much of an advance the host lives through, timer by timer. This covers its longest wait that a program can notice. */

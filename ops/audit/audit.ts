@@ -1,4 +1,5 @@
 import type { HostView } from '../../actors/ring/ring-view.ts'
+import { realWallMs } from '../../bus/real-time.ts'
 import type { AuditNote, AuditQuery } from '../../model/audit/audit-note.ts'
 import { ageOf } from '../age-text.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
@@ -60,7 +61,7 @@ export class AuditAdmin {
   }
 
   async search(search: AuditSearch): Promise<AuditShown> {
-    const query = queryOf(search, Date.now())
+    const query = queryOf(search, realWallMs())
     const found = await this.#askAll(search.host, name =>
       askHost(this.#core, name, { kind: 'read-audit', query }, 'host-audit', this.#timeoutMs)
     )

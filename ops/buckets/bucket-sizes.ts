@@ -3,6 +3,7 @@ import { filledOwnersOf, propertiesOf, replicaCountsIn } from '../../actors/ring
 import { isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo } from '../../bus/bus.ts'
+import { performance } from '../../bus/real-time.ts'
 import { type Key, lockBucket } from '../../model/key.ts'
 import { wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
 import { StoreError } from '../../api/client/errors.ts'

@@ -1,4 +1,5 @@
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
+import { performance } from '../../bus/real-time.ts'
 import type { Key } from '../../model/key.ts'
 
 export type Pair = Extract<VnodeReply, { kind: 'page' }>['pairs'][number]

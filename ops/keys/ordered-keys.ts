@@ -1,4 +1,5 @@
 import { hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
+import { clearTimeout, performance, setTimeout } from '../../bus/real-time.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, type Key, keyBefore, keyBytesOf, keyOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'

@@ -1,4 +1,5 @@
 import type { HostView } from '../../actors/ring/ring-view.ts'
+import { realWallMs } from '../../bus/real-time.ts'
 import { limits } from '../../model/limits.ts'
 import type { LogLevel } from '../../model/log/log-level.ts'
 import type { LogLine, LogQuery } from '../../model/log/log-line.ts'
@@ -47,7 +48,7 @@ export interface LogShown {
  * @throws {StoreError} the search is not valid
  */
 async function searchLog(core: StoreCore, hosts: readonly HostView[], search: LogSearch, timeoutMs: number): Promise<LogShown> {
-  const query = queryOf(search, Date.now())
+  const query = queryOf(search, realWallMs())
   const answers = await Promise.all(
     hosts.map(async ({ name, state }) => {
       // Asking a host that is down would delay every answer, and its lines cannot be read anyway.

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import { setTimeout as wait } from 'node:timers/promises'
 import { genSalt, hash } from 'bcryptjs'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type UserKeeperMessage, type UserKeeperReply, userKeeperOf } from '../../actors/membership/user-keeper-protocol.ts'
@@ -7,6 +6,7 @@ import { type HostView, hostsOfAll, isReachable, type RingView } from '../../act
 import { digestOfToken } from '../../api/access/token-digest.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { performance, realWallMs, wait } from '../../bus/real-time.ts'
 import { type Grant, givenGrant } from '../../model/access/grant.ts'
 import { isSameAccess, keptWarnings } from '../../model/access/grant-effect.ts'
 import { type Role, roles } from '../../model/access/role.ts'
@@ -123,7 +123,7 @@ export class UserAdmin {
     const expires = expiresMs === undefined || expiresMs === 0 ? {} : { expiresMs }
     const { token, proof } = await newUserToken(name)
     return {
-      ...(await this.#change(name, { what: 'add', role, grants: grantsOf(given), ...expires, ...proof, atMs: Date.now() })),
+      ...(await this.#change(name, { what: 'add', role, grants: grantsOf(given), ...expires, ...proof, atMs: realWallMs() })),
       token
     }
   }
@@ -148,7 +148,7 @@ export class UserAdmin {
   /** Replaces the user's token. The old token stops working at once, and so do all of the user's certificates. */
   async rotate(name: string): Promise<UserChanged> {
     const { token, proof } = await newUserToken(name)
-    return { ...(await this.#change(name, { what: 'rotate', ...proof, atMs: Date.now() })), token }
+    return { ...(await this.#change(name, { what: 'rotate', ...proof, atMs: realWallMs() })), token }
   }
 
   async remove(
@@ -246,7 +246,7 @@ function warningsOf(user: string, known: UserRow | undefined, { rights: after }:
     warnings.push(`the user ${user} is an admin, so it can use all keys, whatever its grants`)
   const isSame = before?.role === after.role && before.expiresMs === after.expiresMs && isSameAccess(before, after)
   if (isSame && change.what !== 'rotate') warnings.push(`the user ${user} already had this access`)
-  if (after.expiresMs !== undefined && after.expiresMs <= Date.now())
+  if (after.expiresMs !== undefined && after.expiresMs <= realWallMs())
     warnings.push(`the access of the user ${user} has expired: extend it with carillon user change ${user} --expires WHEN`)
   return warnings
 }
@@ -288,7 +288,7 @@ function grantsOf({ grants = [] }: Members): readonly Grant[] {
 function expiryOf(given: unknown): number | undefined {
   if (given === undefined) return undefined
   if (given === null || given === 'never') return 0
-  const nowMs = Date.now()
+  const nowMs = realWallMs()
   const text = typeof given === 'string' ? given : ''
   const [, count, unit = ''] = /^([0-9]{1,5})([mhd])$/.exec(text) ?? []
   const atMs = count === undefined ? Date.parse(/^\d{4}-\d\d-\d\d/.test(text) ? text : '') : nowMs + Number(count) * units[unit]!

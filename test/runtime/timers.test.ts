@@ -123,13 +123,12 @@ t.test('timers: too many timers, or a delay that is not a number → the actor c
 
 t.test(
   'system clock: a time that has passed, or is too far away → setTimeout gets a delay that it takes without a warning',
-  t => {
-    const calls = t.capture(globalThis, 'setTimeout')
-    for (const delayMs of [-3.5, Number.NaN, 0.2, 2 ** 40]) systemClock.after(delayMs, () => {})
-    const delays = calls().map(({ args }) => args[1])
-    calls.restore()
-    t.strictSame(delays, [0, 0, 1, 2 ** 31 - 1])
-    t.end()
+  async t => {
+    const warnings = t.capture(process, 'emitWarning')
+    const far = systemClock.after(2 ** 40, () => t.fail('the far timer fired'))
+    for (const delayMs of [-3.5, Number.NaN, 0.2]) await new Promise<void>(resolve => systemClock.after(delayMs, resolve))
+    far.cancel()
+    t.same(warnings(), [])
   }
 )
 
