@@ -4,7 +4,7 @@ import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
 import type { Fault } from '../model/fault.ts'
 import type { Key } from '../model/key.ts'
-import { flushPath } from './durable-file.ts'
+import { flushFile, flushFolder } from './durable-file.ts'
 import { fencesBetween } from './fence.ts'
 import {
   openTableCopy,
@@ -64,7 +64,7 @@ export function roomForCopy(directory: string): { readonly freeBytes: number; re
 export async function clearCompaction(directory: string): Promise<void> {
   const { data, copy, copyLock } = tableFiles(directory)
   for (const path of [copy, copyLock]) rmSync(path, { force: true })
-  if (existsSync(data)) await flushPath(tableDirectory(directory))
+  if (existsSync(data)) await flushFolder(tableDirectory(directory))
 }
 
 /**
@@ -241,7 +241,7 @@ export class Compaction {
       throw new Error(
         `the table counts ${entriesOf(table)} entries, but has ${entriesOf(copy)}, so it is damaged: replace this host`
       )
-    await flushPath(tableFiles(directory).copy)
+    await flushFile(tableFiles(directory).copy)
     await this.#options.reached?.('copied')
   }
 
@@ -255,7 +255,7 @@ export class Compaction {
     await this.#options.reached?.('renamed')
     // There is no way back. The writer must not delete another segment until the new file is durably in place.
     await this.#source.retry(() => rename(copyLock, lock), this.#options.stalled)
-    await this.#source.retry(() => flushPath(tableDirectory(this.#source.directory)), this.#options.stalled)
+    await this.#source.retry(() => flushFolder(tableDirectory(this.#source.directory)), this.#options.stalled)
   }
 
   /** Waiting for the writer can be interrupted, since the writer may itself be waiting for the space that the copy takes. */

@@ -1,6 +1,7 @@
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:fs'
 import { open, rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { canFlushFolders } from './file-operations.ts'
 
 /**
  * Replaces a small file atomically: after a crash, either the old or the new content is complete. The new content is durable on
@@ -18,6 +19,7 @@ export function replaceFile(path: string, content: string | Uint8Array, mode = 0
     closeSync(fd)
   }
   renameSync(temporary, path)
+  if (!canFlushFolders) return
   const directory = openSync(dirname(path), 'r')
   try {
     fsyncSync(directory)
@@ -30,14 +32,23 @@ export function replaceFile(path: string, content: string | Uint8Array, mode = 0
 export async function replaceFileLater(path: string, content: string): Promise<void> {
   const temporary = `${path}.new`
   await writeFile(temporary, content)
-  await flushPath(temporary)
+  await flushFile(temporary)
   await rename(temporary, path)
-  await flushPath(dirname(path))
+  await flushFolder(dirname(path))
 }
 
-/** Makes a file, or the names in a folder, durable. */
-export async function flushPath(path: string): Promise<void> {
-  const file = await open(path, 'r')
+/** Makes the content of a file durable. Windows flushes only files that are open for writing. */
+export function flushFile(path: string): Promise<void> {
+  return flush(path, process.platform === 'win32' ? 'r+' : 'r')
+}
+
+/** Makes the names in a folder durable. */
+export async function flushFolder(path: string): Promise<void> {
+  if (canFlushFolders) await flush(path, 'r')
+}
+
+async function flush(path: string, flags: string): Promise<void> {
+  const file = await open(path, flags)
   try {
     await file.sync()
   } finally {

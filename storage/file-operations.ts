@@ -29,6 +29,9 @@ export const diskOperations: FileOperations = fs
  */
 export const directFlag = process.platform === 'darwin' ? 0 : (fs.constants.O_DSYNC ?? 0)
 
+/** Windows refuses to flush a folder. There, as in SQLite, changes of names are left to the journal of NTFS. */
+export const canFlushFolders = process.platform !== 'win32'
+
 /** Writes the whole buffer, since a single call may write only a part of it without an error. */
 export function writeWhole(files: FileOperations, fd: number, buffer: Buffer, position: number, done: Done): void {
   const writeFrom = (from: number): void =>
@@ -46,6 +49,7 @@ export function writeWhole(files: FileOperations, fd: number, buffer: Buffer, po
  * skip it.
  */
 export function syncDirectory(files: FileOperations, directory: string, done: Done): void {
+  if (!canFlushFolders) return done(null)
   files.open(directory, fs.constants.O_RDONLY, (error, fd) => {
     if (error) return done(error)
     files.fsync(fd, syncError => files.close(fd, closeError => done(syncError ?? closeError)))

@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { flushPath } from './durable-file.ts'
+import { flushFolder } from './durable-file.ts'
 import {
   bySegment,
   logExtension,
@@ -102,7 +102,7 @@ export class LogPosition {
   async advance(name: SegmentName, entries: number, apply: () => Promise<void>): Promise<void> {
     await this.#moveMark()
     // A failed segment that this one replaces must not come back after a power loss.
-    if (startsSeries(name)) await flushPath(logDirectory(this.#directory))
+    if (startsSeries(name)) await flushFolder(logDirectory(this.#directory))
     const before = this.#position ?? firstPosition
     const begun = { ...before, numbers: { ...before.numbers, [name.thread]: name.number } }
     // The note shares the commit of the first records. A retry must not start before both have ended.
@@ -125,7 +125,7 @@ export class LogPosition {
       if (this.#marked !== undefined) return await this.#moveMark()
       for (const mark of [step + 1, markedStep]) {
         await writeFile(this.#pathOf(mark), '')
-        await flushPath(logDirectory(this.#directory))
+        await flushFolder(logDirectory(this.#directory))
       }
       this.#marked = step + 1
     } catch {
@@ -168,14 +168,14 @@ export class LogPosition {
     const marks = this.#marks()
     if (this.#marked !== undefined && marks.length === 2) {
       await rename(this.#pathOf(marks[1]!), this.#pathOf(step))
-      await flushPath(log)
+      await flushFolder(log)
       this.#marked = step
       return
     }
     this.#marked = undefined
     for (const mark of marks) {
       await rm(this.#pathOf(mark), { force: true })
-      await flushPath(log)
+      await flushFolder(log)
     }
   }
 

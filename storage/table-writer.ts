@@ -6,7 +6,7 @@ import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import type { Compression } from '../model/value-coding.ts'
 import { clearCompaction, Compaction, type CompactionOptions } from './compaction.ts'
-import { flushPath } from './durable-file.ts'
+import { flushFile, flushFolder } from './durable-file.ts'
 import { Fences } from './fence.ts'
 import { directFlag } from './file-operations.ts'
 import { isMark, LogPosition, segmentsIn } from './log-position.ts'
@@ -266,7 +266,7 @@ export class TableWriter {
     for (const [at, name] of inOrder.entries()) {
       const path = join(logDirectory(this.#directory), segmentFile(name))
       // Its writer may have died before the flush. After a power loss, the table must not hold more of it than the file does.
-      await flushPath(path)
+      await flushFile(path)
       const content = await readSegment(path, name, undefined)
       const next = inOrder[at + 1]
       const isLast = next === undefined || next.generation !== name.generation || next.thread !== name.thread
@@ -402,7 +402,7 @@ export class TableWriter {
       // An earlier attempt already removed the file, but did not flush the directory.
       if (error.code !== 'ENOENT') throw error
     })
-    await flushPath(dirname(path))
+    await flushFolder(dirname(path))
   }
 
   #pause(): Promise<void> {

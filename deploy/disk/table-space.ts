@@ -93,6 +93,10 @@ export class TableSpace {
   }
 
   #refusal(): Fault | undefined {
+    if (process.platform === 'win32') {
+      const detail = 'Windows cannot replace the table while it is open: restore a backup into a new directory instead'
+      return fault('bad_request', detail, { outcome: 'refused' })
+    }
     const { directory, writer } = this.#parts
     const { freeBytes, keptBytes } = roomForCopy(directory)
     const copyBytes = Math.max(0, statSync(tableFiles(directory).data).size - writer.reusableBytes)
