@@ -1,4 +1,5 @@
 import { Piscina } from 'piscina'
+import type { NodeLaunch } from '../model/node-launch.ts'
 import { errorOf } from './crash.ts'
 import { guardExitsOf, guardProcessExit } from './exit-guard.ts'
 
@@ -16,6 +17,8 @@ export interface JobPoolOptions {
    * objects.
    */
   readonly youngHeapMbMax?: number
+  /** Default: the flags and the environment of the calling thread. */
+  readonly launch?: NodeLaunch
 }
 
 export interface JobOptions {
@@ -48,11 +51,12 @@ export class JobPool {
   readonly #waiting: ((mayRun: boolean) => void)[] = []
   #closed = false
 
-  constructor({ threadsMax, queueMax, idleMs = 10_000, heapMbMax, youngHeapMbMax }: JobPoolOptions) {
+  constructor({ threadsMax, queueMax, idleMs = 10_000, heapMbMax, youngHeapMbMax, launch }: JobPoolOptions) {
     this.#threadsMax = threadsMax
     this.#queueMax = queueMax
     guardProcessExit()
     this.#pool = new Piscina({
+      ...launch,
       minThreads: 0,
       maxThreads: threadsMax,
       idleTimeout: idleMs,

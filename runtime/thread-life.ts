@@ -2,6 +2,7 @@ import { releaseProxy, type Remote, transfer as transferring, wrap } from 'comli
 import nodeEndpoint from 'comlink/dist/umd/node-adapter.js'
 import { readdirSync, readFileSync } from 'node:fs'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type ResourceLimits, Worker } from 'node:worker_threads'
+import type { NodeLaunch } from '../model/node-launch.ts'
 import { type Cancellable, type Clock, untilNextMs } from './clock.ts'
 import { errorOf } from './crash.ts'
 import { guardExit, guardProcessExit, terminateThread } from './exit-guard.ts'
@@ -15,6 +16,7 @@ export interface ThreadLifeOptions {
   readonly module: URL
   readonly incarnationBase: number
   readonly resourceLimits: ResourceLimits | undefined
+  readonly launch?: NodeLaunch | undefined
   readonly heartbeatMs: number
   /** How long the event loop may be blocked before the thread is terminated. */
   readonly silenceMs: number
@@ -130,6 +132,7 @@ export class ThreadLife {
     guardProcessExit()
     const others = new Set(taskIds())
     this.#worker = new Worker(options.module, {
+      ...options.launch,
       name,
       workerData: { birth },
       transferList: [control.port2, news.port2],

@@ -2,6 +2,7 @@ import type { ResourceLimits } from 'node:worker_threads'
 import { isToken } from '../bus/bus.ts'
 import { limits } from '../model/limits.ts'
 import type { LogLevel } from '../model/log/log-level.ts'
+import type { NodeLaunch } from '../model/node-launch.ts'
 import type { ActorDescription, RestartType } from './actor.ts'
 import type { Clock } from './clock.ts'
 import { type CrashReport, crashShown, errorText } from './crash.ts'
@@ -66,6 +67,8 @@ export interface ThreadSpec {
   /** Default 'permanent'. */
   readonly restart?: RestartType
   readonly resourceLimits?: ResourceLimits
+  /** Default: the flags and the environment of the calling thread. */
+  readonly launch?: NodeLaunch | undefined
   /** Longest time between two heartbeats; default 1,000. */
   readonly heartbeatMs?: number
   /** How long the event loop may be blocked; default 10,000. */
@@ -173,6 +176,7 @@ export class WorkerHost {
         module: spec.module,
         incarnationBase: this.#incarnation,
         resourceLimits: spec.resourceLimits,
+        launch: spec.launch,
         heartbeatMs: spec.heartbeatMs ?? 1_000,
         silenceMs: spec.silenceMs ?? 10_000,
         startMs: spec.startMs ?? 30_000,

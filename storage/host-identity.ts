@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { epochOf, standInEpochs, uidOf, vnodeIdOf } from '../model/version-vector.ts'
 import { type Epoch, reservedCounters } from './dot-clock.ts'
 import { replaceFile } from './durable-file.ts'
+import { stateFile } from './state-files.ts'
 
 export interface IdentityTerms {
   readonly cluster: string
@@ -280,16 +280,8 @@ export function openIdentity(directory: string, terms: IdentityTerms): HostIdent
   const before = identityIn(directory)
   const refusal = before && otherHostOf(directory, before, terms)
   if (refusal !== undefined) throw new Error(refusal)
-  return new HostIdentity(
-    before,
-    file =>
-      replaceFile(
-        join(directory, fileName),
-        `${JSON.stringify(file)}
-`
-      ),
-    terms
-  )
+  const path = stateFile(directory, 'identity')
+  return new HostIdentity(before, file => replaceFile(path, `${JSON.stringify(file)}\n`), terms)
 }
 
 /** Why a directory with this identity cannot be used by that host; undefined if it can. */
@@ -303,11 +295,9 @@ export function otherHostOf(
   return `${what}: to continue that host, set name to ${found.name} and cluster to ${found.cluster}; otherwise give each host a directory of its own`
 }
 
-const fileName = 'identity.json'
-
 /** @returns undefined if no host has run in the directory @throws {Error} if the identity cannot be read */
 export function identityIn(directory: string): IdentityFile | undefined {
-  const path = join(directory, fileName)
+  const path = stateFile(directory, 'identity')
   return existsSync(path) ? readIdentity(path) : undefined
 }
 

@@ -58,7 +58,7 @@ export function segmentsIn(directory: string): SegmentName[] {
 export function checkGeneration(directory: string, generation: number | undefined): void {
   const last = existsSync(logDirectory(directory)) ? segmentsIn(directory).at(-1) : undefined
   if (last !== undefined && generation !== undefined && last.generation > generation)
-    throw new Error(mixedFiles(directory, `${segmentFile(last)} is of a later run than identity.json`))
+    throw new Error(mixedFiles(directory, `${segmentFile(last)} is of a later run than the identity file`))
 }
 
 /** Why a directory is refused, with the ways back. */

@@ -4,6 +4,7 @@ import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { ownLaunch } from '../model/node-launch.ts'
 import { TablePage } from './table-page.ts'
 import { tableDirectory } from './table.ts'
 
@@ -163,7 +164,8 @@ export function walkTable(directory: string): Promise<string | undefined> {
     const program = fileURLToPath(
       new URL(import.meta.url.endsWith('.ts') ? './table-walk.ts' : './table-walk.js', import.meta.url)
     )
-    const child = spawn(process.execPath, [program, directory], { stdio: ['ignore', 'ignore', 'pipe'] })
+    const { execArgv, env } = ownLaunch(process)
+    const child = spawn(process.execPath, [...execArgv, program, directory], { env, stdio: ['ignore', 'ignore', 'pipe'] })
     const size = tableFile(directory)?.size ?? 0
     const timer = setTimeout(() => child.kill('SIGKILL'), Math.max(walkMsMin, size / walkBytesPerMs))
     let errorText = ''

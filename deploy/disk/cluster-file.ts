@@ -7,6 +7,7 @@ import { isGone } from '../../model/membership.ts'
 import { versionWithRange, wireRefusal } from '../../model/wire-version.ts'
 import { replaceFile, replaceFileLater } from '../../storage/durable-file.ts'
 import { identityIn, type IdentityTerms, otherHostOf } from '../../storage/host-identity.ts'
+import { stateFile } from '../../storage/state-files.ts'
 import { versionedContent } from '../../storage/versioned-file.ts'
 import { type Configuration, nameFile } from '../configuration/configuration.ts'
 import { isLoopback } from '../configuration/configuration-security.ts'
@@ -58,7 +59,7 @@ export function relocationOf(directory: string, uid: number, dc: string): string
  * @returns undefined if it may start
  */
 export function renamingOf({ settings: { name, data, cluster }, sources }: Configuration): string | undefined {
-  if (sources.name !== 'default' || sources.data !== 'default' || existsSync(join(data, 'identity.json'))) return undefined
+  if (sources.name !== 'default' || sources.data !== 'default' || existsSync(stateFile(data, 'identity'))) return undefined
   const parent = dirname(data)
   const [other] = hostsIn(parent, cluster)
   if (other === undefined) return undefined
@@ -129,7 +130,7 @@ export function isAloneIn(directory: string): boolean {
  * @throws {VersionedFileError} when loading a file that is damaged, or of an unknown version
  */
 export function clusterFileIn(directory: string): ClusterFile {
-  const path = join(directory, 'cluster.json')
+  const path = stateFile(directory, 'cluster')
   return {
     load() {
       if (!existsSync(path)) return undefined
@@ -151,7 +152,7 @@ export const runRefused = 'run-refused'
  * @throws {VersionedFileError} if the file is damaged, or of an unknown version
  */
 export function runPortIn(directory: string, id: string, tell: (name: string, why?: string) => void): RunPort {
-  const path = join(directory, 'runs.json')
+  const path = stateFile(directory, 'runs')
   const textOf = (runs: RunHistory, witnessed: readonly HostRun[]): string =>
     `${JSON.stringify({ version: formatVersion, runs, witnessed })}\n`
   const before = existsSync(path) ? versionedContent(readFileSync(path, 'utf8'), path, formatVersion) : {}

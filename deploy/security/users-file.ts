@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import type { UserTable } from '../../model/access/user-table.ts'
+import { stateFile } from '../../storage/state-files.ts'
 import { versionedContent } from '../../storage/versioned-file.ts'
 import { replaceWithReserve } from '../disk/disk-reserve.ts'
 
@@ -14,7 +14,7 @@ export interface UsersFile {
 
 /** `users.json` in the data directory: the users of the cluster, with hashes of their tokens. Only the host can read it. */
 export function usersFileIn(directory: string): UsersFile {
-  const path = join(directory, 'users.json')
+  const path = stateFile(directory, 'users')
   return {
     load() {
       if (!existsSync(path)) return {}

@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os'
+import { ownLaunch } from '../../model/node-launch.ts'
 import { JobPool } from '../../runtime/jobs.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { BackupDirectory } from './backup-directory.ts'
@@ -56,7 +57,7 @@ export class VerifyRun {
       }
     }
     this.figures.partitions = cuts.reduce((sum, { parts }) => sum + parts.length, 0)
-    const pool = new JobPool({ threadsMax: threadsFor(cuts), queueMax: 0 })
+    const pool = new JobPool({ threadsMax: threadsFor(cuts), queueMax: 0, launch: ownLaunch(process) })
     try {
       await pool.runEach<PartCheck, PartChecked>(new URL('./part-check.js', import.meta.url), 'checkPart', this.#checks(cuts), {
         timeoutMs: Number.POSITIVE_INFINITY,

@@ -1,4 +1,5 @@
 import { limits } from '../../model/limits.ts'
+import { ownLaunch } from '../../model/node-launch.ts'
 import type { ProfileTable } from '../../runtime/cpu-profile.ts'
 
 /** A completed profile, as the host keeps it. */
@@ -21,7 +22,7 @@ const summaryMsMax = 60_000
 export async function summaryOf(file: Uint8Array): Promise<ThreadProfile> {
   // Loaded on demand, because most hosts are never profiled.
   const { JobPool } = await import('../../runtime/jobs.ts')
-  const pool = new JobPool({ threadsMax: 1, queueMax: 0 })
+  const pool = new JobPool({ threadsMax: 1, queueMax: 0, launch: ownLaunch(process) })
   try {
     const job = new URL('./profile-job.js', import.meta.url)
     const result = await pool.run<ProfileTable>(job, 'tableOfFile', file, { timeoutMs: summaryMsMax })
