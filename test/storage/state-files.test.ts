@@ -44,6 +44,9 @@ t.test('state files: a crash left an earlier file, or the notice is formatted or
     t.ok(holds(directory, 'new'))
     renameStateFiles(directory)
     t.ok(holds(directory, 'new'))
-    t.same(readdirSync(directory).filter(file => file.endsWith('.json')), ['cluster.json'])
+    t.same(
+      readdirSync(directory).filter(file => file.endsWith('.json')),
+      ['cluster.json']
+    )
   }
 })

@@ -1,0 +1,15 @@
+import { Global, Module, type OnApplicationShutdown } from '@nestjs/common'
+import { openStore, Store } from 'carillon'
+
+@Global()
+@Module({
+  providers: [{ provide: Store, useFactory: () => openStore({ data: './data/app' }) }],
+  exports: [Store]
+})
+export class StoreModule implements OnApplicationShutdown {
+  constructor(private readonly store: Store) {}
+
+  onApplicationShutdown() {
+    return this.store.close()
+  }
+}

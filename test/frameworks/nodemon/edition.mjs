@@ -1,0 +1,1 @@
+export const edition = 0
