@@ -1,10 +1,12 @@
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { Command } from 'commander'
+import { limits } from '../model/limits.ts'
 import { wholeProgram } from './command-line.ts'
 import { allCommands } from './commands.ts'
-import { addConnectionOptions, addQuorumOptions } from './options.ts'
+import { addConnectionOptions, addDirectoryOptions, addQuorumOptions } from './options.ts'
 import type { Terminal } from './terminal.ts'
+import { wrapped } from './text/wrapping.ts'
 
 const introduction = `# The command line
 
@@ -54,6 +56,9 @@ export async function commandDocument(): Promise<string> {
     '## Connection',
     `For every command that talks to a cluster. Flags override the environment. Files may be UTF-8 or UTF-16.`,
     optionTable(addConnectionOptions(new Command())),
+    '## Embedded stores',
+    embeddedText(),
+    optionTable(addDirectoryOptions(new Command())),
     '## Silent hosts',
     silentHosts,
     '## Reading',
@@ -63,6 +68,12 @@ export async function commandDocument(): Promise<string> {
     'For `put` and `delete` and, without `--receipt`, for `update` and `import`. A `flushed` write survives a power failure,\na `committed` one the death of the process.',
     optionTable(addQuorumOptions(new Command(), 'write', true))
   ].join('\n\n')}\n`
+}
+
+function embeddedText(): string {
+  const names = allCommands.filter(({ takesData, group }) => takesData && group !== 'Data').map(({ name }) => `\`${name}\``)
+  const text = `The commands for data take \`--data DIR\` in place of the options above, and so do ${names.join(', ')}. They do not read \`CARILLON_DATA\`, and \`--timeout\` defaults to at least ${limits.sharedTimeoutMsDefault}. See [embedding.md](embedding.md#commands-and-the-console).`
+  return wrapped(text, 130).join('\n')
 }
 
 /** The commands that can be called, each with its full name, such as `backup verify`. */

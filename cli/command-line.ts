@@ -15,6 +15,8 @@ export interface CommandEntry {
   readonly needs?: CommandNeeds
   /** Whether the output holds secrets, or all values of a bucket. */
   readonly isPrivate?: true
+  /** Whether it takes `--data` in place of `--servers`. */
+  readonly takesData?: true
   load(): Promise<CommandModule>
 }
 
@@ -55,8 +57,20 @@ export async function runCommandLine(
 /** Every command with all its options, for docs/cli.md. */
 export async function wholeProgram(entries: readonly CommandEntry[], terminal: Terminal): Promise<Command> {
   const program = new Command('carillon')
-  for (const entry of entries) (await entry.load()).define(program.command(entry.name).summary(entry.summary), terminal)
+  for (const entry of entries) await defineCommand(entry, program.command(entry.name).summary(entry.summary), terminal)
   return program
+}
+
+/** Loads the entry's module, and gives the command its arguments, options and action. */
+export async function defineCommand(entry: CommandEntry, command: Command, terminal: Terminal): Promise<CommandModule> {
+  const module = await entry.load()
+  module.define(command, terminal)
+  if (entry.takesData === true) {
+    const { addDirectoryOptions } = await import('./options.ts')
+    for (const each of [command, ...command.commands])
+      if (each.options.some(({ long }) => long === '--servers')) addDirectoryOptions(each)
+  }
+  return module
 }
 
 async function programOf(
@@ -89,8 +103,7 @@ async function programOf(
     // Copies the program's settings. Without them, a usage error in a subcommand would end the process.
     command.copyInheritedSettings(program)
     if (entry.name !== called) continue
-    const module = await entry.load()
-    module.define(command, terminal)
+    const module = await defineCommand(entry, command, terminal)
     refuseUnknown(command, `${entry.name} `)
     addNotes(command, module.notes, helpWidth)
     await explainNeeds(command, entry.needs)

@@ -17,13 +17,13 @@ const run = grouped('Run', [
   },
   {
     name: 'backup',
-    needs: { create: 'admin.backup-begin', verify: 'nothing', list: 'nothing', prune: 'nothing' },
+    needs: { create: 'admin.backup-begin', verify: 'nothing', list: 'nothing', prune: 'nothing' }, takesData: true,
     summary: 'back up the cluster to a directory',
     load: () => import('./commands/backup.ts')
   },
   {
     name: 'restore',
-    needs: 'admin.restore-records',
+    needs: 'admin.restore-records', takesData: true,
     summary: 'merge a backup into a cluster',
     load: () => import('./commands/restore.ts')
   },
@@ -95,32 +95,33 @@ const data = grouped('Data', [
     summary: 'try merge functions for concurrent values',
     load: () => import('./commands/resolvers.ts')
   }
-])
+]).map((entry): CommandEntry => ({ takesData: true, ...entry }))
 
 const watch = grouped('Watch', [
   {
     name: 'status',
-    needs: 'admin.cluster',
+    needs: 'admin.cluster', takesData: true,
     summary: 'show the health of the cluster on one screen',
     load: () => import('./commands/status.ts')
   },
+  { name: 'console', isPrivate: true, summary: 'show an embedded store in the browser', load: () => import('./commands/console.ts') },
   {
     name: 'doctor',
-    needs: 'admin.checkup',
+    needs: 'admin.checkup', takesData: true,
     summary: 'check the cluster and this machine, with a remedy for each finding',
     load: () => import('./commands/doctor.ts')
   },
-  { name: 'top', needs: 'admin.history', summary: 'show the load of all hosts, live', load: () => import('./commands/top.ts') },
-  { name: 'hosts', needs: 'admin.cluster', summary: 'list the hosts', load: () => import('./commands/hosts.ts') },
-  { name: 'ring', needs: 'admin.ring', summary: 'show which hosts own what', load: () => import('./commands/ring.ts') },
+  { name: 'top', needs: 'admin.history', takesData: true, summary: 'show the load of all hosts, live', load: () => import('./commands/top.ts') },
+  { name: 'hosts', needs: 'admin.cluster', takesData: true, summary: 'list the hosts', load: () => import('./commands/hosts.ts') },
+  { name: 'ring', needs: 'admin.ring', takesData: true, summary: 'show which hosts own what', load: () => import('./commands/ring.ts') },
   {
     name: 'slow',
-    needs: 'admin.slow',
+    needs: 'admin.slow', takesData: true,
     summary: 'show slow and failed requests, and what they waited for',
     load: () => import('./commands/slow.ts')
   },
-  { name: 'log', needs: 'admin.log', summary: 'show recent log lines of the hosts', load: () => import('./commands/log.ts') },
-  { name: 'audit', needs: 'admin.audit', summary: 'show what operators did', load: () => import('./commands/audit.ts') },
+  { name: 'log', needs: 'admin.log', takesData: true, summary: 'show recent log lines of the hosts', load: () => import('./commands/log.ts') },
+  { name: 'audit', needs: 'admin.audit', takesData: true, summary: 'show what operators did', load: () => import('./commands/audit.ts') },
   {
     name: 'replication',
     needs: 'admin.replication',
@@ -194,7 +195,7 @@ const change = grouped('Change', [
   },
   {
     name: 'compact',
-    needs: 'admin.compact',
+    needs: 'admin.compact', takesData: true,
     summary: 'shrink the files of a host while it serves',
     load: () => import('./commands/compact.ts')
   }
@@ -231,11 +232,11 @@ const secure = grouped('Secure', [
 const debug = grouped('Debug', [
   {
     name: 'explain',
-    needs: 'admin.explain',
+    needs: 'admin.explain', takesData: true,
     summary: 'show what each replica holds for a key',
     load: () => import('./commands/explain.ts')
   },
-  { name: 'actors', needs: 'admin.actors', summary: 'show a host’s tree of actors', load: () => import('./commands/actors.ts') },
+  { name: 'actors', needs: 'admin.actors', takesData: true, summary: 'show a host’s tree of actors', load: () => import('./commands/actors.ts') },
   {
     name: 'profile',
     needs: 'admin.profile-begin',

@@ -19,6 +19,7 @@ import { limits } from '../model/limits.ts'
 import { ageOf } from '../ops/age-text.ts'
 import type { ClusterOptions, Cluster, RequestOptions } from './connection/cluster.ts'
 import { tlsOf, tokenOf } from './connection/credentials.ts'
+import type { DirectoryFlags } from './connection/directory-store.ts'
 import { UsageError, type Terminal } from './terminal.ts'
 import { bytesOfBase64, keyOfLine } from './text/pair-text.ts'
 import { type SilentHost, silenceText } from './text/silent-host.ts'
@@ -38,7 +39,7 @@ export function addressesOf(text: string): readonly string[] {
 }
 
 /** Parsed values of the connection options. */
-export interface ConnectionFlags {
+export interface ConnectionFlags extends DirectoryFlags {
   readonly servers?: readonly string[]
   readonly token?: string
   readonly tokenFile?: string
@@ -98,6 +99,22 @@ export function addConnectionOptions(command: Command): Command {
       wholeOption('--connect-timeout <MS>', 'milliseconds to wait for a host', 1, 60_000).default(connectTimeoutMsDefault)
     )
     .option('--json', 'print JSON')
+}
+
+/** Adds `--data` and its options. They exclude the options that name a cluster or log in to one. */
+export function addDirectoryOptions(command: Command): Command {
+  const forCluster = ['servers', 'token', 'tokenFile', 'tlsCa', 'tlsCert', 'tlsKey', 'cluster', 'connectTimeout']
+  const limit = 'with --data: size limit of a pair, if the store is closed (default: the one that it last had)'
+  return command
+    .addOption(new Option('--data <DIR>', 'directory of an embedded store that is closed or shared').conflicts(forCluster))
+    .option('--storage-keys-file <FILE>', 'with --data: keys of an encrypted store (or CARILLON_STORAGE_KEYS, as for a host)')
+    .addOption(wholeOption('--pair-bytes-max <BYTES>', limit, 1, limits.pairBytesCeiling))
+    .hook('preAction', () => {
+      const { data, timeout: timeoutMs } = command.opts<AdminFlags>()
+      if (data === '') throw new UsageError('--data is empty: name the directory of a store')
+      if (data === undefined) refuseUnused(command, ['--storage-keys-file', '--pair-bytes-max'], 'without --data')
+ else if (command.getOptionValueSource('timeout') === 'default') command.setOptionValueWithSource('timeout', Math.max(timeoutMs, limits.sharedTimeoutMsDefault), 'default')
+    })
 }
 
 /** Adds `--timeout` and the connection options, for commands that send admin requests. */
@@ -229,7 +246,9 @@ export async function withCluster<T>(
     if (namesSilent) lines.push(terminal.errors.write(`${printable(silenceText(host))}\n`))
   }
   try {
-    const cluster = await terminal.connect({ ...clusterOptionsOf(terminal, flags), onSilent })
+    const cluster = flags.data === undefined
+        ? await terminal.connect({ ...clusterOptionsOf(terminal, flags), onSilent })
+        : await (await import('./connection/directory-store.ts')).clusterIn(flags.data, terminal, flags)
     try {
       return await work(cluster)
     } finally {

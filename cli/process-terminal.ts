@@ -62,7 +62,10 @@ function clientEnvironment(environment: Readonly<Record<string, string | undefin
     tokenFile: environment['CARILLON_TOKEN_FILE'] ?? '',
     tlsCa: environment['CARILLON_TLS_CA'] ?? '',
     tlsCert: environment['CARILLON_TLS_CERT'] ?? '',
-    tlsKey: environment['CARILLON_TLS_KEY'] ?? ''
+    tlsKey: environment['CARILLON_TLS_KEY'] ?? '',
+    storageKeys: environment['CARILLON_STORAGE_KEYS'] ?? '',
+    storageKeysFile: environment['CARILLON_STORAGE_KEYS_FILE'] ?? '',
+    storageKeysCommand: environment['CARILLON_STORAGE_KEYS_COMMAND'] ?? ''
   }
 }
 

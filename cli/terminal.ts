@@ -38,6 +38,10 @@ export interface ClientEnvironment {
   readonly tlsCa?: string
   readonly tlsCert?: string
   readonly tlsKey?: string
+  /** Sources of the keys of an encrypted store, as for a host. */
+  readonly storageKeys?: string
+  readonly storageKeysFile?: string
+  readonly storageKeysCommand?: string
 }
 
 /** Exit statuses. */

@@ -1,6 +1,6 @@
 /**
- * The token is stored for this tab only: the browser discards it when the tab closes, and it never appears in a link. The API page
- * reads it too, see `api/http/description.ts`.
+ * The token is stored for this tab only: the browser discards it when the tab closes, and the page puts it in no link. The API
+ * page reads it too, see `api/http/description.ts`.
  */
 const tokenName = 'carillon-token'
 
@@ -36,6 +36,14 @@ export function noteRefusal(sent: Readonly<Record<string, string>>): void {
 export function keepToken(token: string): void {
   sessionStorage.setItem(tokenName, token)
   setAccess('open')
+}
+
+/** Takes the token out of the link that `carillon console` prints. A browser never sends that part of a link to a server. */
+export function takeLinkToken(): void {
+  const [, token] = /^#token=([\w-]{1,256})$/.exec(location.hash) ?? []
+  if (token === undefined) return
+  history.replaceState(null, '', '#/')
+  keepToken(token)
 }
 
 export function hasToken(): boolean {

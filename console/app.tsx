@@ -2,8 +2,9 @@ import type { FunctionComponent } from 'preact'
 import { useEffect, useState, useRef } from 'preact/hooks'
 import type { ClusterShown } from '../ops/cluster/cluster.ts'
 import { currentAccess, listenToAccess, forgetToken, hasToken, type Access, keepToken } from './access.ts'
+import { IsEmbedded } from './embedded.ts'
 import { useWatched, WatchedCluster } from './health.ts'
-import type { Level } from './model/attention.ts'
+import { isEmbedded, type Level } from './model/attention.ts'
 import { mayOperate } from './model/rights.ts'
 import { oneLine } from './model/text.ts'
 import { ActorsPage } from './pages/actors.tsx'
@@ -32,6 +33,8 @@ interface Page {
   /** Whether the page is hidden from users who are not operators. */
   readonly isForOperators?: true
   readonly isForAdmins?: true
+  /** Whether the page is left out for an embedded store. */
+  readonly isForClusters?: true
   readonly Content: FunctionComponent<{ readonly route: Route }>
 }
 
@@ -52,14 +55,14 @@ const pages: readonly Page[] = [
     isForOperators: true,
     Content: ActorsPage
   },
-  { name: 'moves', title: 'Moves and repair', icon: 'M2 5h11l-3-3M14 11H3l3 3', Content: MovesPage },
+  { name: 'moves', title: 'Moves and repair', icon: 'M2 5h11l-3-3M14 11H3l3 3', isForClusters: true, Content: MovesPage },
   { name: 'log', title: 'Log', icon: 'M2.5 4h11M2.5 8h11M2.5 12h7', isForOperators: true, Content: LogPage },
   {
     name: 'users',
     title: 'Users',
     icon: 'M8 2a2.8 2.8 0 1 0 .01 0M2.5 14c0-5.3 11-5.3 11 0',
     isForAdmins: true,
-    Content: UsersPage
+    isForClusters: true, Content: UsersPage
   },
   { name: 'api', title: 'API', Content: ApiPage }
 ]
@@ -79,7 +82,9 @@ export function App() {
   const rights = useRights()
   const isAllowed = ({ isForOperators, isForAdmins }: Page): boolean =>
     isForAdmins === true ? rights?.role === 'admin' : isForOperators === undefined || mayOperate(rights)
-  const page = pages.find(({ name }) => name === route.page) ?? pages[0]!
+  const embedded = cluster.value !== undefined && isEmbedded(cluster.value)
+  const offered = pages.filter(({ isForClusters }) => !embedded || isForClusters !== true)
+  const page = offered.find(({ name }) => name === route.page) ?? pages[0]!
   const name = oneLine(cluster.value?.cluster ?? 'Carillon', 60)
   const worst = watched?.health.concerns.find(({ level }) => level !== 'good')
   const problem = cluster.failure === undefined || access !== 'open' ? worst : ({ level: 'bad', title: 'No answer' } as const)
@@ -89,10 +94,10 @@ export function App() {
       <header class="side">
         <div class="brand">
           <Mark />
-          <strong>Carillon{cluster.value !== undefined && <small>cluster {name}</small>}</strong>
+          <strong>Carillon{cluster.value !== undefined && <small>{embedded ? 'embedded store' : `cluster ${name}`}</small>}</strong>
         </div>
-        {access === 'open' && <Pages shown={pages.filter(isAllowed)} current={page} />}
-        {access === 'open' && <Account />}
+        {access === 'open' && <Pages shown={offered.filter(isAllowed)} current={page} />}
+        {access === 'open' && <Account embedded={embedded} />}
       </header>
       <main>
         {access === 'open' ? (
@@ -104,7 +109,7 @@ export function App() {
               </p>
             )}
             {isAllowed(page) ? (
-              <page.Content route={route} />
+              <IsEmbedded.Provider value={embedded}><page.Content route={route} /></IsEmbedded.Provider>
             ) : (
               rights !== undefined && (
                 <Empty title={`This page is for ${page.isForAdmins === true ? 'admins' : 'operators'}.`}>
@@ -155,11 +160,11 @@ function ApiPage() {
 }
 
 /** The user who is logged in, a button to log out, and a link to the API page. */
-function Account() {
+function Account({ embedded }: { readonly embedded: boolean }) {
   const rights = useRights()
   return (
     <span class="account">
-      {hasToken() && rights !== undefined && (
+      {!embedded && hasToken() && rights !== undefined && (
         <small>{`${rights.user === null ? 'the cluster’s token' : oneLine(rights.user, 32)}, ${rights.role}`}</small>
       )}
       <a href="docs/">HTTP API</a>
@@ -188,6 +193,7 @@ function TokenForm({ access }: { readonly access: Access }) {
     <form class="panel narrow" onSubmit={submit}>
       <h1>Token</h1>
       <p>This cluster answers only to its token, or to that of a user. The browser keeps it until this tab is closed.</p>
+<p class="muted">For an embedded store, open the whole link that <code>carillon console</code> printed.</p>
       {access === 'refused' && (
         <p class="failure" role="alert">
           The host refused this token. It is wrong, has expired, or was revoked.

@@ -21,6 +21,7 @@ import { logToErrors } from './configuration/log-output.ts'
 import { claimForProgram, departureOf, peersOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
 import { dataFailure } from './disk/data-room.ts'
 import { checkRoom, type Spelling } from './disk/host-room.ts'
+import { saveSettings } from './embedded/last-settings.ts'
 import { HostStartError, isPlain, startErrorOf, under } from './host-start-error.ts'
 import { checkBusServers } from './nats/bus-servers.ts'
 import { namesakeOf } from './nats/host-routes.ts'
@@ -127,6 +128,7 @@ async function run(given: HostSettings, log: HostLog, exchange: PortExchange | u
     if (refusal !== undefined) throw new HostStartError('data_refused', refusal)
     const host = new RunningHost(settings, tls, log, lock, identity, exchange)
     await host.start()
+    if (exchange !== undefined) saveSettings(settings, log)
     return host
   } catch (error) {
     lock.release()

@@ -155,6 +155,8 @@ export const limits = Object.freeze({
   /** Calls of `ask` that wait for their replies on one thread. */
   asksPerThreadMax: 65_536,
   requestTimeoutMsDefault: 2_000,
+  /** The same for a shared store, whose requests wait while another process takes over. */
+  sharedTimeoutMsDefault: 10_000,
   requestTimeoutMsMax: 60_000,
   /** Requests that one coordinator has in flight and not yet answered. */
   coordinatorRequestsMax: 16_384,

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { printable, counted } from '../../api/wording.ts'
 import { BackupDirectory } from '../../ops/backup/backup-directory.ts'
-import { type BackupFigures, type BackupOptions, BackupRun } from '../../ops/backup/backup-run.ts'
+import { backupDefaults, type BackupFigures, type BackupOptions, BackupRun } from '../../ops/backup/backup-run.ts'
 import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import type { Manifest } from '../../ops/backup/manifest.ts'
 import { Interrupted } from '../../ops/backup/part-backup.ts'
@@ -12,7 +12,6 @@ import { interruptible } from '../interruption.ts'
 import { addConnectionOptions, bucketName, type ConnectionFlags, wholeOption, withCluster } from '../options.ts'
 import { CommandFailure, type Terminal } from '../terminal.ts'
 import { startProgress } from '../text/progress.ts'
-import { sentenceOf } from '../text/sentence.ts'
 import { tableOf } from '../text/table.ts'
 
 interface CreateFlags extends ConnectionFlags {
@@ -38,8 +37,6 @@ interface PruneFlags {
   readonly json?: boolean
 }
 
-export const inFlightDefault = 4
-const rateDefault = 32
 const megabyte = 1024 * 1024
 
 export const notes = {
@@ -96,9 +93,9 @@ function addReadOptions(command: Command): Command {
 /** `--in-flight` and `--rate`, shared by backup and restore. */
 export function addPaceOptions(command: Command): Command {
   return command
-    .addOption(wholeOption('--in-flight <N>', 'partitions to process at once', 1, 64).default(inFlightDefault))
+    .addOption(wholeOption('--in-flight <N>', 'partitions to process at once', 1, 64).default(backupDefaults.inFlightMax))
     .addOption(
-      wholeOption('--rate <MB>', 'most megabytes per second; less while the hosts are busy', 1, 1024).default(rateDefault)
+      wholeOption('--rate <MB>', 'most megabytes per second; less while the hosts are busy', 1, 1024).default(backupDefaults.bytesPerSecond / megabyte)
     )
 }
 
@@ -116,7 +113,7 @@ function defineCreate(command: Command, terminal: Terminal): void {
     .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
     .option('--no-users', 'leave out the users, with their grants and the hashes of their tokens')
     .option('--partial', 'continue without hosts that may hold the only copy of a write, and report them')
-    .addOption(wholeOption('--patience <SECONDS>', 'seconds to retry a partition that cannot be read', 0, 86_400).default(60))
+    .addOption(wholeOption('--patience <SECONDS>', 'seconds to retry a partition that cannot be read', 0, 86_400).default(backupDefaults.patienceMs / 1_000))
   addConnectionOptions(addPaceOptions(create)).action((path: string, flags: CreateFlags) =>
     withCluster(terminal, flags, cluster =>
       interruptible(terminal, async signal => {
@@ -141,10 +138,7 @@ function defineCreate(command: Command, terminal: Terminal): void {
         try {
           const cut = await work.run(signal)
           if (flags.verify === true) await checkCut(directory, cut, signal, line => progress.say(line))
-          if (cut.bucket === null && !cut.isPartial)
-            await requests
-              .end(terminal.clock.wallMs() - Date.parse(cut.began))
-              .catch(error => progress.say(`warning: the cut is complete, but metrics will not show it: ${sentenceOf(error)}`))
+          await work.report(cut)
           await printCut(terminal, flags, cut, figures)
         } catch (error) {
           if (!(error instanceof Interrupted)) throw error

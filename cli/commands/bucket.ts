@@ -44,7 +44,7 @@ export function define(command: Command, terminal: Terminal): void {
     )
   addConnectionOptions(set.addOption(timeoutOption())).action((bucket: string, words: string[], flags: Flags) => {
     const properties = propertiesOf(words)
-    return withCluster(terminal, flags, async cluster =>
+    return withCluster(terminal, { ...flags, mayCreate: true }, async cluster =>
       print(terminal, flags, await cluster.admin('bucket-set', { bucket, properties }, flags.timeout))
     )
   })

@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import type { Cluster } from '../connection/cluster.ts'
-import type { CommandEntry, CommandModule } from '../command-line.ts'
+import { type CommandEntry, type CommandModule, defineCommand } from '../command-line.ts'
 import { describeCluster, describeRing } from '../connection/cluster-shapes.ts'
 import { completionOf, type NameKind } from '../completion-candidates.ts'
 import { candidateLine, filesMark, scripts, type Shell, shells, wordsOf } from '../completion-scripts.ts'
@@ -66,7 +66,7 @@ async function programFor(words: readonly string[], entries: readonly CommandEnt
   const called = words.slice(0, -1).find(word => !word.startsWith('-'))
   for (const entry of entries) {
     const command = program.command(entry.name).summary(entry.summary)
-    if (entry.name === called) (await entry.load()).define(command, terminal)
+    if (entry.name === called) await defineCommand(entry, command, terminal)
   }
   const help = program.command('help').summary('print the help of a command')
   help.addArgument(help.createArgument('command').choices(entries.map(({ name }) => name)))
@@ -78,6 +78,8 @@ async function programFor(words: readonly string[], entries: readonly CommandEnt
  * shell shows no errors.
  */
 async function namesIn(terminal: Terminal, kind: Exclude<NameKind, 'files'>, words: readonly string[]): Promise<string[]> {
+  // Opening a store would take too long, and lock its program out meanwhile.
+  if (words.some(word => /^--data(=|$)/.test(word))) return []
   try {
     const flags = { ...connectionIn(words), connectTimeout: connectTimeoutMs }
     return await withCluster(terminal, flags, cluster => namesOf(cluster, kind), false)

@@ -11,6 +11,9 @@ interface Flags extends DoctorFlags {
   readonly json?: boolean
 }
 
+/** Findings that every embedded store would get, since it is a single host. */
+const askForHosts: readonly Finding['code'][] = ['quorum_at_risk', 'bucket_replicas']
+
 export const notes = `
 It changes nothing. A warning alone leaves the exit status at 0. If no host of the cluster runs on this machine, it also checks
 whether one could.
@@ -41,7 +44,7 @@ export function define(command: Command, terminal: Terminal): void {
     .option('--config <FILE>', 'configuration of a host on this machine (default: carillon.yaml if it exists)')
   addAdminOptions(command).action(async (flags: Flags) => {
     const facts = await doctorFacts(terminal, flags)
-    const findings = findingsOf(facts)
+    const findings = findingsOf(facts).filter(({ code }) => flags.data === undefined || !askForHosts.includes(code))
     const problems = findings.filter(({ severity }) => severity === 'problem').length
     await terminal.output.write(
       flags.json === true

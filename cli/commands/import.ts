@@ -132,7 +132,7 @@ export function define(command: Command, terminal: Terminal): void {
     const isBucketGiven = command.getOptionValueSource('bucket') !== 'default'
     await withCluster(
       terminal,
-      flags,
+      { ...flags, mayCreate: true },
       cluster =>
         interruptible(terminal, signal => run(terminal, cluster, file, flags, isBucketGiven ? flags.bucket : undefined, signal)),
       flags.json !== true

@@ -59,7 +59,7 @@ export function defineWrite(command: Command, terminal: Terminal, replaces: bool
       throw new UsageError('--create and --if-match exclude each other: give only one')
     const value = await valueOf(terminal, argument, flags.file)
     const contentType = flags.contentType ?? guessedType(value)
-    await withCluster(terminal, flags, async cluster => {
+    await withCluster(terminal, { ...flags, mayCreate: true }, async cluster => {
       const pair = {
         value,
         contentType,

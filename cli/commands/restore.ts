@@ -67,7 +67,8 @@ export function define(command: Command, terminal: Terminal): void {
     checkFlags(command, flags)
     const directory = new BackupDirectory(path)
     const cut = await cutOf(terminal, directory, flags)
-    await withCluster(terminal, flags, async cluster => {
+    const mayCreate = flags.dryRun !== true && flags.close !== true
+    await withCluster(terminal, { ...flags, mayCreate }, async cluster => {
       const requests = new CutRequests(cluster)
       if (flags.close === true) return interruptible(terminal, () => closeOnly(terminal, directory, requests, cut, flags))
       const step = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>

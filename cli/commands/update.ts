@@ -35,7 +35,7 @@ export function define(command: Command, terminal: Terminal): void {
     if (flags.id !== undefined && 'id' in given && given.id !== flags.id)
       throw new UsageError('--id and the "id" of OPERATION differ: give only one')
     const operation = { ...given, ...(flags.id === undefined ? {} : { id: flags.id }) }
-    await withCluster(terminal, flags, async cluster => {
+    await withCluster(terminal, { ...flags, mayCreate: true }, async cluster => {
       const { value, etag } = await cluster.apply(flags.bucket, key, operation, flags.ttl, requestOptionsOf(flags))
       await terminal.output.write(flags.json === true ? jsonLine(cluster, { value, etag }) : `${JSON.stringify(value)}\n`)
     })

@@ -23,7 +23,7 @@ export interface ClusterOptions {
 
 /**
  * A cluster as the commands see it: pairs as bytes, and admin requests. Both reject with a StoreError that carries a fault.
- * The adapter is `nats-cluster.ts`.
+ * The adapter is `store-cluster.ts`.
  */
 export interface Cluster {
   /** Hosts that have not answered so far. */

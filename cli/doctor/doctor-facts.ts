@@ -39,7 +39,8 @@ export async function doctorFacts(terminal: Terminal, flags: DoctorFlags): Promi
     nowMs: terminal.clock.wallMs(),
     cluster,
     silent,
-    local: await localFactsBeside(
+    // An embedded store needs no ports and no nats-server.
+    local: flags.data !== undefined && flags.config === undefined ? undefined : await localFactsBeside(
       hosts.map(({ http }) => http),
       flags.config
     )

@@ -30,6 +30,12 @@ export function presentHosts({ hosts }: Pick<ClusterShown, 'hosts'>): readonly H
   return hosts.filter(({ state }) => state !== 'left' && state !== 'removed')
 }
 
+/** Only the host inside a program has no addresses. */
+export function isEmbedded(cluster: Pick<ClusterShown, 'hosts'>): boolean {
+  const [host, other] = presentHosts(cluster)
+  return other === undefined && host?.http === '' && host.nats === ''
+}
+
 /** @param others concerns from other sources, such as full disks */
 export function healthOf(cluster: ClusterShown, changes: readonly HostChange[], others: readonly Concern[] = []): Health {
   const { reasons } = cluster.health
@@ -86,7 +92,8 @@ function sentenceOf(cluster: ClusterShown, concerns: number): string {
   const unready = hostsWith('host_unready')
   if (unready.length > 0)
     return `${listed(unready)} ${unready.length === 1 ? 'is up but does' : 'are up but do'} not answer requests properly.`
-  const all = present.length === 1 ? 'The only host is' : `All ${present.length} hosts are`
+  const one = isEmbedded(cluster) ? 'The store is' : 'The only host is'
+  const all = present.length === 1 ? one : `All ${present.length} hosts are`
   const more = concerns === 0 ? '' : ` ${concerns === 1 ? 'One thing needs' : `${concerns} things need`} attention.`
   return `${all} up, and every key can be read and written.${more}`
 }

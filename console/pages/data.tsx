@@ -1,6 +1,7 @@
-import { useState } from 'preact/hooks'
+import { useContext, useState } from 'preact/hooks'
 import { bytesText } from '../../api/wording.ts'
 import type { BucketList, ListedBucket } from '../../ops/buckets/bucket-list.ts'
+import { IsEmbedded } from '../embedded.ts'
 import { minuteRateText } from '../model/busiest-words.ts'
 import { encodedKey, keyText } from '../model/key-name.ts'
 import { mayOperate, mayUse, readablePrefixes } from '../model/rights.ts'
@@ -69,7 +70,8 @@ function Heading({ listed, isInside }: { readonly listed: ListedBucket; readonly
   const rights = useRights()
   const { bucket, properties } = listed
   const name = oneLine(bucket, 64)
-  const facts = [counted(properties.n, 'replica'), ...(properties.ttl === 0 ? [] : [`values expire after ${ttlText(listed)}`])]
+  const replicas = useContext(IsEmbedded) ? 1 : properties.n
+  const facts = [counted(replicas, 'replica'), ...(properties.ttl === 0 ? [] : [`values expire after ${ttlText(listed)}`])]
   return (
     <div class="heading">
       <h1 class="path">
@@ -155,6 +157,7 @@ function ListHeading() {
 
 /** @param known the buckets without their figures, which take longer */
 function Buckets({ known }: { readonly known: readonly ListedBucket[] }) {
+  const isEmbedded = useContext(IsEmbedded)
   const rights = useRights()
   const figures = usePoll<BucketList>(bucketFiguresPath, { everyMs: figuresEveryMs, timeoutMs: surveyTimeoutMs })
   const [typed, setTyped] = useState('')
@@ -212,6 +215,7 @@ function Buckets({ known }: { readonly known: readonly ListedBucket[] }) {
           {rows.length > 0 && (
             <small>
               Sizes are those of one replica. Requests are counted for the busiest buckets.
+{isEmbedded && ' An embedded store has one replica; the others are made if it grows into a cluster.'}
               {!mayOperate(rights) && ' Figures need a grant for the whole bucket.'}
             </small>
           )}

@@ -5,6 +5,7 @@ import type { CompactionShown } from '../../ops/admin.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
+import { IsEmbedded } from '../embedded.ts'
 import { WatchedCluster } from '../health.ts'
 import { useLogLines } from '../log-lines.ts'
 import { presentHosts } from '../model/attention.ts'
@@ -54,6 +55,7 @@ function Host({ host, route }: { readonly host: HostShown; readonly route: Route
   const histories = value === undefined ? [] : [value]
   const current = failure === undefined ? histories : []
   const concerns = useContext(WatchedCluster)?.health.concerns.filter(({ title }) => title.split(/[ ,:]/).includes(name)) ?? []
+  const remark = useContext(IsEmbedded) ? 'of the whole program' : 'without the nats-server'
   const [level, state] = stateOf(host)
   return (
     <div class="host-page" style={{ '--host': `var(${useHostColour()(name)})` }}>
@@ -80,8 +82,8 @@ function Host({ host, route }: { readonly host: HostShown; readonly route: Route
           </Tile>
           <MeasureTile measure={measures.requests} histories={current} />
           <MeasureTile measure={measures.latency} histories={current} />
-          <MeasureTile measure={measures.cores} histories={current} remark="without the nats-server" />
-          <MeasureTile measure={measures.memory} histories={current} remark="without the nats-server" />
+          <MeasureTile measure={measures.cores} histories={current} remark={remark} />
+          <MeasureTile measure={measures.memory} histories={current} remark={remark} />
         </div>
       )}
       <div class="pair">
@@ -105,14 +107,15 @@ function Host({ host, route }: { readonly host: HostShown; readonly route: Route
 
 /** Changes of the ring lead to a plan, which shows their effect before anything moves. */
 function Actions({ host: { name: host, state } }: { readonly host: HostShown }) {
+  const isInCluster = !useContext(IsEmbedded)
   const plan = (change: string): string => hashOf('moves', { change, host })
   const links =
     state === 'down'
       ? { 'Replace it': plan('replace') }
       : {
           'Its actors': hashOf('actors', { host }),
-          'Its clients': hashOf('load', { host }),
-          ...(state === 'up' && { 'Change its weight': plan('weight'), 'Let it leave': plan('leave') })
+          ...(isInCluster && { 'Its clients': hashOf('load', { host }) }),
+          ...(isInCluster && state === 'up' && { 'Change its weight': plan('weight'), 'Let it leave': plan('leave') })
         }
   return (
     <div class="host-actions">
@@ -130,8 +133,7 @@ function Facts({ host: { version, dc, zone, partitions, weight, http, nats } }: 
     Version: version,
     Place: `datacenter ${dc}, zone ${zone}`,
     Owns: `${counted(partitions, 'replica')} of partitions, at weight ${weight}`,
-    HTTP: http,
-    NATS: nats
+    ...(!useContext(IsEmbedded) && { HTTP: http, NATS: nats })
   }
   return (
     <Card title="About">

@@ -1,6 +1,7 @@
 import { useContext } from 'preact/hooks'
 import type { ClusterShown } from '../../ops/cluster/cluster.ts'
 import type { ReachOfHosts } from '../../ops/reach/reach.ts'
+import { IsEmbedded } from '../embedded.ts'
 import { WatchedCluster } from '../health.ts'
 import { useHostChanges } from '../host-events.ts'
 import { type Concern, presentHosts } from '../model/attention.ts'
@@ -17,7 +18,7 @@ import { Trends } from '../parts/trends.tsx'
 import { clusterPath } from '../paths.ts'
 import { usePoll } from '../polling.ts'
 import { hostNow } from '../requests.ts'
-import type { Route } from '../route.ts'
+import { hashOf, type Route } from '../route.ts'
 
 const changesShown = 12
 const concernsShown = 20
@@ -26,6 +27,7 @@ export function OverviewPage({ route }: { readonly route: Route }) {
   const cluster = usePoll<ClusterShown>(clusterPath)
   const changes = useHostChanges()
   const watched = useContext(WatchedCluster)
+  const isEmbedded = useContext(IsEmbedded)
   const reach = usePoll<ReachOfHosts>(reachPath, reachPolling)
   if (cluster.value === undefined || watched === undefined) return <PollNote poll={cluster} what="the cluster" />
   const { level, sentence, concerns } = watched.health
@@ -45,19 +47,30 @@ export function OverviewPage({ route }: { readonly route: Route }) {
         </section>
       )}
       <Trends />
-      <RingView cluster={cluster.value} />
+      {isEmbedded ? <EmbeddedNote /> : <RingView cluster={cluster.value} />}
       <Card title="Hosts">
         <HostTable cluster={cluster.value} disks={watched.figures.flatMap(each => diskOf(each) ?? [])} />
       </Card>
-      <div class="pair">
+      {!isEmbedded && <div class="pair">
         <ReachView
           poll={reach}
           names={presentHosts(cluster.value).map(({ name }) => name)}
           chosen={route.query.get('reach') ?? ''}
         />
         <Changes changes={changes} />
-      </div>
+      </div>}
     </>
+  )
+}
+
+function EmbeddedNote() {
+  return (
+    <Card title="Embedded store" actions={<a href={hashOf('data')}>Show its data</a>}>
+      <p>
+        This store is one host inside a program, with one copy of each key. Its load and log are those of the process that holds it.
+        If the store was closed, that process is <code>carillon console</code> itself.
+      </p>
+    </Card>
   )
 }
 

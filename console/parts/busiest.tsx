@@ -1,6 +1,8 @@
 import type { ComponentChildren } from 'preact'
+import { useContext } from 'preact/hooks'
 import { bytesText, listed } from '../../api/wording.ts'
 import type { BusiestOfHosts, BusyBucket, BusyClient, BusyKey } from '../../ops/busiest/busiest.ts'
+import { IsEmbedded } from '../embedded.ts'
 import { clientsSentence, minuteRateText, shareText } from '../model/busiest-words.ts'
 import { encodedKeyOf, shownKey } from '../model/key-name.ts'
 import { grouped, oneLine } from '../model/text.ts'
@@ -38,11 +40,12 @@ export function Busiest({ host }: { readonly host: string }) {
   const path = `${busiestPath}${host === '' ? '' : `?host=${encodeURIComponent(host)}`}`
   const poll = usePoll<BusiestOfHosts>(path, { everyMs, timeoutMs: busiestTimeoutMs })
   const { clients = [], buckets = [], keys = [], silent = [] } = poll.value ?? {}
+  const sentence = useContext(IsEmbedded) ? 'An embedded store does not count requests by client.' : clientsSentence(clients)
   return (
     <>
       <Card title="Clients">
         <PollNote poll={poll} what="what causes the load" />
-        {poll.value !== undefined && <p>{clientsSentence(clients)}</p>}
+        {poll.value !== undefined && <p>{sentence}</p>}
         {clients.length > 0 && <BusyTable<Row & BusyClient> kind="client" more={clientColumns} rows={clients.map(clientRow)} />}
       </Card>
       {poll.value !== undefined && (

@@ -1,5 +1,6 @@
-import { useCallback, useMemo } from 'preact/hooks'
+import { useCallback, useContext, useMemo } from 'preact/hooks'
 import type { HostHistoryShown } from '../../ops/history/history.ts'
+import { IsEmbedded } from '../embedded.ts'
 import { type HostAnswer, useHostAnswers } from '../host-answers.ts'
 import { highestLines, joinedFigure, type Measure, measures, rangeTimes } from '../model/host-figures.ts'
 import { oneLine } from '../model/text.ts'
@@ -54,6 +55,8 @@ export function HostCharts({
   readonly minutes: number
 }) {
   const colourOf = useHostColour()
+  const isEmbedded = useContext(IsEmbedded)
+  const shown = Object.values(measures).filter(measure => !isEmbedded || measure !== measures.hints)
   const contents = histories.map(({ host, times }) => `${host} ${colourOf(host)} ${times.length} ${times.at(-1)}`).join()
   const { times, charts } = useMemo(() => {
     const times = rangeTimes(histories, minutes * samplesPerMinute)
@@ -70,8 +73,8 @@ export function HostCharts({
             histories.map(history => lineOf(history, oneLine(history.host, 64), read)),
             linesMax
           )
-    return { times, charts: Object.values(measures).map(measure => ({ measure, lines: linesOf(measure) })) }
-  }, [contents, minutes])
+    return { times, charts: shown.map(measure => ({ measure, lines: linesOf(measure) })) }
+  }, [contents, minutes, isEmbedded])
   if (times.length === 0) return null
   return (
     <>

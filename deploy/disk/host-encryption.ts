@@ -21,7 +21,7 @@ const commandMsMax = 30_000
  * Reads the keys that encrypt records from the file, the command or the setting. Returns no keys if none of these is set.
  * @throws {Error} with a message that says what to correct and contains no secret
  */
-export async function readRecordKeys(host: HostSettings): Promise<readonly Uint8Array[]> {
+export async function readRecordKeys(host: Pick<HostSettings, 'storageKeys' | 'storageKeysFile' | 'storageKeysCommand'>): Promise<readonly Uint8Array[]> {
   const { storageKeys, storageKeysFile, storageKeysCommand } = host
   const [where, text] =
     storageKeysFile !== ''
@@ -59,6 +59,11 @@ export class NeededKeys {
     this.#path = join(data, fileName)
     if (!existsSync(this.#path)) this.#ids = existsSync(join(tableDirectory(data), 'data.mdb')) ? [noKey] : []
     else this.#ids = idsInFile(this.#path)
+  }
+
+  /** The keys that records need, beginning with the one that was added last. */
+  get newestFirst(): readonly KeyId[] {
+    return this.#ids.filter(id => id !== noKey).reverse()
   }
 
   /** @throws {Error} if the directory has records that these keys cannot decrypt */

@@ -1,5 +1,6 @@
 import { type RequestLimits, requestLimitNames, requestLimitsOf } from '../../api/client/client-options.ts'
 import { bad, checkNames, flag } from '../../api/client/operation-options.ts'
+import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import { readConfiguration } from '../configuration/configuration.ts'
 import type { HostSettings, SettingName } from '../configuration/configuration-schema.ts'
@@ -9,8 +10,6 @@ import { sharedSettingNames } from './shared-terms.ts'
 /** The settings of a host that apply without a network. Their types, defaults and checks are those of the host's schema. */
 const hostSettingNames = [...sharedSettingNames, 'logLevel', 'logParts'] as const satisfies readonly SettingName[]
 
-/** Long enough for calls to wait while another process takes over. */
-const sharedTimeoutMsDefault = 10_000
 
 type GivenHostSettings = { readonly [P in (typeof hostSettingNames)[number]]?: HostSettings[P] | undefined }
 
@@ -47,8 +46,8 @@ export function openSettings(options: OpenOptions): OpenSettings {
   if (typeof data !== 'string') throw bad('data', data, 'the path of a directory')
   if (name !== undefined && typeof name !== 'string') throw bad('name', name, 'a text')
   const isShared = flag('shared', options.shared) === true
-  const { timeoutMs = isShared ? sharedTimeoutMsDefault : undefined } = options
-  const limits = requestLimitsOf({ ...options, timeoutMs })
+  const { timeoutMs = isShared ? limits.sharedTimeoutMsDefault : undefined } = options
+  const requestLimits = requestLimitsOf({ ...options, timeoutMs })
   const chosen = Object.fromEntries(hostSettingNames.map(setting => [setting, options[setting]]))
   // One data thread serves about as many requests as the program's one thread can send.
   const given = { ...chosen, data, name, threads: 1 }
@@ -57,7 +56,7 @@ export function openSettings(options: OpenOptions): OpenSettings {
     host,
     isNamed: name !== undefined,
     isShared,
-    client: { ...limits, pairBytesMax: host.pairBytesMax },
+    client: { ...requestLimits, pairBytesMax: host.pairBytesMax },
     log: log === undefined ? undefined : logInto(log, host)
   }
 }

@@ -1,6 +1,5 @@
 import { clientDefaults } from '../../api/client/client-options.ts'
 import { errorOf, Unavailable } from '../../api/client/errors.ts'
-import { Store } from '../../api/client/store.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { fault } from '../../model/fault.ts'
 import { probeKeyOf } from '../../model/probe-key.ts'
@@ -8,6 +7,7 @@ import { localPorts } from '../../ops/local-store.ts'
 import { pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import { EmbeddedBus } from '../threads/embedded-bus.ts'
+import { EmbeddedStore } from './embedded-store.ts'
 import { type OpenOptions, type OpenSettings, openSettings } from './open-options.ts'
 import { useHost } from './process-hosts.ts'
 import { openShared, type Role, type StoreParts } from './shared-store.ts'
@@ -17,9 +17,9 @@ const probesMax = 500
 const probePauseMs = 10
 
 /** See `openStore` in index.ts. */
-export async function openStore(options: OpenOptions): Promise<Store> {
+export async function openStore(options: OpenOptions): Promise<EmbeddedStore> {
   const { ports, client } = await openParts(openSettings(options))
-  return new Store(ports, client)
+  return new EmbeddedStore(ports, client)
 }
 
 export async function openParts(settings: OpenSettings, role: Role = 'program'): Promise<StoreParts> {

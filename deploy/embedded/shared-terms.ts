@@ -14,10 +14,15 @@ export interface SharedTerms {
   readonly keys: Readonly<Record<string, string>>
 }
 
+/** Picks the options that are not secret. */
+export function valuesOf(settings: Readonly<Record<string, unknown>>): SharedTerms['values'] {
+  return Object.fromEntries(valueNames.map(name => [name, settings[name]])) as SharedTerms['values']
+}
+
 export function termsOf(settings: HostSettings): SharedTerms {
   const digestOf = (text: string): string => createHash('sha256').update(text).digest('base64')
   return {
-    values: Object.fromEntries(valueNames.map(name => [name, settings[name]])) as SharedTerms['values'],
+    values: valuesOf(settings),
     keys: Object.fromEntries(keyNames.filter(name => settings[name] !== '').map(name => [name, digestOf(settings[name])]))
   }
 }

@@ -1,4 +1,5 @@
 import { classesHash } from '../../actors/ring/key-classes.ts'
+import { printable } from '../../api/wording.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { CutBegun } from './backup.ts'
 import { WorkFailure } from '../work-failure.ts'
@@ -22,6 +23,17 @@ export interface BackupOptions {
   readonly bytesPerSecond: number
   readonly patienceMs: number
 }
+
+export const backupDefaults: BackupOptions = Object.freeze({
+  isIncremental: false,
+  isResumed: false,
+  isPartial: false,
+  bucket: undefined,
+  withUsers: true,
+  inFlightMax: 4,
+  bytesPerSecond: 32 * 1024 * 1024,
+  patienceMs: 60_000
+})
 
 export interface BackupFigures {
   /** Partitions that are complete. */
@@ -119,6 +131,14 @@ export class BackupRun {
         'warning: too few hosts have recorded the cut, so a restore into this cluster cannot tell deleted keys from lost ones'
       )
     return cut
+  }
+
+  /** Tells the hosts the time of a good cut, for their metrics, unless it is partial or holds one bucket. */
+  async report(cut: Manifest): Promise<void> {
+    if (cut.bucket !== null || cut.isPartial) return
+    await this.#requests
+      .end(this.#clock.wallMs() - Date.parse(cut.began))
+      .catch((error: Error) => this.#say(`warning: the cut is complete, but metrics will not show it: ${printable(error.message)}`))
   }
 
   async #readAll(terms: PartTerms, journal: BackupJournal): Promise<void> {

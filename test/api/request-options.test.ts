@@ -13,7 +13,7 @@ import {
 } from '../../actors/coordinator/option-table.ts'
 import { areOptions, readOptions, writeOptions } from '../../actors/coordinator/wire/options-wire.ts'
 import { Reader, Writer } from '../../bus/codec.ts'
-import { clientOptions } from '../../cli/connection/nats-cluster.ts'
+import { clientOptions } from '../../cli/connection/store-cluster.ts'
 import { addQuorumOptions, type QuorumFlags, requestOptionsOf } from '../../cli/options.ts'
 import { storeRig } from './client-store-rig.ts'
 import { httpRig } from './http-rig.ts'
