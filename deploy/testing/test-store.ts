@@ -41,6 +41,7 @@ export class TestStore extends Store {
   constructor(ports: StorePorts, settings: StoreSettings, core: TestCore) {
     super(ports, settings)
     this.#core = core
+    core.hasQueued = () => this.figures().queued > 0
   }
 
   /**
@@ -84,6 +85,8 @@ export async function testStore(options: TestStoreOptions = {}): Promise<TestSto
 
 /** A core that knows whether the program waits for the store. */
 class TestCore extends StoreCore {
+  /** Whether calls wait for earlier ones on their keys. */
+  hasQueued = (): boolean => false
   readonly #time: TestClock
   readonly #adminRequests = new Set<Promise<unknown>>()
   #advancing: Promise<void> = Promise.resolve()
@@ -102,7 +105,8 @@ class TestCore extends StoreCore {
     const { waiting, requests } = this.figures()
     if (requests !== this.#requestsSeen) this.#keepFeedsAlive(feedAliveMsAfterRequest)
     this.#requestsSeen = requests
-    return this.#calls > 0 || waiting > this.#pulls || (waiting > 0 && this.#time.host.now() < this.#feedAliveUntilMs)
+    if (this.#calls > 0 || this.hasQueued()) return true
+    return waiting > this.#pulls || (waiting > 0 && this.#time.host.now() < this.#feedAliveUntilMs)
   }
 
   /** Keeps the process alive until the call has ended. */
