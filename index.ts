@@ -1,5 +1,6 @@
 /// <reference types="node" preserve="true" />
 import type { EmbeddedStore } from './deploy/embedded/embedded-store.ts'
+import { checkNotBundled } from './deploy/bundle-check.ts'
 import type { OpenOptions } from './deploy/embedded/open-options.ts'
 import type { Host, HostOptions } from './deploy/host.ts'
 
@@ -14,6 +15,7 @@ import type { Host, HostOptions } from './deploy/host.ts'
  * @throws {HostStartError} the data directory is in use, a port is taken, nats-server is missing, etc.: see its `code`
  */
 export async function startHost(options?: HostOptions): Promise<Host> {
+  checkNotBundled('startHost')
   const host = await import('./deploy/host.ts')
   return host.startHost(options)
 }
@@ -26,6 +28,7 @@ export async function startHost(options?: HostOptions): Promise<Host> {
  * @throws {HostStartError} the directory is in use, belongs to a cluster of several hosts, etc.: see its `code`
  */
 export async function openStore(options: OpenOptions): Promise<EmbeddedStore> {
+  checkNotBundled('openStore')
   const embedded = await import('./deploy/embedded/open-store.ts')
   return embedded.openStore(options)
 }

@@ -1,3 +1,5 @@
+import { types } from 'node:util'
+
 /** Why a host did not start. Codes may be added. */
 export type HostStartCode =
   /** Another program listens on a port, or this user may not listen on it. */
@@ -42,12 +44,13 @@ export async function under<T>(code: HostStartCode, step: () => T | Promise<T>):
 
 /** A plain `Error` describes an external cause. Any other kind is a bug. */
 export function isPlain(error: unknown): error is Error {
-  return error instanceof Error && error.constructor === Error
+  // In Jest, the errors of Node's modules are not instances of the program's `Error`.
+  return types.isNativeError(error) && error.constructor.name === 'Error'
 }
 
 /** Wraps an error as a `HostStartError`. The message of its cause is appended unless it is already included. */
 export function startErrorOf(code: HostStartCode, error: Error): HostStartError {
   const { message, cause } = error
-  const sentence = cause instanceof Error && !message.includes(cause.message) ? `${message}: ${cause.message}` : message
+  const sentence = types.isNativeError(cause) && !message.includes(cause.message) ? `${message}: ${cause.message}` : message
   return new HostStartError(code, sentence, { cause: error })
 }

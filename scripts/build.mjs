@@ -36,8 +36,10 @@ export async function build(top = root, { check = true } = {}) {
   // Imported on demand: this file is loaded before packages are installed.
   const { bundleConsole, bundleThreads } = await import('./bundle.mjs')
   const { writeCommonJs } = await import('./commonjs.mjs')
+  const { writeTracedFiles } = await import('./traced-files.mjs')
   await Promise.all([bundleThreads(out), bundleConsole(join(top, consoleFolder), out)])
   await writeCommonJs(top)
+  writeTracedFiles(top)
   writeFileSync(join(out, stampName), before)
 }
 

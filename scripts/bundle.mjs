@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { commonJs, commonJsUrl } from './commonjs.mjs'
 
-const threads = ['host', 'data-thread', 'system-thread', 'api-thread', 'embedded-thread']
+export const threads = ['host', 'data-thread', 'system-thread', 'api-thread', 'embedded-thread']
 const mapComment = /^\/\/# sourceMappingURL=.*$/m
 
 /**

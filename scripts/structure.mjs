@@ -76,7 +76,8 @@ function nodesOf(node, nodes) {
 
 function checkName(name, errors) {
   for (const part of name.split('/')) {
-    const stem = part.replace(sourceEnding, '')
+    // Tools dictate names such as next.config.mjs.
+    const stem = part.replace(sourceEnding, '').replace(/\.config$/, '')
     if (!kebabCase.test(stem)) add(errors, 'name', name, 1, `${part} is not kebab-case`)
     const banned = stem.split('-').find(word => rules.bannedWords.includes(word))
     if (banned !== undefined)

@@ -136,7 +136,7 @@ function linked(from: string, to: string): boolean {
     linkSync(from, to)
     return true
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'EEXIST') return false
+    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false
     throw error
   }
 }
@@ -177,7 +177,7 @@ function isAlive(holder: Holder, self: Holder, ageMs: number): boolean {
   try {
     process.kill(holder.pid, 0)
   } catch (error) {
-    if (!(error instanceof Error && 'code' in error && error.code === 'EPERM')) return false
+    if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false
   }
   return startOf(holder.pid) === holder.started && !hasEnded(holder.pid)
 }

@@ -5,7 +5,9 @@ import { createRequire } from 'node:module'
  * the client's modules are evaluated, and applications need no banner in their bundles.
  */
 
-const isLent = !('require' in globalThis)
+/** Only an ESM bundle has a `require`, the bundler's stand-in, without a `module`. Other programs keep their globals untouched. */
+const isEsmBundle = typeof require === 'function' && typeof module === 'undefined'
+const isLent = isEsmBundle && !('require' in globalThis)
 if (isLent) globalThis.require = createRequire(process.execPath)
 
 export function withdrawRequire(): void {

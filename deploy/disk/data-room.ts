@@ -1,5 +1,6 @@
 import { accessSync, constants, mkdirSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
+import { types } from 'node:util'
 import { freeBytes, releaseReserve } from './disk-reserve.ts'
 import { HostStartError } from '../host-start-error.ts'
 
@@ -38,7 +39,7 @@ export function prepareData(directory: string, option = '--data'): boolean {
  * @returns undefined for any other error, and for files outside the directory
  */
 export function dataFailure(error: unknown, directory: string, option = '--data'): HostStartError | undefined {
-  if (!(error instanceof Error) || !('code' in error)) return undefined
+  if (!types.isNativeError(error) || !('code' in error)) return undefined
   const path = 'path' in error && typeof error.path === 'string' ? resolve(error.path) : resolve(directory)
   return path.startsWith(resolve(directory)) ? failureOf(error, path, option) : undefined
 }

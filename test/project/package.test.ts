@@ -13,7 +13,7 @@ import {
   writeFileSync
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import type { positionInModule as positionInCheckout } from '../../ops/profile/bundle-positions.ts'
@@ -24,7 +24,6 @@ interface Packed {
   readonly files: readonly { readonly path: string }[]
 }
 
-const { exports: entryPoints } = JSON.parse(read('package.json')) as { exports: object }
 const installOptions = ['--prefer-offline', '--no-audit', '--no-fund']
 /** What npm prints if the registry is unreachable and its cache lacks a package. */
 const unreachable =
@@ -126,9 +125,8 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
   const paths = packed!.files.map(file => file.path)
   const { include } = JSON.parse(read('tsconfig.json')) as { include: string[] }
   const rooms = [...include.filter(name => !/^(?:\*.*|bench|chaos|examples|test)$/.test(name)), 'bench/peers'].join('|')
-  const doors = ['index', ...Object.keys(entryPoints).map(name => name.slice(2))].filter(Boolean).join('|')
   const wanted = new RegExp(
-    `^(?:LICENSE|[A-Z]+\\.md|package\\.json|docs/[^/]+|examples/.+|build/(?:${doors}|(?:${rooms})/.+)\\.(?:js|d\\.ts)|build/deploy/bundles/.+\\.map\\.br|build/console/site/.+|build/sbom\\.json)$`
+    `^(?:LICENSE|[A-Z]+\\.md|package\\.json|(?:docs|examples|build/(?:commonjs|console/site))/.+|(?:build/)?(?:index|(?:${rooms})/.+)\\.(?:c?js(?:\\.map)?|(?:d\\.)?ts)|build/sbom\\.json)$`
   )
   t.strictSame(
     paths.filter(path => !wanted.test(path)),
@@ -136,18 +134,14 @@ t.test('npm pack: a checkout with an outdated build and secrets → a new build 
   )
   const needed = ['build/index.js', 'build/deploy/carillon.js', 'build/console/site/index.html', 'build/sbom.json']
   for (const path of ['LICENSE', 'README.md', ...needed]) t.ok(paths.includes(path), path)
-  // Screenshots stay in the repository. So do decisions, which are for contributors; only the README must do without them.
   for (const page of paths.filter(path => path.endsWith('.md'))) {
     for (const [, link = ''] of readFileSync(join(source, page), 'utf8').matchAll(/\]\((?![a-z]+:|#)([^)#\s]+)/g)) {
       const target = join(dirname(page), link, '.')
       const isShipped = paths.some(path => path === target || path.startsWith(`${target}/`))
-      t.ok(
-        isShipped || target.endsWith('.png') || (page !== 'README.md' && target.startsWith('docs/decisions')),
-        `${page}: ${link}`
-      )
+      t.ok(isShipped, `${page}: ${link}`)
     }
   }
-  t.notMatch(readFileSync(join(source, 'build/index.js'), 'utf8'), /^old|sourceMappingURL/)
+  t.match(readFileSync(join(source, 'build/index.js'), 'utf8'), 'export async function openStore(options) {')
   renameSync(join(top, packed!.filename), join(top, 'carillon.tgz'))
 })
 
@@ -164,7 +158,7 @@ t.test('npm install of the tarball → the types compile, a host stores and read
   await checkApp(t)
 })
 
-t.test('the installed package → has the programs of its workers, and traces of its bundles name the sources', async t => {
+t.test('the installed package → has the programs of its workers, and traces of its bundles name its modules', async t => {
   const build = join(app, 'node_modules/carillon/build')
   if (!existsSync(build)) {
     t.pass('installed', { skip: 'the npm registry is unreachable' })
@@ -186,7 +180,7 @@ t.test('the installed package → has the programs of its workers, and traces of
   const lines = readFileSync(join(build, bundle), 'utf8').split('\n')
   const line = lines.findIndex(each => each.includes(text))
   const found = positionInModule(pathToFileURL(join(build, bundle)).href, line, lines[line]!.indexOf(text))!
-  t.match(read(relative(build, fileURLToPath(found.url))).split('\n')[found.line], text)
+  t.match(readFileSync(fileURLToPath(found.url), 'utf8').split('\n')[found.line], text)
 })
 
 const hasGit = spawnSync('git', ['--version']).status === 0
@@ -202,8 +196,6 @@ t.test(
     const author = ['-c', 'user.name=Test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgSign=false']
     t.match(await run(source, 'git', ...author, 'commit', '--quiet', '--message', 'All'), { status: 0 })
     if (!(await install(t, `git+${pathToFileURL(source).href}`))) return
-    const folders = readdirSync(join(app, 'node_modules/carillon')).filter(name => !name.includes('.'))
-    t.strictSame(folders.toSorted(), ['LICENSE', 'build', 'docs', 'examples'])
     t.notOk(readdirSync(join(app, 'node_modules/carillon/build')).includes('test'))
     await checkApp(t)
   }

@@ -1,0 +1,5 @@
+import { visit } from '../../lib/visits.js'
+
+export async function GET() {
+  return Response.json(await visit())
+}

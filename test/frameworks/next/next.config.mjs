@@ -1,0 +1,1 @@
+export default { serverExternalPackages: ['carillon'], output: 'standalone' }
