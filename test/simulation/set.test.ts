@@ -135,6 +135,8 @@ t.test('expiry: every kind of bucket → fractions, keep and touch; a key withou
   const window = expiries(counter)
   for (const host of ['h2', 'h3', 'h1']) increment(host, keepTtl)
   t.same([values(counter), expiries(counter)], [['4'], window])
+  const last = increment('h2', 0.001)
+  t.equal(last?.kind === 'written' && Buffer.from(last.value!).toString(), '5', 'the value expires before the reply')
   t.same(cluster.crashes, [])
 })
 

@@ -121,7 +121,7 @@ export function changeValue(state: CoordinatorState, taken: Taken<PutRequest>, c
     if (mode === 'touch') return { update, changed: again => answerUnchanged(state, again, found, context) }
     // If the value expires before the vnode has its turn, a put expires with it. An operation begins a new value.
     const expiresMs = contentType === mutationType ? undefined : keptExpiry(taken.request, found)
-    return { update, expiresMs, condition: mode === 'create' ? { kind: 'absent' } : undefined }
+    return { update, expiresMs, readWallMs: found.wallMs, condition: mode === 'create' ? { kind: 'absent' } : undefined }
   })
   return undefined
 }

@@ -49,6 +49,8 @@ export interface WriteBasis {
   readonly contested?: (state: CoordinatorState, taken: TakenWrite, written: CausalContext, context: CoordinatorContext) => void
   /** The guarantee of the read on which the write rests. The reply claims no more. */
   readonly read?: Strength | undefined
+  /** Time of the read before a mutation. The reply has the new value, even if that has expired since. */
+  readonly readWallMs?: number
   /** Set if the request has sent a version already, so that no failure is certain to have had no effect. */
   readonly hasWritten?: true
   /** Set if the write was stamped before, and lost to a version with this stamp. */
@@ -128,7 +130,7 @@ interface WriteQuorum {
 /** Answers a write that has its quorum, counts it, and tells the event publisher. */
 export function acceptWrite(
   taken: TakenWrite,
-  { update, renews, contested, read = 'strong' }: WriteBasis,
+  { update, renews, contested, read = 'strong', readWallMs }: WriteBasis,
   { siblings, context: written }: Minted,
   { answered, acks, isStrict, others }: WriteQuorum,
   nowMs: number,
@@ -154,7 +156,7 @@ export function acceptWrite(
     answered,
     epoch: view.epoch,
     receipt: receipt && withOtherDatacenters(receipt, others),
-    value: isMutation ? valueAfter(update, siblings, context.wallMs()) : undefined,
+    value: isMutation ? valueAfter(update, siblings, readWallMs ?? context.wallMs()) : undefined,
     // A read finds the same digest, unless another replica has a version that this host lacks.
     digest: isGone || wire < wireOfWrittenEtags ? undefined : digestOf(siblings)
   }
