@@ -1,6 +1,7 @@
 // test: seconds 300
 import t from 'tap'
 import { eventContract, kvDoorContract } from '../api/kv-door-contract.ts'
+import { mapContract } from '../api/map-contract.ts'
 import { RawNatsClient } from '../api/raw-nats-client.ts'
 import { badInput } from './door-bad-input.ts'
 import { bucketProperties } from './door-buckets.ts'
@@ -58,4 +59,7 @@ t.test('three hosts → every door keeps its contract at every host', async t =>
   await ordersBackend(t, rig.cluster)
   await adapters(t, rig.cluster)
   await examples(t, rig.cluster)
+  await mapContract(t, rig.stores[0]!, 1, bucket =>
+    Promise.all([0, 1, 2].map(async host => (await rig.http(host, 'GET', `/api/v1/buckets/${bucket}`)).json))
+  )
 })
