@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { limits } from '../../model/limits.ts'
 import type { KeyOutcome } from '../client/batch.ts'
 import type { Bucket } from '../client/bucket.ts'
-import { badRequest, PreconditionFailed } from '../client/errors.ts'
+import { badRequest } from '../client/errors.ts'
 import { bad, checkNames } from '../client/operation-options.ts'
 import type { Store } from '../client/store.ts'
 import type { ValueCodec } from '../client/value-codec.ts'
@@ -42,7 +42,7 @@ export async function deleteValues<T>(bucket: Bucket<T>, keys: readonly string[]
   ])
   const existed = deletes.map(async (deleted, at) => {
     if (deleted.ok) return true
-    if (!(deleted.error instanceof PreconditionFailed)) throw deleted.error
+    if (deleted.error.code !== 'precondition_failed') throw deleted.error
     // Either there is no value, or other writers kept winning.
     if (valueIn(reads[at]!) === undefined) return false
     if (attempt === deleteAttemptsMax) throw deleted.error

@@ -13,6 +13,7 @@ export const notFuzzed: Readonly<Record<string, string>> = {
   'actors/wire.ts': parts,
   'ops/local-store.ts': own,
   'ops/log/log.ts': own,
+  'api/adapters/keyv.ts': 'it returns the error of JSON.parse to the program that reads the value',
   'api/client/apply-operation.ts': trusted,
   'api/client/certificate-login.ts': trusted,
   'api/client/cluster-connection.ts': trusted,
