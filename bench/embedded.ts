@@ -1,7 +1,10 @@
 /*
  * What does `openStore` cost beside plain lmdb, if both acknowledge a write only once it is flushed? Uses values of 100 bytes.
+ * A shared store is measured in the process that holds it, and in a second one.
  *   node build/bench/embedded.js [--seconds 2] [--keys 10000] [--json]
  */
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,11 +18,34 @@ interface Subject {
   close(): Promise<void>
 }
 
+async function opened(data: string, shared: boolean): Promise<Subject> {
+  const store = await openStore({ data, shared })
+  const bucket = store.bucket('bench')
+  return { write: (key, value) => bucket.set(key, value), read: key => bucket.get(key), close: () => store.close() }
+}
+
+// This file is also the program of the other process.
+if (process.argv[2] === 'hold') {
+  await opened(process.argv[3]!, true)
+  process.send!('open')
+  await once(process, 'disconnect')
+  process.exit()
+}
+
 const subjects: Readonly<Record<string, (path: string) => Promise<Subject>>> = {
-  async openStore(data) {
-    const store = await openStore({ data })
-    const bucket = store.bucket('bench')
-    return { write: (key, value) => bucket.set(key, value), read: key => bucket.get(key), close: () => store.close() }
+  openStore: data => opened(data, false),
+  'shared, holder': data => opened(data, true),
+  /** Its CPU figures leave out the holder. */
+  async 'shared, second process'(data) {
+    const holder = fork(process.argv[1]!, ['hold', data])
+    await once(holder, 'message')
+    const guest = await opened(data, true)
+    const close = async (): Promise<void> => {
+      await guest.close()
+      holder.disconnect()
+      await once(holder, 'exit')
+    }
+    return { ...guest, close }
   },
   async lmdb(path) {
     // With overlapping syncs, a put would resolve before its flush.

@@ -9,6 +9,7 @@ import { PortExchange } from '../runtime/port-bus.ts'
 import { systemClock } from '../runtime/system-clock.ts'
 import { identityIn } from '../storage/host-identity.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
+import { removeSocket } from './embedded/shared-folder.ts'
 import { runHost } from './host.ts'
 import { type HostStartCode, HostStartError, under } from './host-start-error.ts'
 import type { RunningHost } from './running-host.ts'
@@ -68,6 +69,8 @@ async function start(): Promise<void> {
     host = await runHost({ ...settings, name: isNamed ? settings.name : name, cluster }, output, 'name', exchange)
     void host.ended.then(stop)
     if (isShared) await host.share()
+    // A holder that was killed has left its socket, which some tools cannot copy.
+    else removeSocket(settings.data)
     tell({ kind: 'open', host: host.name, opening: host.opening! })
   } catch (error) {
     if (!(error instanceof HostStartError)) throw error

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { chmodSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { MalformedFrame } from '../../bus/codec.ts'
@@ -70,8 +71,11 @@ export class GuestDoor {
     while (this.#isTaking && !this.#parts.isServing()) await pause(systemClock, servingPollMs)
     if (!this.#isTaking) return
     removeSocket(data)
-    // Without `exclusive`, a worker of node:cluster asks its primary to listen.
-    await withSocketPath(data, path => once(this.#server.listen({ path, exclusive: true }), 'listening'))
+    await withSocketPath(data, async path => {
+      // Without `exclusive`, a worker of node:cluster asks its primary to listen.
+      await once(this.#server.listen({ path, exclusive: true }), 'listening')
+      chmodSync(path, 0o600)
+    })
   }
 
   /** Ignores all further requests, which the guests will send to the next holder. Replies are still sent. Idempotent. */

@@ -11,8 +11,9 @@ import type { OpenSettings } from './open-options.ts'
 import { electHolder, forgetGuest } from './shared-folder.ts'
 
 const connectPauseMs = 20
-/** Interval between attempts to become the holder. On Linux, each one runs a program. */
-const electionPauseMs = 200
+/** Interval between attempts to become the holder. It doubles, because on Linux each attempt runs a program. */
+const electionPauseMsMin = 100
+const electionPauseMsMax = 1_000
 /** How long another process may take to start the host. */
 const searchMsMax = 60_000
 
@@ -38,6 +39,7 @@ export class HolderSearch {
   /** @throws {HostStartError} the host cannot start, its holder refuses or is silent, or the search was closed */
   async connect(): Promise<HolderConnection> {
     let deadlineMs = systemClock.now() + searchMsMax
+    let elections = 0
     let electionMs = Number.NEGATIVE_INFINITY
     while (!this.#isClosed && systemClock.now() < deadlineMs) {
       const connection = await HolderConnection.open(this.#data, {
@@ -52,7 +54,7 @@ export class HolderSearch {
         return connection
       }
       const isDue = systemClock.now() >= electionMs
-      if (isDue) electionMs = systemClock.now() + electionPauseMs
+      if (isDue) electionMs = systemClock.now() + Math.min(electionPauseMsMin * 2 ** elections++, electionPauseMsMax)
       if (isDue && (await this.#tryToHold())) deadlineMs = systemClock.now() + searchMsMax
       else await pause(systemClock, connectPauseMs)
     }

@@ -7,6 +7,7 @@ import {
   readFileSync,
   rmSync,
   symlinkSync,
+  unlinkSync,
   writeFileSync
 } from 'node:fs'
 import { join } from 'node:path'
@@ -73,7 +74,7 @@ export async function withSocketPath<T>(data: string, use: (path: string) => Pro
 
 /** Only for the host that has the lock of the directory. */
 export function removeSocket(data: string): void {
-  rmSync(join(folderOf(data), 'socket'), { force: true })
+  unlessMissing(() => unlinkSync(join(folderOf(data), 'socket')))
 }
 
 /**
@@ -117,13 +118,16 @@ export function continuedOpening(data: string): string | undefined {
   return opening
 }
 
-/** An incomplete record counts as missing, because its guest was never told the opening. */
+/**
+ * An incomplete record counts as missing, because its guest was never told the opening. So does a folder that another user has
+ * left behind, which must not prevent an open without `shared`.
+ */
 function unlessMissing<T>(read: () => T): T | undefined {
   try {
     return read()
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
-    if (error instanceof SyntaxError || code === 'ENOENT' || code === 'ENOTDIR') return undefined
+    if (error instanceof SyntaxError || code === 'ENOENT' || code === 'ENOTDIR' || code === 'EACCES') return undefined
     throw error
   }
 }

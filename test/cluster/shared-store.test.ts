@@ -1,17 +1,20 @@
-// test: seconds 240
+// test: seconds 240, own process
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, statSync } from 'node:fs'
+import { closeSync, mkdirSync, readdirSync, statSync } from 'node:fs'
 import { createConnection } from 'node:net'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { threadAddressOf } from '../../bus/bus.ts'
 import { openSettings } from '../../deploy/embedded/open-options.ts'
 import { packetBytes } from '../../deploy/embedded/packets.ts'
-import { continuedOpening } from '../../deploy/embedded/shared-folder.ts'
+import { continuedOpening, electHolder, prepareFolder } from '../../deploy/embedded/shared-folder.ts'
 import { openShared } from '../../deploy/embedded/shared-store.ts'
+import { runHost } from '../../deploy/host.ts'
 import { version } from '../../deploy/version.ts'
 import { type OpenOptions, openStore, type Store, type StoreError } from '../../index.ts'
+import { silentLog } from '../../runtime/log.ts'
+import { PortExchange } from '../../runtime/port-bus.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 
 const index = new URL('../../index.js', import.meta.url).href
@@ -183,3 +186,25 @@ t.test(
     await Promise.all([one.close(), other.close()])
   }
 )
+
+t.test('shared store: its data thread crashes → it serves again; no holder → a write times out without effect', async t => {
+  process.env['CARILLON_FAULTS'] = 'on'
+  const data = temporaryDirectory(t)
+  prepareFolder(data)
+  const election = electHolder(data)!
+  const host = await runHost(openSettings({ data }).host, silentLog, 'name', new PortExchange())
+  t.teardown(() => host.stop())
+  await host.share()
+  const store = await open(t, data)
+  const bucket = store.bucket('b')
+  await bucket.set('kept', 1)
+  await new Promise(onGap => bucket.watch({ onGap, onReady: () => host.inject({ thread: 'data-0', fault: { kind: 'exit' } }) }))
+  t.ok(await bucket.has('kept'))
+
+  await host.stop()
+  await t.rejects(bucket.set('late', 1, { timeoutMs: 50 }), { code: 'timeout', outcome: 'refused' })
+  await t.rejects(store.admin('buckets', {}, 50), { code: 'timeout', message: /no process holds the store/ })
+  closeSync(election)
+  t.same([await bucket.has('kept'), await bucket.has('late')], [true, false])
+  await store.close()
+})
