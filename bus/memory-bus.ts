@@ -12,7 +12,7 @@ export interface LinkWeather {
   readonly delayMaxMs: number
   /** Probability that a batch is lost. */
   readonly loss: number
-  /** Probability that a batch arrives twice. */
+  /** Probability that a batch arrives twice. Both go to one run of a thread, since no real transport delivers again to the next. */
   readonly duplication: number
   /** Probability that a batch is delivered out of order. Otherwise a link keeps the order. */
   readonly reordering: number
@@ -75,6 +75,8 @@ interface Batch {
   readonly flush: number | undefined
   /** The batch has lost its place in the order of its link. */
   isOvertaken: boolean
+  /** Shared with a duplicate: who got the first of the two. */
+  twins: { receiver?: MemoryBus } | undefined
 }
 
 /**
@@ -237,11 +239,13 @@ export class MemoryNetwork {
     if (!this.#passes(link)) return
     const { weather } = link
     if (this.#happens(weather.loss)) return
-    this.#sendOff({ link, from, to, cargo, flush, isOvertaken: false })
+    const batch: Batch = { link, from, to, cargo, flush, isOvertaken: false, twins: undefined }
+    this.#sendOff(batch)
     if (!this.#happens(weather.duplication)) return
     // As on the wire, a duplicate is another object: actors know a message that they have put off by its identity.
     const copy = Buffer.isBuffer(cargo) ? cargo : cargo.map(each => ({ ...each, message: { ...each.message } }))
-    this.#sendOff({ link, from, to, cargo: copy, flush, isOvertaken: false })
+    batch.twins = {}
+    this.#sendOff({ ...batch, cargo: copy })
   }
 
   #sendOff(batch: Batch): void {
@@ -286,7 +290,7 @@ export class MemoryNetwork {
     }
     const bus = this.#threads.get(to)
     if (bus?.listening === true) {
-      bus.take(cargo)
+      if (batch.twins === undefined || (batch.twins.receiver ??= bus) === bus) bus.take(cargo)
       return
     }
     if (this.#options.unreachableHints === false || (Buffer.isBuffer(cargo) && isNoteAlone(cargo))) return

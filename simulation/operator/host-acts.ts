@@ -14,8 +14,8 @@ import { insist, WayBack } from './way-back.ts'
 /** A younger snapshot cannot be told from a crash. */
 const snapshotAgeMs = 12_000
 const restartsDefault = 14
-/** Long enough for a host to coordinate requests again. */
-const runMs = 4_000
+/** Long enough for a host to settle its epochs, even if buckets have five different n. Each shorter run takes a new one. */
+const runMs = 6_000
 /** A host takes new epochs in its first runs, and then uses them in turn. Other owners may still add their own. */
 const youngRuns = 7
 const laterPartsMax = 4
