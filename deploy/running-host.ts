@@ -1,5 +1,5 @@
-import { setTimeout as wait } from 'node:timers/promises'
 import type { Store } from '../api/client/store.ts'
+import { wait } from '../bus/real-time.ts'
 import type { User } from '../model/access/user-table.ts'
 import type { AuditNote } from '../model/audit/audit-note.ts'
 import { type Bus, threadAddressOf } from '../bus/bus.ts'

@@ -39,7 +39,7 @@ export const layers = {
   // These two doors also serve the operations.
   'api/nats': ['actors/', 'runtime/', 'model/', 'bus/', 'storage/record-store.ts', 'api/', 'ops/'],
   'api/http': ['actors/', 'runtime/', 'model/', ...ports, 'bus/codec.ts', 'api/', 'ops/'],
-  api: ['actors/', 'runtime/', 'model/', ...ports, 'bus/codec.ts'],
+  api: ['actors/', 'runtime/', 'model/', ...ports, 'bus/codec.ts', 'bus/real-time.ts'],
   ops: ['api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   // Only types, and modules that run in a browser: the build fails if one of them needs Node.
   console: ['ops/', 'api/', 'runtime/', 'model/'],

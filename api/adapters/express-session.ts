@@ -1,5 +1,6 @@
 // oxlint-disable typescript/no-misused-promises -- express-session passes callbacks, and then no promise rejects
 import session, { type SessionData } from 'express-session'
+import { queueMicrotask } from '../../bus/real-time.ts'
 import type { Bucket } from '../client/bucket.ts'
 import { bad } from '../client/operation-options.ts'
 import { anyValue } from '../client/value-codec.ts'
@@ -147,9 +148,9 @@ function answer<T>(callback: Callback<T> | undefined, work: () => Promise<T>): P
   if (callback === undefined) return work()
   return work().then(
     result => {
-      process.nextTick(callback, null, result)
+      queueMicrotask(() => callback(null, result))
       return result
     },
-    error => process.nextTick(callback, error) as T
+    error => queueMicrotask(() => callback(error)) as T
   )
 }

@@ -1,5 +1,5 @@
-import { setTimeout as wait } from 'node:timers/promises'
 import { clearStepMsMax } from '../../actors/repair/clearer-protocol.ts'
+import { wait } from '../../bus/real-time.ts'
 import { keyOf } from '../../model/key.ts'
 import { abortable, checkAbort, signalOf } from './abort.ts'
 import { badRequest, StoreError } from './errors.ts'

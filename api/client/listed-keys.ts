@@ -1,3 +1,4 @@
+import { performance } from '../../bus/real-time.ts'
 import { fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { pause } from '../../runtime/clock.ts'

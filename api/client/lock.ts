@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { type ClaimReply, type ClaimRequest, LockClaim } from '../../actors/coordinator/lock-claim.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
+import { queueMicrotask } from '../../bus/real-time.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, lockBucket } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
