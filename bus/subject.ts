@@ -271,6 +271,8 @@ export function ringSubject(cluster: string): string {
 
 /** Header of a reply with the ring: the host's wall clock, in milliseconds since 1970. */
 export const timeHeader = 'Carillon-Time'
+/** Header of a reply with the ring: the host's `pairBytesMax`. Earlier releases do not send it. */
+export const pairLimitHeader = 'Carillon-Pair-Bytes-Max'
 
 /** @param command a token: `status`, `plan`… @param user the requesting user; undefined with the cluster's token */
 export function adminSubject(cluster: string, command: string, user?: string): string {

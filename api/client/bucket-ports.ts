@@ -50,6 +50,6 @@ export interface BucketPorts {
   readonly doubtful: DoubtfulReads
   readonly resolvers: Resolvers
   readonly timeoutMs: number
-  readonly pairBytesMax: number
+  pairBytesMax(): number
   readonly inFlightMax: number
 }

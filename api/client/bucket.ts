@@ -536,7 +536,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
 
   #checkSize(key: Key, bytes: Uint8Array): void {
     const size = key.length - this.name.length - 1 + bytes.length
-    const limit = this.#ports.pairBytesMax
+    const limit = this.#ports.pairBytesMax()
     if (size <= limit) return
     const detail = `key and value are ${size} bytes, over the limit of ${limit}: split the value, or store it elsewhere and its address here`
     throw errorOf(fault('too_large', detail, { limit, size, outcome: 'refused' }))

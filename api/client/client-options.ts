@@ -43,7 +43,7 @@ export interface ConnectOptions {
   readonly connectTimeoutMs?: number | undefined
   /** Limit on requests in flight; further ones are refused with `Overloaded`. Default 16,384. */
   readonly requestsMax?: number | undefined
-  /** Limit on the bytes of key and value together; set it if the cluster has a different limit. Default 10,240. */
+  /** Limit on the bytes of key and value together. Default: the limit that the hosts report, or else 10,240. */
   readonly pairBytesMax?: number | undefined
   /** Limit on the operations of one `batch` in flight at once; default 1,024. */
   readonly inFlightMax?: number | undefined
@@ -79,6 +79,8 @@ export interface ClientSettings {
   readonly connectTimeoutMs: number
   readonly requestsMax: number
   readonly pairBytesMax: number
+  /** Whether the hosts' limit replaces `pairBytesMax`, because the program gave none. */
+  readonly learnsLimit: boolean
   readonly inFlightMax: number
   readonly readsFrom: Asked
   readonly acksFrom: Asked
@@ -128,6 +130,7 @@ export function clientSettings(options: ConnectOptions): ClientSettings {
     ...requestLimitsOf(options),
     connectTimeoutMs: whole('connectTimeoutMs', options.connectTimeoutMs, 1, 600_000),
     pairBytesMax: whole('pairBytesMax', options.pairBytesMax, 1, limits.pairBytesCeiling),
+    learnsLimit: options.pairBytesMax === undefined,
     readsFrom: asked('readsFrom', options.readsFrom),
     acksFrom: asked('acksFrom', options.acksFrom),
     traces: flag('traces', options.traces) ?? clientDefaults.traces

@@ -190,6 +190,7 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
       core,
       clock: systemClock,
       wallMs: () => time.wallMs(),
+      pairBytesMax: () => (settings.learnsLimit ? connection.pairBytesMax : undefined),
       random: Math.random,
       admin: (name, request, timeoutMs) => connection.admin(name, request, timeoutMs),
       watch: (bucket, eventsMax, options) => connection.watch(bucket, eventsMax, options),

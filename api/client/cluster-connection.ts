@@ -2,7 +2,7 @@ import { errors, type Msg } from 'nats'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { isRefusal } from '../../bus/nats-connect.ts'
 import { performance } from '../../bus/real-time.ts'
-import { adminSubject, ringSubject, timeHeader } from '../../bus/subject.ts'
+import { adminSubject, pairLimitHeader, ringSubject, timeHeader } from '../../bus/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { fault, faultStatus, type Fault, type FaultCode } from '../../model/fault.ts'
 import { pause } from '../../runtime/clock.ts'
@@ -35,6 +35,7 @@ export class ClusterConnection {
   readonly #user: string | undefined
   readonly #connection: StandingConnection
   readonly #watches: Watches
+  #pairBytesMax: number | undefined
 
   private constructor(
     first: ServerConnection,
@@ -69,10 +70,17 @@ export class ClusterConnection {
     }
   }
 
+  /** The highest limit that a host has sent with the ring. Hosts differ while the limit is changed, and each enforces its own. */
+  get pairBytesMax(): number | undefined {
+    return this.#pairBytesMax
+  }
+
   /** @param time learns the time of the host that answers @throws {StoreError} */
   async ring(timeoutMs: number, time?: HostsTime): Promise<RingView> {
     const { message, tookMs } = await this.#request(ringSubject(this.#cluster), new Uint8Array(0), timeoutMs)
     time?.heard(Number(message.headers?.get(timeHeader)), tookMs)
+    const limit = Number(message.headers?.get(pairLimitHeader))
+    if (limit > (this.#pairBytesMax ?? 0)) this.#pairBytesMax = limit
     return ringOfJson(message.data)
   }
 

@@ -42,6 +42,8 @@ export interface StorePorts {
   readonly opening?: string
   /** The hosts' wall clock; default: that of `clock`. */
   wallMs?(): number
+  /** The hosts' limit on key and value together, which replaces that of the settings; undefined if there is none. */
+  pairBytesMax?(): number | undefined
   random(): number
   /** Waits before a retry; default: on `clock`. */
   pause?(ms: number): Promise<void>
@@ -121,7 +123,7 @@ export class Store implements Session {
       doubtful: new DoubtfulReads(),
       resolvers: this.#resolvers,
       timeoutMs: settings.timeoutMs,
-      pairBytesMax: settings.pairBytesMax,
+      pairBytesMax: () => ports.pairBytesMax?.() ?? settings.pairBytesMax,
       inFlightMax: settings.inFlightMax
     }
   }

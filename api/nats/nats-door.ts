@@ -2,7 +2,7 @@ import type { Msg } from 'nats'
 import { subscribeToRing } from '../../actors/membership/ring-keeper-protocol.ts'
 import { isOutdated } from '../../actors/ring/ring-news.ts'
 import { hostNamed, isReachable, isServing } from '../../actors/ring/ring-view.ts'
-import { parseKvSubject, processInbox, serviceSubjects, timeHeader } from '../../bus/subject.ts'
+import { pairLimitHeader, parseKvSubject, processInbox, serviceSubjects, timeHeader } from '../../bus/subject.ts'
 import { isGuestInbox, replySubject } from '../../bus/user-subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
@@ -195,7 +195,8 @@ function answerRing(state: State, reply: string, context: DoorContext): void {
     return publish(state, reply, textReply(JSON.stringify({ http })), context)
   }
   state.ringBytes ??= Buffer.from(JSON.stringify(view))
-  publish(state, reply, { payload: state.ringBytes, headers: header(timeHeader, context.wallMs()) }, context)
+  const headers = header(timeHeader, context.wallMs()) + header(pairLimitHeader, state.args.pairBytesMax)
+  publish(state, reply, { payload: state.ringBytes, headers }, context)
 }
 
 /** Other members of the queue group take over. Requests already on their way to this door are still served. */
