@@ -100,7 +100,7 @@ async function stop(cause?: unknown): Promise<void> {
 }
 
 process.on('uncaughtException', error => void stop(error))
-const starting = start()
+const starting = start().catch((error: unknown) => void stop(error))
 program.on('message', (order: EmbeddedOrder) => {
   if (order.kind === 'stop') void stop()
   else if (order.kind === 'attach') exchange.adopt(order.address, order.port)

@@ -7,6 +7,7 @@ import type { PortExchange } from '../runtime/port-bus.ts'
 import { type Fault, fault } from '../model/fault.ts'
 import type { AuditNote } from '../model/audit/audit-note.ts'
 import { limits } from '../model/limits.ts'
+import type { NodeLaunch } from '../model/node-launch.ts'
 import type { ActorAnswer, NamedOrder } from '../runtime/actor-order.ts'
 import type { ActorDescription } from '../runtime/actor.ts'
 import type { Log } from '../runtime/log.ts'
@@ -118,6 +119,7 @@ export class HostThreads {
     log: HostLog,
     incarnationBase: () => number,
     { fail, noted, usersChanged: takeUsers }: HostThreadEvents,
+    launch: NodeLaunch | undefined,
     exchange?: PortExchange
   ) {
     this.#isEmbedded = exchange !== undefined
@@ -143,6 +145,7 @@ export class HostThreads {
       module: moduleOf(module),
       configure: () => withBusPort(configure(), exchange?.attach(threadAddressOf(host.name, name))),
       logLevel: log.threadLevel,
+      launch,
       ...more
     })
     this.#group = new ThreadGroup(

@@ -1,10 +1,11 @@
 import { randomInt } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as wait } from 'node:timers/promises'
+import { wait } from '../bus/real-time.ts'
 import { type LogLevel, logLevels } from '../model/log/log-level.ts'
 import { type LogPart, logPartOf } from '../model/log/log-part.ts'
 import { PartLevels } from '../model/log/part-levels.ts'
+import { ownLaunch } from '../model/node-launch.ts'
 import { HostLog } from '../ops/log/host-log.ts'
 import type { Log } from '../runtime/log.ts'
 import type { PortExchange } from '../runtime/port-bus.ts'
@@ -12,6 +13,7 @@ import { systemClock } from '../runtime/system-clock.ts'
 import { DirectoryLock } from '../storage/directory-lock.ts'
 import { identityIn, openIdentity } from '../storage/host-identity.ts'
 import { checkGeneration } from '../storage/log-position.ts'
+import { renameStateFiles } from '../storage/state-files.ts'
 import { checkCopiedTable } from '../storage/table-check.ts'
 import { tableDirectory } from '../storage/table.ts'
 import { readConfiguration } from './configuration/configuration.ts'
@@ -64,7 +66,7 @@ export async function startHost(options: HostOptions = {}): Promise<Host> {
 /**
  * Runs a host with settings that are already checked.
  * @param output receives the log lines
- * @param spelling how errors name settings
+ * @param spelling how errors name settings: `name` inside a program, `flag` in a process that runs only the host
  * @param exchange makes it an embedded host, whose threads use this bus. It has no NATS and opens no port
  * @throws {HostStartError} as `startHost`
  */
@@ -77,7 +79,7 @@ export async function runHost(
   const log = new HostLog(output, levelsOf(given), systemClock)
   try {
     await checkRoom(given, log, spelling, exchange === undefined)
-    return await run(given, log, exchange)
+    return await run(given, log, spelling === 'name', exchange)
   } catch (error) {
     log.close()
     if (error instanceof HostStartError) throw error
@@ -88,7 +90,12 @@ export async function runHost(
   }
 }
 
-async function run(given: HostSettings, log: HostLog, exchange: PortExchange | undefined): Promise<RunningHost> {
+async function run(
+  given: HostSettings,
+  log: HostLog,
+  isInProgram: boolean,
+  exchange: PortExchange | undefined
+): Promise<RunningHost> {
   const settings = await under('credentials', () => withSecrets(given))
   log.conceal(secretsOf(settings))
   const tls = await under('credentials', () => hostTlsOf(settings, systemClock.wallMs()))
@@ -109,6 +116,8 @@ async function run(given: HostSettings, log: HostLog, exchange: PortExchange | u
       const last = identityIn(settings.data)
       checkGeneration(settings.data, last?.generation)
       if (last?.clean === false && last.origin !== origin()) await checkCopiedTable(settings.data)
+      // An existing member of a cluster keeps its files' names, so that it can go back to the release before.
+      if (exchange !== undefined || (isInProgram && last === undefined)) renameStateFiles(settings.data)
     })
     const identity = await under('data_refused', () =>
       openIdentity(settings.data, {
@@ -126,7 +135,9 @@ async function run(given: HostSettings, log: HostLog, exchange: PortExchange | u
     if (departure !== undefined) throw new HostStartError('departed', departure)
     const refusal = relocationOf(settings.data, identity.uid, settings.dc) ?? unspokenOf(settings.data, identity.uid, version)
     if (refusal !== undefined) throw new HostStartError('data_refused', refusal)
-    const host = new RunningHost(settings, tls, log, lock, identity, exchange)
+    // The flags of `carillon host` are meant for the host, so its threads get them all.
+    const launch = isInProgram ? ownLaunch(process) : undefined
+    const host = new RunningHost(settings, tls, log, lock, identity, launch, exchange)
     await host.start()
     if (exchange !== undefined) saveSettings(settings, log)
     return host

@@ -2,6 +2,7 @@ import type { Store } from '../api/client/store.ts'
 import { wait } from '../bus/real-time.ts'
 import type { User } from '../model/access/user-table.ts'
 import type { AuditNote } from '../model/audit/audit-note.ts'
+import type { NodeLaunch } from '../model/node-launch.ts'
 import { type Bus, threadAddressOf } from '../bus/bus.ts'
 import type { PortExchange } from '../runtime/port-bus.ts'
 import type { NatsServer } from '../bus/nats-server.ts'
@@ -89,6 +90,8 @@ export class RunningHost implements Host {
   readonly #log: HostLog
   readonly #lock: DirectoryLock
   readonly #identity: HostIdentity
+  /** How its threads start; undefined: with all flags of the process. */
+  readonly #launch: NodeLaunch | undefined
   /** The bus of an embedded host, instead of NATS. */
   readonly #exchange: PortExchange | undefined
   readonly #incarnations = incarnationsFrom(systemClock)
@@ -124,8 +127,10 @@ export class RunningHost implements Host {
     log: HostLog,
     lock: DirectoryLock,
     identity: HostIdentity,
+    launch: NodeLaunch | undefined,
     exchange?: PortExchange
   ) {
+    this.#launch = launch
     this.#exchange = exchange
     this.#settings = settings
     this.#certificate = tls === undefined ? undefined : new HostCertificate(settings, tls, log, this.#metrics)
@@ -249,6 +254,7 @@ export class RunningHost implements Host {
       this.#log,
       this.#incarnations,
       events,
+      this.#launch,
       this.#exchange
     )
   }

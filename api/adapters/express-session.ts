@@ -146,11 +146,12 @@ function isOfRequest(data: SessionData & Partial<session.Session>, id: string): 
 /** With a callback, the promise never rejects. The callback runs outside of it, so that what it throws is not swallowed. */
 function answer<T>(callback: Callback<T> | undefined, work: () => Promise<T>): Promise<T> {
   if (callback === undefined) return work()
+  const callLater: Callback<T> = (...outcome) => queueMicrotask(() => callback(...outcome))
   return work().then(
     result => {
-      queueMicrotask(() => callback(null, result))
+      callLater(null, result)
       return result
     },
-    error => queueMicrotask(() => callback(error)) as T
+    error => callLater(error) as T
   )
 }

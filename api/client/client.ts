@@ -4,7 +4,6 @@ import { wireCodecs } from '../../actors/wire.ts'
 import { codecRegistry } from '../../bus/codec.ts'
 import type { DirectOptions } from '../../bus/direct-links.ts'
 import { NatsBus } from '../../bus/nats-bus.ts'
-import { clearTimeout, setTimeout } from '../../bus/real-time.ts'
 import { clientThread, subjectScheme, userThread } from '../../bus/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { type Fault, fault } from '../../model/fault.ts'
@@ -19,7 +18,7 @@ import { connectError, ClusterConnection, isSilence, isUnreached } from './clust
 import { HostsTime, RingSource } from './ring-source.ts'
 import { nearServerOf, reachable } from './near-server.ts'
 import { StoreCore } from './store-core.ts'
-import { Store } from './store.ts'
+import { Store, type StorePorts } from './store.ts'
 
 const ringTimeoutMs = 1_000
 const retryPauseMs = 100
@@ -185,24 +184,22 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
   // If no host answers yet, the source repeats the request by itself.
   await Promise.race([source.refresh().catch(() => {}), core.ready()])
   await core.ready()
-  return new Store(
-    {
-      core,
-      clock: systemClock,
-      wallMs: () => time.wallMs(),
-      pairBytesMax: () => (settings.learnsLimit ? connection.pairBytesMax : undefined),
-      random: Math.random,
-      admin: (name, request, timeoutMs) => connection.admin(name, request, timeoutMs),
-      watch: (bucket, eventsMax, options) => connection.watch(bucket, eventsMax, options),
-      async close() {
-        place.closed?.()
-        source.close()
-        await core.close()
-        await connection.close()
-      }
-    },
-    settings
-  )
+  const ports: StorePorts = {
+    core,
+    clock: systemClock,
+    wallMs: () => time.wallMs(),
+    pairBytesMax: () => (settings.learnsLimit ? connection.pairBytesMax : undefined),
+    random: Math.random,
+    admin: (name, request, timeoutMs) => connection.admin(name, request, timeoutMs),
+    watch: (bucket, eventsMax, options) => connection.watch(bucket, eventsMax, options),
+    async close() {
+      place.closed?.()
+      source.close()
+      await core.close()
+      await connection.close()
+    }
+  }
+  return new Store(ports, settings)
 }
 
 function openBus(

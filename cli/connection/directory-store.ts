@@ -14,6 +14,7 @@ import { HostStartError, isPlain } from '../../deploy/host-start-error.ts'
 import { isGone } from '../../model/membership.ts'
 import { identityIn } from '../../storage/host-identity.ts'
 import { keyIdOf } from '../../storage/record-cipher.ts'
+import { stateFile } from '../../storage/state-files.ts'
 import { VersionedFileError } from '../../storage/versioned-file.ts'
 import { type ClientEnvironment, CommandFailure, type Terminal } from '../terminal.ts'
 import type { Cluster } from './cluster.ts'
@@ -78,7 +79,7 @@ function checkOwner(data: string): void {
   if (directory === undefined || self === undefined) return
   // A mounted volume often belongs to root and is writable for others. Its files then show who runs the program.
   const isVolume = directory.uid === 0 && (directory.mode & 0o022) !== 0
-  const owner = isVolume ? (statSync(join(data, 'identity.json'), { throwIfNoEntry: false })?.uid ?? self) : directory.uid
+  const owner = isVolume ? (statSync(stateFile(data, 'identity'), { throwIfNoEntry: false })?.uid ?? self) : directory.uid
   if (owner !== self)
     throw new CommandFailure(
       `${data} belongs to user ${owner}, and this command runs as user ${self}: run it as the owner, such as with sudo -u '#${owner}'`
@@ -112,7 +113,11 @@ function checkAlone(data: string): void {
 /** The keys in base64, by their ids. The flag overrides the environment. */
 async function givenKeys(flags: DirectoryFlags, environment: ClientEnvironment): Promise<ReadonlyMap<string, string>> {
   const { storageKeys = '', storageKeysFile = '', storageKeysCommand = '' } = environment
-  const keys = await readRecordKeys({ storageKeys, storageKeysFile: flags.storageKeysFile ?? storageKeysFile, storageKeysCommand })
+  const keys = await readRecordKeys({
+    storageKeys,
+    storageKeysFile: flags.storageKeysFile ?? storageKeysFile,
+    storageKeysCommand
+  })
   return new Map(keys.map(key => [keyIdOf(key), Buffer.from(key).toString('base64')]))
 }
 

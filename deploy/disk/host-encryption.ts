@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process'
+import { exec } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { textOfFileBytes } from '../../api/file-text.ts'
@@ -7,12 +7,12 @@ import type { Log } from '../../runtime/log.ts'
 import type { Metrics } from '../../runtime/metrics.ts'
 import { replaceFile } from '../../storage/durable-file.ts'
 import { keyIdOf, RecordCipher, keyBytes, type KeyId, noKey } from '../../storage/record-cipher.ts'
+import { stateFile } from '../../storage/state-files.ts'
 import { tableDirectory } from '../../storage/table.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import type { HostThreads } from '../host-threads.ts'
 import { readTextOfFile } from '../security/host-secrets.ts'
 
-const fileName = 'record-keys.json'
 const keyPattern = /^[A-Za-z0-9+/]{43}=$/
 const keysMax = 16
 const commandMsMax = 30_000
@@ -21,7 +21,9 @@ const commandMsMax = 30_000
  * Reads the keys that encrypt records from the file, the command or the setting. Returns no keys if none of these is set.
  * @throws {Error} with a message that says what to correct and contains no secret
  */
-export async function readRecordKeys(host: Pick<HostSettings, 'storageKeys' | 'storageKeysFile' | 'storageKeysCommand'>): Promise<readonly Uint8Array[]> {
+export async function readRecordKeys(
+  host: Pick<HostSettings, 'storageKeys' | 'storageKeysFile' | 'storageKeysCommand'>
+): Promise<readonly Uint8Array[]> {
   const { storageKeys, storageKeysFile, storageKeysCommand } = host
   const [where, text] =
     storageKeysFile !== ''
@@ -41,7 +43,7 @@ export async function readRecordKeys(host: Pick<HostSettings, 'storageKeys' | 's
 
 function outputOf(command: string): Promise<string> {
   return new Promise((resolve, reject) => {
-    execFile('sh', ['-c', command], { timeout: commandMsMax }, (error, stdout) => {
+    exec(command, { timeout: commandMsMax }, (error, stdout) => {
       // The error leaves out the command's output, which may contain a secret.
       if (error === null) resolve(stdout)
       else reject(new Error(`storage.keysCommand failed (${error.code ?? error.signal}): run it by hand to see why`))
@@ -56,7 +58,7 @@ export class NeededKeys {
 
   /** @throws {Error} if the file is damaged */
   constructor(data: string) {
-    this.#path = join(data, fileName)
+    this.#path = stateFile(data, 'record-keys')
     if (!existsSync(this.#path)) this.#ids = existsSync(join(tableDirectory(data), 'data.mdb')) ? [noKey] : []
     else this.#ids = idsInFile(this.#path)
   }

@@ -1,5 +1,6 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
+import { ownLaunch } from '../../model/node-launch.ts'
 import { guardExit, guardProcessExit } from '../../runtime/exit-guard.ts'
 import type { EmbeddedBirth, EmbeddedNews, EmbeddedOrder, Opened } from '../embedded-thread.ts'
 import { HostStartError } from '../host-start-error.ts'
@@ -43,12 +44,11 @@ export class HostThread {
       ended: this.ended
     }
     guardProcessExit()
-    // The program's flags are not meant for this thread: some load modules, and `--input-type` makes it fail.
     this.#worker = new Worker(moduleOf('embedded-thread'), {
       name: 'carillon',
       workerData,
       transferList: [program],
-      execArgv: []
+      ...ownLaunch(process)
     })
     this.#worker.on('error', (error: Error) => (this.#failure ??= error))
     this.#port = port1.on('message', (news: EmbeddedNews) => this.#receive(news))

@@ -14,7 +14,6 @@ import { run, TestTerminal } from './test-terminal.ts'
 const newKey = (): string => randomBytes(32).toString('base64')
 const large = 'x'.repeat(30_000)
 
-
 async function carillon(data: string, words: readonly string[], storageKeys = '') {
   const terminal = new TestTerminal(undefined, undefined, { storageKeys, servers: 'not an address' })
   return { status: await run(terminal, ...words, '--data', data), out: terminal.out, err: terminal.err }
@@ -79,7 +78,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
     for (const prepare of [
       () => file.save({ ...state, members: [self, { ...self, uid: self.uid ^ 1, name: 'other' }] }),
       () => file.save({ ...state, members: [withState(self, 'joining')] }),
-      () => ['cluster.json', 'host-name'].map(name => rmSync(join(copy, name)))
+      () => ['cluster.state', 'host-name'].map(name => rmSync(join(copy, name)))
     ]) {
       prepare()
       const before = filesIn(copy)
@@ -91,11 +90,11 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
   await t.test('another user’s store → refused, even for root', { skip: process.geteuid?.() !== 0 && 'needs root' }, async t => {
     const [own, volume] = [join(root, 'own'), join(root, 'volume')]
     mkdirSync(own)
-    cpSync(join(data, 'identity.json'), join(volume, 'identity.json'))
+    cpSync(join(data, 'identity.state'), join(volume, 'identity.state'))
     chmodSync(volume, 0o777)
-    for (const path of [own, join(volume, 'identity.json')]) chownSync(path, 4_242, 4_242)
+    for (const path of [own, join(volume, 'identity.state')]) chownSync(path, 4_242, 4_242)
     for (const path of [own, volume]) t.match(await carillon(path, ['set', 'a', '1']), { status: 1, err: /belongs to user 4242/ })
-    t.same([readdirSync(own), readdirSync(volume)], [[], ['identity.json']])
+    t.same([readdirSync(own), readdirSync(volume)], [[], ['identity.state']])
   })
 
   await t.test('closed → a command needs the key, ignores other keys, and has the program’s limit', async t => {
@@ -129,7 +128,11 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
       t.match(http, /^http:\/\/127\.0\.0\.1:\d+$/)
       const put = async (secret: string) => {
         const headers = { authorization: `Bearer ${secret}`, 'content-type': 'application/json' }
-        return await fetch(`${http}/api/v1/buckets/default/keys/web?timeout=30000`, { method: 'PUT', headers, body: `"${large}"` })
+        return await fetch(`${http}/api/v1/buckets/default/keys/web?timeout=30000`, {
+          method: 'PUT',
+          headers,
+          body: `"${large}"`
+        })
       }
       t.equal((await fetch(`${http}/api/v1/store/third`)).status, 401)
       t.equal((await put('wrong')).status, 401)

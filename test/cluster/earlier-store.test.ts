@@ -1,4 +1,5 @@
 // test: own process, seconds 240
+import { readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
@@ -63,6 +64,17 @@ await t.test(
     await earlier.close()
     await using store = await openStore({ data })
     await check(t, store, context)
+    await store.close()
+
+    const openEarlier = async () => await (await libraryOf(lastRelease)).openStore({ data })
+    await t.rejects(openEarlier(), /use the release that wrote it/)
+    for (const file of readdirSync(data)) renameSync(join(data, file), join(data, file.replace(/\.state$/, '.json')))
+    await using back = await openEarlier()
+    t.equal(
+      (await back.bucket('counter').get('k', patient))?.value,
+      6,
+      'that release opens it once the files have their old names'
+    )
   }
 )
 

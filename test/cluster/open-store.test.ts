@@ -128,7 +128,7 @@ t.test(
 
     const exiting = program(t, data, `await store.bucket('b').put('last', 1)\nprocess.exit(3)`)
     t.same([await exiting.ended, exiting.err], [[3, null], ''])
-    t.match(JSON.parse(readFileSync(join(data, 'identity.json'), 'utf8')), { clean: true })
+    t.match(JSON.parse(readFileSync(join(data, 'identity.state'), 'utf8')), { clean: true })
   }
 )
 
