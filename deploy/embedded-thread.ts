@@ -21,8 +21,9 @@ import type { RunningHost } from './running-host.ts'
 
 export interface EmbeddedBirth {
   readonly settings: HostSettings
-  /** See `OpenSettings.isNamed`. */
+  /** See `OpenSettings`. */
   readonly isNamed: boolean
+  readonly isCommand: boolean
   readonly isShared: boolean
   /** Whether the program has a logger. */
   readonly sendsLog: boolean
@@ -54,7 +55,7 @@ export type EmbeddedNews =
   | { readonly kind: 'refused'; readonly code: HostStartCode; readonly message: string }
   | { readonly kind: 'log'; readonly level: LogLevel; readonly fields: LogFields; readonly text: string }
 
-const { settings, isNamed, isShared, sendsLog, program, ended } = workerData as EmbeddedBirth
+const { settings, isNamed, isCommand, isShared, sendsLog, program, ended } = workerData as EmbeddedBirth
 const tell = (news: EmbeddedNews): void => program.postMessage(news)
 const logAt = (level: LogLevel) => (fields: LogFields, text: string) => tell({ kind: 'log', level, fields, text })
 const output = sendsLog ? { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') } : silentLog
@@ -66,7 +67,12 @@ let failure: Error | undefined
 async function start(): Promise<void> {
   try {
     const { name, cluster } = (await under('data_refused', () => identityIn(settings.data))) ?? settings
-    host = await runHost({ ...settings, name: isNamed ? settings.name : name, cluster }, output, 'name', exchange)
+    host = await runHost(
+      { ...settings, name: isNamed ? settings.name : name, cluster },
+      output,
+      isCommand ? 'flag' : 'name',
+      exchange
+    )
     void host.ended.then(stop)
     if (isShared) await host.share()
     // A holder that was killed has left its socket, which some tools cannot copy.

@@ -66,7 +66,7 @@ export async function startHost(options: HostOptions = {}): Promise<Host> {
 /**
  * Runs a host with settings that are already checked.
  * @param output receives the log lines
- * @param spelling how errors name settings: `name` inside a program, `flag` in a process that runs only the host
+ * @param spelling how errors name settings: `name` inside a program, `flag` in a process of the command line
  * @param exchange makes it an embedded host, whose threads use this bus. It has no NATS and opens no port
  * @throws {HostStartError} as `startHost`
  */
@@ -117,7 +117,9 @@ async function run(
       checkGeneration(settings.data, last?.generation)
       if (last?.clean === false && last.origin !== origin()) await checkCopiedTable(settings.data)
       // An existing member of a cluster keeps its files' names, so that it can go back to the release before.
-      if (exchange !== undefined || (isInProgram && last === undefined)) renameStateFiles(settings.data)
+      // So does a store that a command opens, since its program may still use that release.
+      const isEmbedded = exchange !== undefined
+      if (last === undefined ? isEmbedded || isInProgram : isEmbedded && isInProgram) renameStateFiles(settings.data)
     })
     const identity = await under('data_refused', () =>
       openIdentity(settings.data, {

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { printable, counted } from '../../api/wording.ts'
 import { keyBytesOf, bucketOf } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { BackupDirectory } from '../../ops/backup/backup-directory.ts'
 import type { BucketStep } from '../../ops/backup/bucket-restore.ts'
 import { chooseCut } from '../../ops/backup/cut-choice.ts'
@@ -68,7 +69,8 @@ export function define(command: Command, terminal: Terminal): void {
     const directory = new BackupDirectory(path)
     const cut = await cutOf(terminal, directory, flags)
     const mayCreate = flags.dryRun !== true && flags.close !== true
-    await withCluster(terminal, { ...flags, mayCreate }, async cluster => {
+    // A cut does not say which size limit its values were written under.
+    await withCluster(terminal, { ...flags, mayCreate, newPairBytesMax: limits.pairBytesCeiling }, async cluster => {
       const requests = new CutRequests(cluster)
       if (flags.close === true) return interruptible(terminal, () => closeOnly(terminal, directory, requests, cut, flags))
       const step = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>

@@ -28,6 +28,8 @@ export interface DirectoryFlags {
   readonly json?: boolean
   /** Set by commands that add data: a missing or empty directory becomes a store. */
   readonly mayCreate?: boolean
+  /** Default of `pairBytesMax` for such a store. */
+  readonly newPairBytesMax?: number
 }
 
 /** The embedded store in a directory, as the commands see a cluster. */
@@ -55,9 +57,9 @@ export async function openDirectory(path: string, terminal: Terminal, flags: Dir
     const usable = ids.length === 0 || missing.length > 0 ? [] : [...new Set([ids[0]!, ...given.keys()])]
     const storageKeys = usable.map(id => given.get(id)).join(',')
     const last = lastSettingsIn(data)
-    const { pairBytesMax = last.pairBytesMax } = flags
+    const { pairBytesMax = isNew ? flags.newPairBytesMax : last.pairBytesMax } = flags
     const shared = sharingRefusal() === undefined
-    const parts = await openParts(openSettings({ ...last, data, shared, storageKeys, pairBytesMax }), 'command')
+    const parts = await openParts(openSettings({ ...last, data, shared, storageKeys, pairBytesMax }, 'command'))
     const say = (remark: string) =>
       terminal.errors.write(`${flags.json === true ? JSON.stringify({ remark }) : printable(remark)}\n`)
     if (isNew) await say(`created a new store in ${data}`)

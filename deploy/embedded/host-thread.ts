@@ -33,11 +33,12 @@ export class HostThread {
   #failure: Error | undefined
   #attached = 0
 
-  constructor({ host, isNamed, isShared, log }: OpenSettings) {
+  constructor({ host, isNamed, isCommand, isShared, log }: OpenSettings) {
     const { port1, port2: program } = new MessageChannel()
     const workerData: EmbeddedBirth = {
       settings: host,
       isNamed,
+      isCommand,
       isShared,
       sendsLog: log !== undefined,
       program,

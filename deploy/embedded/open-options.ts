@@ -10,7 +10,6 @@ import { sharedSettingNames } from './shared-terms.ts'
 /** The settings of a host that apply without a network. Their types, defaults and checks are those of the host's schema. */
 const hostSettingNames = [...sharedSettingNames, 'logLevel', 'logParts'] as const satisfies readonly SettingName[]
 
-
 type GivenHostSettings = { readonly [P in (typeof hostSettingNames)[number]]?: HostSettings[P] | undefined }
 
 /** See docs/embedding.md. */
@@ -31,6 +30,8 @@ export interface OpenSettings {
   readonly host: HostSettings
   /** Whether the program chose the host's name. Otherwise a directory keeps the one that it has. */
   readonly isNamed: boolean
+  /** A command adopts the holder's options, and renames no files. A program has to agree with the holder. */
+  readonly isCommand: boolean
   readonly isShared: boolean
   readonly client: ReturnType<typeof requestLimitsOf> & Pick<HostSettings, 'pairBytesMax'>
   readonly log: Log | undefined
@@ -40,7 +41,7 @@ export interface OpenSettings {
  * @throws {BadRequest} an option is unknown, or one of the client's is not valid
  * @throws {ConfigurationError} a setting of the host is not valid
  */
-export function openSettings(options: OpenOptions): OpenSettings {
+export function openSettings(options: OpenOptions, role: 'program' | 'command' = 'program'): OpenSettings {
   checkNames(options, ['data', 'name', 'shared', 'log', ...requestLimitNames, ...hostSettingNames])
   const { data, name, log } = options
   if (typeof data !== 'string') throw bad('data', data, 'the path of a directory')
@@ -55,6 +56,7 @@ export function openSettings(options: OpenOptions): OpenSettings {
   return {
     host,
     isNamed: name !== undefined,
+    isCommand: role === 'command',
     isShared,
     client: { ...requestLimits, pairBytesMax: host.pairBytesMax },
     log: log === undefined ? undefined : logInto(log, host)

@@ -10,7 +10,7 @@ import { EmbeddedBus } from '../threads/embedded-bus.ts'
 import { EmbeddedStore } from './embedded-store.ts'
 import { type OpenOptions, type OpenSettings, openSettings } from './open-options.ts'
 import { useHost } from './process-hosts.ts'
-import { openShared, type Role, type StoreParts } from './shared-store.ts'
+import { openShared, type StoreParts } from './shared-store.ts'
 
 /** How often, and at what interval, a store that opens checks that its data thread serves. After that, requests say what is wrong. */
 const probesMax = 500
@@ -22,8 +22,8 @@ export async function openStore(options: OpenOptions): Promise<EmbeddedStore> {
   return new EmbeddedStore(ports, client)
 }
 
-export async function openParts(settings: OpenSettings, role: Role = 'program'): Promise<StoreParts> {
-  return await (settings.isShared ? openShared(settings, role) : openUnshared(settings))
+export async function openParts(settings: OpenSettings): Promise<StoreParts> {
+  return await (settings.isShared ? openShared(settings) : openUnshared(settings))
 }
 
 /** The program's thread takes the place of the host's api thread. */

@@ -23,9 +23,6 @@ const retryMsMax = 4_000
 /** Most entries for the audit that wait for the next holder. */
 const waitingActsMax = 256
 
-/** A program has to agree with the holder's options. A command adopts them. */
-export type Role = 'program' | 'command'
-
 /** The parts of a `Store` on an embedded host. */
 export interface StoreParts {
   readonly ports: StorePorts
@@ -41,12 +38,12 @@ export interface StoreParts {
  * @throws {ConfigurationError} the holder has other options
  * @see docs/decisions/0048-shared-stores.md
  */
-export async function openShared(settings: OpenSettings, role: Role = 'program'): Promise<StoreParts> {
+export async function openShared(settings: OpenSettings): Promise<StoreParts> {
   prepareFolder(settings.host.data)
   const search = new HolderSearch(settings, error => warn(settings, `has failed, and starts again: ${error.message}`))
   let store: SharedStore | undefined
   try {
-    store = new SharedStore(settings, role, search, await search.connect())
+    store = new SharedStore(settings, search, await search.connect())
     await store.ready
     return store
   } catch (error) {
@@ -68,7 +65,6 @@ class SharedStore implements StoreParts {
   /** Resolves once the ring is known. Rejects if there is trouble before that. */
   readonly ready: Promise<void>
   readonly #settings: OpenSettings
-  readonly #role: Role
   readonly #search: HolderSearch
   readonly #frames: GuestBus
   readonly #bus: EncodedBus
@@ -81,12 +77,11 @@ class SharedStore implements StoreParts {
   /** Resolves when the store has a connection, or is closed. */
   #connected: Promise<unknown> = Promise.resolve()
 
-  constructor(settings: OpenSettings, role: Role, search: HolderSearch, first: HolderConnection) {
+  constructor(settings: OpenSettings, search: HolderSearch, first: HolderConnection) {
     const { host, opening, terms } = first.welcome
     this.host = host
     this.client = { ...settings.client, pairBytesMax: terms.values.pairBytesMax }
     this.#settings = settings
-    this.#role = role
     this.#search = search
     this.#frames = new GuestBus(threadAddressOf(host, search.guest))
     this.#frames.use(first)
@@ -161,7 +156,7 @@ class SharedStore implements StoreParts {
 
   #agree(welcome: Welcome): Error | undefined {
     const settings = this.#settings
-    if (this.#role === 'program') return disagreementOf(settings, welcome)
+    if (!settings.isCommand) return disagreementOf(settings, welcome)
     const canHold = isEncrypted(termsOf(settings.host)) === isEncrypted(welcome.terms)
     this.#search.settings = canHold ? { ...settings, host: { ...settings.host, ...welcome.terms.values } } : undefined
     return undefined

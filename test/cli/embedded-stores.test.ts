@@ -1,6 +1,17 @@
 // test: slow, seconds 300
 import { randomBytes } from 'node:crypto'
-import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync
+} from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
@@ -49,6 +60,8 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
   await t.test('open and not shared → commands are refused; store.backup makes a cut, unless it is ended', async t => {
     const store = await openStore(options)
     t.teardown(() => store.close())
+    // A restore writes such values as a client would, so the size limit applies.
+    await store.bucket('default').configure({ type: 'consistent' })
     await store.bucket('default').set('large', large)
     t.match(await carillon(data, ['delete', 'large']), { status: 1, err: /in use .* shared: true.*--servers/ })
     await t.rejects(store.backup(''), BadRequest)
@@ -63,12 +76,19 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
     t.same(readdirSync(join(cuts, 'cuts')), [`${id}.json`])
   })
 
-  await t.test('restore → creates a store, but not in a dry run; keys in the environment do not encrypt it later', async t => {
+  await t.test('restore → creates a store, but not in a dry run', async t => {
     t.match(await carillon(copy, ['restore', cuts, '--dry-run']), { status: 1 })
     t.notOk(existsSync(copy))
-    t.match(await carillon(copy, ['restore', cuts]), { status: 0, out: /1 brought back/, err: /created a new store/ })
+    t.match(await carillon(copy, ['restore', cuts]), { status: 0, err: /created a new store/ })
+  })
+
+  await t.test('a plain store of an earlier release, and keys in the environment → its program can still open it', async t => {
+    const renamed = () => readdirSync(copy).filter(name => name.endsWith('.state'))
+    t.not(renamed().length, 0)
+    for (const name of renamed()) renameSync(join(copy, name), join(copy, name.replace('.state', '.json')))
     t.match(await carillon(copy, ['get', 'large'], newKey()), { status: 0, out: large, err: /is not encrypted/ })
     t.same(new NeededKeys(copy).newestFirst, [])
+    t.same(renamed(), [])
   })
 
   await t.test('the directory of a member, or of a host that has not joined yet → refused, and untouched', async t => {
@@ -78,7 +98,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
     for (const prepare of [
       () => file.save({ ...state, members: [self, { ...self, uid: self.uid ^ 1, name: 'other' }] }),
       () => file.save({ ...state, members: [withState(self, 'joining')] }),
-      () => ['cluster.state', 'host-name'].map(name => rmSync(join(copy, name)))
+      () => ['cluster.json', 'host-name'].map(name => rmSync(join(copy, name)))
     ]) {
       prepare()
       const before = filesIn(copy)

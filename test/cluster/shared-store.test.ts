@@ -162,7 +162,7 @@ t.test(
     })
     await t.rejects(open(t, data, { ...options, storageKeys: Buffer.alloc(32, 2).toString('base64') }), /another value/)
     await t.rejects(open(t, data, { ...options, name: 'shop' }), /name is shop/)
-    const command = await openShared(openSettings({ data, shared: true }), 'command')
+    const command = await openShared(openSettings({ data, shared: true }, 'command'))
     t.equal(command.client.pairBytesMax, 400_000)
     await command.ports.close()
 
