@@ -1,0 +1,75 @@
+import type { Ref } from '../../bus/bus.ts'
+import type { Refused } from '../coordinator/coordinator-protocol.ts'
+
+/** What identifies a group in its datacenter. Consumers with another prefix form another group. */
+export interface GroupName {
+  readonly bucket: string
+  /** Prefix of the keys, one character per byte. */
+  readonly prefix: string
+  readonly group: string
+}
+
+/** Handled by any feed server. The caller checks the user's rights. A refusal is `unavailable` unless a kind names others. */
+export type GroupOrder =
+  /** Lists the groups of this datacenter. With `namesOnly`, their consumers and lag are not measured. */
+  | { readonly kind: 'list-groups'; readonly namesOnly?: boolean; readonly replyTo: Ref<GroupsListed | Refused> }
+  /** Moves a group to `now`, `first` or a position. Refused with `not_found`, or `bad_request` for an invalid position. */
+  | (GroupName & { readonly kind: 'reset-group'; readonly to: string; readonly replyTo: Ref<GroupChanged | Refused> })
+  /** Forgets a group. Refused with `not_found`, or `bad_request` while it has consumers. */
+  | (GroupName & { readonly kind: 'remove-group'; readonly replyTo: Ref<GroupChanged | Refused> })
+  /** Adds a group of a backup, unless it exists. It begins with a gap. Refused with `overloaded` at the limit. */
+  | (GroupName & { readonly kind: 'restore-group'; readonly replyTo: Ref<GroupChanged | Refused> })
+
+export interface GroupsListed {
+  readonly kind: 'groups-listed'
+  /** Sorted by bucket, group and prefix. */
+  readonly groups: readonly GroupStatus[]
+}
+
+export interface GroupStatus extends GroupName {
+  /** All changes before it are confirmed. It is `first` after such a reset, until a consumer asks. */
+  readonly position: string
+  /** When the position was stored, in milliseconds since 1970. */
+  readonly savedMs: number
+  /** Consumers that have asked in the last 10 s, and the host that serves them; '' if there are none. */
+  readonly members: number
+  readonly host: string
+  /** About how many writes are not confirmed, and the age of the oldest; 0 if there is none. */
+  readonly behind: number
+  readonly behindMs: number
+  /** Whether the group is getting all existing keys, or will after a gap. `behind` does not count those. */
+  readonly startsOver: boolean
+}
+
+export interface GroupChanged {
+  readonly kind: 'group-changed'
+}
+
+/** Handled by the feed server that last stored a group's position. */
+export interface DescribeGroup extends GroupName {
+  readonly kind: 'describe-group'
+  readonly replyTo: Ref<GroupDescribed>
+}
+
+export interface GroupDescribed {
+  readonly kind: 'group-described'
+  readonly members: number
+}
+
+/** Handled by the change lister of a data thread: counts its changes after a position. */
+export interface CountChanges {
+  readonly kind: 'count-changes'
+  /** The bucket, NUL, and a key prefix. */
+  readonly prefix: string
+  /** See `FeedPosition`. */
+  readonly marks: readonly number[]
+  readonly replyTo: Ref<ChangesCounted>
+}
+
+export interface ChangesCounted {
+  readonly kind: 'changes-counted'
+  readonly count: number
+  readonly oldestMs: number
+  /** Whether the list does not reach back to the position. All that it has is counted then. */
+  readonly isBroken: boolean
+}
