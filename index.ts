@@ -1,5 +1,5 @@
 /// <reference types="node" preserve="true" />
-import type { EmbeddedStore } from './deploy/embedded/embedded-store.ts'
+import type { Store } from './api/client/store.ts'
 import { checkNotBundled } from './deploy/bundle-check.ts'
 import type { OpenOptions } from './deploy/embedded/open-options.ts'
 import type { Host, HostOptions } from './deploy/host.ts'
@@ -27,15 +27,14 @@ export async function startHost(options?: HostOptions): Promise<Host> {
  * @throws {ConfigurationError} a setting of the host is not valid
  * @throws {HostStartError} the directory is in use, belongs to a cluster of several hosts, etc.: see its `code`
  */
-export async function openStore(options: OpenOptions): Promise<EmbeddedStore> {
+export async function openStore(options: OpenOptions): Promise<Store> {
   checkNotBundled('openStore')
   const embedded = await import('./deploy/embedded/open-store.ts')
   return embedded.openStore(options)
 }
 
 export type { OpenOptions } from './deploy/embedded/open-options.ts'
-export type { EmbeddedStore } from './deploy/embedded/embedded-store.ts'
-export type { Backup, BackupOptions } from './deploy/embedded/store-backup.ts'
+export type { Backup, BackupOptions } from './api/client/backup.ts'
 export type { Host, HostOptions } from './deploy/host.ts'
 export type { HostLogger } from './deploy/configuration/host-logger.ts'
 export { HostStartError, type HostStartCode } from './deploy/host-start-error.ts'

@@ -7,6 +7,7 @@ import type { AdminName, AdminReply, AdminRequest } from '../../ops/operations.t
 import { type Clock, pause } from '../../runtime/clock.ts'
 import { SessionStore } from '../session/session-store.ts'
 import { abortable, type CallOptions, signalOf } from './abort.ts'
+import type { Backup, BackupOptions } from './backup.ts'
 import { Bucket } from './bucket.ts'
 import type { BucketPorts } from './bucket-ports.ts'
 import { type Cleared, clearKeys, dropBucket, type DropOptions } from './clear.ts'
@@ -50,6 +51,8 @@ export interface StorePorts {
   /** Sends an admin request. @returns the JSON of its reply */
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>
   watch(bucket: string, eventsMax: number, options: WatchOptions): StoreWatch & { endOn(signal: AbortSignal): void }
+  /** Only a store in a directory has it. */
+  backup?(directory: string, options: BackupOptions): Promise<Backup>
   /** Releases all resources. */
   close(): Promise<void>
 }
@@ -191,6 +194,20 @@ export class Store implements Session {
   /** The hosts' time, in milliseconds since 1970. A value's remaining time to live is its `expiresMs` minus this. */
   wallMs(): number {
     return this.#ports.wallMs?.() ?? this.#ports.clock.wallMs()
+  }
+
+  /**
+   * For a store of `openStore`: adds a cut to the backup in a directory, as `carillon backup` does, while the store serves. The cut
+   * holds every write that was acknowledged before this call. It is not encrypted. `carillon restore` reads it.
+   * @param directory created if missing
+   * @throws {BadRequest} the store is of another kind, an argument is not valid, or the directory holds a damaged cut
+   * @throws {Unavailable} the store was closed, or a partition cannot be read
+   * @throws {Error} of the file system, such as `ENOSPC`
+   */
+  async backup(directory: string, options: BackupOptions = {}): Promise<Backup> {
+    if (this.#ports.backup === undefined)
+      throw badRequest('only a store of openStore backs itself up: for a cluster, run carillon backup')
+    return await this.#ports.backup(directory, options)
   }
 
   /** Counts since the client connected. */

@@ -1,25 +1,26 @@
 import { clientDefaults } from '../../api/client/client-options.ts'
 import { errorOf, Unavailable } from '../../api/client/errors.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
+import { Store } from '../../api/client/store.ts'
 import { fault } from '../../model/fault.ts'
 import { probeKeyOf } from '../../model/probe-key.ts'
 import { localPorts } from '../../ops/local-store.ts'
 import { pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import { EmbeddedBus } from '../threads/embedded-bus.ts'
-import { EmbeddedStore } from './embedded-store.ts'
 import { type OpenOptions, type OpenSettings, openSettings } from './open-options.ts'
 import { useHost } from './process-hosts.ts'
 import { openShared, type StoreParts } from './shared-store.ts'
+import { withBackup } from './store-backup.ts'
 
 /** How often, and at what interval, a store that opens checks that its data thread serves. After that, requests say what is wrong. */
 const probesMax = 500
 const probePauseMs = 10
 
 /** See `openStore` in index.ts. */
-export async function openStore(options: OpenOptions): Promise<EmbeddedStore> {
+export async function openStore(options: OpenOptions): Promise<Store> {
   const { ports, client } = await openParts(openSettings(options))
-  return new EmbeddedStore(ports, client)
+  return new Store(withBackup(ports), client)
 }
 
 export async function openParts(settings: OpenSettings): Promise<StoreParts> {

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path'
-import { type AbortOptions, checkAbort, onAbort, signalOf } from '../../api/client/abort.ts'
+import { checkAbort, onAbort, signalOf } from '../../api/client/abort.ts'
+import type { Backup, BackupOptions } from '../../api/client/backup.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import { bad, checkNames, flag } from '../../api/client/operation-options.ts'
 import type { StorePorts } from '../../api/client/store.ts'
@@ -10,24 +11,20 @@ import { CutRequests } from '../../ops/backup/cut-requests.ts'
 import { BadManifest } from '../../ops/backup/manifest.ts'
 import { WorkFailure } from '../../ops/work-failure.ts'
 
-export interface BackupOptions extends AbortOptions {
-  /** Whether to read and write only what has changed since the latest cut in the directory. Default false. */
-  readonly incremental?: boolean | undefined
+/** Adds `backup` to the ports of an embedded store. Closing them ends a backup that runs. */
+export function withBackup(ports: StorePorts): StorePorts {
+  const closing = new AbortController()
+  return {
+    ...ports,
+    backup: (path, options) => backUp(ports, closing.signal, path, options),
+    close() {
+      closing.abort()
+      return ports.close()
+    }
+  }
 }
 
-/** A backup that is complete and on disk. */
-export interface Backup {
-  /** Id of the cut, for `carillon restore --cut`. */
-  readonly id: string
-  /** Number and size of its records. Keys that were deleted recently count too. */
-  readonly records: number
-  readonly bytes: number
-  /** What `carillon backup` would print on standard error. */
-  readonly notes: readonly string[]
-}
-
-/** See `EmbeddedStore.backup`. @param closing aborts when the store closes */
-export async function backUp(ports: StorePorts, closing: AbortSignal, path: string, options: BackupOptions): Promise<Backup> {
+async function backUp(ports: StorePorts, closing: AbortSignal, path: string, options: BackupOptions): Promise<Backup> {
   if (typeof path !== 'string' || path === '') throw bad('directory', path, 'the path of a directory')
   checkNames(options, ['incremental', 'signal'])
   const signal = signalOf(options)

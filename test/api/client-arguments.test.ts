@@ -20,6 +20,7 @@ t.test('arguments: a value that JSON would empty, or a ttl that is not a number 
   for (const ttl of [Number.NaN, null, '', '60', false] as never[])
     t.match(await errorOf(bucket.put('k', 1, { ttl })), { message: /^ttl is/ })
   t.match(await errorOf(bucket.touch('k', undefined as never)), { message: /^ttl is undefined/ })
+  t.match(await errorOf(store.backup('unused')), { message: /run carillon backup/ })
   t.same(cluster.requests, [])
 })
 
