@@ -17,8 +17,9 @@ export interface WireRange {
  * are users. 8: listings over NATS are in key order. 9: a bucket's n changes in steps, expired values are erased, operations
  * take any id, and requests travel in lists. 10: set, touch, clear and locks. 11: partitions move as they are stored.
  * 12: hosts can be declared dead, a restore learns what was purged and can mirror, and buckets have eras.
+ * 13: groups keep their positions, threads list ranges of keys, and clients choose an inbox prefix.
  */
-export const wireRange: WireRange = Object.freeze({ least: 1, most: 12 })
+export const wireRange: WireRange = Object.freeze({ least: 1, most: 13 })
 
 /** First version in which a cluster can plan changes and compare data that was taken over. */
 export const wireOfPlans = 2
@@ -67,6 +68,9 @@ export const wireOfCalm = 11
 
 /** First version in which hosts can be declared dead, answer a restore's questions about purges, and keep eras. */
 export const wireOfRecovery = 12
+
+/** First version in which groups keep their positions, threads list ranges of keys, and hosts reply to any inbox prefix. */
+export const wireOfGroupsAndRanges = 13
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
