@@ -18,7 +18,10 @@ export interface ValueOperation {
   readonly remove?: readonly unknown[] | Readonly<Record<string, readonly unknown[]>> | undefined
   /** The new value of a register or flag; in a map `{ name: 'x' }`. */
   readonly set?: unknown
-  /** Makes the operation count only once, even if it is retried with this id. Any text that no other operation on the key has. */
+  /**
+   * Makes the operation count only once, even if it is retried with this id. Any text that no other operation on the key has. A key
+   * remembers only its last 256 ids, so an event that is delivered again later counts again.
+   */
   readonly id?: string | undefined
 }
 

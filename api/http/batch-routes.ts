@@ -3,6 +3,7 @@ import type { Got, Written } from '../../actors/coordinator/coordinator-protocol
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { loggedMax } from '../../model/mergeable/mutation-log.ts'
 import { batchOps, batchMembers, batchOperationOf, type BatchTerms, operationTextsOf } from '../batch/batch-operation.ts'
 import { addFault, addReply, BatchResults } from '../batch/batch-results.ts'
 import { StoreError } from '../client/errors.ts'
@@ -56,7 +57,10 @@ const describeBatch = {
             add: anyJson,
             remove: anyJson,
             set: anyJson,
-            id: { type: 'string', description: 'An update with it counts once, even if it is sent again' }
+            id: {
+              type: 'string',
+              description: `A repeated update counts once, while this is among its key’s last ${loggedMax} ids`
+            }
           },
           required: ['op', 'key']
         }

@@ -1,3 +1,4 @@
+import { loggedMax } from '../../model/mergeable/mutation-log.ts'
 import {
   bucketAndKeyInPath,
   problem,
@@ -48,7 +49,8 @@ export const describeRaw = {
     querystring: rawWriteQuery,
     body: {
       description:
-        '`{"increment": n}`, `{"add": […]}`, `{"remove": […]}` or `{"set": …}`, in a map with the names of its fields. An operation with an `"id"` counts once, even if it is sent again',
+        '`{"increment": n}`, `{"add": […]}`, `{"remove": […]}` or `{"set": …}`, in a map with the names of its fields. An operation with an `"id"` counts once, even if it is sent again, ' +
+        `but a key remembers only its last ${loggedMax} ids`,
       content: { '*/*': bytes }
     },
     response: {

@@ -2,6 +2,7 @@ import { Option, type Command } from 'commander'
 import type { ValueOperation } from '../../api/client/apply-operation.ts'
 import type { Ttl } from '../../api/client/operation-options.ts'
 import { parseWithBigints } from '../../api/json-numbers.ts'
+import { loggedMax } from '../../model/mergeable/mutation-log.ts'
 import {
   keyOfArgument,
   requestOptionsOf,
@@ -27,7 +28,7 @@ export function define(command: Command, terminal: Terminal): void {
       'OPERATION',
       'as JSON: {"increment": 1}, {"add": ["a"]}, {"remove": ["a"]} or {"set": "x"}; in a map with fields, such as {"increment": {"visits": 1}}'
     )
-    .addOption(new Option('--id <ID>', 'the operation counts once, even if it is sent again with this id'))
+    .addOption(new Option('--id <ID>', `a repeated operation counts once, while this is among the key’s last ${loggedMax} ids`))
     .addOption(ttlOption())
   addDataOptions(command, 'write').action(async (text: string, argument: string, flags: Flags) => {
     const key = keyOfArgument(text, flags.keyBase64 === true)

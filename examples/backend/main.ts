@@ -1,26 +1,25 @@
 #!/usr/bin/env node
 /**
- * Follows the orders in a cluster, and prints totals as they change:
+ * One instance of the service that README.md describes:
  *
- *     node build/examples/backend/main.js nats://127.0.0.1:7421
- *     npx carillon set order-1 '{"customer":"alice","amountCents":1250,"isCancelled":false}' --bucket orders
+ *     node build/examples/backend/main.js [CARILLON_SERVERS] [JETSTREAM_SERVERS]
+ *
+ * An error that it cannot retry ends the process. Nothing is lost by that, so let a service manager restart it.
  */
+import { jetstream } from '@nats-io/jetstream'
+import { connect as connectNats } from 'nats'
 import { connect } from '../../index.ts'
-import { OrdersBackend } from './orders-backend.ts'
+import { Ledger } from './ledger.ts'
+import { bookPayments, publishTotals, setUpStreams } from './service.ts'
 
-const store = await connect({ servers: process.argv[2] ?? 'nats://127.0.0.1:7421', token: process.env['CARILLON_TOKEN'] })
-const backend = await OrdersBackend.start(store, (customer, { totalCents }) =>
-  console.log(`${customer}: ${(totalCents / 100).toFixed(2)}`)
-)
-console.log('following the orders; press Ctrl-C to stop')
-process.once('SIGINT', () => void end())
+const [storeServers = 'nats://127.0.0.1:7421', streamServers = 'nats://127.0.0.1:4222'] = process.argv.slice(2)
+const store = await connect({ servers: storeServers.split(','), token: process.env['CARILLON_TOKEN'] })
+const nats = await connectNats({ servers: streamServers.split(','), maxReconnectAttempts: -1 })
+const streams = jetstream(nats)
+const ledger = await Ledger.open(store)
+const payments = await setUpStreams(streams)
+const stopped = new Promise<void>(resolve => process.once('SIGINT', resolve).once('SIGTERM', resolve))
 
-async function end(): Promise<void> {
-  try {
-    await backend.stop()
-  } catch (error) {
-    console.error(error)
-    process.exitCode = 1
-  }
-  await store.close()
-}
+console.log('taking payments; press Ctrl-C to stop')
+await Promise.all([bookPayments(payments, ledger, stopped), publishTotals(ledger, streams, stopped)])
+await Promise.all([nats.drain(), store.close()])

@@ -21,7 +21,6 @@ import { setAndTouch } from './door-set.ts'
 import { shapes } from './door-shapes.ts'
 import { traces } from './door-traces.ts'
 import { valueKinds } from './door-value-kinds.ts'
-import { ordersBackend } from './orders-backend.ts'
 import { packages } from './packages.ts'
 
 t.test('three hosts → every door keeps its contract at every host', async t => {
@@ -56,7 +55,6 @@ t.test('three hosts → every door keeps its contract at every host', async t =>
   await badInput(t, rig)
   await traces(t, rig)
   await packages(t, rig.cluster)
-  await ordersBackend(t, rig.cluster)
   await adapters(t, rig.cluster)
   await examples(t, rig.cluster)
   await mapContract(t, rig.stores[0]!, 1, bucket =>
