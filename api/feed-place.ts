@@ -2,6 +2,7 @@ import { feedServerOf, type PullChanges } from '../actors/feed/feed-protocol.ts'
 import { dataThreadOf, type HostView } from '../actors/ring/ring-view.ts'
 import { type Ref, refTo, threadAddressOf } from '../bus/bus.ts'
 import { hash32 } from '../model/hash.ts'
+import { wireOfGroupsAndRanges, wireRangeOf } from '../model/wire-version.ts'
 
 /** What a feed delivers. */
 export type FeedSubject = Pick<PullChanges, 'bucket' | 'prefix' | 'share'>
@@ -21,4 +22,9 @@ export function meetingPlace(hosts: readonly HostView[], group: string): HostVie
     if (rank > highest) [best, highest] = [host, rank]
   }
   return best
+}
+
+/** Whether a member may tell this host that it leaves: see `FeedShare.leavesAfter`. */
+export function knowsLeaving({ version }: HostView): boolean {
+  return wireRangeOf(version).most >= wireOfGroupsAndRanges
 }

@@ -19,6 +19,18 @@ const bucketPattern = /^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/
 /** The consistent bucket that holds the locks. Its name is not valid for any other bucket, so it never held a user's data. */
 export const lockBucket = '_locks'
 
+/** The bucket that holds the positions of consumer groups. Only hosts use it: `bucketFault` refuses its name. */
+export const groupBucket = '_groups'
+
+export function isGroupKey(key: Key): boolean {
+  return key.charCodeAt(0) === 0x5f && bucketOf(key) === groupBucket
+}
+
+/** Whether the bucket is Carillon's own. Such buckets are in no backup and in no list of buckets. */
+export function isReservedBucket(bucket: string): boolean {
+  return bucket === lockBucket || bucket === groupBucket
+}
+
 /** As `bucketFault`, for operations that would change the bucket of locks behind the holders' backs. */
 export function ordinaryBucketFault(bucket: string): Fault | undefined {
   if (bucket !== lockBucket) return bucketFault(bucket)
@@ -99,6 +111,14 @@ export function positionOf(key: Key): number {
 /** @param partitions a power of two; the ring is divided into that many equal arcs */
 export function partitionOf(position: number, partitions: number): number {
   return Math.floor(position / (0x1_0000_0000 / partitions))
+}
+
+/** Appends the lowest number that puts the key into `partition`. That takes about as many attempts as there are partitions. */
+export function keyInPartition(start: string, partition: number, partitions: number): Key {
+  for (let number = 0; ; number++) {
+    const key = `${start}${number}` as Key
+    if (partitionOf(positionOf(key), partitions) === partition) return key
+  }
 }
 
 /** Bucket and key together in base64, as the requests of a backup name them. */

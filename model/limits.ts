@@ -132,6 +132,8 @@ export const limits = Object.freeze({
   /** Change feeds that one data thread serves, and the bytes that all of them together use to remember what they delivered. */
   feedsMax: 256,
   feedMemoryBytes: 64 * 1024 * 1024,
+  /** Groups of consumers whose positions one datacenter keeps. */
+  groupsMax: 1_024,
   /** Bytes of changes that wait for one consumer. Its feed reads no further meanwhile. */
   feedWaitingBytes: 512 * 1024,
   /** Bytes and changes in one message of a feed. A larger record is sent alone. */

@@ -1,4 +1,4 @@
-import { type Key, partitionOf, positionOf } from './key.ts'
+import { isGroupKey, type Key, keyInPartition } from './key.ts'
 
 /**
  * Keys that hosts read and write to check that requests are answered: `NUL t`, `g` or `p`, then a number. They are system keys
@@ -15,10 +15,12 @@ export function isProbeKey(key: Key): boolean {
   return key.charCodeAt(0) === 0 && key.startsWith(probesBegin)
 }
 
-/** The probe key that lies in `partition`. Finding it takes about as many attempts as there are partitions. */
+/** Whether hosts use the key for themselves. Such requests are exempt from users' limits, and cause no events. */
+export function isInternalKey(key: Key): boolean {
+  return isProbeKey(key) || isGroupKey(key)
+}
+
+/** The probe key that lies in `partition`. */
 export function probeKeyOf(operation: 'get' | 'put', partition: number, partitions: number): Key {
-  for (let number = 0; ; number++) {
-    const key = `${probesBegin}${operation.charAt(0)}${number}` as Key
-    if (partitionOf(positionOf(key), partitions) === partition) return key
-  }
+  return keyInPartition(`${probesBegin}${operation.charAt(0)}`, partition, partitions)
 }

@@ -53,6 +53,29 @@ export class FeedLedger {
   }
 }
 
+/** What the consumers of a group have handled. Two hosts may serve it at once, so the order says nothing. */
+export class GroupLedger {
+  readonly #handled = new Map<Key, Set<string>>()
+  #hadGap = false
+
+  /** @param count number of changes that the consumer handles before it ends */
+  take({ gap, changes }: Pick<ChangesPulled, 'gap' | 'changes'>, count: number): void {
+    this.#hadGap ||= gap !== undefined
+    for (const { key, op, siblings } of changes.slice(0, count)) {
+      const states = this.#handled.get(key) ?? new Set()
+      this.#handled.set(key, states.add(op === 'put' ? valuesOf(siblings).toSorted().join('\n') : ''))
+    }
+  }
+
+  /** As `FeedLedger.faultOf`. */
+  faultOf(key: Key, values: readonly string[]): string | undefined {
+    const states = this.#handled.get(key)
+    if (values.length === 0 && (states === undefined || this.#hadGap)) return undefined
+    if (states?.has(values.toSorted().join('\n')) === true) return undefined
+    return `the store has ${listed(values)} under ${keyText(key)}, but no consumer of the group has handled that`
+  }
+}
+
 function listed(values: readonly string[]): string {
   return values.length === 0 ? 'nothing' : values.map(value => value.slice(0, 40)).join(', ')
 }

@@ -1,6 +1,6 @@
 import { hasBallot } from '../model/consistent/ballot.ts'
 import { hash53 } from '../model/hash.ts'
-import { bucketOf, type Key, keyText, systemKeysEnd } from '../model/key.ts'
+import { bucketOf, isGroupKey, type Key, keyText, systemKeysEnd } from '../model/key.ts'
 import { hasVersion, relation, type Sibling, type Siblings } from '../model/siblings.ts'
 import { isEntry } from '../model/mergeable/entry.ts'
 import { decodeSiblings } from '../model/siblings-codec.ts'
@@ -45,7 +45,7 @@ export class StoreCheck {
   }
 
   wrote({ machine, key, before, record }: StoreWrite): void {
-    if (key <= systemKeysEnd) return
+    if (key <= systemKeysEnd || isGroupKey(key)) return
     if (record === undefined) {
       this.#purged.add(key)
       return

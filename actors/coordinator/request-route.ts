@@ -3,7 +3,7 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { bucketFault, bucketOf, type Key, keyFault, keyLengthOf, partitionOf, positionOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
-import { isProbeKey } from '../../model/probe-key.ts'
+import { isInternalKey, isProbeKey } from '../../model/probe-key.ts'
 import { isDeflated } from '../../model/value-coding.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'
 import type { PeekRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
@@ -91,8 +91,9 @@ export function requestFault(
   state: CoordinatorState,
   context: CoordinatorContext
 ): Fault | undefined {
-  // Only hosts send probes: HTTP, NATS and the client accept no key without a bucket.
-  const refusal = isProbeKey(request.key) ? undefined : (bucketIn(state, request.key).fault ?? keyFault(keyLengthOf(request.key)))
+  // Only hosts send these: HTTP, NATS and the client accept no key without a valid bucket.
+  if (isInternalKey(request.key)) return undefined
+  const refusal = bucketIn(state, request.key).fault ?? keyFault(keyLengthOf(request.key))
   if (refusal !== undefined || request.kind !== 'put') return refusal
   const limit = context.resources.settings.pairBytesMax
   const size = keyLengthOf(request.key) + request.value.length

@@ -1,7 +1,7 @@
 import type { Fault } from '../../model/fault.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
-import { isProbeKey } from '../../model/probe-key.ts'
+import { isInternalKey } from '../../model/probe-key.ts'
 import { wireOfEveryday } from '../../model/wire-version.ts'
 import { ClientRead, startRead } from './reads/client-read.ts'
 import { changeValue, setBasis, writeAfterRead } from './writes/conditional-write.ts'
@@ -78,7 +78,7 @@ function start(state: CoordinatorState, request: StoreRequest, context: Coordina
     state.admission.excess(request, state) ??
     roomFault(request, route, state, context)
   if (excess !== undefined) return excess
-  if (!isProbeKey(request.key)) {
+  if (!isInternalKey(request.key)) {
     state.figures.buckets.count(route.bucket)
     context.resources.shared.loads.note(route.bucket, request.key)
   }

@@ -3,10 +3,12 @@ import { IdTable } from '../../runtime/id-table.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import { ExpiryWatch } from './expiry-watch.ts'
 import type { ListChanges } from './feed-protocol.ts'
-import { type Asked, listedFor } from './listed-changes.ts'
+import type { CountChanges } from './group-protocol.ts'
+import { type Asked, countedFor, listedFor } from './listed-changes.ts'
 
 export type ChangeListerMessage =
   | ListChanges
+  | CountChanges
   /** From itself: more changes have settled. */
   | { readonly kind: 'settled' }
   /** From itself: a request has waited long enough. */
@@ -55,6 +57,8 @@ export const changeLister: Behaviour<State, ChangeListerMessage, undefined, Stor
     switch (message.kind) {
       case 'list-changes':
         return handleRequest(state, message, context)
+      case 'count-changes':
+        return context.send(message.replyTo, countedFor(message, context.resources.shared.changes, context.now()))
       case 'settled':
         state.isListening = false
         for (const waiting of state.waiting.values()) answer(state, waiting, false, context)

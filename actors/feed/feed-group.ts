@@ -1,3 +1,4 @@
+import { assert } from '../../model/assertion.ts'
 import { hash32 } from '../../model/hash.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -5,7 +6,7 @@ import type { Change, ChangesPulled } from './feed-protocol.ts'
 
 /** A member that has not pulled for this long is late. Its changes go to the other members, unless they are late, too. */
 export const memberMsMax = 10_000
-/** How long a late member may still confirm its changes. A group with only late members is kept for this long. */
+/** How long a late member may still confirm its changes. A group without members stays in memory for this long. */
 export const lateMsMax = 600_000
 /**
  * Keys are divided into this many slots. All changes of a slot go to one member at a time, so the changes to a key stay in order.
@@ -24,7 +25,18 @@ interface Part {
   readonly position: string
   /** Number of changes that no member has confirmed yet. */
   left: number
+  /** The start and the end of a snapshot. */
+  readonly gap: Notice | undefined
+  readonly current: Notice | undefined
 }
+
+/** Every member gets a notice, and the group waits until one has confirmed it. */
+interface Notice {
+  readonly text: string
+  state: 'new' | 'announced' | 'confirmed'
+}
+
+type Notices = { -readonly [K in 'gap' | 'current']?: Notice | undefined }
 
 interface Assigned {
   readonly change: Change
@@ -46,13 +58,14 @@ interface Member {
   given: Assigned[]
   /** Number of the last reply. */
   number: number
-  gap: string | undefined
-  isCurrent: boolean
+  /** Notices for the member's next reply, and (`told`) those in its last reply. */
+  due: Notices
+  told: Notices
 }
 
 /**
  * Consumers that share the changes of a bucket under one group name. A member confirms its changes with its next request. All
- * changes before the group's position are confirmed, so any member can resume the group on another host.
+ * changes before the group's position are confirmed, so any host can resume the group there.
  */
 export class FeedGroup {
   readonly #members = new Map<string, Member>()
@@ -63,11 +76,35 @@ export class FeedGroup {
    * For each slot, the member that holds its changes, and how many. The slot can move to another member only when none are left.
    */
   readonly #holders: ({ readonly member: Member; count: number } | undefined)[] = Array.from({ length: slots })
+  /** Changes that wait for a member. Empty while there is one. */
+  readonly #unassigned: Assigned[] = []
+  /** A gap waits until all before it is confirmed. Otherwise an earlier put could be taken for a key that still exists. */
+  #afterGap: ChangesPulled | undefined = undefined
+  readonly #firstNumber: (seen: number) => number
   #position: string
   #unconfirmed = 0
 
-  constructor(position: string) {
+  /**
+   * @param position '' if the group begins where its feed does
+   * @param firstNumber gives the number after which the replies to a new member are counted
+   */
+  constructor(position: string, firstNumber = (seen: number) => seen) {
     this.#position = position
+    this.#firstNumber = firstNumber
+  }
+
+  get position(): string {
+    return this.#position
+  }
+
+  /** Whether all that the group has taken is confirmed. */
+  get isConfirmed(): boolean {
+    return this.#parts.length === 0
+  }
+
+  /** Whether all members have left, and none has received anything after the position. */
+  get isSettled(): boolean {
+    return this.isConfirmed && this.#members.size === 0
   }
 
   /** Whether the group has its starting position. */
@@ -76,16 +113,25 @@ export class FeedGroup {
   }
 
   get isFull(): boolean {
-    return this.#unconfirmed >= unconfirmedMax
+    return this.#unconfirmed >= unconfirmedMax || this.#afterGap !== undefined
   }
 
   has(name: string): boolean {
     return this.#members.has(name) || this.#late.has(name)
   }
 
+  isMember(name: string): boolean {
+    return this.#members.has(name)
+  }
+
+  /** Number of members that are not late. */
+  activeMembers(nowMs: number): number {
+    return [...this.#members.values()].filter(member => !isLate(member, nowMs)).length
+  }
+
   /** Whether all members are late. They may be gone, or busy with their changes. */
   isPaused(nowMs: number): boolean {
-    return [...this.#members.values()].every(member => isLate(member, nowMs))
+    return this.activeMembers(nowMs) === 0
   }
 
   /**
@@ -96,26 +142,50 @@ export class FeedGroup {
     const member = this.#members.get(name) ?? this.#join(name, seen, nowMs)
     const { given } = member
     if (seen === member.number) {
-      this.#confirm(given)
+      this.#confirm(given, member.told)
       for (const { slot } of given) this.#release(slot)
       member.size = sizeAfter(member, nowMs)
     } else {
       // The last reply was lost, or the member has started over.
       member.waiting = [...markRepeated(given), ...member.waiting]
+      if (member.due.gap === undefined) member.due = { gap: member.told.gap, current: member.due.current ?? member.told.current }
     }
     member.seenMs = nowMs
     member.given = []
+    member.told = {}
   }
 
-  /** Divides changes among the members. The group must have at least one member. */
-  take({ gap, changes, isCurrent, position }: ChangesPulled): void {
-    const part: Part = { position, left: changes.length }
+  /** Removes a member, and passes its changes on. @param handled see `FeedShare.leavesAfter` */
+  leaves(name: string, seen: number, handled: number): void {
+    const last = this.#members.get(name) ?? this.#late.get(name)
+    if (last === undefined) return
+    const { given, told } = last
+    if (seen === last.number && handled > 0)
+      this.#confirm(given.slice(0, handled), handled > given.length ? told : { gap: told.gap })
+    this.#late.delete(name)
+    if (this.#members.delete(name)) this.#passOn(last)
+    else this.#dropConfirmed()
+  }
+
+  /** Divides changes among the members. */
+  take(pulled: ChangesPulled): void {
+    const { gap, changes, isCurrent, position } = pulled
+    assert(this.#afterGap === undefined, 'a group takes no changes while a gap waits')
+    if (gap !== undefined && !this.isConfirmed) {
+      this.#afterGap = pulled
+      return
+    }
+    // Changes that come with the first position were written before the group began.
+    this.#position ||= position
+    const part: Part = {
+      position,
+      left: changes.length,
+      gap: gap === undefined ? undefined : { text: gap, state: 'announced' },
+      current: isCurrent ? { text: '', state: 'new' } : undefined
+    }
     this.#parts.push(part)
     this.#unconfirmed += changes.length
-    for (const member of this.#members.values()) {
-      member.gap ??= gap
-      member.isCurrent ||= isCurrent
-    }
+    if (gap !== undefined) for (const member of this.#members.values()) member.due = { gap: part.gap }
     for (const change of changes) this.#assign({ change, slot: slotOf(change.key), part, isRepeated: false, isConfirmed: false })
     this.#advance()
   }
@@ -124,7 +194,7 @@ export class FeedGroup {
   hasNews(name: string): boolean {
     const member = this.#members.get(name)
     if (member === undefined || !this.hasBegun) return false
-    return member.isNew || member.waiting.length > 0 || member.gap !== undefined || member.isCurrent
+    return member.isNew || member.waiting.length > 0 || (member.due.gap ?? member.due.current) !== undefined
   }
 
   /** The next reply to a member. */
@@ -142,12 +212,12 @@ export class FeedGroup {
     member.seenMs = nowMs
     member.isNew = false
     const changes = member.given.map(({ change, isRepeated }) => (isRepeated ? { ...change, isRepeated } : change))
-    const isLast = member.waiting.length === 0
-    const { gap, isCurrent, number } = member
-    member.gap = undefined
-    if (isLast) member.isCurrent = false
+    const { due, number } = member
+    member.told = due
+    member.due = {}
+    const isCurrent = due.current !== undefined
     const position = this.#position
-    return { kind: 'changes-pulled', gap, changes, isCurrent: isCurrent && isLast, position, positionWithin: position, number }
+    return { kind: 'changes-pulled', gap: due.gap?.text, changes, isCurrent, position, positionWithin: position, number }
   }
 
   /**
@@ -162,12 +232,17 @@ export class FeedGroup {
     const late = [...this.#members.values()].filter(member => isLate(member, nowMs))
     for (const { name } of late) this.#members.delete(name)
     for (const member of late) {
-      const left = [...markRepeated(member.given), ...member.waiting.splice(0)]
-      for (const { slot } of left) this.#release(slot)
-      for (const assigned of left) if (!assigned.isConfirmed) this.#assign(assigned)
+      this.#passOn(member)
       if (mayConfirm(member)) this.#late.set(member.name, member)
     }
     return true
+  }
+
+  /** Reassigns the changes of a member that was removed. */
+  #passOn(member: Member): void {
+    const left = [...markRepeated(member.given), ...member.waiting.splice(0)]
+    for (const { slot } of left) this.#release(slot)
+    for (const assigned of left) if (!assigned.isConfirmed) this.#assign(assigned)
   }
 
   /** Adds a member. If it was late, it confirms its changes now, so that slow members do not pass them on for ever. */
@@ -175,11 +250,8 @@ export class FeedGroup {
     const late = this.#late.get(name)
     this.#late.delete(name)
     if (late?.number === seen) {
-      this.#confirm(late.given)
-      for (const other of this.#members.values()) {
-        for (const { slot, isConfirmed } of other.waiting) if (isConfirmed) this.#release(slot)
-        other.waiting = other.waiting.filter(({ isConfirmed }) => !isConfirmed)
-      }
+      this.#confirm(late.given, late.told)
+      this.#dropConfirmed()
     }
     const size = late === undefined ? replyGrowth : sizeAfter(late, nowMs)
     const member = {
@@ -189,15 +261,25 @@ export class FeedGroup {
       size,
       waiting: [],
       given: [],
-      number: seen,
-      gap: undefined,
-      isCurrent: false
+      number: this.#firstNumber(seen),
+      due: { gap: ifAnnounced(this.#parts[0]?.gap), current: ifAnnounced(this.#parts[0]?.current) },
+      told: {}
     }
     this.#members.set(name, member)
+    for (const assigned of this.#unassigned.splice(0)) if (!assigned.isConfirmed) this.#assign(assigned)
     return member
   }
 
+  /** Takes back from the other members what a late one has confirmed after all. */
+  #dropConfirmed(): void {
+    for (const member of this.#members.values()) {
+      for (const { slot, isConfirmed } of member.waiting) if (isConfirmed) this.#release(slot)
+      member.waiting = member.waiting.filter(({ isConfirmed }) => !isConfirmed)
+    }
+  }
+
   #assign(assigned: Assigned): void {
+    if (this.#members.size === 0) return void this.#unassigned.push(assigned)
     const { slot } = assigned
     const holder = (this.#holders[slot] ??= { member: this.#memberOf(slot), count: 0 })
     holder.count++
@@ -215,7 +297,8 @@ export class FeedGroup {
     return best!
   }
 
-  #confirm(confirmed: readonly Assigned[]): void {
+  #confirm(confirmed: readonly Assigned[], { gap, current }: Notices): void {
+    for (const notice of [gap, current]) if (notice !== undefined) notice.state = 'confirmed'
     for (const assigned of confirmed) {
       if (assigned.isConfirmed) continue
       assigned.isConfirmed = true
@@ -231,8 +314,24 @@ export class FeedGroup {
   }
 
   #advance(): void {
-    while (this.#parts[0]?.left === 0) this.#position = this.#parts.shift()!.position
+    while (this.#parts[0]?.left === 0) {
+      const { gap, current } = this.#parts[0]
+      // A snapshot ends only when all its keys are handled, since those of one member may still go to another.
+      if (current?.state === 'new') {
+        current.state = 'announced'
+        for (const member of this.#members.values()) member.due.current = current
+      }
+      if ((ifAnnounced(gap) ?? ifAnnounced(current)) !== undefined) return
+      this.#position = this.#parts.shift()!.position
+    }
+    const pulled = this.#afterGap
+    this.#afterGap = undefined
+    if (pulled !== undefined) this.take(pulled)
   }
+}
+
+function ifAnnounced(notice: Notice | undefined): Notice | undefined {
+  return notice?.state === 'announced' ? notice : undefined
 }
 
 function slotOf(key: Key): number {

@@ -8,6 +8,8 @@ export interface FeedPorts {
   now(): number
   wallMs(): number
   view(): RingView
+  /** The cluster and bucket that positions belong to: see `encodePosition`. */
+  placeOf(bucket: string): string
   resolverOf(bucket: string): Resolver
   /** Whether the owners of a key vote on its value, so that a single record does not determine it. */
   isConsistent(bucket: string): boolean

@@ -88,7 +88,15 @@ export interface FeedShare {
   readonly member: string
   /** Number of the last reply that the member received, or 0. The request confirms the changes in that reply. */
   readonly seen: number
+  /**
+   * Set if the member leaves: how many changes of that reply it has handled, or `wholeReply`. The rest goes to the other members
+   * at once. A host before `wireOfGroupsAndRanges` would confirm them all, so it must not get this.
+   */
+  readonly leavesAfter?: number | undefined
 }
+
+/** More than the changes of any reply: the member has also handled the end of a snapshot. */
+export const wholeReply = 0xffff
 
 export const sinceFirst = 'first'
 

@@ -1,12 +1,20 @@
-import { isToken, type Message, threadAddressOf, type Address, refTo, type ThreadAddress, threadOf } from '../../bus/bus.ts'
+import {
+  isToken,
+  type Message,
+  threadAddressOf,
+  type Address,
+  type Ref,
+  refTo,
+  type ThreadAddress,
+  threadOf
+} from '../../bus/bus.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
-import { decodePosition, type FeedPosition } from '../../model/feed-position.ts'
 import { bucketFault, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { excessFault } from '../../model/use-limits.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
-import type { GetReply, Refused } from '../coordinator/coordinator-protocol.ts'
+import type { Refused, StoreReply } from '../coordinator/coordinator-protocol.ts'
 import { ringKeeperOf, type RingKeeperReply, ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import { type BucketTable, entryOf, propertiesOf, replicaCountsOf } from '../ring/bucket-table.ts'
 import { LimitNotes } from '../ring/limit-notes.ts'
@@ -16,9 +24,12 @@ import type { StoreResources } from '../vnode/store-resources.ts'
 import type { Page } from '../vnode/vnode-protocol.ts'
 import { memberMsMax } from './feed-group.ts'
 import type { FeedPorts } from './feed-ports.ts'
-import { type ChangesListed, type ChangesPulled, type FeedShare, type PullChanges, sinceFirst } from './feed-protocol.ts'
-import { FeedSession } from './feed-session.ts'
-import { GroupFeed } from './group-feed.ts'
+import type { ChangesListed, ChangesPulled, FeedShare, PullChanges } from './feed-protocol.ts'
+import { FeedSession, startOf } from './feed-session.ts'
+import { GroupFeed, type GroupPorts, noChanges } from './group-feed.ts'
+import { GroupOrderRun } from './group-orders.ts'
+import type { ChangesCounted, DescribeGroup, GroupDescribed, GroupOrder } from './group-protocol.ts'
+import { groupIdOf, GroupRecords } from './group-records.ts'
 
 interface Request {
   readonly id: number
@@ -104,11 +115,15 @@ export class WatcherLimits {
 
 export type FeedServerMessage =
   | PullChanges
+  | GroupOrder
+  | DescribeGroup
   | RingNews
   | RingKeeperReply
   /** Replies to the feeds' own requests. */
   | ChangesListed
-  | GetReply
+  | ChangesCounted
+  | GroupDescribed
+  | StoreReply
   | Page
   /** From itself: look for requests that have waited long enough, and for feeds without a consumer. */
   | { readonly kind: 'tick' }
@@ -128,6 +143,7 @@ interface Feed {
 interface State {
   readonly requests: FeedRequests
   readonly ports: FeedPorts
+  readonly groupPorts: GroupPorts
   readonly feeds: Set<Feed>
   /** Feeds that several consumers share, by bucket, prefix and name. */
   readonly groups: Map<string, GroupFeed>
@@ -135,7 +151,7 @@ interface State {
   readonly later: IdTable<() => void>
   laterCount: number
   /** Requests that came before this server knew the ring. */
-  early: PullChanges[]
+  early: (PullChanges | GroupOrder)[]
   cluster: string | undefined
   view: RingView | undefined
   buckets: BucketTable
@@ -164,16 +180,17 @@ const malformed = fault(
 const badGroupName = fault('bad_request', 'group and member names must have 1 to 64 characters from A-Z a-z 0-9 _ -')
 /** Matches a binary string, which has one character per byte. */
 const binary = /^[\0-\xff]*$/
-const notHere = fault('bad_request', 'the position names a partition that this cluster does not have: start without one')
 
 /** Serves change feeds: each is a consumer's view of one bucket. There is one server on each data thread. */
 export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreResources> = {
   kind: 'feed-server',
 
   start(_, context) {
+    const ports = portsOf(() => state, context)
     const state: State = {
       requests: new FeedRequests(context as unknown as Context),
-      ports: portsOf(() => state, context),
+      ports,
+      groupPorts: groupPortsOf(ports, context),
       feeds: new Set(),
       groups: new Map(),
       watchers: new WatcherLimits(context),
@@ -194,7 +211,16 @@ export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreRes
   receive(state, message, context) {
     switch (message.kind) {
       case 'pull-changes':
-        return pull(state, message, context)
+      case 'list-groups':
+      case 'reset-group':
+      case 'remove-group':
+      case 'restore-group':
+        return serve(state, message, context)
+      case 'describe-group':
+        return context.send(message.replyTo, {
+          kind: 'group-described',
+          members: state.groups.get(groupIdOf(message))?.members ?? 0
+        })
       case 'cluster':
         state.cluster = message.cluster.id
         return applyRing(state, message, context)
@@ -223,7 +249,7 @@ export const feedServer: Behaviour<State, FeedServerMessage, undefined, StoreRes
   stop(state, _reason, context) {
     const why = fault('unavailable', 'this host is stopping: continue at another one')
     for (const feed of state.feeds) refuse(feed.pull?.replyTo, why, context)
-    for (const group of state.groups.values()) for (const replyTo of group.waiting) refuse(replyTo, why, context)
+    for (const group of state.groups.values()) group.end(why)
     for (const { replyTo } of state.early) refuse(replyTo, why, context)
   },
 
@@ -236,6 +262,7 @@ function portsOf(state: () => State, context: ServerContext): FeedPorts {
     now: () => context.now(),
     wallMs: () => context.wallMs(),
     view: () => state().view!,
+    placeOf: bucket => `${state().cluster} ${bucket}`,
     resolverOf: bucket => propertiesOf(state().buckets, bucket, resources.settings.defaults).resolver,
     isConsistent: bucket => propertiesOf(state().buckets, bucket, resources.settings.defaults).type === 'consistent',
     replicaCountsOf: bucket => replicaCountsOf(entryOf(state().buckets, bucket), state().view!.replicas),
@@ -255,8 +282,25 @@ function portsOf(state: () => State, context: ServerContext): FeedPorts {
   }
 }
 
-function pull(state: State, message: PullChanges, context: ServerContext): void {
-  const invalid = requestFault(message)
+function groupPortsOf(feeds: FeedPorts, context: ServerContext): GroupPorts {
+  const failures = context.metrics.counter(
+    'feed_group_failures_total',
+    'Times that the position of a group could not be read or stored'
+  )
+  return {
+    feeds,
+    records: new GroupRecords(feeds, context.host, context.thread),
+    random: () => context.random(),
+    reply: (to, reply) => respond(to, reply, context),
+    failed({ bucket, group }, { detail }, isFirst) {
+      failures.add()
+      if (isFirst) context.log.warn({ bucket, group, detail }, 'the position of a group could not be read or stored')
+    }
+  }
+}
+
+function serve(state: State, message: PullChanges | GroupOrder, context: ServerContext): void {
+  const invalid = message.kind === 'pull-changes' ? requestFault(message) : orderFault(message)
   if (invalid !== undefined) return refuse(message.replyTo, invalid, context)
   activate(state, context)
   if (state.cluster === undefined || state.view === undefined) {
@@ -264,6 +308,10 @@ function pull(state: State, message: PullChanges, context: ServerContext): void 
     state.early.push(message)
     return
   }
+  if (message.kind !== 'pull-changes')
+    return new GroupOrderRun(state.ports, state.groupPorts.records).start(message, reply =>
+      respond(message.replyTo, reply, context)
+    )
   if (message.share !== undefined) return pullShare(state, message, message.share, context)
   const feed = feedOf(state, message, context)
   if (isFault(feed)) return refuse(message.replyTo, feed, context)
@@ -272,30 +320,40 @@ function pull(state: State, message: PullChanges, context: ServerContext): void 
   feed.session.await(() => answer(state, feed, context))
 }
 
-function pullShare(state: State, message: PullChanges, { group, member, seen }: FeedShare, context: ServerContext): void {
-  const { replyTo, since, waitMs } = message
-  const name = `${message.bucket}\0${message.prefix}\0${group}`
-  const known = state.groups.get(name)
-  // The members may all be gone, so a new one that names its position starts the group over.
-  if (known?.isPaused === true && since !== '' && !known.has(member)) endGroup(state, name, known)
-  let feed = state.groups.get(name)
-  if (feed === undefined) {
-    const session = watchersFault(state, message, context) ?? sessionOf(state, message, context.now())
-    if (isFault(session)) return refuse(replyTo, session, context)
-    const reply = (to: PullChanges['replyTo'], pulled: ChangesPulled): void => context.send<ChangesPulled>(to, pulled)
-    state.groups.set(
-      name,
-      (feed = new GroupFeed(session, since === sinceFirst ? '' : since, reply, message.client, state.ports.now))
-    )
+function pullShare(state: State, message: PullChanges, share: FeedShare, context: ServerContext): void {
+  const { bucket, prefix, replyTo, since, waitMs } = message
+  const name = { bucket, prefix, group: share.group }
+  const id = groupIdOf(name)
+  const pull = { since, replyTo, untilMs: context.now() + Math.min(waitMs, memberMsMax / 2), ...share }
+  if (state.groups.get(id)?.hasEnded === true) state.groups.delete(id)
+  let feed = state.groups.get(id)
+  if (share.leavesAfter !== undefined)
+    return feed === undefined ? respond(replyTo, noChanges(pull), context) : feed.leave(pull, share.leavesAfter)
+  if (feed === undefined || (feed.isPaused && share.seen === 0)) {
+    const start = watchersFault(state, message, context) ?? startOf(name, since, state.ports)
+    if (isFault(start)) return refuse(replyTo, start, context)
   }
-  const nowMs = context.now()
-  feed.pull(member, seen, { replyTo, untilMs: nowMs + Math.min(waitMs, memberMsMax / 2) }, nowMs)
+  if (feed === undefined) {
+    const full = makeRoom(state, context.now())
+    if (full !== undefined) return refuse(replyTo, full, context)
+    state.groups.set(id, (feed = new GroupFeed(name, message.client, state.groupPorts)))
+  }
+  feed.pull(pull)
+}
+
+function orderFault(order: GroupOrder): Fault | undefined {
+  if (order.kind === 'list-groups') return undefined
+  return isToken(order.group) ? keysFault(order) : badGroupName
 }
 
 /** Validates a request, since it may come from any client. */
 function requestFault({ bucket, prefix, since, waitMs, share }: PullChanges): Fault | undefined {
   if (share !== undefined && !(isToken(share.group) && isToken(share.member) && Number.isInteger(share.seen))) return badGroupName
   if (typeof since !== 'string' || !Number.isInteger(waitMs) || waitMs < 0) return malformed
+  return Number.isInteger(share?.leavesAfter ?? 0) ? keysFault({ bucket, prefix }) : malformed
+}
+
+function keysFault({ bucket, prefix }: Pick<PullChanges, 'bucket' | 'prefix'>): Fault | undefined {
   if (typeof prefix !== 'string' || prefix.length > limits.keyBytesMax || !binary.test(prefix)) return malformed
   return typeof bucket === 'string' ? bucketFault(bucket) : malformed
 }
@@ -334,19 +392,17 @@ function end(state: State, feed: Feed): void {
 }
 
 function endGroup(state: State, name: string, group: GroupFeed): void {
-  group.session.end()
+  group.end()
   state.groups.delete(name)
 }
 
-function sessionOf(state: State, { bucket, prefix, since }: PullChanges, nowMs: number): FeedSession | Fault {
-  const place = `${state.cluster} ${bucket}`
-  let from: FeedPosition | undefined
-  if (since !== '' && since !== sinceFirst) {
-    const position = decodePosition(since, place)
-    if (isFault(position)) return position
-    if (position.snapshot !== undefined && position.snapshot.partition >= state.view!.partitions) return notHere
-    from = position
-  }
+function sessionOf(state: State, message: PullChanges, nowMs: number): FeedSession | Fault {
+  const start = startOf(message, message.since, state.ports)
+  return isFault(start) ? start : (makeRoom(state, nowMs) ?? new FeedSession(start, state.ports))
+}
+
+/** Closes feeds without a consumer, if the thread is at its limit. @returns a fault if there is still no room for another */
+function makeRoom(state: State, nowMs: number): Fault | undefined {
   let size = state.feeds.size + state.groups.size
   if (size >= limits.feedsMax) {
     for (const feed of state.feeds) if (isLeft(feed, nowMs)) end(state, feed)
@@ -357,7 +413,7 @@ function sessionOf(state: State, { bucket, prefix, since }: PullChanges, nowMs: 
     const detail = `${size} change feeds are open on this thread, which is the limit: close one, or use another host`
     return fault('overloaded', detail, { limit: limits.feedsMax, size })
   }
-  return new FeedSession({ prefix: `${bucket}\0${prefix}` as Key, place, from, isFirst: since === sinceFirst }, state.ports)
+  return undefined
 }
 
 function answer(state: State, feed: Feed, context: ServerContext): void {
@@ -370,7 +426,12 @@ function answer(state: State, feed: Feed, context: ServerContext): void {
   context.send<ChangesPulled>(asked.replyTo, pulled)
 }
 
-function refuse(to: PullChanges['replyTo'] | undefined, why: Fault, context: ServerContext): void {
+function respond(to: Ref<Refused>, reply: Message | Fault, context: ServerContext): void {
+  if (isFault(reply)) refuse(to, reply, context)
+  else context.send(to as Ref<Message>, reply)
+}
+
+function refuse(to: Ref<Refused> | undefined, why: Fault, context: ServerContext): void {
   if (to !== undefined) context.send<Refused>(to, { kind: 'refused', fault: why, epoch: '' })
 }
 
@@ -382,14 +443,17 @@ function applyRing(state: State, { view, table }: Pick<RingNews, 'view' | 'table
   if (state.cluster === undefined) return
   const { early } = state
   state.early = []
-  for (const message of early) pull(state, message, context)
+  for (const message of early) serve(state, message, context)
 }
 
 /** Starts the ticks. The server is idle until the first consumer arrives, and again after the last one has left. */
 function activate(state: State, context: ServerContext): void {
+  state.activeMs = context.now() + limits.feedIdleMsMax
   if (state.isActive) return
   state.isActive = true
-  state.activeMs = context.now() + limits.feedIdleMsMax
+  // The ring may have changed while the server was idle.
+  state.view = undefined
+  state.renewMs = 0
   tick(state, context)
 }
 
@@ -411,7 +475,12 @@ function tick(state: State, context: ServerContext): void {
       if (feed.pulledMs + waitMs <= nowMs) answer(state, feed, context)
     } else if (feed.pulledMs + limits.feedIdleMsMax <= nowMs) end(state, feed)
   }
-  for (const [name, group] of state.groups) if (!group.tick(nowMs)) endGroup(state, name, group)
-  state.isActive = state.feeds.size + state.groups.size + state.early.length > 0 || nowMs < state.activeMs
+  for (const [name, group] of state.groups) {
+    if (group.hasEnded) state.groups.delete(name)
+    else group.tick(nowMs)
+  }
+  state.isActive =
+    state.feeds.size + state.groups.size + state.early.length + state.requests.size + state.later.size > 0 ||
+    nowMs < state.activeMs
   if (state.isActive) context.after(tickMs, { kind: 'tick' })
 }

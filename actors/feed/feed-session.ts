@@ -1,5 +1,6 @@
 import { threadAddressOf } from '../../bus/bus.ts'
-import type { FeedPosition, SnapshotPlace } from '../../model/feed-position.ts'
+import { type Fault, fault, isFault } from '../../model/fault.ts'
+import { decodePosition, type FeedPosition, type SnapshotPlace } from '../../model/feed-position.ts'
 import { stampsId } from '../../model/consistent/shown-value.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { uidOf } from '../../model/version-vector.ts'
@@ -11,7 +12,9 @@ import {
   type ChangesListed,
   type ChangesPulled,
   type ListChanges,
-  resumed
+  type PullChanges,
+  resumed,
+  sinceFirst
 } from './feed-protocol.ts'
 import type { FeedPorts } from './feed-ports.ts'
 import { FeedQueue, type Mark } from './feed-queue.ts'
@@ -27,6 +30,26 @@ export interface FeedStart {
   readonly from: FeedPosition | undefined
   /** Whether to begin with a snapshot of all keys. */
   readonly isFirst: boolean
+  /** Whether the consumer may have received any change from before this feed, whatever its position says. */
+  readonly mayRepeat?: boolean
+}
+
+/** No thread finds its mark in this position, so a feed that resumes there begins with a gap. */
+export const unknownPosition: FeedPosition = Object.freeze({ marks: [], snapshot: undefined })
+
+const notHere = fault('bad_request', 'the position names a partition that this cluster does not have: start without one')
+
+/** @param since as in `PullChanges` */
+export function startOf(
+  { bucket, prefix }: Pick<PullChanges, 'bucket' | 'prefix'>,
+  since: string,
+  ports: FeedPorts
+): FeedStart | Fault {
+  const place = ports.placeOf(bucket)
+  const from = since === '' || since === sinceFirst ? undefined : decodePosition(since, place)
+  if (isFault(from)) return from
+  if ((from?.snapshot?.partition ?? 0) >= ports.view().partitions) return notHere
+  return { prefix: `${bucket}\0${prefix}` as Key, place, from, isFirst: since === sinceFirst }
 }
 
 /** How long a thread waits before it answers that nothing has changed. With many threads, each is asked less often. */
@@ -255,7 +278,9 @@ export class FeedSession {
   #collectChange(key: Key, record: Uint8Array, ageMs: number, { wallMs, expiring }: ChangesListed, changes: Change[]): void {
     const change = this.#delivered.next(key, record, ageMs, this.#ports.resolverOf(bucketOf(key)), wallMs)
     if (change === undefined) return
-    changes.push(record.length === 0 && expiring?.includes(key) === true ? { ...change, op: 'expire' } : change)
+    const op = record.length === 0 && expiring?.includes(key) === true ? 'expire' : change.op
+    const mayPredate = ageMs > 0 && ageMs + graceMs >= this.#ports.now() - this.#startedMs
+    changes.push({ ...change, op, isRepeated: change.isRepeated || (mayPredate && this.#start.mayRepeat === true) })
   }
 
   #add(changes: readonly Change[], isCurrent: boolean, marks: readonly Mark[] = []): void {

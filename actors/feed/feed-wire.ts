@@ -1,6 +1,6 @@
 import type { MessageCodec, Reader } from '../../bus/codec.ts'
 import type { Key } from '../../model/key.ts'
-import type { Change, ChangeKind, ChangesPulled, PullChanges } from './feed-protocol.ts'
+import type { Change, ChangeKind, ChangesPulled, FeedShare, PullChanges } from './feed-protocol.ts'
 
 /** Binary codecs for the messages between clients and feed servers. A tag must never change. */
 const kinds: readonly ChangeKind[] = ['put', 'delete', 'expire']
@@ -11,7 +11,7 @@ const flagGap = 2
 const noReplyTo = undefined as never
 
 /** Written before `client` if the feed is not shared. Such messages only pass between threads of one host. */
-const notShared = Object.freeze({ group: '', member: '', seen: 0 })
+const notShared: FeedShare = Object.freeze({ group: '', member: '', seen: 0 })
 
 const pull: MessageCodec<PullChanges> = {
   tag: 60,
@@ -26,7 +26,8 @@ const pull: MessageCodec<PullChanges> = {
     writer.latin1(share.group)
     writer.latin1(share.member)
     writer.varint(share.seen)
-    if (client !== undefined) writer.utf8(client)
+    if (client !== undefined || share.leavesAfter !== undefined) writer.utf8(client ?? '')
+    if (share.leavesAfter !== undefined) writer.varint(share.leavesAfter)
   },
   read(reader) {
     const bucket = reader.latin1()
@@ -37,6 +38,10 @@ const pull: MessageCodec<PullChanges> = {
       return { kind: 'pull-changes', bucket, prefix, since, waitMs, share: undefined, replyTo: noReplyTo }
     const given = { group: reader.latin1(), member: reader.latin1(), seen: reader.varint() }
     const client = reader.remaining === 0 ? undefined : reader.utf8()
+    if (reader.remaining > 0) {
+      const share = { leavesAfter: reader.varint(), ...given }
+      return { kind: 'pull-changes', bucket, prefix, since, waitMs, share, client: client || undefined, replyTo: noReplyTo }
+    }
     const share = client !== undefined && given.group === '' ? undefined : given
     return { kind: 'pull-changes', bucket, prefix, since, waitMs, share, client, replyTo: noReplyTo }
   }

@@ -27,7 +27,7 @@ export interface GroupsListed {
 }
 
 export interface GroupStatus extends GroupName {
-  /** All changes before it are confirmed. It is `first` after such a reset, until a consumer asks. */
+  /** All changes before it are confirmed. Until a consumer asks, it is `first` after such a reset, and `gap` after a restore. */
   readonly position: string
   /** When the position was stored, in milliseconds since 1970. */
   readonly savedMs: number
@@ -45,7 +45,7 @@ export interface GroupChanged {
   readonly kind: 'group-changed'
 }
 
-/** Handled by the feed server that last stored a group's position. */
+/** Handled by the feed server of a data thread: asks how many consumers of a group it serves. */
 export interface DescribeGroup extends GroupName {
   readonly kind: 'describe-group'
   readonly replyTo: Ref<GroupDescribed>
@@ -69,7 +69,8 @@ export interface CountChanges {
 export interface ChangesCounted {
   readonly kind: 'changes-counted'
   readonly count: number
-  readonly oldestMs: number
-  /** Whether the list does not reach back to the position. All that it has is counted then. */
+  /** Age of the oldest; undefined if there is none, or if it is from before a restart. */
+  readonly oldestMs: number | undefined
+  /** Whether the list does not reach back to the position. Nothing is counted then. */
   readonly isBroken: boolean
 }

@@ -2,6 +2,7 @@ import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { ChangeList, ListedChange } from '../vnode/change-list.ts'
 import { type ChangesListed, type ListChanges, resumed } from './feed-protocol.ts'
+import type { ChangesCounted, CountChanges } from './group-protocol.ts'
 
 /** Delay before merged versions are listed. By then, the feed has most of them from the thread that minted them. */
 export const mergedHoldMs = 200
@@ -97,6 +98,21 @@ function firstReply(changes: ChangeList, previousVnode: number, nowMs: number): 
 function emptyReply({ vnode }: ChangeList, at: number, isMore: boolean): Listed {
   const empty = { keys: none, records: none, oldestMs: 0, others: none, agesMs: none }
   return { kind: 'changes-listed', vnode, minted: at, merged: at, from: at, brokenMs: undefined, isMore, ...empty }
+}
+
+/** Counts the changes that a feed would get from this list, if it resumed at these marks. */
+export function countedFor({ prefix, marks }: CountChanges, changes: ChangeList, nowMs: number): ChangesCounted {
+  let place = Number.NEGATIVE_INFINITY
+  for (let at = 0; at < marks.length; at += 3)
+    place = Math.max(place, changes.numberOf(marks[at]!, marks[at + 1]!, marks[at + 2]!) ?? place)
+  const isBroken = !changes.isOpen || place < changes.from
+  let count = 0
+  let oldestMs: number | undefined
+  for (const { key, state, number, atMs } of isBroken ? none : changes.after(place)) {
+    if (state !== 'stored' || !key.startsWith(prefix)) continue
+    if (count++ === 0 && number > changes.carriedTo) oldestMs = Math.ceil(nowMs - atMs)
+  }
+  return { kind: 'changes-counted', count, oldestMs, isBroken }
 }
 
 class Page {

@@ -1,7 +1,7 @@
 import { type Ref, refTo, threadOf, type ThreadAddress } from '../../bus/bus.ts'
 import type { Fault } from '../../model/fault.ts'
 import { mix32 } from '../../model/hash.ts'
-import type { Key } from '../../model/key.ts'
+import { groupBucket, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { arrivalOf } from '../../model/ring-change.ts'
 import { wireOfAll, wireOfPlans } from '../../model/wire-version.ts'
@@ -286,7 +286,7 @@ function vnodeOf(host: HostView, partition: number): Ref<VnodeMessage> {
 
 function resolversIn(table: BucketTable, { resources }: TransferContext): [string, Resolver][] {
   const { defaults } = resources
-  return Object.keys(table)
+  return [...Object.keys(table), groupBucket]
     .map((bucket): [string, Resolver] => [bucket, propertiesOf(table, bucket, defaults).resolver])
     .filter(([, resolver]) => resolver !== defaults.resolver)
 }

@@ -1,5 +1,5 @@
 import { isOnlyErasure } from '../../model/erasure.ts'
-import type { Key } from '../../model/key.ts'
+import { isGroupKey, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
 import { uidOf } from '../../model/version-vector.ts'
@@ -286,6 +286,8 @@ export class ChangeList {
   }
 
   #add(number: number, key: Key, how: ListedChange['how'], dots: readonly number[], atMs: number): ListedChange | undefined {
+    // Otherwise storing a position would move it.
+    if (isGroupKey(key)) return undefined
     if (atMs - this.#askedMs > limits.changesKeptMs) return this.#close()
     if (this.#vnode !== this.#dots.vnode) this.#begin(atMs)
     const change = new ListedChange(this, number, key, how, dots, atMs)

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { type Change, type ChangeKind, type ChangesPulled, sinceFirst } from '../../actors/feed/feed-protocol.ts'
+import { type Change, type ChangeKind, type ChangesPulled, sinceFirst, wholeReply } from '../../actors/feed/feed-protocol.ts'
 import { isToken } from '../../bus/bus.ts'
 import { encodeContext } from '../../model/causal-context.ts'
 import { keyBytesOf } from '../../model/key.ts'
@@ -21,8 +21,9 @@ export interface ChangesOptions extends AbortOptions {
   /** Only keys with this prefix, as text. */
   readonly prefix?: string | undefined
   /**
-   * Name of a group of consumers that share the changes: each change goes to one member. Asking for the next changes acknowledges
-   * the previous ones. If a consumer does not ask for 10 seconds while others do, its changes go to them.
+   * Name of a group of consumers that share the changes: each change goes to one member. The store keeps the group's position.
+   * A change is confirmed when the loop asks for the next one, or by `confirm`. The others take over when a loop ends, or does not
+   * ask for 10 seconds.
    */
   readonly group?: string | undefined
   /**
@@ -61,6 +62,9 @@ const waitMsOfMember = 3_000
 /** The first request fails once this many hosts have failed. Later requests are retried until the caller exits the loop. */
 const initialFailuresMax = 4
 
+/** The members of groups that a store has started. They leave their groups when it closes. */
+export type GroupMembers = Set<{ return(): Promise<unknown> }>
+
 /** The changes of a bucket, for one loop. Created by `Bucket.changes`. */
 export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterableIterator<StoreChange<T, K>> {
   readonly #reader: FeedReader
@@ -71,6 +75,11 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
   readonly #ended = new AbortController()
   #pulled: ChangesPulled | undefined = undefined
   #index = 0
+  /** Number of the last reply, and how much of it the loop has handled: see `FeedShare`. */
+  #seen = 0
+  #handled = 0
+  readonly #members: GroupMembers | undefined
+  #leaving: Promise<void> | undefined = undefined
   #position: string
   #hasStarted = false
   /** The request for changes that is in flight. The loop and `ready` share it. */
@@ -78,7 +87,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
   #queueTail: Promise<unknown> = Promise.resolve()
 
   /** @internal */
-  constructor(core: FeedCore, bucket: string, options: ChangesOptions, codec: ValueCodec<T>) {
+  constructor(core: FeedCore, bucket: string, options: ChangesOptions, codec: ValueCodec<T>, members?: GroupMembers) {
     checkNames(options, ['since', 'prefix', 'group', 'onGap', 'onCurrent', 'signal'])
     signalOf(options)
     const { since = '', prefix = '', group, onGap, onCurrent } = options
@@ -95,6 +104,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     this.#options = { ...options }
     this.#bucket = bucket
     this.#codec = codec
+    this.#members = group === undefined ? undefined : members
     this.#position = since === sinceFirst ? '' : since
   }
 
@@ -116,20 +126,27 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   next(): Promise<IteratorResult<StoreChange<T, K>, undefined>> {
     return this.#enqueue(async () => {
-      while (!this.#ended.signal.aborted) {
-        checkAbort(this.#options.signal)
+      this.confirm()
+      while (!this.#ended.signal.aborted && this.#options.signal?.aborted !== true) {
         const change = this.#take()
         if (change !== undefined) return { value: change, done: false }
         await this.#fill()
       }
+      void this.#end()
       checkAbort(this.#options.signal)
       return { value: undefined, done: true }
     })
   }
 
-  return(): Promise<IteratorResult<StoreChange<T, K>, undefined>> {
-    this.#ended.abort()
-    return Promise.resolve({ value: undefined, done: true })
+  /** In a group: marks the change in hand as handled. Call it before a `break`, which a feed cannot tell from an exception. */
+  confirm(): void {
+    this.#handled = Math.max(this.#handled, this.#index)
+  }
+
+  /** Ends the feed. In a group, all changes that are not confirmed go to the other consumers at once. */
+  async return(): Promise<IteratorResult<StoreChange<T, K>, undefined>> {
+    await this.#end()
+    return { value: undefined, done: true }
   }
 
   [Symbol.asyncIterator](): this {
@@ -138,6 +155,23 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.return()
+  }
+
+  #end(): Promise<void> {
+    this.#ended.abort()
+    return (this.#leaving ??= this.#reader
+      .leave({ seen: this.#seen, leavesAfter: this.#handled })
+      .then(() => void this.#members?.delete(this)))
+  }
+
+  /** Runs a callback of the program. If it throws, a member leaves, since its next request would confirm the notice. */
+  #notify(callback: () => void): void {
+    try {
+      callback()
+    } catch (error) {
+      if (this.#options.group !== undefined) void this.#end()
+      throw error
+    }
   }
 
   #enqueue<R>(run: () => Promise<R>): Promise<R> {
@@ -153,7 +187,8 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     if (change === undefined) {
       this.#pulled = undefined
       this.#position = pulled.position
-      if (pulled.isCurrent) this.#options.onCurrent?.()
+      if (pulled.isCurrent) this.#notify(() => this.#options.onCurrent?.())
+      this.#handled = wholeReply
       return undefined
     }
     this.#index++
@@ -166,7 +201,7 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
     return (this.#filling ??= abortable(this.#options, () => this.#pullUnlessClosed()).finally(() => {
       this.#filling = undefined
       // Otherwise the reader would go on trying hosts.
-      if (this.#options.signal?.aborted === true) this.#ended.abort()
+      if (this.#options.signal?.aborted === true) void this.#end()
     }))
   }
 
@@ -179,14 +214,22 @@ export class ChangeFeed<T, K extends StoreKey = StoreKey> implements AsyncIterab
 
   async #pull(): Promise<void> {
     if (this.#pulled !== undefined || this.#ended.signal.aborted) return
-    const pulled = await this.#reader.next(this.#waitMs, this.#hasStarted ? Infinity : initialFailuresMax, this.#ended.signal)
+    this.#members?.add(this)
+    const pulled = await this.#reader
+      .next(this.#waitMs, this.#hasStarted ? Infinity : initialFailuresMax, this.#ended.signal)
+      .catch((error: unknown) => {
+        this.#members?.delete(this)
+        throw error
+      })
     // The caller exited the loop, or the store was closed.
     if (pulled === undefined || this.#ended.signal.aborted) return this.#ended.abort()
     this.#hasStarted = true
     this.#pulled = pulled
-    this.#index = 0
+    this.#index = this.#handled = 0
+    this.#seen = pulled.number ?? 0
     if (pulled.changes.length === 0) this.#position = pulled.position
-    if (pulled.gap !== undefined) this.#options.onGap?.({ bucket: this.#bucket, why: pulled.gap })
+    const { gap } = pulled
+    if (gap !== undefined) this.#notify(() => this.#options.onGap?.({ bucket: this.#bucket, why: gap }))
   }
 
   #toStoreChange({ key, op, siblings, isRepeated }: Change): StoreChange<T, K> {

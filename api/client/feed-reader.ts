@@ -4,7 +4,7 @@ import { performance } from '../../bus/real-time.ts'
 import { fault } from '../../model/fault.ts'
 import { pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
-import { feedServerAt, meetingPlace } from '../feed-place.ts'
+import { feedServerAt, knowsLeaving, meetingPlace } from '../feed-place.ts'
 import { errorOf, StoreError } from './errors.ts'
 import type { StoreCore } from './store-core.ts'
 
@@ -46,6 +46,8 @@ export class FeedReader {
   #isFollowing = false
   /** Sequence number of the last reply, if this consumer is a member of a group. */
   #seen = 0
+  /** The host that got the last request. */
+  #asked: HostView | undefined = undefined
   /** Hosts that did not answer, each with the time until which a group avoids it. */
   readonly #avoided = new Map<string, number>()
 
@@ -66,7 +68,7 @@ export class FeedReader {
     const { bucket, prefix, share } = this.#options
     const isOver = (): boolean => signal?.aborted === true || this.#core.isClosed
     while (!isOver()) {
-      const host = this.#chooseHost()
+      const host = (this.#asked = this.#chooseHost())
       const extraMs = this.#isFollowing ? graceMs : firstGraceMs
       const shared = share === undefined ? {} : { share: { ...share, seen: this.#seen } }
       const message: Omit<PullChanges, 'replyTo'> = {
@@ -94,6 +96,15 @@ export class FeedReader {
       }
     }
     return undefined
+  }
+
+  /** Leaves the group. It never fails: if the host does not get the message, it passes the changes on a little later. */
+  async leave(confirmed: Pick<FeedShare, 'seen' | 'leavesAfter'>): Promise<void> {
+    const { bucket, prefix, share } = this.#options
+    const host = this.#asked
+    if (share === undefined || host === undefined || !knowsLeaving(host)) return
+    const message = { kind: 'pull-changes', bucket, prefix, since: this.#since, waitMs: 0, share: { ...share, ...confirmed } }
+    await this.#core.ask(feedServerAt(host, message), message, graceMs).catch(() => {})
   }
 
   /** Stays with a host as long as it answers, because that host remembers what it has delivered. */

@@ -6,7 +6,7 @@ import { ClassLookup } from '../../actors/ring/key-classes.ts'
 import { type LookedUpFloor, vectorIn, withLookup } from '../../actors/vnode/kept-floors.ts'
 import { fault } from '../../model/fault.ts'
 import { type FloorAnswer, withoutPurged } from '../../model/floor.ts'
-import { bucketOf, type Key, lockBucket, systemKeysEnd } from '../../model/key.ts'
+import { bucketOf, isReservedBucket, type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { emptySiblings, merge, resolveLastWriteWins } from '../../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../../model/siblings-codec.ts'
@@ -88,7 +88,7 @@ export async function cutPage(core: StoreCore, described: RingKeeperReply, query
   for (const [index, key] of keys.entries()) {
     if (bucket !== undefined && !key.startsWith(`${bucket}\0`)) return { pairs, next: undefined, corrupt, oversized }
     // A restored lock would have no holder.
-    const siblings = bucketOf(key) === lockBucket ? undefined : merger.recordOf(key)
+    const siblings = isReservedBucket(bucketOf(key)) ? undefined : merger.recordOf(key)
     if (siblings === undefined) continue
     if (siblings.length > limits.backupRecordBytesMax) {
       oversized.push(key)

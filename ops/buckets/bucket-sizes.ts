@@ -4,7 +4,7 @@ import { isReachable, ownersOf, type RingView, vnodeAddressOf } from '../../acto
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo } from '../../bus/bus.ts'
 import { performance } from '../../bus/real-time.ts'
-import { type Key, lockBucket } from '../../model/key.ts'
+import { isReservedBucket, type Key } from '../../model/key.ts'
 import { wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
@@ -52,7 +52,7 @@ export async function sizesOfBuckets(
       if (sizes === undefined || place === undefined) continue
       if (place < lowestN) counted++
       for (const { bucket, keys, bytes } of sizes) {
-        if (bucket === lockBucket || place >= filledOwnersOf(propertiesOf(table, bucket, defaults))) continue
+        if (isReservedBucket(bucket) || place >= filledOwnersOf(propertiesOf(table, bucket, defaults))) continue
         const sum = sums.get(bucket)
         sums.set(bucket, { bucket, keys: keys + (sum?.keys ?? 0), bytes: bytes + (sum?.bytes ?? 0) })
       }

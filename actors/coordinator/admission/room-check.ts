@@ -1,6 +1,6 @@
 import type { Ref } from '../../../bus/bus.ts'
 import { type Fault, fault } from '../../../model/fault.ts'
-import { isProbeKey } from '../../../model/probe-key.ts'
+import { isInternalKey } from '../../../model/probe-key.ts'
 import { quorumOf } from '../../../model/quorum.ts'
 import { highestN } from '../../ring/bucket-table.ts'
 import { isDataThreadOf } from '../../ring/ring-view.ts'
@@ -19,7 +19,7 @@ export function roomFault(
   context: CoordinatorContext
 ): Fault | undefined {
   const { room } = context.resources.shared
-  if ((room.fullShare === 0 && !fullHosts.isAny) || request.kind !== 'put' || isProbeKey(request.key)) return undefined
+  if ((room.fullShare === 0 && !fullHosts.isAny) || request.kind !== 'put' || isInternalKey(request.key)) return undefined
   const nowMs = context.now()
   const full = set.replicas.flatMap(({ host, isSelf, isPresent }) => {
     const share = isSelf ? room.fullShare : fullHosts.shareOf(host.name, nowMs)

@@ -1,5 +1,5 @@
 import type { Fault } from '../../../model/fault.ts'
-import { isProbeKey } from '../../../model/probe-key.ts'
+import { isInternalKey } from '../../../model/probe-key.ts'
 import type { Replica } from '../../ring/ring-index.ts'
 import type { GetRequest, Got } from '../coordinator-protocol.ts'
 import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type Taken } from '../coordinator-state.ts'
@@ -57,7 +57,7 @@ export class ClientRead implements GetConsumer {
   got(result: GetResult, state: CoordinatorState, context: CoordinatorContext): void {
     const taken = this.#taken
     answer(taken.request.replyTo, gotFrom(taken, result, context), state, context)
-    if (isProbeKey(taken.request.key)) return
+    if (isInternalKey(taken.request.key)) return
     state.replyTimes.record(result.replyMs)
     state.figures.get.record((result.atMs - taken.startedMs) / 1000)
     const ms = result.atMs - taken.begunMs

@@ -3,7 +3,7 @@ import type { CausalContext } from '../../../model/causal-context.ts'
 import { limits } from '../../../model/limits.ts'
 import type { ValueUpdate } from '../../../model/mergeable/apply.ts'
 import { hasValue } from '../../../model/mergeable/folded.ts'
-import { isProbeKey } from '../../../model/probe-key.ts'
+import { isInternalKey, isProbeKey } from '../../../model/probe-key.ts'
 import { quorumOf, strength, weakerOf } from '../../../model/quorum.ts'
 import type { Siblings } from '../../../model/siblings.ts'
 import { decodeSiblings, digestOf } from '../../../model/siblings-codec.ts'
@@ -161,7 +161,7 @@ export function acceptWrite(
     digest: isGone || wire < wireOfWrittenEtags ? undefined : digestOf(siblings)
   }
   answer(request.replyTo, reply, state, context)
-  if (isProbeKey(request.key)) return
+  if (isInternalKey(request.key)) return
   state.figures.put.record((nowMs - taken.startedMs) / 1000)
   if (request.kind === 'delete') state.figures.deleted.add()
   if (state.door === undefined) return

@@ -39,6 +39,7 @@ t.test('feed: a snapshot waits 15 s for one key, another changes meanwhile → i
     now: () => clock.now(),
     wallMs: () => clock.wallMs(),
     view: () => view,
+    placeOf: bucket => bucket,
     resolverOf: () => 'last-write-wins',
     isConsistent: () => true,
     replicaCountsOf: () => [3],

@@ -1,0 +1,146 @@
+import type { Message, ThreadAddress } from '../../bus/bus.ts'
+import type { CausalContext } from '../../model/causal-context.ts'
+import { type Fault, fault, isFault } from '../../model/fault.ts'
+import { groupBucket, type Key, keyInPartition } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { contextForClient } from '../../model/siblings.ts'
+import { decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
+import { digestOfText } from '../../model/text-digest.ts'
+import { wireOfAll, wireOfGroupsAndRanges } from '../../model/wire-version.ts'
+import type { Got, Refused, Written } from '../coordinator/coordinator-protocol.ts'
+import { coordinatorAddressOf, hostNamed, hostsOfAll } from '../ring/ring-view.ts'
+import type { FeedPorts } from './feed-ports.ts'
+import { FeedReads } from './feed-reads.ts'
+import type { GroupName } from './group-protocol.ts'
+
+/** Where a group continues. */
+export interface GroupPlace {
+  /** All changes before it are confirmed. It may also be `sinceFirst` or `sinceGap`. */
+  readonly position: string
+  /** Whether consumers may have received changes after the position. */
+  readonly mayRepeat: boolean
+  /** Rises with each reset. Among concurrent records the highest counts, so no host can undo a reset. */
+  readonly generation: number
+}
+
+/** What the store keeps of a group, as JSON. This is a stored format. */
+export interface GroupRecord extends GroupName, GroupPlace {
+  readonly dc: string
+  readonly writer: ThreadAddress
+  readonly savedMs: number
+}
+
+export interface FoundGroup {
+  readonly record: GroupRecord | undefined
+  readonly seen: CausalContext
+}
+
+/** The position of a group whose place is not known. It gets a gap. */
+export const sinceGap = 'gap'
+
+/** All records lie in one partition, so that one scan lists and counts them. */
+const partition = 0
+const recordsBegin = `${groupBucket}\0` as Key
+/** Only a quorum of the owners can say that a group does not exist. */
+const options = Object.freeze({ level: 'quorum', sloppy: false })
+const timeoutMs = 2_000
+
+/** A text that differs for all groups of a datacenter. It begins with the bucket and NUL. */
+export function groupIdOf({ bucket, prefix, group }: GroupName): string {
+  return `${bucket}\0${prefix}\0${group}`
+}
+
+/** Reads and writes the records of groups. Each call ends in time, with its result or a fault. */
+export class GroupRecords {
+  readonly #ports: FeedPorts
+  readonly #host: string
+  readonly thread: ThreadAddress
+
+  constructor(ports: FeedPorts, host: string, thread: ThreadAddress) {
+    this.#ports = ports
+    this.#host = host
+    this.thread = thread
+  }
+
+  /** Earlier hosts would refuse the records, or put them into backups. */
+  get areSupported(): boolean {
+    return wireOfAll(hostsOfAll(this.#ports.view())) >= wireOfGroupsAndRanges
+  }
+
+  get dc(): string {
+    return this.#ports.view().hosts[0]?.dc ?? ''
+  }
+
+  read(name: GroupName, done: (found: FoundGroup | Fault) => void): void {
+    this.#ask<Got>(name, { kind: 'get' }, got => done(isFault(got) ? got : foundIn(got.siblings)))
+  }
+
+  /** @param seen from the read on which this write is based */
+  write(name: GroupName, place: GroupPlace, seen: CausalContext, done: (why: Fault | undefined) => void): void {
+    const { bucket, prefix, group } = name
+    const savedMs = Math.floor(this.#ports.wallMs())
+    const record: GroupRecord = { bucket, prefix, group, dc: this.dc, writer: this.thread, savedMs, ...place }
+    const value = Buffer.from(JSON.stringify(record))
+    const put = { kind: 'put', value, contentType: 'application/json', context: seen, mode: 'put', ifMatch: '', ttlSeconds: 0 }
+    this.#ask<Written>(name, put, written => done(isFault(written) ? written : undefined))
+  }
+
+  remove(name: GroupName, seen: CausalContext, done: (why: Fault | undefined) => void): void {
+    const request = { kind: 'delete', context: seen, ifMatch: '' }
+    this.#ask<Written>(name, request, written => done(isFault(written) ? written : undefined))
+  }
+
+  /** The groups of all datacenters. */
+  list(done: (records: readonly GroupRecord[] | Fault) => void): void {
+    const reads = new FeedReads(recordsBegin, this.#ports)
+    const found: GroupRecord[] = []
+    let isComplete = false
+    const readAfter = (after: Key | undefined): void =>
+      reads.page({ partition, after }, ({ records, next }) => {
+        found.push(...[...records.values()].flatMap(siblings => foundIn(siblings).record ?? []))
+        if (next?.partition === partition) return readAfter(next.after)
+        isComplete = true
+        done(found)
+      })
+    readAfter(undefined)
+    this.#ports.after(timeoutMs, () => {
+      reads.end()
+      if (!isComplete) done(unavailable('timeout'))
+    })
+  }
+
+  /** @returns why no group may be added to these; undefined if one may */
+  excess(records: readonly GroupRecord[]): Fault | undefined {
+    const size = records.filter(({ dc }) => dc === this.dc).length
+    if (size < limits.groupsMax) return undefined
+    const detail = `there are ${size} groups of consumers, which is the limit: remove unused ones with carillon groups remove`
+    return fault('overloaded', detail, { limit: limits.groupsMax, size })
+  }
+
+  #ask<R extends Got | Written>(name: GroupName, request: Message, done: (reply: R | Fault) => void): void {
+    const view = this.#ports.view()
+    const host = hostNamed(view, this.#host)
+    if (host === undefined) return done(unavailable('this host is not in the ring'))
+    const digest = digestOfText(`${this.dc}\0${groupIdOf(name)}`).slice(0, 32)
+    const key = keyInPartition(`${recordsBegin}${digest}.`, partition, view.partitions)
+    const message = { key, options, hops: 0, timeoutMs, ...request }
+    this.#ports.ask<R | Refused>(coordinatorAddressOf(host, partition), message, timeoutMs, reply => {
+      if (reply === undefined) done(unavailable('timeout'))
+      else done(reply.kind === 'refused' ? unavailable(reply.fault.code) : reply)
+    })
+  }
+}
+
+/** Concurrent positions of one generation are all safe, since each host stores only what its own consumers confirmed. */
+function foundIn(bytes: Uint8Array): FoundGroup {
+  const siblings = decodeSiblingsOrEmpty(bytes)
+  const [record] = siblings.versions
+    .filter(({ tombstone }) => !tombstone)
+    .map(({ value }) => JSON.parse(Buffer.from(value).toString()) as GroupRecord)
+    .sort((one, other) => other.generation - one.generation || other.savedMs - one.savedMs)
+  return { record, seen: contextForClient(siblings) }
+}
+
+function unavailable(why: string): Fault {
+  return fault('unavailable', `the positions of groups cannot be read or stored (${why}): try again, or start the missing hosts`)
+}

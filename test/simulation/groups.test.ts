@@ -1,0 +1,156 @@
+import t from 'tap'
+import { type ChangesPulled, feedServerOf, wholeReply } from '../../actors/feed/feed-protocol.ts'
+import type { GroupStatus } from '../../actors/feed/group-protocol.ts'
+import { refTo, threadAddressOf } from '../../bus/bus.ts'
+import { keyOfText } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
+import { treeOf } from '../../simulation/client-crew.ts'
+import { servingCluster } from './serving-cluster.ts'
+
+const name = { bucket: 'b', prefix: '', group: 'g' }
+
+/** A cluster with the group `g`, whose first consumer has come and gone. The key `old` is from before the group. */
+function clusterWithGroup(seed: number, hosts = 3) {
+  const { cluster, client } = servingCluster({ seed, hosts, partitions: 8, isRepairing: true })
+  let count = 0
+  const askAll = (host: string, requests: readonly object[]): any[] => {
+    const replies: unknown[] = []
+    const to = refTo(feedServerOf(threadAddressOf(host, 'data-0')))
+    const behaviour = {
+      kind: 'asker',
+      start: (_: unknown, context: any) =>
+        requests.map(request => context.send(to, { ...request, replyTo: context.replyRef(1) }, 20_000)),
+      receive: (_: unknown, message: unknown) => void replies.push(message)
+    }
+    cluster.simulation.host(`asker-${++count}`).thread('client', { tree: treeOf(behaviour, undefined) })
+    cluster.simulation.runUntil(() => replies.length === requests.length, 20_000, 10)
+    return replies
+  }
+  const ask = (host: string, request: object) => askAll(host, [request])[0]
+  const consumer = (host: string, group = 'g') => {
+    const share = { group, member: `m${++count}`, seen: 0 }
+    let since = ''
+    const send = (at: string, more = {}): ChangesPulled =>
+      ask(at, { kind: 'pull-changes', bucket: 'b', prefix: '', since, waitMs: 1_500, share: { ...share, ...more } })
+    const pull = (at = host): string[] => {
+      const pulled = send(at)
+      if (pulled.kind !== 'changes-pulled') throw new Error(JSON.stringify(pulled))
+      ;[since, share.seen] = [pulled.position, pulled.number!]
+      const keys = pulled.changes.map(({ key }) => key.slice(2))
+      return [...(pulled.gap === undefined ? [] : ['(gap)']), ...keys, ...(pulled.isCurrent ? ['(current)'] : [])]
+    }
+    const drain = (): string[] => {
+      const found = [...pull(), ...pull()]
+      for (let more = pull(); more.length > 0; more = pull()) found.push(...more)
+      return [...new Set(found)].sort()
+    }
+    return { send, pull, drain, leave: (leavesAfter = wholeReply) => send(host, { leavesAfter }) }
+  }
+  const put = (...keys: string[]): void => {
+    for (const key of keys) client.put('h1', keyOfText('b', key), 'x')
+    cluster.clock.advance(500)
+  }
+  const restartAll = (end: (host: string) => void): void => {
+    for (const machine of cluster.machines) end(machine.name)
+    for (const machine of cluster.machines) cluster.start(machine.name)
+    cluster.simulation.runUntil(() => client.get('h1', keyOfText('b', 'old'), { level: 'all' })?.kind === 'got', 60_000, 200)
+  }
+  put('old')
+  const first = consumer('h1')
+  first.pull()
+  first.leave()
+  const list = (): GroupStatus[] => ask('h1', { kind: 'list-groups' }).groups
+  return { cluster, ask, askAll, consumer, put, restartAll, list }
+}
+
+t.test('groups: the consumers are away, and the host dies → the next one gets what was written meanwhile', async t => {
+  const { cluster, consumer, put } = clusterWithGroup(1)
+  put('a', 'b')
+  cluster.kill('h1', false)
+  t.same(consumer('h2').drain(), ['a', 'b'])
+})
+
+t.test('groups: all hosts restart → no gap after an orderly stop; after a crash, a gap until it is confirmed', async t => {
+  const { cluster, consumer, put, restartAll, list } = clusterWithGroup(2, 1)
+  put('a')
+  restartAll(host => cluster.stop(host))
+  t.same(consumer('h1').drain(), ['a'])
+  restartAll(host => cluster.kill(host, false))
+  t.match(list(), [{ startsOver: true }])
+  const failing = consumer('h1')
+  t.ok(failing.pull().includes('(gap)') || failing.pull().includes('(gap)'))
+  failing.leave(0)
+  restartAll(host => cluster.stop(host))
+  t.same(consumer('h1').drain(), ['(current)', '(gap)', 'a', 'old'])
+})
+
+t.test('groups: a consumer leaves partway through a reply → another gets the rest at once', async t => {
+  const { consumer, put } = clusterWithGroup(3, 1)
+  const [one, other] = [consumer('h1'), consumer('h1')]
+  one.pull()
+  put('a', 'b', 'c')
+  const given = one.pull()
+  t.same([given.length, other.pull()], [3, []])
+  one.leave(1)
+  t.same(other.pull(), given.slice(1))
+})
+
+t.test('groups: a reply is lost, and its consumer comes back from another host → that confirms nothing', async t => {
+  const { consumer, put } = clusterWithGroup(4)
+  const moving = consumer('h1')
+  moving.pull()
+  put('a')
+  t.equal(moving.send('h1').changes.length, 1)
+  moving.pull('h2')
+  t.same(moving.pull(), ['a'])
+})
+
+t.test('groups: another host has served the group meanwhile → the first one continues from the stored position', async t => {
+  const { consumer, put } = clusterWithGroup(5)
+  put('a')
+  const atSecond = consumer('h2')
+  t.same(atSecond.drain(), ['a'])
+  atSecond.leave()
+  put('b')
+  t.same(consumer('h1').drain(), ['b'])
+})
+
+t.test('groups: the stored position is out of reach → a new consumer is refused, and does not begin now', async t => {
+  const { cluster, consumer } = clusterWithGroup(6)
+  for (const host of ['h1', 'h2']) cluster.kill(host, false)
+  t.match(consumer('h3').send('h3'), { kind: 'refused', fault: { code: 'unavailable' } })
+})
+
+t.test('groups: lag, reset and removal → they work at any host, and a reset reaches running consumers', async t => {
+  const { cluster, ask, consumer, put, list } = clusterWithGroup(7)
+  const order = (kind: string, more = {}): string => ask('h3', { kind, ...name, ...more }).fault?.code ?? 'done'
+  put('a', 'b')
+  cluster.clock.advance(5_000)
+  t.same(
+    list().map(each => [each.members, each.behind, Math.floor(each.behindMs / 1_000), each.startsOver]),
+    [[0, 2, 5, false]]
+  )
+  t.same([order('reset-group', { to: 'x' }), order('reset-group', { to: 'now', group: 'h' })], ['bad_request', 'not_found'])
+  t.equal(order('reset-group', { to: 'now' }), 'done')
+  const running = consumer('h1')
+  t.same(running.drain(), [])
+  t.equal(order('reset-group', { to: 'first' }), 'done')
+  t.same(running.drain(), ['(current)', 'a', 'b', 'old'])
+  t.has(list(), [{ members: 1, host: 'h1', behind: 0, behindMs: 0, startsOver: false }])
+  t.equal(order('remove-group'), 'bad_request')
+  running.leave()
+  put('c')
+  t.same([order('remove-group'), list()], ['done', []])
+  t.same(consumer('h1').drain(), [])
+})
+
+t.test('groups: restored up to the limit → they begin with a gap, and a further one is refused', async t => {
+  const { askAll, consumer } = clusterWithGroup(8, 1)
+  const groups = ['g', ...Array.from({ length: limits.groupsMax - 1 }, (_, at) => `r${at}`)]
+  askAll(
+    'h1',
+    groups.map(group => ({ kind: 'restore-group', ...name, group }))
+  )
+  t.same([consumer('h1').drain(), consumer('h1', 'r0').drain()], [[], ['(current)', '(gap)', 'old']])
+  t.match(consumer('h1', 'further').send('h1'), { fault: { code: 'overloaded', limit: limits.groupsMax } })
+})
