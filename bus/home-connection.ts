@@ -1,4 +1,5 @@
 import { NatsLink, type NatsLinkOptions } from './nats-link.ts'
+import { loginIn, type NatsLogin } from './nats-login.ts'
 import { wait } from './real-time.ts'
 import { connectToOther, known, lingering } from './server-change.ts'
 import { serversBeside, greetingServers, tlsFor } from './server-search.ts'
@@ -19,7 +20,7 @@ export interface HomeStatus {
   readonly detail: string
 }
 
-export interface HomeOptions extends Pick<NatsLinkOptions, 'user' | 'password' | 'tls' | 'name' | 'waitForServer'> {
+export interface HomeOptions extends NatsLogin, Pick<NatsLinkOptions, 'tls' | 'name' | 'waitForServer'> {
   readonly servers: readonly string[]
   /** Further servers of the cluster to switch to. Undefined: stay with a silent server. */
   readonly others: (() => readonly string[]) | undefined
@@ -132,12 +133,11 @@ export class HomeConnection {
 
   /** @param more overrides of the options */
   async #open(more: Partial<NatsLinkOptions>): Promise<NatsLink> {
-    const { servers, user, password, tls, name, others, onStatus, lost } = this.#options
+    const { servers, tls, name, others, onStatus, lost } = this.#options
     let link: NatsLink | undefined = undefined
     link = await NatsLink.connect({
       servers,
-      user,
-      password,
+      ...loginIn(this.#options),
       tls,
       name,
       reconnects: true,

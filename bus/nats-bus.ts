@@ -14,6 +14,7 @@ import type { NatsLink } from './nats-link.ts'
 import type { Credentials } from './nats-config.ts'
 import { type TlsMaterial, withNames } from './nats-tls.ts'
 import type { PeerConnection } from '../model/peer-connection.ts'
+import { loginIn, type NatsLogin } from './nats-login.ts'
 import { performance, queueMicrotask } from './real-time.ts'
 import { replyOf, type Route, Routes } from './routes.ts'
 import {
@@ -32,11 +33,9 @@ import { isUserInbox, senderOf, userLinkSubject } from './user-subject.ts'
 const closeMsMax = 2_000
 const locateMsMax = 1_000
 
-export interface NatsBusOptions {
+export interface NatsBusOptions extends NatsLogin {
   /** One or more `nats://host:port`. */
   readonly servers: string | readonly string[]
-  readonly user?: string | undefined
-  readonly password?: string | undefined
   /** Used for all connections, including direct ones; undefined: no TLS. */
   readonly tls?: TlsMaterial | undefined
   readonly scheme: SubjectScheme
@@ -48,11 +47,11 @@ export interface NatsBusOptions {
    * Further servers of the cluster. If given, the bus switches from a silent or lost server to one of these or of `servers`.
    * Otherwise it waits for those in `servers`, as a host's own threads do.
    */
-  readonly others?: () => readonly string[]
+  readonly others?: (() => readonly string[]) | undefined
   /** Keep trying if no server answers at first; default false: `connect` rejects. */
   readonly waitForServer?: boolean
   /** Also connect to other threads directly; otherwise all batches go through nats-servers. */
-  readonly direct?: DirectOptions
+  readonly direct?: DirectOptions | undefined
   /** Called for each frame or message that cannot be decoded. */
   readonly onMalformed?: (error: Error) => void
   /** Called when the connection is lost, restored or reports an error. */
@@ -157,11 +156,10 @@ export class NatsBus implements Bus {
   /** @throws {Error} if no server answers, or it refuses the credentials */
   static async connect(options: NatsBusOptions): Promise<NatsBus> {
     const bus = new NatsBus(options)
-    const { servers, user, password, tls, thread, others, waitForServer, name = connectionName(thread) } = options
+    const { servers, tls, thread, others, waitForServer, name = connectionName(thread) } = options
     bus.#homeConnection = await HomeConnection.connect({
       servers: typeof servers === 'string' ? [servers] : servers,
-      user,
-      password,
+      ...loginIn(options),
       tls,
       name,
       waitForServer: waitForServer ?? false,
@@ -202,6 +200,8 @@ export class NatsBus implements Bus {
     for (const subject of threadSubscriptions(this.#options.scheme, this.thread)) home.subscribe(subject, this.#onMessage)
     const toEveryone = everyHostSubscription(this.#options.scheme, this.thread)
     if (toEveryone !== undefined) home.subscribe(toEveryone, (error, message) => this.#arrive(error, message, true))
+    const { cluster, door } = this.#options.scheme
+    if (door === 'c' && hostOf(this.thread) !== clientHost) home.answerChecks(cluster)
     this.#announceAddress(home)
   }
 

@@ -1,4 +1,5 @@
-import { connect, type ConnectionOptions, errors, type NatsConnection } from 'nats'
+import { type Authenticator, connect, type ConnectionOptions, errors, type NatsConnection } from 'nats'
+import { inboxPrefixOf, type NatsLogin } from './nats-login.ts'
 import { takeOverWire } from './nats-wire.ts'
 import { wait } from './real-time.ts'
 
@@ -34,6 +35,18 @@ export async function connectToNats(options: ConnectionOptions): Promise<NatsCon
       const pauseMs = pausesMs[Math.min(failures, pausesMs.length) - 1]!
       await wait(pauseMs * (0.5 + Math.random() / 2))
     }
+  }
+}
+
+/** A login as options of the library. */
+export function loginOptions(login: NatsLogin): ConnectionOptions {
+  const { user, password, token, authenticator } = login
+  return {
+    ...(user === undefined ? {} : { user }),
+    ...(password === undefined ? {} : { pass: password }),
+    ...(token === undefined ? {} : { token }),
+    ...(authenticator === undefined ? {} : { authenticator: authenticator as Authenticator }),
+    inboxPrefix: inboxPrefixOf(login)
   }
 }
 

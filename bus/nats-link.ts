@@ -1,11 +1,13 @@
 import type { Msg, MsgCallback, NatsConnection, Subscription } from 'nats'
-import { userOf } from '../model/access/user-token.ts'
+import { BorrowedConnection, type ClientConnection } from './borrowed-connection.ts'
 import type { Writer } from './codec.ts'
-import { connectToNats } from './nats-connect.ts'
+import { connectToNats, loginOptions } from './nats-connect.ts'
+import type { NatsLogin } from './nats-login.ts'
 import { natsTls, type TlsMaterial } from './nats-tls.ts'
 import { clearTimeout, setTimeout } from './real-time.ts'
 import { SilenceWatch } from './silence-watch.ts'
-import { inboxPrefixOf, replySubject } from './user-subject.ts'
+import { checkedInbox, checkSubject } from './subject.ts'
+import { replySubject } from './user-subject.ts'
 
 const connectMsMax = 5_000
 const reconnectMsMin = 50
@@ -15,10 +17,8 @@ const windowBytes = 2 * 1024 * 1024
 /** How long a replaced server may take to deliver its remaining messages. */
 const retireMsMax = 5_000
 
-export interface NatsLinkOptions {
+export interface NatsLinkOptions extends NatsLogin {
   readonly servers: string | readonly string[]
-  readonly user?: string | undefined
-  readonly password?: string | undefined
   /** Undefined: no TLS, unless the server requires it. */
   readonly tls?: TlsMaterial | undefined
   /** Name of the connection, shown in the server's monitoring. */
@@ -51,7 +51,7 @@ const pingsUnansweredMax = 2
 
 /** A connection to a server that tracks how many of the sent bytes the server has not read yet. */
 export class NatsLink {
-  readonly #nc: NatsConnection
+  readonly #nc: ClientConnection
   readonly #onStatus: (status: NatsLinkStatus) => void
   readonly #silence: SilenceWatch | undefined
   readonly #subscriptions: Subscription[] = []
@@ -62,10 +62,10 @@ export class NatsLink {
   /** Number of reconnects. Answers to pings from an earlier connection are ignored. */
   #reconnects = 0
 
-  private constructor(nc: NatsConnection, options: NatsLinkOptions) {
+  private constructor(nc: NatsConnection | BorrowedConnection, options: NatsLinkOptions) {
     this.#nc = nc
     this.#onStatus = options.onStatus
-    if (options.findsSilence === true) {
+    if (options.findsSilence === true && !(nc instanceof BorrowedConnection)) {
       this.#silence = new SilenceWatch(nc, () => this.#onStatus({ type: 'silent', detail: `${this.address} says nothing` }))
     }
     void this.#watch()
@@ -73,12 +73,11 @@ export class NatsLink {
 
   /** @throws {Error} if no server answers, or it refuses the credentials */
   static async connect(options: NatsLinkOptions): Promise<NatsLink> {
-    const { servers, user, password, tls, name, waitForServer = false, reconnects, pingIntervalMs, inOrder = false } = options
+    const { servers, connection, tls, name, waitForServer = false, reconnects, pingIntervalMs, inOrder = false } = options
+    if (connection !== undefined) return new NatsLink(new BorrowedConnection(connection, reconnects), options)
     const nc = await connectToNats({
       servers: typeof servers === 'string' ? servers : [...servers],
-      ...(user === undefined ? {} : { user }),
-      ...(password === undefined ? {} : { pass: password }),
-      ...inboxPrefixOf(userOf(user, password)),
+      ...loginOptions(options),
       ...(tls === undefined ? {} : natsTls(tls, servers)),
       name,
       timeout: connectMsMax,
@@ -136,6 +135,17 @@ export class NatsLink {
     this.subscribe(subject, (error, message) => {
       if (error === null && replySubject(cluster, message.reply) !== '') message.respond(payload)
     })
+  }
+
+  /** Answers the requests of `checkSubject`, each after an empty message to the inbox that it names. */
+  answerChecks(cluster: string): void {
+    const answer: MsgCallback<Msg> = (error, message) => {
+      if (error !== null || replySubject(cluster, message.reply) === '') return
+      const inbox = replySubject(cluster, checkedInbox(message.data))
+      if (inbox !== '') this.#nc.publish(inbox, new Uint8Array(0))
+      message.respond()
+    }
+    this.subscribe(checkSubject(cluster), answer, cluster)
   }
 
   /** @returns the payload of the first reply @throws {Error} if there is no answer in time */

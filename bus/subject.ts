@@ -1,6 +1,6 @@
 import type { KeyUse } from '../model/access/access.ts'
 import { type Address, everyHost, hostOf, isToken, type ThreadAddress } from './bus.ts'
-import { userAt, userInboxes, userLinkSubject, userToken } from './user-subject.ts'
+import { replySubject, userAt, userInboxes, userLinkSubject, userToken } from './user-subject.ts'
 
 /*
  * All NATS subjects that Carillon uses are defined here, and nowhere else.
@@ -34,7 +34,8 @@ export function subjectScheme(cluster: string = defaultCluster, door: SubjectSch
 
 /** Subject to which a thread's batches are sent. */
 export function inboxSubject(scheme: SubjectScheme, thread: ThreadAddress): string {
-  if (isClient(thread)) return clientSubject(thread)
+  // A client chooses its prefix, but not one that hosts listen to.
+  if (isClient(thread)) return replySubject(scheme.cluster, clientSubject(thread)) || `_INBOX.${thread}`
   return `${scheme.cluster}.${scheme.door}.${thread}.~${scheme.user === undefined ? '' : `.${userToken(scheme.user)}`}`
 }
 
@@ -104,6 +105,8 @@ function clientSubject(address: Address | ThreadAddress): string {
   const token = address.slice(clientHost.length + 1)
   const dot = token.indexOf('.')
   const own = dot < 0 ? token : token.slice(0, dot)
+  // See `prefixedThread`.
+  if (own.includes(':')) return own.replaceAll(':', '.')
   if (!own.startsWith(userMark)) return `_INBOX.${own}`
   const end = own.lastIndexOf('-')
   return `${userInboxes(own.slice(userMark.length, end))}.${own.slice(end + 1)}`
@@ -149,6 +152,48 @@ export function userThread(user: string, random: string): ThreadAddress {
 export function clientThread(token: string): ThreadAddress {
   if (!isToken(token)) throw new RangeError('the client token has other characters than A-Z a-z 0-9 _ -')
   return `${clientHost}.${token}` as ThreadAddress
+}
+
+/** With the rest of a client's address, a prefix fits the 255 bytes that a frame has for it. */
+export const inboxPrefixCharactersMax = 128
+/** Length of the dot and the hexadecimal digits that follow the prefix. */
+const inboxEndCharacters = 33
+
+export function isInboxPrefix(text: string): boolean {
+  return text.length <= inboxPrefixCharactersMax && /^[\w-]+(?:\.[\w-]+)*$/.test(text)
+}
+
+function isPrefixedInbox(subject: string): boolean {
+  return /\.[0-9a-f]{32}$/.test(subject) && isInboxPrefix(subject.slice(0, -inboxEndCharacters))
+}
+
+/**
+ * Address of a client with an inbox prefix: its inbox, with colons for dots. So any host can reply without keeping any state.
+ * @param random must be unguessable: 32 hexadecimal digits
+ */
+export function prefixedThread(prefix: string, random: string): ThreadAddress {
+  return `${clientHost}.${prefix.replaceAll('.', ':')}:${random}` as ThreadAddress
+}
+
+export function isPrefixedThread(text: string): boolean {
+  const [host, token = '', ...more] = text.split('.')
+  return host === clientHost && more.length === 0 && isPrefixedInbox(token.replaceAll(':', '.'))
+}
+
+/** The subjects to which TypeScript clients send their batches. */
+export function clientDoorWildcard(cluster: string): string {
+  return `${cluster}.c.*.*.~`
+}
+
+/** One of those subjects, at which a client asks any host to publish to its inbox. */
+export function checkSubject(cluster: string): string {
+  return `${cluster}.c.${everyHost}.check.~`
+}
+
+/** @returns the inbox in the payload of such a request; undefined if it is something else */
+export function checkedInbox(payload: Uint8Array): string | undefined {
+  const text = payload.length > inboxPrefixCharactersMax + inboxEndCharacters ? '' : String.fromCharCode(...payload)
+  return isPrefixedInbox(text) ? text : undefined
 }
 
 /** Operations of the key-value door, which any NATS client can use. */
@@ -379,7 +424,7 @@ export function applicationPermissions(
   const names = new Set([cluster, requestPrefix, ...(host === undefined ? [] : [ownRequests(requestPrefix, host)])])
   const requests = [...names].flatMap(name => requestKinds.map(kind => requestWildcard(name, kind)))
   return {
-    publish: [...requests, `${cluster}.c.*.*.~`, '$SRV.>', '_INBOX.>'],
+    publish: [...requests, clientDoorWildcard(cluster), '$SRV.>', '_INBOX.>'],
     subscribe: ['_INBOX.>', `${cluster}.event.>`]
   }
 }

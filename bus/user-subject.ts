@@ -41,11 +41,6 @@ export function nameInInbox(inbox: string): string {
   return inbox.startsWith('_INBOX.') ? inbox.slice(start, end < 0 ? undefined : end) : ''
 }
 
-/** The NATS client option that sets the inbox prefix for a user's replies. */
-export function inboxPrefixOf(user: string | undefined): { readonly inboxPrefix?: string } {
-  return user === undefined ? {} : { inboxPrefix: userInboxes(user) }
-}
-
 /** Whether a subject is the inbox of one connection of this user. */
 export function isUserInbox(user: string, subject: string): boolean {
   const base = `${userInboxes(user)}.`

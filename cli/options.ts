@@ -18,7 +18,7 @@ import { bucketFault, keyFault } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import { ageOf } from '../ops/age-text.ts'
 import type { ClusterOptions, Cluster, RequestOptions } from './connection/cluster.ts'
-import { tlsOf, tokenOf } from './connection/credentials.ts'
+import { type CredentialFlags, natsAccessOf, tlsOf, tokenOf } from './connection/credentials.ts'
 import type { DirectoryFlags } from './connection/directory-store.ts'
 import { UsageError, type Terminal } from './terminal.ts'
 import { bytesOfBase64, keyOfLine } from './text/pair-text.ts'
@@ -39,13 +39,8 @@ export function addressesOf(text: string): readonly string[] {
 }
 
 /** Parsed values of the connection options. */
-export interface ConnectionFlags extends DirectoryFlags {
+export interface ConnectionFlags extends CredentialFlags, DirectoryFlags {
   readonly servers?: readonly string[]
-  readonly token?: string
-  readonly tokenFile?: string
-  readonly tlsCa?: string
-  readonly tlsCert?: string
-  readonly tlsKey?: string
   readonly cluster?: string
   readonly connectTimeout: number
   readonly json?: boolean
@@ -91,6 +86,9 @@ export function addConnectionOptions(command: Command): Command {
     )
     .option('--token <TOKEN>', 'the cluster’s token (or CARILLON_TOKEN, which is hidden from other users of the machine)')
     .option('--token-file <FILE>', 'file that contains the token (or CARILLON_TOKEN_FILE)')
+    .option('--creds <FILE>', 'on your own NATS servers: .creds file of a user (or CARILLON_CREDS)')
+    .option('--nkey <FILE>', 'on your own NATS servers: file with the seed of an nkey (or CARILLON_NKEY)')
+    .option('--inbox-prefix <PREFIX>', 'on your own NATS servers: replaces _INBOX (or CARILLON_INBOX_PREFIX)')
     .option('--tls-ca <FILE>', 'CA certificates of the cluster, PEM; requires TLS (or CARILLON_TLS_CA)')
     .option('--tls-cert <FILE>', 'client certificate, PEM, if the cluster requires one (or CARILLON_TLS_CERT)')
     .option('--tls-key <FILE>', 'private key of the client certificate, PEM (or CARILLON_TLS_KEY)')
@@ -103,7 +101,7 @@ export function addConnectionOptions(command: Command): Command {
 
 /** Adds `--data` and its options. They exclude the options that name a cluster or log in to one. */
 export function addDirectoryOptions(command: Command): Command {
-  const forCluster = ['servers', 'token', 'tokenFile', 'tlsCa', 'tlsCert', 'tlsKey', 'cluster', 'connectTimeout']
+  const forCluster = ['servers', 'token', 'tokenFile', 'creds', 'nkey', 'inboxPrefix', 'tlsCa', 'tlsCert', 'tlsKey', 'cluster', 'connectTimeout']
   const limit = 'with --data: size limit of a pair, if the store is closed (default: the one that it last had)'
   return command
     .addOption(new Option('--data <DIR>', 'directory of an embedded store that is closed or shared').conflicts(forCluster))
@@ -264,6 +262,7 @@ export function clusterOptionsOf({ environment }: Terminal, flags: ConnectionFla
     servers: flags.servers ?? fromEnvironment('CARILLON_SERVERS', environment.servers, serversOf) ?? defaultServers,
     token: tokenOf(flags, environment),
     tls: tlsOf(flags, environment),
+    ...natsAccessOf(flags, environment),
     cluster: flags.cluster ?? fromEnvironment('CARILLON_CLUSTER', environment.cluster, clusterOf) ?? 'carillon',
     connectTimeoutMs: flags.connectTimeout
   }

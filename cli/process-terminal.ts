@@ -6,7 +6,7 @@ import { type ClientEnvironment, forTerminal, type Terminal, type TextSink } fro
 import { processScreen } from './text/screen.ts'
 
 /** Flags whose values are hidden from other users. The schema loads too slowly to be read here, so a test compares the two. */
-const secretFlags = ['--token', '--cluster-secret', '--storage-keys', '--bus-password', '--traces-headers']
+const secretFlags = ['--token', '--cluster-secret', '--storage-keys', '--bus-password', '--bus-token', '--traces-headers']
 const mask = '********'
 
 /**
@@ -59,6 +59,9 @@ function clientEnvironment(environment: Readonly<Record<string, string | undefin
     servers: environment['CARILLON_SERVERS'] ?? '',
     token: environment['CARILLON_TOKEN'] ?? '',
     cluster: environment['CARILLON_CLUSTER'] ?? '',
+    creds: environment['CARILLON_CREDS'] ?? '',
+    nkey: environment['CARILLON_NKEY'] ?? '',
+    inboxPrefix: environment['CARILLON_INBOX_PREFIX'] ?? '',
     tokenFile: environment['CARILLON_TOKEN_FILE'] ?? '',
     tlsCa: environment['CARILLON_TLS_CA'] ?? '',
     tlsCert: environment['CARILLON_TLS_CERT'] ?? '',

@@ -38,6 +38,9 @@ export interface ClientEnvironment {
   readonly tlsCa?: string
   readonly tlsCert?: string
   readonly tlsKey?: string
+  readonly creds?: string
+  readonly nkey?: string
+  readonly inboxPrefix?: string
   /** Sources of the keys of an encrypted store, as for a host. */
   readonly storageKeys?: string
   readonly storageKeysFile?: string

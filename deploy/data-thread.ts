@@ -37,7 +37,7 @@ import { GuestDoor, type GuestDoorParts } from './embedded/guest-door.ts'
 import { ThreadOperations } from './inspection/thread-operations.ts'
 import { requestPrefixOf } from './nats/host-gateway.ts'
 import { ThreadUsers } from './security/thread-users.ts'
-import { closeFlushed, doorConnection } from './threads/door-connection.ts'
+import { closeFlushed, doorConnection, logDeniedReplies } from './threads/door-connection.ts'
 import type { EmbeddedBus } from './threads/embedded-bus.ts'
 import { epochSource } from './threads/epoch-port.ts'
 import { type Fault, FaultyBus, FaultyStore } from './threads/fault-injection.ts'
@@ -192,6 +192,7 @@ interface DoorParts {
 /** The thread's connections for NATS clients, and the supervision tree that serves them. */
 async function openDoors(settings: DataThreadSettings, seat: Seat, { endpoint, users, metrics, traces }: DoorParts) {
   const connection = await doorConnection(settings, `carillon door ${settings.host.name} ${seat.name}`)
+  void logDeniedReplies(connection, logOf(seat.log, 'nats'))
   const requests = endpoint?.serve(connection) ?? connection
   const interest = interestOf(settings, seat.name)
   const clients = await threadBus(settings, seat.name, 'c', seat.log, endpoint)

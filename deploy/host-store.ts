@@ -6,6 +6,7 @@ import type { Credentials } from '../bus/nats-config.ts'
 import type { TlsMaterial } from '../bus/nats-tls.ts'
 import { fault } from '../model/fault.ts'
 import type { HostSettings } from './configuration/configuration-schema.ts'
+import { busLoginOf } from './nats/bus-login.ts'
 
 /** How this process reaches the host's own nats-server, or the external ones. */
 export interface StoreWay {
@@ -49,11 +50,11 @@ export class HostStore {
     await store?.close()
   }
 
-  #connect(closed: () => void): Promise<Store> {
+  async #connect(closed: () => void): Promise<Store> {
     const { cluster, name, requestTimeoutMs, pairBytesMax, token } = this.#host
     const application = token === '' ? { user: undefined, password: undefined } : { user: 'app', password: token }
     const { servers, credentials, tls } = this.#access()
     const settings = clientSettings({ servers, cluster, timeoutMs: requestTimeoutMs, pairBytesMax, ...credentials })
-    return connectWith({ ...settings, tls }, { preferredHost: name, application, closed })
+    return connectWith({ ...settings, ...busLoginOf(this.#host), tls }, { preferredHost: name, application, closed })
   }
 }

@@ -1,10 +1,11 @@
 import { isToken } from '../../bus/bus.ts'
+import type { ApplicationConnection, NatsLogin } from '../../bus/nats-login.ts'
 import type { TlsMaterial } from '../../bus/nats-tls.ts'
 import { defaultCluster } from '../../bus/subject.ts'
 import { limits } from '../../model/limits.ts'
 import { serversIn, shownServer } from '../server-list.ts'
+import { clientLogin } from './client-login.ts'
 import { badRequest } from './errors.ts'
-import { loginOf } from '../../model/access/user-token.ts'
 import { bad, checkNames, flag, wholeNumber } from './operation-options.ts'
 
 /** How the client verifies servers, and identifies itself to them. All values are PEM texts. */
@@ -20,10 +21,16 @@ export interface TlsOptions {
 export interface ConnectOptions {
   /**
    * One or more addresses `nats://host:port`, as a list or separated by commas. `tls://` requires TLS. One reachable address is
-   * enough.
+   * enough. Required, unless there is a `connection`.
    */
-  readonly servers: string | readonly string[]
-  /** Token of the cluster or of a user, if the cluster requires one. */
+  readonly servers?: string | readonly string[]
+  /** The application's own NATS connection, instead of `servers` and credentials. Closing the store leaves it open. */
+  readonly connection?: ApplicationConnection | undefined
+  /** Logs in to your own NATS servers: `credsAuthenticator(…)` or `nkeyAuthenticator(…)` of the NATS library. */
+  readonly authenticator?: NatsLogin['authenticator']
+  /** First tokens of the subjects for replies, on your own NATS servers. Default: that of `connection`, or `_INBOX`. */
+  readonly inboxPrefix?: string | undefined
+  /** Token of the cluster, of a user, or of your own NATS servers. */
   readonly token?: string | undefined
   /** User name, instead of `token`. */
   readonly user?: string | undefined
@@ -68,10 +75,8 @@ export type Asked = 'owners' | 'coordinator'
 export const askedNames: readonly Asked[] = Object.freeze(['owners', 'coordinator'] as const)
 
 /** The same options, checked and with all defaults. */
-export interface ClientSettings {
+export interface ClientSettings extends NatsLogin {
   readonly servers: readonly string[]
-  readonly user: string | undefined
-  readonly password: string | undefined
   readonly tls: TlsMaterial | undefined
   readonly cluster: string
   readonly name: string | undefined
@@ -87,9 +92,6 @@ export interface ClientSettings {
   readonly traces: boolean
 }
 
-/** User name that is sent with the cluster's token as its password. The cluster's users log in under their own names. */
-export const tokenUser = 'app'
-
 export const clientDefaults = Object.freeze({
   cluster: defaultCluster,
   timeoutMs: limits.requestTimeoutMsDefault,
@@ -102,7 +104,7 @@ export const clientDefaults = Object.freeze({
   traces: false
 } as const)
 
-const names = ['servers', 'token', 'user', 'password', 'tls', 'name', 'signal', ...Object.keys(clientDefaults)]
+const names = ['servers', 'token', 'user', 'password', 'tls', 'name', 'signal', 'connection', 'authenticator', 'inboxPrefix', ...Object.keys(clientDefaults)]
 /** A port alone would be taken for an address such as 0.0.28.254. */
 const serverPattern = /^(?!\d{1,5}$)(?:(?:nats|tls):\/\/)?(?:\[[0-9A-Fa-f:]+\]|[A-Za-z0-9._-]+)(?::(\d{1,5}))?$/
 
@@ -111,19 +113,13 @@ export function clientSettings(options: ConnectOptions): ClientSettings {
   checkNames(options, names)
   const cluster = options.cluster ?? clientDefaults.cluster
   if (typeof cluster !== 'string' || !isToken(cluster)) throw bad('cluster', cluster, '1 to 64 of A-Z a-z 0-9 _ -')
-  const token = secret('token', options.token)
-  const user = secret('user', options.user)
-  const password = secret('password', options.password)
-  if (token !== undefined && (user !== undefined || password !== undefined))
-    throw badRequest('token and user or password exclude each other: give only one')
-  if ((user === undefined) !== (password === undefined)) throw badRequest('user and password go together: give both or neither')
+  const login = clientLogin(options, cluster)
   const { name } = options
   if (name !== undefined && !isClientName(name)) throw bad('name', name, '1 to 64 printable ASCII characters')
-  const servers = serversOf(options.servers)
+  const servers = login.connection === undefined ? serversOf(options.servers) : [login.connection.getServer()]
   return {
     servers,
-    user: token === undefined ? user : (loginOf(token) ?? tokenUser),
-    password: token ?? password,
+    ...login,
     tls: tlsOf(options.tls, servers),
     cluster,
     name,
@@ -182,7 +178,7 @@ function whole(
   return value === undefined ? clientDefaults[name] : wholeNumber(name, value, min, max)
 }
 
-function serversOf(servers: string | readonly string[]): readonly string[] {
+function serversOf(servers: ConnectOptions['servers']): readonly string[] {
   const given: unknown = typeof servers === 'string' ? serversIn(servers) : servers
   if (!Array.isArray(given) || given.length === 0)
     throw bad('servers', servers, 'nats://host:port or tls://host:port, one or more')
@@ -200,9 +196,3 @@ function serversOf(servers: string | readonly string[]): readonly string[] {
   })
 }
 
-function secret(name: string, value: unknown): string | undefined {
-  if (value === undefined) return undefined
-  // The value is not repeated, since it may still be a secret.
-  if (typeof value !== 'string' || value === '') throw badRequest(`${name} must be a non-empty string`)
-  return value
-}

@@ -1,16 +1,20 @@
 import { randomBytes } from 'node:crypto'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { wireCodecs } from '../../actors/wire.ts'
+import { onClosed } from '../../bus/borrowed-connection.ts'
+import type { ThreadAddress } from '../../bus/bus.ts'
 import { codecRegistry } from '../../bus/codec.ts'
 import type { DirectOptions } from '../../bus/direct-links.ts'
 import { NatsBus } from '../../bus/nats-bus.ts'
-import { clientThread, subjectScheme, userThread } from '../../bus/subject.ts'
+import { loginIn } from '../../bus/nats-login.ts'
+import { clientThread, prefixedThread, subjectScheme, userThread } from '../../bus/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { type Cancellable, pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import { abortable } from './abort.ts'
+import { importsText, missingAccess, missingRing } from './access-check.ts'
 import { timeoutAfter } from './blocked-time.ts'
 import { clientSettings, type ClientSettings, type ConnectOptions } from './client-options.ts'
 import { errorOf } from './errors.ts'
@@ -25,7 +29,8 @@ const retryPauseMs = 100
 
 /**
  * Connects to a cluster. Resolves once a server has answered and the ring is known; afterwards the client reconnects by itself.
- * @throws {StoreError} `bad_request` for an invalid option; `unauthorized`; `unavailable` or `timeout` if no cluster answers
+ * @throws {StoreError} `bad_request` for an invalid option; `unauthorized`; `forbidden` if NATS lacks permissions or
+ * imports; `unavailable` or `timeout` if no cluster answers
  */
 export async function connect(options: ConnectOptions): Promise<Store> {
   const settings = clientSettings(options)
@@ -42,7 +47,7 @@ export async function connect(options: ConnectOptions): Promise<Store> {
  * @throws {StoreError} no host accepts the certificate
  */
 export async function loggedIn(settings: ClientSettings): Promise<ClientSettings> {
-  if (settings.tls?.cert === undefined || settings.user !== undefined) return settings
+  if (settings.tls?.cert === undefined || (settings.user ?? settings.authenticator) !== undefined) return settings
   const { withCertificate } = await import('./certificate-login.ts')
   return withCertificate(settings)
 }
@@ -85,9 +90,10 @@ export async function connectWith(settings: ClientSettings, place: StorePlace = 
   }
 }
 
-function lateError({ servers, cluster, connectTimeoutMs }: ClientSettings, last: Error | undefined): Error {
+function lateError(settings: ClientSettings, last: Error | undefined): Error {
+  const { servers, cluster, connectTimeoutMs } = settings
   if (last !== undefined && isUnreached(last)) return last
-  const why = last === undefined ? '' : `: ${last.message}`
+  const why = last === undefined ? '' : `: ${last.message}; ${importsText(settings)}`
   const detail = `${servers.join(', ')} did not give the ring of a cluster named ${cluster} within ${connectTimeoutMs} ms${why}`
   return errorOf(fault('timeout', detail))
 }
@@ -131,24 +137,19 @@ async function reach<Connection>(opening: Opening, connect: () => Promise<Connec
 }
 
 async function open(settings: ClientSettings, opening: Opening, place: StorePlace): Promise<Store> {
-  const peerSettings = { ...settings, ...place.application }
   const { opened } = opening
   const spans = settings.traces ? await import('./client-spans.ts') : undefined
-  const { servers, user, password, tls, cluster, name } = settings
+  const { servers, tls, cluster, name } = settings
   let view: RingView | undefined
   let openCore: StoreCore | undefined = undefined
   // The credentials of a host's own store never end, but other servers refuse them while its own restarts.
   const refused = place.application === undefined ? (why: Fault | undefined) => openCore?.refuse(why) : undefined
   const others = (): readonly string[] => (view?.hosts ?? []).flatMap(({ name }) => nearServerOf(view, name, settings)?.url ?? [])
   const connection = await reach(opening, () =>
-    ClusterConnection.connect({ servers, cluster, name, user, password, tls, others, refused })
+    ClusterConnection.connect({ servers, cluster, name, tls, others, refused, ...loginIn(settings) })
   )
   opened.push(connection)
-  const links: DirectOptions = {
-    linksMax: limits.directLinksMax,
-    reach: address => reachable(address, peerSettings),
-    serverOf: host => nearServerOf(view, host, peerSettings)
-  }
+  const links = linksOf(settings, place, () => view)
   const bus = await reach(opening, () => openBus(settings, others, links, () => core.disconnected()))
   opened.push(bus)
   const refresh = (): void => void source.refresh().catch(() => {})
@@ -176,14 +177,16 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     latest => {
       view = latest
       core.setView(view)
-      void bus.moveHome(server => isLeaving(latest, server))
+      if (settings.connection === undefined) void bus.moveHome(server => isLeaving(latest, server))
     }
   )
   opened.push(source)
   await bus.ready()
   // If no host answers yet, the source repeats the request by itself.
-  await Promise.race([source.refresh().catch(() => {}), core.ready()])
+  await Promise.race([source.refresh().catch(() => checkRing(connection, settings, place)), core.ready()])
   await core.ready()
+  await checkAccess(connection, settings, view!, core)
+  const unfollow = settings.connection && onClosed(settings.connection, () => void store.close())
   const ports: StorePorts = {
     core,
     clock: systemClock,
@@ -193,36 +196,72 @@ async function open(settings: ClientSettings, opening: Opening, place: StorePlac
     admin: (name, request, timeoutMs) => connection.admin(name, request, timeoutMs),
     watch: (bucket, eventsMax, options) => connection.watch(bucket, eventsMax, options),
     async close() {
+      unfollow?.()
       place.closed?.()
       source.close()
       await core.close()
       await connection.close()
     }
   }
-  return new Store(ports, settings)
+  const store = new Store(ports, settings)
+  return store
+}
+
+/** Whether the client uses an option that is meant for the operator's NATS servers. */
+function isOnOwnNats({ connection, authenticator, inboxPrefix }: ClientSettings): boolean {
+  return (connection ?? authenticator ?? inboxPrefix) !== undefined
+}
+
+async function checkRing({ current }: ClusterConnection, settings: ClientSettings, place: StorePlace): Promise<void> {
+  // A host's own store has the host's permissions.
+  if (current === undefined || place.application !== undefined) return
+  const missing = await missingRing(current, settings, place.awaitsHost === true || !isOnOwnNats(settings))
+  if (missing !== undefined) throw errorOf(missing)
+}
+
+async function checkAccess({ current }: ClusterConnection, settings: ClientSettings, view: RingView, core: StoreCore): Promise<void> {
+  const missing = current && (await missingAccess(current, settings, view))
+  if (missing === undefined) return
+  // Programs that only watch or administer have always connected without the permission for data.
+  if (missing.isDenied && !isOnOwnNats(settings)) core.refuse(missing.fault)
+  else throw errorOf(missing.fault)
+}
+
+/** @returns undefined if all requests go through NATS, whose logins and inboxes the data threads do not know */
+function linksOf(settings: ClientSettings, { application }: StorePlace, view: () => RingView | undefined): DirectOptions | undefined {
+  if (application === undefined && isOnOwnNats(settings)) return undefined
+  const peerSettings = { ...settings, ...application }
+  return {
+    linksMax: limits.directLinksMax,
+    reach: address => reachable(address, peerSettings),
+    serverOf: host => nearServerOf(view(), host, peerSettings)
+  }
+}
+
+/** Random, because anyone who knows the address could read the replies. */
+function newAddress(user: string | undefined, inboxPrefix: string | undefined): ThreadAddress {
+  if (user !== undefined) return userThread(user, `${randomBytes(12).toString('hex')}_home`)
+  const random = randomBytes(16).toString('hex')
+  return inboxPrefix === undefined ? clientThread(`${random}_home`) : prefixedThread(inboxPrefix, random)
 }
 
 function openBus(
-  { servers, user, password, tls, cluster, name }: ClientSettings,
+  settings: ClientSettings,
   others: () => readonly string[],
-  links: DirectOptions,
+  links: DirectOptions | undefined,
   disconnected: () => void
 ): Promise<NatsBus> {
+  const { servers, user, password, tls, cluster, name, connection, inboxPrefix } = settings
   const namedUser = userOf(user, password)
   return NatsBus.connect({
     servers,
-    others,
+    others: connection === undefined ? others : undefined,
     direct: links,
-    ...(user === undefined ? {} : { user }),
-    ...(password === undefined ? {} : { password }),
+    ...loginIn(settings),
     tls,
     name,
     scheme: subjectScheme(cluster, 'c', namedUser),
-    // Random, because anyone who knows the address could read the replies.
-    thread:
-      namedUser === undefined
-        ? clientThread(`${randomBytes(16).toString('hex')}_home`)
-        : userThread(namedUser, `${randomBytes(12).toString('hex')}_home`),
+    thread: newAddress(namedUser, inboxPrefix),
     codec: codecRegistry(wireCodecs),
     onStatus: ({ type }) => type === 'disconnected' && disconnected()
   }).catch(error => {

@@ -1,6 +1,7 @@
 import { errors, type Msg } from 'nats'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { isRefusal } from '../../bus/nats-connect.ts'
+import { inboxPrefixOf } from '../../bus/nats-login.ts'
 import { performance } from '../../bus/real-time.ts'
 import { adminSubject, pairLimitHeader, ringSubject, timeHeader } from '../../bus/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
@@ -56,7 +57,7 @@ export class ClusterConnection {
           refused(why)
         })
     })
-    this.#watches = new Watches({ cluster, user: this.#user, place: () => this.#connection, errorOf: requestError })
+    this.#watches = new Watches({ cluster, inboxPrefix: inboxPrefixOf(credentials), place: () => this.#connection, errorOf: requestError })
     this.#watches.opened(first)
   }
 
@@ -73,6 +74,11 @@ export class ClusterConnection {
   /** The highest limit that a host has sent with the ring. Hosts differ while the limit is changed, and each enforces its own. */
   get pairBytesMax(): number | undefined {
     return this.#pairBytesMax
+  }
+
+  /** Undefined while there is no connection. */
+  get current(): ServerConnection | undefined {
+    return this.#connection.current
   }
 
   /** @param time learns the time of the host that answers @throws {StoreError} */
@@ -155,13 +161,25 @@ function serviceFault(status: string, description: string, data: Uint8Array): Fa
 
 type ErrorKind = typeof errors.TimeoutError | typeof errors.NoRespondersError | typeof errors.PermissionViolationError
 
+/** The error of a request wraps its cause. */
+function is(error: unknown, kind: ErrorKind): boolean {
+  return error instanceof kind || (error as Error).cause instanceof kind
+}
+
+/** Whether a request failed because nothing listens on its subject. */
+export function isUnheard(error: unknown): boolean {
+  return is(error, errors.NoRespondersError)
+}
+
+/** Whether the server forbids the subject of a request, or that of its reply. */
+export function isDenied(error: unknown): boolean {
+  return is(error, errors.PermissionViolationError)
+}
+
 function requestError(error: unknown, subject: string): StoreError {
   if (error instanceof StoreError) return error
-  // The error of a request wraps its cause.
-  const { cause } = error as Error
-  const is = (kind: ErrorKind) => error instanceof kind || cause instanceof kind
-  if (is(errors.TimeoutError)) return errorOf(fault('timeout', `there was no answer on ${subject} in time`))
-  if (is(errors.NoRespondersError)) {
+  if (is(error, errors.TimeoutError)) return errorOf(fault('timeout', `there was no answer on ${subject} in time`))
+  if (isUnheard(error)) {
     return errorOf(
       fault(
         'unavailable',
@@ -169,7 +187,7 @@ function requestError(error: unknown, subject: string): StoreError {
       )
     )
   }
-  if (is(errors.PermissionViolationError)) return errorOf(fault('forbidden', `these credentials may not use ${subject}`))
+  if (isDenied(error)) return errorOf(fault('forbidden', `these credentials may not use ${subject}`))
   return errorOf(fault('unavailable', `${subject}: ${(error as Error).message}`))
 }
 
@@ -177,7 +195,7 @@ export function connectError(error: unknown, servers: readonly string[]): StoreE
   if (error instanceof StoreError) return error
   const { message } = error as Error
   if (isRefusal(error)) {
-    const detail = `${servers.join(', ')} refused the credentials, which are missing, wrong, expired or revoked: give a valid token, or user and password`
+    const detail = `${servers.join(', ')} refused the credentials, which are missing, wrong, expired or revoked: give a valid token, or user and password, or the credentials of your own NATS servers`
     return errorOf(fault('unauthorized', detail))
   }
   const { code } = rootOf(error as Error) as NodeJS.ErrnoException

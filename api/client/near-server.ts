@@ -2,7 +2,8 @@ import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { LinkAddress } from '../../bus/direct-links.ts'
 import { hostnameOf } from '../../bus/nats-tls.ts'
 import { userOf } from '../../model/access/user-token.ts'
-import { type ClientSettings, tokenUser } from './client-options.ts'
+import { tokenUser } from './client-login.ts'
+import type { ClientSettings } from './client-options.ts'
 
 const loopback = new Set(['127.0.0.1', 'localhost', '::1'])
 

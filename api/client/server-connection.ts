@@ -1,19 +1,17 @@
 import { errors, type Msg, type MsgCallback, type NatsConnection, type Subscription } from 'nats'
+import { BorrowedConnection, type ClientConnection } from '../../bus/borrowed-connection.ts'
 import { unnamedClient } from '../../bus/connection-name.ts'
-import { connectToNats } from '../../bus/nats-connect.ts'
+import { connectToNats, loginOptions } from '../../bus/nats-connect.ts'
+import type { NatsLogin } from '../../bus/nats-login.ts'
 import { natsTls, type TlsMaterial } from '../../bus/nats-tls.ts'
 import { realWallMs } from '../../bus/real-time.ts'
 import { SilenceWatch } from '../../bus/silence-watch.ts'
-import { inboxPrefixOf } from '../../bus/user-subject.ts'
-import { userOf } from '../../model/access/user-token.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import { timeoutAfter } from './blocked-time.ts'
 
-export interface ServerCredentials {
+export interface ServerCredentials extends NatsLogin {
   /** Name of the connection, by which operators recognize it; default: none. */
   readonly name?: string | undefined
-  readonly user: string | undefined
-  readonly password: string | undefined
   readonly tls: TlsMaterial | undefined
 }
 
@@ -30,9 +28,9 @@ export type ConnectionEnd = 'connection-lost' | 'server-silent'
 
 /** One connection to one server. It never reconnects by itself. */
 export class ServerConnection {
-  readonly #nc: NatsConnection
+  readonly #nc: ClientConnection
   readonly #requests = new Set<Promise<Msg>>()
-  readonly #silence: SilenceWatch
+  readonly #silence: SilenceWatch | undefined
   #unanswered = 0
   #provenMs = realWallMs()
   #isSilent = false
@@ -41,11 +39,11 @@ export class ServerConnection {
   /** Resolves when the server announces that it is about to stop; never if it does not. */
   readonly leaving: Promise<void>
 
-  private constructor(nc: NatsConnection) {
+  private constructor(nc: NatsConnection | BorrowedConnection) {
     this.#nc = nc
-    this.#silence = new SilenceWatch(nc, () => this.#giveUp())
+    this.#silence = nc instanceof BorrowedConnection ? undefined : new SilenceWatch(nc, () => this.#giveUp())
     this.ended = nc.closed().then(() => {
-      this.#silence.stop()
+      this.#silence?.stop()
       return this.#isSilent ? 'server-silent' : 'connection-lost'
     })
     this.leaving = new Promise(resolve => void this.#watchForShutdown(resolve))
@@ -54,14 +52,13 @@ export class ServerConnection {
   /** @throws {Error} no server answers in time, or it refuses the credentials */
   static async open(
     servers: readonly string[],
-    { name = unnamedClient, user, password, tls }: ServerCredentials,
+    { name = unnamedClient, tls, ...login }: ServerCredentials,
     timeoutMs: number
   ): Promise<ServerConnection> {
+    if (login.connection !== undefined) return new ServerConnection(new BorrowedConnection(login.connection, false))
     const nc = await connectToNats({
       servers: [...servers],
-      ...(user === undefined ? {} : { user }),
-      ...(password === undefined ? {} : { pass: password }),
-      ...inboxPrefixOf(userOf(user, password)),
+      ...loginOptions(login),
       ...(tls === undefined ? {} : natsTls(tls, servers)),
       name,
       timeout: timeoutMs,
@@ -82,6 +79,11 @@ export class ServerConnection {
   /** Identifies the current run of the server. */
   get serverId(): string {
     return this.#nc.info?.server_id ?? ''
+  }
+
+  /** A host's own server is named after the host. */
+  get serverName(): string {
+    return this.#nc.info?.server_name ?? ''
   }
 
   /** Whether the connection accepts subscriptions; a retiring one does not. */
@@ -109,7 +111,7 @@ export class ServerConnection {
   }
 
   async request(subject: string, payload: Uint8Array, timeoutMs: number): Promise<Msg> {
-    this.#silence.sent()
+    this.#silence?.sent()
     const reply = new Promise<Msg>((resolve, reject) => {
       const timer = timeoutAfter(systemClock, timeoutMs, () => reject(new errors.TimeoutError()))
       this.#nc

@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto'
 import type { Msg, Subscription } from 'nats'
 import { clearInterval, realWallMs, setInterval } from '../../bus/real-time.ts'
 import { eventCountsSubject, eventSubscriptions } from '../../bus/subject.ts'
-import { userInboxes } from '../../bus/user-subject.ts'
 import { textOfBytes } from '../json-value.ts'
 import { type Counted, EventLedger } from './event-ledger.ts'
 import { EventQueue } from './event-queue.ts'
@@ -31,8 +30,7 @@ interface Watch {
 
 export interface WatchesOptions {
   readonly cluster: string
-  /** The user as whom the client connects; undefined if it does not connect as a user. */
-  readonly user?: string | undefined
+  readonly inboxPrefix: string
   /** The current connection, and whether messages may be missing on it. */
   readonly place: () => { readonly current: ServerConnection | undefined; readonly isInterrupted: boolean }
   /** Error that ends a loop whose subscription failed. */
@@ -57,8 +55,7 @@ export class Watches {
 
   constructor(options: WatchesOptions) {
     this.#options = options
-    const { user } = options
-    this.#inbox = `${user === undefined ? '_INBOX' : userInboxes(user)}.${randomBytes(16).toString('hex')}`
+    this.#inbox = `${options.inboxPrefix}.${randomBytes(16).toString('hex')}`
   }
 
   /** Events of a bucket, until the queue ends. */

@@ -17,7 +17,7 @@ import { jsonType } from '../json-value.ts'
 import type { Incoming } from './connection.ts'
 import { begin, clientOf, refuse, succeed, userBehind, waitedTooLong } from './door-requests.ts'
 import { header, textReply } from './kv-reply.ts'
-import { givenBy, type KvAction, type KvRequest, nothingGiven } from './kv-request.ts'
+import { givenBy, type KvAction, type KvRequest, nothingGiven, withMessageId } from './kv-request.ts'
 import type { DoorContext, State } from './nats-door-state.ts'
 import { sessionHeader } from './session-requests.ts'
 
@@ -27,6 +27,7 @@ const headerBytesMax = 1_024
 /** The operations of a batch, as JSON, and what applies to all of them. */
 interface Batch {
   readonly texts: readonly string[]
+  readonly messageId: string
   readonly terms: BatchTerms
   readonly options: Readonly<Record<KvAction['kind'], QuorumOptions>>
   readonly about: Omit<KvRequest, 'action' | 'options'>
@@ -52,14 +53,14 @@ export function serveBatch(state: State, incoming: Incoming, context: DoorContex
       addOutcome(results, index, operation as BatchOperation, outcome, now)
       if (results.isComplete) answer(state, incoming, results, batch, now)
     }
-    const refusal = isFault(operation) ? operation : begin(state, requestOf(batch, operation), incoming, context, take)
+    const refusal = isFault(operation) ? operation : begin(state, requestOf(batch, operation, index), incoming, context, take)
     if (refusal !== undefined) addFault(results, index, refusal)
   }
   if (results.isComplete) answer(state, incoming, results, batch, context)
 }
 
-function requestOf({ options, about }: Batch, { action }: BatchOperation): KvRequest {
-  return { action, options: options[action.kind], ...about }
+function requestOf({ options, about, messageId }: Batch, { action }: BatchOperation, index: number): KvRequest {
+  return { action: withMessageId(action, messageId, index), options: options[action.kind], ...about }
 }
 
 function addOutcome(
@@ -105,6 +106,7 @@ function batchOf({ args }: State, { about, headers: sent, data }: Incoming): Bat
   if (isFault(texts)) return texts
   return {
     texts,
+    messageId: given.messageId,
     terms: { bucket, encoding, pairBytesMax: args.pairBytesMax, ttlSeconds: options.ttlSeconds },
     options: { get: options.optionsOf('get'), put: options.optionsOf('put'), delete: options.optionsOf('delete') },
     about: { user, timeoutMs: options.timeoutMs, shows: 0, session, traceparent, tracestate }

@@ -21,7 +21,8 @@ import type { DoorContext, State } from './nats-door-state.ts'
  * reply is `{"changes":[…],"position":"…"}`.
  */
 
-const waitMsDefault = 1_000
+/** Well below the default timeout of a request in nats.js, which is one second. */
+const waitMsDefault = 400
 /** How long a request is kept after its wait time has passed, in case its feed server has crashed. */
 const graceMs = 10_000
 const valueCharactersMax = limits.busMessageBytesMax - 64 * 1024

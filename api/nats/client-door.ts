@@ -20,7 +20,7 @@ import {
   type ThreadAddress,
   threadOf
 } from '../../bus/bus.ts'
-import { clientInbox } from '../../bus/subject.ts'
+import { clientInbox, isPrefixedThread } from '../../bus/subject.ts'
 import { type Access, fullAccess } from '../../model/access/access.ts'
 import { LoadCounts, type LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
@@ -232,7 +232,7 @@ let lastGood = '' as Address
 
 function isReplyAddress(address: Address): boolean {
   if (address === lastGood) return true
-  if (!replyAddress.test(address)) return false
+  if (!replyAddress.test(address) && !isPrefixedThread(threadOf(address))) return false
   lastGood = address
   return true
 }

@@ -37,8 +37,18 @@ export function headersOf(message: { readonly headers?: MsgHdrs | undefined }): 
   }
 }
 
-/** Replaces control characters, which a header value must not contain, and leaves the text readable. */
+const plainMarks: Readonly<Record<string, string>> = Object.freeze({ '…': '...', '’': "'" })
+
+/** Readable text for a header's value, which must be printable ASCII (NATS ADR-4). The Java client stops reading otherwise. */
 export function headerText(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what must not get into a header
-  return text.replace(/[\x00-\x1f\x7f]+/g, ' ')
+  return text.replace(/[^ -\uffff]+|[^ -~]/g, found => (found < '\x80' ? ' ' : (plainMarks[found] ?? escaped(found))))
+}
+
+/** JSON for a header's value. */
+export function headerJson(value: object): string {
+  return JSON.stringify(value).replace(/[^ -~]/g, escaped)
+}
+
+function escaped(character: string): string {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
 }

@@ -9,7 +9,7 @@ import { bytesType, jsonType, valueMembers } from '../json-value.ts'
 import { CorruptRecord } from '../client/errors.ts'
 import { type Reading, readingOf, writtenEtag, writtenFence } from '../reading.ts'
 import type { Shown } from './kv-request.ts'
-import { type DoorConnection, headerText } from './connection.ts'
+import { type DoorConnection, headerJson, headerText } from './connection.ts'
 
 /** Reply to the requester. */
 export interface KvReply {
@@ -42,7 +42,7 @@ export function textReply(text: string, headers = ''): KvReply {
   return { payload: Buffer.from(text), headers }
 }
 
-/** @param value without control characters @returns '' if there is no value */
+/** @param value printable ASCII @returns '' if there is no value */
 export function header(name: string, value: string | number | undefined): string {
   return value === undefined ? '' : `${name}: ${value}\r\n`
 }
@@ -97,7 +97,7 @@ export function touchedReply(written: Written): KvReply {
 }
 
 function receiptHeader({ receipt }: Got | Written): string {
-  return receipt === undefined ? '' : header('Carillon-Receipt', JSON.stringify(receipt))
+  return receipt === undefined ? '' : header('Carillon-Receipt', headerJson(receipt))
 }
 
 /** Follows the convention of NATS services. The payload repeats the fault as JSON, for programs. */

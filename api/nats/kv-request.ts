@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { type DeleteOf, type PutOf, touchOf } from '../client/store-core.ts'
 import type { QuorumOptions } from '../../actors/coordinator/coordinator-protocol.ts'
 import { keyHeader, type KvOperation, type KvRequestSubject } from '../../bus/subject.ts'
@@ -5,7 +6,7 @@ import { type CausalContext, decodeContext } from '../../model/causal-context.ts
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, type Key, keyFault, keyLengthOf, keyOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { mutationType } from '../../model/mergeable/mutation.ts'
+import { idCharactersMax, mutationType, withDefaultId } from '../../model/mergeable/mutation.ts'
 import type { Session } from '../../model/session/session.ts'
 import { sessionCharactersMax, sessionOf } from '../../model/session/session-token.ts'
 import { isEmptyPayload } from '../json-text.ts'
@@ -88,7 +89,7 @@ export function kvRequestOf(
   if (isFault(action)) return action
   return {
     user: asked.user,
-    action,
+    action: withMessageId(action, given.messageId),
     options: given.options.optionsOf(kind),
     timeoutMs: given.options.timeoutMs,
     shows: given.shows,
@@ -96,6 +97,17 @@ export function kvRequestOf(
     traceparent: given.traceparent,
     tracestate: given.tracestate
   }
+}
+
+/**
+ * Makes `Nats-Msg-Id` the id of an operation on a counter, set or map, unless the operation has one.
+ * @param index of the operation in its batch
+ */
+export function withMessageId(action: KvAction, messageId: string, index?: number): KvAction {
+  if (messageId === '' || action.kind !== 'put' || action.contentType !== mutationType) return action
+  const id = index === undefined ? messageId : `${messageId}\n${index}`
+  const short = id.length <= idCharactersMax ? id : createHash('sha256').update(id).digest('base64url')
+  return { ...action, value: withDefaultId(action.value, short) }
 }
 
 /** What the headers of a request say. */
@@ -108,6 +120,8 @@ export interface Given {
   readonly isCreate: boolean
   readonly contentType: string
   readonly shows: Shown
+  /** `Nats-Msg-Id`; '' if there is none. */
+  readonly messageId: string
   /** How the keys of a batch are written. */
   readonly encoding: KeyEncoding
   readonly session: Session | undefined
@@ -123,6 +137,7 @@ export const nothingGiven: Given = Object.freeze({
   isCreate: false,
   contentType: bytesType,
   shows: 0,
+  messageId: '',
   encoding: 'utf8',
   session: undefined,
   traceparent: undefined,
@@ -135,6 +150,7 @@ export function givenBy(headers: HeaderEntries, operation: KvOperation): Given |
   let context: CausalContext | undefined
   let ifMatch = ''
   let isCreate = false
+  let messageId = ''
   let contentType = bytesType
   let shows: Shown = 0
   let encoding: KeyEncoding = 'utf8'
@@ -146,6 +162,7 @@ export function givenBy(headers: HeaderEntries, operation: KvOperation): Given |
     if (lower === 'content-type') contentType = values[0] ?? bytesType
     else if (lower === 'traceparent') traceparent = values[0]
     else if (lower === 'tracestate') tracestate = values.join(',')
+    else if (lower === 'nats-msg-id') messageId = values[0] ?? ''
     if (!isForDoor(lower)) continue
     const value = values[0] ?? ''
     if (values.length > 1)
@@ -187,7 +204,7 @@ export function givenBy(headers: HeaderEntries, operation: KvOperation): Given |
   const max = limits.contentTypeCharactersMax
   if (contentType.length > max || !ascii.test(contentType))
     return badParameter('Content-Type', contentType, `1 to ${max} printable ASCII characters`)
-  return { options, key, context, ifMatch, isCreate, contentType, shows, encoding, session, traceparent, tracestate }
+  return { options, key, context, ifMatch, isCreate, contentType, shows, messageId, encoding, session, traceparent, tracestate }
 }
 
 /** Whether a header is meant for the store. All others belong to the application or its libraries. */

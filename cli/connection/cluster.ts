@@ -5,6 +5,7 @@ import type { MergeTrial } from '../../api/client/merge-trial.ts'
 import type { Ttl } from '../../api/client/operation-options.ts'
 import type { ChangesOptions, StoreChange } from '../../api/client/change-feed.ts'
 import type { WatchGap } from '../../api/client/watch.ts'
+import type { KeyFileKind } from '../../bus/nats-keys.ts'
 import type { SilentHost } from '../text/silent-host.ts'
 
 /** How to reach a cluster. */
@@ -13,6 +14,9 @@ export interface ClusterOptions {
   readonly servers: readonly string[]
   /** '' for no token. */
   readonly token: string
+  /** Login for the operator's own NATS servers. `source` names the flag and the file, for errors. */
+  readonly keyFile?: { readonly kind: KeyFileKind; readonly source: string; readonly text: string }
+  readonly inboxPrefix?: string
   /** Undefined: unencrypted, unless an address begins with `tls://`. */
   readonly tls?: TlsOptions | undefined
   readonly cluster: string

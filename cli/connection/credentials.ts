@@ -2,6 +2,7 @@ import { readFileSync, statSync } from 'node:fs'
 import type { TlsOptions } from '../../api/client/client-options.ts'
 import { pemOfText, textOfFileBytes } from '../../api/file-text.ts'
 import { type ClientEnvironment, UsageError } from '../terminal.ts'
+import type { ClusterOptions } from './cluster.ts'
 
 /** Flags that specify credentials. */
 export interface CredentialFlags {
@@ -10,6 +11,9 @@ export interface CredentialFlags {
   readonly tlsCa?: string
   readonly tlsCert?: string
   readonly tlsKey?: string
+  readonly creds?: string
+  readonly nkey?: string
+  readonly inboxPrefix?: string
 }
 
 const fileBytesMax = 64 * 1024
@@ -37,6 +41,17 @@ export function tlsOf(flags: CredentialFlags, environment: ClientEnvironment): T
   if ((cert === undefined) !== (key === undefined))
     throw new UsageError('--tls-cert and --tls-key go together: give both or neither.')
   return ca === undefined && cert === undefined ? undefined : { ca, cert, key }
+}
+
+/** The options for the operator's own NATS servers. Flags override variables. @throws {UsageError} a file cannot be read */
+export function natsAccessOf(flags: CredentialFlags, environment: ClientEnvironment): Pick<ClusterOptions, 'keyFile' | 'inboxPrefix'> {
+  const given = (flags.creds ?? flags.nkey) === undefined ? environment : flags
+  const nameOf = (kind: string): string => (given === flags ? `--${kind}` : `CARILLON_${kind.toUpperCase()}`)
+  const [kind, other] = (['creds', 'nkey'] as const).filter(each => (given[each] ?? '') !== '')
+  if (other !== undefined) throw new UsageError(`${nameOf('creds')} and ${nameOf('nkey')} exclude each other: give only one.`)
+  const inboxPrefix = flags.inboxPrefix ?? environment.inboxPrefix ?? ''
+  const keyFile = kind && { kind, source: `${nameOf(kind)} names ${given[kind]}`, text: textIn(nameOf(kind), given[kind]!) }
+  return { ...(keyFile && { keyFile }), ...(inboxPrefix === '' ? {} : { inboxPrefix }) }
 }
 
 function tokenIn(name: string, path: string): string {

@@ -3,6 +3,7 @@ import type { ClientSettings } from '../../api/client/client-options.ts'
 import { ClusterConnection } from '../../api/client/cluster-connection.ts'
 import { errorOf, StoreError } from '../../api/client/errors.ts'
 import { nearServerOf } from '../../api/client/near-server.ts'
+import { loginIn } from '../../bus/nats-login.ts'
 import { type Greeting, greetingOf, tlsFor } from '../../bus/server-search.ts'
 import { fault } from '../../model/fault.ts'
 import { pause } from '../../runtime/clock.ts'
@@ -36,12 +37,11 @@ async function contactOf(
 ): Promise<HostContact> {
   const greeting = await greetingOf(server, signal)
   greeted(greeting)
-  const { cluster, user, password, tls, servers } = settings
+  const { cluster, tls, servers } = settings
   const connection = await ClusterConnection.connect({
     servers: [server],
     cluster,
-    user,
-    password,
+    ...loginIn(settings),
     tls: tlsFor(server, servers, tls)
   })
   const close = (): void => void connection.close()

@@ -1,8 +1,10 @@
 import { connect as connectTcp } from 'node:net'
 import { connectWith, loggedIn } from '../../api/client/client.ts'
 import { clientSettings } from '../../api/client/client-options.ts'
+import { authenticatorIn } from '../../bus/nats-keys.ts'
 import { limits } from '../../model/limits.ts'
 import { defaultServers } from '../options.ts'
+import { UsageError } from '../terminal.ts'
 import type { Cluster, ClusterOptions } from './cluster.ts'
 import { HostRequests } from './host-requests.ts'
 import { HostSearch } from './host-search.ts'
@@ -10,13 +12,17 @@ import { StoreCluster } from './store-cluster.ts'
 
 /** A cluster reached over NATS, with the same client that programs use. @throws {StoreError} none of its hosts answers */
 export async function connectCluster({ onSilent = () => {}, ...options }: ClusterOptions): Promise<Cluster> {
-  const { servers, token, tls, cluster, connectTimeoutMs } = options
+  const { servers, token, tls, cluster, connectTimeoutMs, keyFile, inboxPrefix } = options
+  const authenticator = keyFile && authenticatorIn(keyFile.kind, keyFile.text)
+  if (typeof authenticator === 'string') throw new UsageError(`${keyFile?.source}, ${authenticator}.`)
   const isGuess = servers === defaultServers
   const connection = {
     servers: isGuess ? await listening(servers) : servers,
     cluster,
     name: 'carillon command line',
     tls,
+    authenticator,
+    inboxPrefix,
     connectTimeoutMs,
     // The cluster's own limit applies.
     pairBytesMax: limits.pairBytesCeiling,

@@ -122,7 +122,7 @@ export const hostSettingsSchema = Type.Object(
       default: '',
       pattern: '^([\\x21-\\x7e]{1,512})?$',
       allowed: '1 to 512 printable ASCII characters without spaces',
-      description: 'User name for `bus.servers`. Empty: connect without credentials.'
+      description: 'User name for `bus.servers`.'
     }),
     busPassword: Type.String({
       key: 'bus.password',
@@ -132,6 +132,16 @@ export const hostSettingsSchema = Type.Object(
       secret: true,
       description: 'Password of `bus.user`.'
     }),
+    busToken: Type.String({
+      key: 'bus.token',
+      default: '',
+      pattern: '^([\\x21-\\x7e]{1,512})?$',
+      allowed: '1 to 512 printable ASCII characters without spaces',
+      secret: true,
+      description: 'Token for `bus.servers`, instead of a user.'
+    }),
+    busCredsFile: filePath('`.creds` file for `bus.servers`, with a JWT and a seed. It is read again at each login.', 'bus.credsFile'),
+    busNkeyFile: filePath('File with the seed of an nkey for `bus.servers`. It is read again at each login.', 'bus.nkeyFile'),
     join: Type.Array(Type.String({ pattern: '^(\\[[0-9A-Fa-f:.]+\\]|[0-9A-Za-z._-]+):[0-9]{1,5}$', allowed: 'HOST:ROUTEPORT' }), {
       default: [],
       maxItems: 64,

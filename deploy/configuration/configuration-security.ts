@@ -3,7 +3,7 @@ import type { ConfigurationProblem } from './configuration-error.ts'
 import { settings, type HostSettings, type SettingName } from './configuration-schema.ts'
 
 /** Settings that hold a file path; '' if unset. */
-export const pathSettings = Object.freeze(['tokenFile', 'clusterSecretFile', 'tlsCa', 'tlsCert', 'tlsKey'] as const)
+export const pathSettings = Object.freeze(['tokenFile', 'clusterSecretFile', 'tlsCa', 'tlsCert', 'tlsKey', 'busCredsFile', 'busNkeyFile'] as const)
 
 /** Whether the address can only be reached from this machine. */
 export function isLoopback(address: string): boolean {
@@ -44,6 +44,11 @@ export function securityProblems(
   }
   if ((checked.busUser === '') !== (checked.busPassword === ''))
     refuse(checked.busUser === '' ? 'busUser' : 'busPassword', 'bus.user and bus.password go together: set both or neither.')
+  const logins = (['busUser', 'busToken', 'busCredsFile', 'busNkeyFile'] as const).filter(name => checked[name] !== '')
+  const login = logins.at(-1) ?? 'busUser'
+  if (logins.length > 1) refuse(login, `${logins.map(keyOf).join(' and ')} exclude each other: set only one.`)
+  else if (login !== 'busUser' && checked.busServers.length === 0)
+    refuse(login, `${keyOf(login)} has no effect without bus.servers: set that as well.`)
   const parts = (['tlsCa', 'tlsCert', 'tlsKey'] as const).filter(name => checked[name] === '')
   if (parts.length > 0 && parts.length < 3)
     refuse(parts[0]!, `tls.ca, tls.cert and tls.key go together: set ${parts.map(keyOf).join(' and ')} as well, or none of them.`)

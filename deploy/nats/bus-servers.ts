@@ -1,10 +1,12 @@
 import { errors, type NatsConnection } from 'nats'
 import type { Credentials } from '../../bus/nats-config.ts'
-import { connectToNats, isRefusal } from '../../bus/nats-connect.ts'
+import { connectToNats, isRefusal, loginOptions } from '../../bus/nats-connect.ts'
+import type { NatsLogin } from '../../bus/nats-login.ts'
 import { natsTls, type TlsMaterial } from '../../bus/nats-tls.ts'
 import { limits } from '../../model/limits.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import { HostStartError } from '../host-start-error.ts'
+import { busLoginOf } from './bus-login.ts'
 
 const connectMsMax = 5_000
 
@@ -30,12 +32,12 @@ export async function checkBusServers(host: HostSettings, tls: TlsMaterial | und
   const where = `the NATS servers of busServers (${busServers.join(', ')})`
   const refuse = (why: string, cause?: unknown): HostStartError =>
     new HostStartError('nats_unusable', `${where} ${why}`, { cause })
-  const credentials = busCredentialsOf(host)
+  const login = checkedLogin(host)
   let connection: NatsConnection
   try {
     connection = await connectToNats({
       servers: [...busServers],
-      ...(credentials === undefined ? {} : { user: credentials.user, pass: credentials.password }),
+      ...loginOptions(login),
       ...(tls === undefined ? {} : natsTls(tls, busServers)),
       name: `carillon check ${name}`,
       timeout: connectMsMax,
@@ -45,7 +47,7 @@ export async function checkBusServers(host: HostSettings, tls: TlsMaterial | und
     })
   } catch (error) {
     throw isRefusal(error)
-      ? refuse('refuse the credentials: set busUser and busPassword', error)
+      ? refuse('refuse the credentials: set busUser and busPassword, busCredsFile, busNkeyFile or busToken', error)
       : refuse(`do not answer: ${(error as Error).message}`, error)
   }
   try {
@@ -59,6 +61,14 @@ export async function checkBusServers(host: HostSettings, tls: TlsMaterial | und
       )
   } finally {
     await connection.close()
+  }
+}
+
+function checkedLogin(host: HostSettings): NatsLogin {
+  try {
+    return { ...busCredentialsOf(host), ...busLoginOf(host) }
+  } catch (cause) {
+    throw new HostStartError('credentials', (cause as Error).message, { cause })
   }
 }
 

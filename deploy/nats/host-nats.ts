@@ -1,4 +1,4 @@
-import { tokenUser } from '../../api/client/client-options.ts'
+import { tokenUser } from '../../api/client/client-login.ts'
 import { findNatsServer, isStoppable } from '../../bus/nats-binary.ts'
 import { type NatsExit, NatsServer } from '../../bus/nats-server.ts'
 import type { User } from '../../model/access/user-table.ts'

@@ -1,6 +1,8 @@
-import type { NatsConnection } from 'nats'
-import { connectToNats } from '../../bus/nats-connect.ts'
+import { errors, type NatsConnection } from 'nats'
+import { connectToNats, loginOptions } from '../../bus/nats-connect.ts'
 import { natsTls } from '../../bus/nats-tls.ts'
+import type { Log } from '../../runtime/log.ts'
+import { busLoginOf } from '../nats/bus-login.ts'
 import type { CommonSettings } from './thread-settings.ts'
 
 const reconnectMs = 100
@@ -11,7 +13,7 @@ export function doorConnection(settings: CommonSettings, name: string): Promise<
   const { door, natsServers, tls } = settings
   return connectToNats({
     servers: [...natsServers],
-    ...(door === undefined ? {} : { user: door.user, pass: door.password }),
+    ...loginOptions({ ...door, ...busLoginOf(settings.host) }),
     ...(tls === undefined ? {} : natsTls(tls, natsServers)),
     name,
     waitOnFirstConnect: true,
@@ -21,6 +23,15 @@ export function doorConnection(settings: CommonSettings, name: string): Promise<
     noAsyncTraces: true,
     ignoreClusterUpdates: true
   })
+}
+
+/** Logs replies that the operator's servers forbid. Their clients only see a timeout. */
+export async function logDeniedReplies(connection: NatsConnection, log: Log): Promise<void> {
+  for await (const status of connection.status()) {
+    if (status.type !== 'error' || !(status.error instanceof errors.PermissionViolationError)) continue
+    const [prefix] = status.error.subject.split('.', 1)
+    log.warn({ prefix }, 'NATS forbids a reply to a request that was carried out: allow the hosts to publish below this prefix')
+  }
 }
 
 /** Closes a connection once its server has read everything, or after `flushMsMax` without an answer. */

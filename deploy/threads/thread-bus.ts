@@ -8,6 +8,7 @@ import { subjectScheme } from '../../bus/subject.ts'
 import { limits } from '../../model/limits.ts'
 import type { Log } from '../../runtime/log.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
+import { busLoginOf } from '../nats/bus-login.ts'
 import { EmbeddedBus } from './embedded-bus.ts'
 import type { ThreadEndpoint } from './thread-endpoint.ts'
 import type { CommonSettings } from './thread-settings.ts'
@@ -34,6 +35,7 @@ export async function threadBus(
   const bus = await NatsBus.connect({
     servers: settings.natsServers,
     ...credentials,
+    ...busLoginOf(settings.host),
     tls: settings.tls,
     scheme: subjectScheme(settings.host.cluster, door),
     thread: address,

@@ -31,7 +31,7 @@ export type Step =
  */
 export const mutationType = '\x01mutation'
 
-const idCharactersMax = 128
+export const idCharactersMax = 128
 const depthMax = 64
 const tooDeep = fault('bad_request', `the value is nested more than ${depthMax} levels deep: flatten it`)
 const names = ['increment', 'add', 'remove', 'set'] as const
@@ -74,6 +74,13 @@ export function mutationOf(body: Uint8Array, type: MergeableType): Mutation | Fa
     steps.push(...(Array.isArray(parsed) ? (parsed as readonly Step[]) : [parsed as Step]))
   }
   return steps.length === 0 ? badMutation(type, 'the body has no operation') : { type, id, steps }
+}
+
+/** Adds an id to the JSON of a mutation that has none. The rest stays as it was sent, so `mutationOf` finds the same faults. */
+export function withDefaultId(body: Uint8Array, id: string): Uint8Array {
+  const given = jsonOf(body)
+  if (!isObject(given) || 'id' in given || Object.keys(given).length === 0) return body
+  return Buffer.from(`{"id":${JSON.stringify(id)},${textOf(body).trimStart().slice(1)}`)
 }
 
 /** Whether a mutation only takes things away, so that it has nothing to do if the key has no value. */

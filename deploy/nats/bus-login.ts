@@ -1,0 +1,34 @@
+import { authenticatorIn, type KeyFileKind } from '../../bus/nats-keys.ts'
+import type { Authenticator, NatsLogin } from '../../bus/nats-login.ts'
+import type { HostSettings } from '../configuration/configuration-schema.ts'
+import { textOfFile } from '../security/host-secrets.ts'
+
+/**
+ * A host's login at `bus.servers`, unless it is a user and a password. Each thread reads the files itself, so no seed is among the
+ * settings.
+ * @throws {Error} a sentence that names the file, but never its content
+ */
+export function busLoginOf({ busToken, busCredsFile, busNkeyFile }: HostSettings): NatsLogin {
+  if (busCredsFile !== '') return { authenticator: fileAuthenticator('creds', busCredsFile) }
+  if (busNkeyFile !== '') return { authenticator: fileAuthenticator('nkey', busNkeyFile) }
+  return busToken === '' ? {} : { token: busToken }
+}
+
+/** Reads the file at each login, so that a JWT can be renewed without a restart. */
+function fileAuthenticator(kind: KeyFileKind, path: string): Authenticator {
+  const key = `bus.${kind}File`
+  const read = (): Authenticator => {
+    const found = authenticatorIn(kind, textOfFile(path, key))
+    if (typeof found === 'string') throw new Error(`${key} names ${path}, ${found}`)
+    return found
+  }
+  let latest = read()
+  return nonce => {
+    try {
+      latest = read()
+    } catch {
+      // The file is being replaced. An error would close the connection for good, while a refused login is logged and retried.
+    }
+    return latest(nonce)
+  }
+}
