@@ -101,7 +101,19 @@ export function addConnectionOptions(command: Command): Command {
 
 /** Adds `--data` and its options. They exclude the options that name a cluster or log in to one. */
 export function addDirectoryOptions(command: Command): Command {
-  const forCluster = ['servers', 'token', 'tokenFile', 'creds', 'nkey', 'inboxPrefix', 'tlsCa', 'tlsCert', 'tlsKey', 'cluster', 'connectTimeout']
+  const forCluster = [
+    'servers',
+    'token',
+    'tokenFile',
+    'creds',
+    'nkey',
+    'inboxPrefix',
+    'tlsCa',
+    'tlsCert',
+    'tlsKey',
+    'cluster',
+    'connectTimeout'
+  ]
   const limit = 'with --data: size limit of a pair, if the store is closed (default: the one that it last had)'
   return command
     .addOption(new Option('--data <DIR>', 'directory of an embedded store that is closed or shared').conflicts(forCluster))
@@ -111,7 +123,8 @@ export function addDirectoryOptions(command: Command): Command {
       const { data, timeout: timeoutMs } = command.opts<AdminFlags>()
       if (data === '') throw new UsageError('--data is empty: name the directory of a store')
       if (data === undefined) refuseUnused(command, ['--storage-keys-file', '--pair-bytes-max'], 'without --data')
- else if (command.getOptionValueSource('timeout') === 'default') command.setOptionValueWithSource('timeout', Math.max(timeoutMs, limits.sharedTimeoutMsDefault), 'default')
+      else if (command.getOptionValueSource('timeout') === 'default')
+        command.setOptionValueWithSource('timeout', Math.max(timeoutMs, limits.sharedTimeoutMsDefault), 'default')
     })
 }
 
@@ -244,7 +257,8 @@ export async function withCluster<T>(
     if (namesSilent) lines.push(terminal.errors.write(`${printable(silenceText(host))}\n`))
   }
   try {
-    const cluster = flags.data === undefined
+    const cluster =
+      flags.data === undefined
         ? await terminal.connect({ ...clusterOptionsOf(terminal, flags), onSilent })
         : await (await import('./connection/directory-store.ts')).clusterIn(flags.data, terminal, flags)
     try {

@@ -52,7 +52,11 @@ function streamText({ inboxPrefix }: ClientSettings): string {
  * @param awaitsHost whether to keep waiting if nothing of the cluster answers
  * @returns undefined if the ring may still come
  */
-export async function missingRing(connection: ServerConnection, settings: ClientSettings, awaitsHost: boolean): Promise<Fault | undefined> {
+export async function missingRing(
+  connection: ServerConnection,
+  settings: ClientSettings,
+  awaitsHost: boolean
+): Promise<Fault | undefined> {
   const { cluster } = settings
   const ring = ringSubject(cluster)
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
@@ -69,13 +73,21 @@ export async function missingRing(connection: ServerConnection, settings: Client
 }
 
 /** Tries the way of data requests and of their replies: a host is asked to publish to an inbox. @returns undefined if it works */
-export async function missingAccess(connection: ServerConnection, settings: ClientSettings, { hosts }: RingView): Promise<MissingAccess | undefined> {
+export async function missingAccess(
+  connection: ServerConnection,
+  settings: ClientSettings,
+  { hosts }: RingView
+): Promise<MissingAccess | undefined> {
   const { cluster, inboxPrefix, user, password } = settings
   const refusal = (detail: string): MissingAccess => ({ fault: fault('forbidden', detail), isDenied: false })
   if (wireOfAll(hosts) < wireOfGroupsAndRanges)
-    return inboxPrefix === undefined ? undefined : refusal(`a host is too old to reply to ${inboxPrefix}.>: upgrade all hosts, or set inboxPrefix to _INBOX`)
-  // The hosts' own servers allow the usual subjects.
-  const isUsual = userOf(user, password) !== undefined || hosts.some(({ name }) => name === connection.serverName)
+    return inboxPrefix === undefined
+      ? undefined
+      : refusal(`a host is too old to reply to ${inboxPrefix}.>: upgrade all hosts, or set inboxPrefix to _INBOX`)
+  // The hosts' own servers and threads allow the usual subjects.
+  const isUsual =
+    userOf(user, password) !== undefined ||
+    hosts.some(({ name }) => name === connection.serverName || connection.serverName.startsWith(`${name}-data-`))
   if ((isUsual && inboxPrefix === undefined) || !connection.isOpen) return undefined
   const [door, prefix] = [clientDoorWildcard(cluster), inboxPrefixOf(settings)]
   const inbox = `${prefix}.${randomBytes(16).toString('hex')}`

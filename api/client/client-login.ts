@@ -12,7 +12,8 @@ type LoginOptions = NatsLogin & { readonly servers?: unknown; readonly tls?: unk
 
 /** Checks the options of `connect` that give access to NATS. @throws {BadRequest} never with a secret */
 export function clientLogin(options: LoginOptions, cluster: string): NatsLogin {
-  const { inboxPrefix: inherited, ...login } = options.connection === undefined ? givenLogin(options) : borrowedLogin(options, options.connection)
+  const { inboxPrefix: inherited, ...login } =
+    options.connection === undefined ? givenLogin(options) : borrowedLogin(options, options.connection)
   const usual = inboxPrefixOf(login)
   const { inboxPrefix = inherited ?? usual } = options
   if (inboxPrefix === usual) return login
@@ -39,7 +40,9 @@ function givenLogin(options: LoginOptions): NatsLogin {
 }
 
 function borrowedLogin(options: LoginOptions, connection: ApplicationConnection): NatsLogin {
-  const other = (['servers', 'token', 'user', 'password', 'authenticator', 'tls'] as const).find(name => options[name] !== undefined)
+  const other = (['servers', 'token', 'user', 'password', 'authenticator', 'tls'] as const).find(
+    name => options[name] !== undefined
+  )
   if (other !== undefined) throw badRequest(`${other} has no effect with connection, which is already logged in: remove it`)
   if ((['request', 'status', 'isClosed', 'getServer'] as const).some(name => typeof connection?.[name] !== 'function'))
     throw badRequest('connection is not a NATS connection: give the awaited result of the NATS library’s connect')

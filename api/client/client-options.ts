@@ -104,7 +104,19 @@ export const clientDefaults = Object.freeze({
   traces: false
 } as const)
 
-const names = ['servers', 'token', 'user', 'password', 'tls', 'name', 'signal', 'connection', 'authenticator', 'inboxPrefix', ...Object.keys(clientDefaults)]
+const names = [
+  'servers',
+  'token',
+  'user',
+  'password',
+  'tls',
+  'name',
+  'signal',
+  'connection',
+  'authenticator',
+  'inboxPrefix',
+  ...Object.keys(clientDefaults)
+]
 /** A port alone would be taken for an address such as 0.0.28.254. */
 const serverPattern = /^(?!\d{1,5}$)(?:(?:nats|tls):\/\/)?(?:\[[0-9A-Fa-f:]+\]|[A-Za-z0-9._-]+)(?::(\d{1,5}))?$/
 
@@ -195,4 +207,3 @@ function serversOf(servers: ConnectOptions['servers']): readonly string[] {
     return server
   })
 }
-

@@ -219,7 +219,12 @@ async function checkRing({ current }: ClusterConnection, settings: ClientSetting
   if (missing !== undefined) throw errorOf(missing)
 }
 
-async function checkAccess({ current }: ClusterConnection, settings: ClientSettings, view: RingView, core: StoreCore): Promise<void> {
+async function checkAccess(
+  { current }: ClusterConnection,
+  settings: ClientSettings,
+  view: RingView,
+  core: StoreCore
+): Promise<void> {
   const missing = current && (await missingAccess(current, settings, view))
   if (missing === undefined) return
   // Programs that only watch or administer have always connected without the permission for data.
@@ -228,7 +233,11 @@ async function checkAccess({ current }: ClusterConnection, settings: ClientSetti
 }
 
 /** @returns undefined if all requests go through NATS, whose logins and inboxes the data threads do not know */
-function linksOf(settings: ClientSettings, { application }: StorePlace, view: () => RingView | undefined): DirectOptions | undefined {
+function linksOf(
+  settings: ClientSettings,
+  { application }: StorePlace,
+  view: () => RingView | undefined
+): DirectOptions | undefined {
   if (application === undefined && isOnOwnNats(settings)) return undefined
   const peerSettings = { ...settings, ...application }
   return {

@@ -57,7 +57,12 @@ export class ClusterConnection {
           refused(why)
         })
     })
-    this.#watches = new Watches({ cluster, inboxPrefix: inboxPrefixOf(credentials), place: () => this.#connection, errorOf: requestError })
+    this.#watches = new Watches({
+      cluster,
+      inboxPrefix: inboxPrefixOf(credentials),
+      place: () => this.#connection,
+      errorOf: requestError
+    })
     this.#watches.opened(first)
   }
 

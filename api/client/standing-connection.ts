@@ -190,7 +190,8 @@ export class StandingConnection {
   async #open(left: string): Promise<ServerConnection | undefined> {
     const { servers, others, credentials } = this.#options
     // The application's connection finds a server by itself.
-    if (credentials.connection !== undefined) return ServerConnection.open(servers, credentials, answerMsMax).catch(() => undefined)
+    if (credentials.connection !== undefined)
+      return ServerConnection.open(servers, credentials, answerMsMax).catch(() => undefined)
     for await (const server of greetingServers(left, servers, others())) {
       if (this.#isClosed) break
       const shown = { ...credentials, tls: tlsFor(server, servers, credentials.tls) }

@@ -1,8 +1,9 @@
 import type { ClientSettings } from '../../api/client/client-options.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import type { ThreadAddress } from '../../bus/bus.ts'
+import { inboxPrefixOf } from '../../bus/nats-login.ts'
 import { linkSubject, subjectScheme } from '../../bus/subject.ts'
-import { inboxPrefixOf, userToken } from '../../bus/user-subject.ts'
+import { userToken } from '../../bus/user-subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { type CausalContext, decodeContext, encodeContext, join } from '../../model/causal-context.ts'
 import { fault } from '../../model/fault.ts'
@@ -61,7 +62,7 @@ export async function openDoor(door: Exclude<Door, 'client'>, terms: DoorTerms):
 async function openNats(terms: DoorTerms, isAtThread: boolean): Promise<OpenDoor> {
   const { login, host, bucket } = terms
   const user = userOf(login.user, login.password)
-  const options = { ...login, ...inboxPrefixOf(user) }
+  const options = { ...login, inboxPrefix: inboxPrefixOf(login) }
   let requester = await NatsRequester.connect(options)
   if (isAtThread) {
     const atServer = requester

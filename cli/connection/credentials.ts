@@ -44,7 +44,10 @@ export function tlsOf(flags: CredentialFlags, environment: ClientEnvironment): T
 }
 
 /** The options for the operator's own NATS servers. Flags override variables. @throws {UsageError} a file cannot be read */
-export function natsAccessOf(flags: CredentialFlags, environment: ClientEnvironment): Pick<ClusterOptions, 'keyFile' | 'inboxPrefix'> {
+export function natsAccessOf(
+  flags: CredentialFlags,
+  environment: ClientEnvironment
+): Pick<ClusterOptions, 'keyFile' | 'inboxPrefix'> {
   const given = (flags.creds ?? flags.nkey) === undefined ? environment : flags
   const nameOf = (kind: string): string => (given === flags ? `--${kind}` : `CARILLON_${kind.toUpperCase()}`)
   const [kind, other] = (['creds', 'nkey'] as const).filter(each => (given[each] ?? '') !== '')

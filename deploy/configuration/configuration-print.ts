@@ -93,6 +93,7 @@ For the credentials that each port requires, and files for systemd, Compose and 
 |---|---|
 | \`CARILLON_CONFIG\` | the configuration file, like \`--config\` |
 | \`CARILLON_SERVERS\` | default of \`--servers\` for every command that talks to a cluster |
+| \`CARILLON_CREDS\`, \`CARILLON_NKEY\`, \`CARILLON_INBOX_PREFIX\` | defaults of those commands on [your own NATS servers](own-nats.md) |
 | \`CARILLON_DEV_TOKEN\` | token of the local cluster that \`npm start\` runs; if unset, it requires no credentials and listens on loopback |
 `
 }

@@ -140,7 +140,10 @@ export const hostSettingsSchema = Type.Object(
       secret: true,
       description: 'Token for `bus.servers`, instead of a user.'
     }),
-    busCredsFile: filePath('`.creds` file for `bus.servers`, with a JWT and a seed. It is read again at each login.', 'bus.credsFile'),
+    busCredsFile: filePath(
+      '`.creds` file for `bus.servers`, with a JWT and a seed. It is read again at each login.',
+      'bus.credsFile'
+    ),
     busNkeyFile: filePath('File with the seed of an nkey for `bus.servers`. It is read again at each login.', 'bus.nkeyFile'),
     join: Type.Array(Type.String({ pattern: '^(\\[[0-9A-Fa-f:.]+\\]|[0-9A-Za-z._-]+):[0-9]{1,5}$', allowed: 'HOST:ROUTEPORT' }), {
       default: [],

@@ -3,7 +3,15 @@ import type { ConfigurationProblem } from './configuration-error.ts'
 import { settings, type HostSettings, type SettingName } from './configuration-schema.ts'
 
 /** Settings that hold a file path; '' if unset. */
-export const pathSettings = Object.freeze(['tokenFile', 'clusterSecretFile', 'tlsCa', 'tlsCert', 'tlsKey', 'busCredsFile', 'busNkeyFile'] as const)
+export const pathSettings = Object.freeze([
+  'tokenFile',
+  'clusterSecretFile',
+  'tlsCa',
+  'tlsCert',
+  'tlsKey',
+  'busCredsFile',
+  'busNkeyFile'
+] as const)
 
 /** Whether the address can only be reached from this machine. */
 export function isLoopback(address: string): boolean {

@@ -93,7 +93,15 @@ export interface Configuration {
 }
 
 /** Variables with the `CARILLON_` prefix that are read elsewhere. */
-const otherVariables: readonly string[] = ['CARILLON_CONFIG', 'CARILLON_DEV_TOKEN', 'CARILLON_SERVERS', 'CARILLON_SUPERVISOR_PID']
+const otherVariables: readonly string[] = [
+  'CARILLON_CONFIG',
+  'CARILLON_DEV_TOKEN',
+  'CARILLON_SERVERS',
+  'CARILLON_CREDS',
+  'CARILLON_NKEY',
+  'CARILLON_INBOX_PREFIX',
+  'CARILLON_SUPERVISOR_PID'
+]
 
 /** Values by name and the source of each, before they are checked. */
 interface Gathered {

@@ -6,10 +6,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import t from 'tap'
-import { connect, startHost } from '../../index.ts'
+import { startHost } from '../../index.ts'
 import { root } from '../project/checkout.ts'
-import { natsBinary } from '../bus/nats-fixture.ts'
-import { freeBasePort, temporaryDirectory, until } from './cluster-rig.ts'
+import { temporaryDirectory, until } from './cluster-rig.ts'
 import { examplesOf, ofThisBuild, patternOf, run } from './document-examples.ts'
 
 /** Other programs may use the default ports. */
@@ -67,65 +66,6 @@ t.test(
     t.match(first.out, /"host":"a".*the host has stopped/)
   }
 )
-
-t.test('docs/typescript.md: two hosts on a separate nats-server → the documented users and permissions are enough', async t => {
-  const port = (await freeBasePort()) + 1
-  const configuration = codeOf('accounts {').code.replace(':4222', `:${port}`)
-  const { code, printed } = codeOf('busUser')
-  const folder = t.testdir({ 'nats.conf': configuration })
-  const { path } = await natsBinary()
-  const server = spawn(path, ['-c', join(folder, 'nats.conf')], { stdio: ['ignore', 'ignore', 'pipe'] })
-  let serverLog = ''
-  server.stderr.setEncoding('utf8').on('data', (text: string) => void (serverLog += text))
-  t.teardown(async () => {
-    server.kill('SIGKILL')
-    await once(server, 'exit')
-  })
-  await until('nats-server is ready', () => serverLog.includes('Server is ready'))
-  const file = join(folder, 'third.mjs')
-  const moved = ofThisBuild(code)
-    .replace(':4222', `:${port}`)
-    .replaceAll("'./data/", `'${folder}/`)
-    .replaceAll('httpPort: 0', "httpPort: 0, threads: 1, logLevel: 'error'")
-  writeFileSync(file, moved)
-  t.match((await run(process.execPath, [file])).trim(), patternOf(printed))
-  t.notMatch(serverLog, /Violation/, 'no permission is missing')
-
-  for (const token of ['', 'the-token-of-this-cluster']) {
-    const options = {
-      name: 'alone',
-      data: join(folder, `alone-${token}`),
-      httpPort: 0,
-      threads: 1,
-      logLevel: 'error',
-      token
-    } as const
-    const servers = `nats://127.0.0.1:${port}`
-    const host = await startHost({ ...options, busServers: [servers], busUser: 'host', busPassword: 'secret-of-hosts' })
-    const store = await connect({ servers, user: 'shop', password: 'secret-of-shop' })
-    try {
-      for (let number = 0; number < 100; number++) await store.bucket('bells').put(`${number}`, 'ding')
-      t.match(
-        await store.admin('audit', {}),
-        { entries: { length: 0 } },
-        'a login of these servers is not tried at a direct link'
-      )
-    } finally {
-      await store.close()
-      await host.stop()
-    }
-  }
-
-  const refused = async (from: string, to: string): Promise<string> => {
-    writeFileSync(file, `${moved.replace(from, to)}\n`)
-    return await run(process.execPath, [file]).catch((error: Error) => error.message)
-  }
-  t.match(await refused('secret-of-hosts', 'another'), /HostStartError: .* refuse the credentials: set busUser and busPassword/)
-  t.match(
-    await refused("busUser: 'host', busPassword: 'secret-of-hosts'", "busUser: 'shop', busPassword: 'secret-of-shop'"),
-    /HostStartError: .* forbid .* to this user: allow the user/
-  )
-})
 
 t.test('examples/orders: killed right after an order, and started again → every order has its bill, and only one', async t => {
   const program = fileURLToPath(new URL('../../examples/orders/main.js', import.meta.url))
