@@ -1,6 +1,6 @@
 import { type Address, isToken, type ThreadAddress } from './bus.ts'
 import type { Reader } from './reader.ts'
-import { isPrefixedThread } from './subject.ts'
+import { isThreadAddress } from './subject.ts'
 
 const slots = 2048
 
@@ -29,9 +29,7 @@ export class AddressCache {
     const known = this.#threads[slot]
     if (known !== undefined && known.length === length && same(known, 0, reader.buffer, at, length)) return known
     const text = reader.buffer.latin1Slice(at, at + length)
-    const dot = text.indexOf('.')
-    const isPlain = dot >= 0 && isToken(text.slice(0, dot)) && isToken(text.slice(dot + 1))
-    if (!isPlain && !isPrefixedThread(text)) reader.fail('a thread address is invalid')
+    if (!isThreadAddress(text)) reader.fail('a thread address is invalid')
     this.#threads[slot] = text as ThreadAddress
     return text as ThreadAddress
   }

@@ -3,7 +3,7 @@
  * notice. A sender that needs an answer must wait with a deadline.
  */
 
-/** `host.thread.actor`: three tokens of `A-Z a-z 0-9 _ -`. Also the tail of the actor's subject. */
+/** `host.thread.actor`: three tokens of `A-Z a-z 0-9 _ -`, but see `prefixedThread`. Also the tail of the actor's subject. */
 export type Address = string & { readonly __address: true }
 
 /** `host.thread`, the unit of batching: one inbox, one subscription. */

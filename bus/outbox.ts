@@ -6,6 +6,7 @@ import { writeEnvelope } from './envelope.ts'
 import { flagsAt, hasNote, isAsking, isPiece, magic, senderBytes, version } from './frame.ts'
 import { pieceCountOf, writePiece } from './pieces.ts'
 import { SpareWriters } from './spare-writers.ts'
+import { isAddress } from './subject.ts'
 
 /** An encoded message that waits for credit. */
 interface Held {
@@ -57,7 +58,6 @@ export class HeldMessages {
 /** Maximum number of cached threads and addresses. The caches are cleared above it, since clients come and go. */
 const destinationsMax = 4096
 const addressesMax = 65_536
-const addressPattern = /^[A-Za-z0-9_-]{1,64}\.[A-Za-z0-9_-]{1,64}\.[A-Za-z0-9_-]{1,64}$/
 /** Length prefix of each encoded message, see `envelope.ts`. */
 const messageLengthBytes = 3
 
@@ -404,7 +404,7 @@ export class Outbox {
   }
 
   #addAddress(address: Address): Destination {
-    if (!addressPattern.test(address)) throw new RangeError(`${JSON.stringify(address)} is not an address: use host.thread.actor`)
+    if (!isAddress(address)) throw new RangeError(`${JSON.stringify(address)} is not an address: use host.thread.actor`)
     if (this.#byAddress.size >= addressesMax || this.#byThread.size >= destinationsMax) this.#clearCaches()
     const thread = address.slice(0, address.lastIndexOf('.')) as ThreadAddress
     const destination = this.#byThread.get(thread) ?? this.#addThread(thread)

@@ -1,5 +1,5 @@
 import type { KeyUse } from '../model/access/access.ts'
-import { type Address, everyHost, hostOf, isToken, type ThreadAddress } from './bus.ts'
+import { actorOf, type Address, everyHost, hostOf, isToken, type ThreadAddress, threadOf } from './bus.ts'
 import { replySubject, userAt, userInboxes, userLinkSubject, userToken } from './user-subject.ts'
 
 /*
@@ -175,9 +175,15 @@ export function prefixedThread(prefix: string, random: string): ThreadAddress {
   return `${clientHost}.${prefix.replaceAll('.', ':')}:${random}` as ThreadAddress
 }
 
-export function isPrefixedThread(text: string): boolean {
-  const [host, token = '', ...more] = text.split('.')
-  return host === clientHost && more.length === 0 && isPrefixedInbox(token.replaceAll(':', '.'))
+/** Whether this is `host.thread`, or the result of `prefixedThread`. */
+export function isThreadAddress(text: string): boolean {
+  const [host = '', thread = '', ...more] = text.split('.')
+  if (more.length > 0 || !isToken(host)) return false
+  return isToken(thread) || (host === clientHost && isPrefixedInbox(thread.replaceAll(':', '.')))
+}
+
+export function isAddress(address: Address): boolean {
+  return isThreadAddress(threadOf(address)) && isToken(actorOf(address))
 }
 
 /** The subjects to which TypeScript clients send their batches. */

@@ -14,13 +14,14 @@ import {
   addressOf,
   type Bus,
   type Envelope,
+  hostOf,
   type Message,
   type Receiver,
   type Ref,
   type ThreadAddress,
   threadOf
 } from '../../bus/bus.ts'
-import { clientInbox, isPrefixedThread } from '../../bus/subject.ts'
+import { clientHost, clientInbox, isAddress } from '../../bus/subject.ts'
 import { type Access, fullAccess } from '../../model/access/access.ts'
 import { LoadCounts, type LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
@@ -50,9 +51,6 @@ export interface ClientDoorOptions {
   readonly log: Log
   readonly metrics: Metrics
 }
-
-/** Addresses to which applications may have replies sent: only their own inbox. */
-const replyAddress = /^client\.[A-Za-z0-9_-]{1,64}\.[A-Za-z0-9_-]{1,64}$/
 
 /**
  * Receives binary batches from TypeScript clients and sends them replies. It is registered with the actors of a data thread as
@@ -230,9 +228,10 @@ function idOf({ address, correlation }: Ref): string {
 /** Cache of the last valid address, since clients send many requests from the same one. */
 let lastGood = '' as Address
 
+/** Applications may have replies sent only to their own inbox. */
 function isReplyAddress(address: Address): boolean {
   if (address === lastGood) return true
-  if (!replyAddress.test(address) && !isPrefixedThread(threadOf(address))) return false
+  if (hostOf(address) !== clientHost || !isAddress(address)) return false
   lastGood = address
   return true
 }

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import * as nats from 'nats'
 import t, { type Test } from 'tap'
 import { connect, type ConnectOptions, startHost, type Store } from '../../index.ts'
-import { until } from './cluster-rig.ts'
+import { temporaryDirectory, until } from './cluster-rig.ts'
 import { documented, Operator, startServer } from './company-nats.ts'
 import { ofThisBuild, patternOf, run } from './document-examples.ts'
 
@@ -50,7 +50,7 @@ async function exercise(t: Test, store: Store, name: string): Promise<void> {
 }
 
 t.test('an operator, two accounts, and one of two hosts behind a leaf node', async t => {
-  const folder = t.testdir()
+  const folder = temporaryDirectory(t)
   const file = (name: string, text: string): string => {
     writeFileSync(join(folder, name), text)
     return join(folder, name)
@@ -150,6 +150,20 @@ t.test('an operator, two accounts, and one of two hosts behind a leaf node', asy
     t.notMatch(hub.log(), /Violation/)
   })
 
+  await t.test('changes of a quiet bucket, with the defaults of both sides → answered before the library gives up', async t => {
+    const ask = (terms: object, options?: nats.RequestOptions) =>
+      plain.request('carillon.kv.changes.calm', JSON.stringify(terms), options)
+    const { position: since } = (await ask({}, { timeout: timeoutMs })).json<{ position: string }>()
+    // The first request at each host may be answered without a wait, and a busy machine may delay any.
+    let inTime = 0
+    for (let tries = 0; tries < 20 && inTime < 4; tries++)
+      inTime = await ask({ since }).then(
+        () => inTime + 1,
+        () => 0
+      )
+    t.equal(inTime, 4)
+  })
+
   await t.test('Nats-Msg-Id → an operation counts once, also in a batch; its own id comes first', async t => {
     const visits = (await near.store()).bucket('visits')
     await visits.configure({ type: 'counter' })
@@ -211,7 +225,7 @@ t.test('an operator, two accounts, and one of two hosts behind a leaf node', asy
 t.test('the configuration of docs/own-nats.md, with more users', async t => {
   const key = nats.nkeys.createUser()
   const folder = t.testdir({ 'user.nk': Buffer.from(key.getSeed()) })
-  const more = `{ nkey: ${key.getPublicKey()} }, { user: "clerk", password: "p" }, { user: "operator", password: "p", permissions: { publish: ["carillon.ring", "carillon.admin.>"] } }`
+  const more = `{ nkey: ${key.getPublicKey()} }, { user: "till", password: "p" }, { user: "operator", password: "p", permissions: { publish: ["carillon.ring", "carillon.admin.>"] } }`
   const server = await during(
     t,
     startServer(folder, 'nats', documented('accounts {').code.replace('users: [', `users: [${more}`))
@@ -240,8 +254,8 @@ t.test('the configuration of docs/own-nats.md, with more users', async t => {
   for (const token of ['', 'the-token-of-this-cluster']) {
     await t.test(`a host with an nkey and the token "${token}" → serves the users of these servers`, async t => {
       await during(t, startHost({ ...options, token, busNkeyFile: join(folder, 'user.nk') }))
-      const clerk = await storeOf(t, { servers, user: 'clerk', password: 'p' })
-      for (let number = 0; number < 100; number++) await clerk.bucket('bells').put(`${number}`, 'ding')
+      const till = await storeOf(t, { servers, user: 'till', password: 'p' })
+      for (let number = 0; number < 100; number++) await till.bucket('bells').put(`${number}`, 'ding')
       const operator = await storeOf(t, { servers, user: 'operator', password: 'p' })
       t.match(await operator.admin('audit', {}), { entries: { length: 0 } }, 'their logins are not tried at a direct link')
       await t.rejects(operator.bucket('bells').get('1'), { code: 'forbidden', message: 'carillon.c.*.*.~' })
