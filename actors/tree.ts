@@ -24,6 +24,8 @@ import { userKeeperName } from './membership/user-keeper-protocol.ts'
 import { transferAgent } from './moves/transfer-agent.ts'
 import { listServerName } from './vnode/list-protocol.ts'
 import { listServer } from './vnode/list-server.ts'
+import { rangeServerName } from './vnode/range-protocol.ts'
+import { rangeServer } from './vnode/range-server.ts'
 import { recounter, recounterName } from './vnode/recounter.ts'
 import { vnode } from './vnode/vnode.ts'
 import { type WorkBehaviours, workKeeper, type WorkKeeperArguments } from './repair/work-keeper.ts'
@@ -43,7 +45,8 @@ import { type WorkBehaviours, workKeeper, type WorkKeeperArguments } from './rep
  *     ├─ feed-server                 └─ user-keeper
  *     ├─ eraser
  *     ├─ clearer
- *     └─ recounter
+ *     ├─ recounter
+ *     └─ range-server
  *
  * A vnode that fails is restarted alone, up to ten times in ten seconds. After that, all vnodes restart together with the
  * coordinator, which starts them. Each actor may depend on those before it in the list.
@@ -92,7 +95,8 @@ export function dataTree(door: ActorSpec | undefined, publisher?: ActorSpec): Su
       { type: 'actor', name: feedServerName, behaviour: feedServer, mailboxMax: 32_768 },
       { type: 'actor', name: 'eraser', behaviour: eraser },
       { type: 'actor', name: clearerName, behaviour: clearer, args: { publisher: publisher?.name }, mailboxMax: 32_768 },
-      { type: 'actor', name: recounterName, behaviour: recounter }
+      { type: 'actor', name: recounterName, behaviour: recounter },
+      { type: 'actor', name: rangeServerName, behaviour: rangeServer }
     ]
   }
 }

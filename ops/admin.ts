@@ -5,6 +5,9 @@ import { propertiesOf } from '../actors/ring/bucket-table.ts'
 import { hostsOfAll, type HostView, ownersOf, type RingView } from '../actors/ring/ring-view.ts'
 import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
 import type { StoreCore } from '../api/client/store-core.ts'
+import { type ListingPage, listPage } from '../api/listing/listing-page.ts'
+import { checkedLimit, type ListingQuery } from '../api/listing/listing-query.ts'
+import { forAnyHost, keysQueryOf, type KeysShown, type KeysWanted, pageJson } from '../api/nats/keys-request.ts'
 import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../bus/bus.ts'
 import { performance, realWallMs } from '../bus/real-time.ts'
 import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
@@ -28,9 +31,6 @@ import { type OwedKeysPage, owedKeys, type ReplicationShown, replicationOf } fro
 import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
 import { askHost } from './host-questions.ts'
 import { type Explanation, explainKey } from './keys/explain.ts'
-import { keysQueryOf, type KeysShown, type KeysWanted, pageJson } from './keys/keys-request.ts'
-import { checkedLimit, type KeysPage } from './keys/keys.ts'
-import { listOverNats, OrderedKeys, type OrderedQuery } from './keys/ordered-keys.ts'
 import { LogAdmin } from './log/log.ts'
 import { type MovesShown, movesShown, transfersOf } from './plans/moves.ts'
 import { PlanAdmin, type PlanBrief } from './plans/plan.ts'
@@ -79,7 +79,8 @@ const sizesMsMax = 5_000
 export class Admin {
   #sizes: { readonly atMs: number; readonly sizes: Promise<BucketSizes> } | undefined
   readonly #core: StoreCore
-  readonly #ordered: OrderedKeys
+  /** The ring keeper's last reply. */
+  #described: RingKeeperReply | undefined
   readonly #host: string
   readonly #timeoutMs: number
   readonly #surveyMs: number
@@ -103,7 +104,6 @@ export class Admin {
     readonly isOpen?: boolean
   }) {
     this.#core = options.core
-    this.#ordered = new OrderedKeys(options.core)
     this.#host = options.host
     this.#timeoutMs = options.timeoutMs ?? timeoutMsDefault
     this.#surveyMs = Math.min(surveyMsMax, this.#timeoutMs)
@@ -114,7 +114,7 @@ export class Admin {
     this.buckets = new BucketAdmin(options.core, options.host, this.#timeoutMs, timeoutMs => this.#describe(timeoutMs))
     this.clears = new ClearAdmin(
       options.core,
-      () => this.#describe(),
+      async mayBeKnown => (mayBeKnown ? this.#known() : undefined) ?? this.#describe(),
       bucket => this.buckets.removeProperties(bucket),
       () => (this.#sizes = undefined)
     )
@@ -290,11 +290,10 @@ export class Admin {
     return { host: reply.host, stands, waits_for: waitsFor, ...(warning !== undefined && { warning }) }
   }
 
-  /** One page of keys for a request over NATS: see `listOverNats`. */
+  /** One page of keys for a request over NATS. */
   async keys(wanted: KeysWanted, request: Members): Promise<JsonText<KeysShown>> {
-    const query = keysQueryOf(wanted, request)
-    const replicas = await this.buckets.filledOwners(query.bucket, query.timeoutMs)
-    return pageJson(wanted, await listOverNats(this.#core, this.#ordered, { ...query, replicas }), this.#core.wallMs())
+    const query = forAnyHost(keysQueryOf(wanted, request), this.#view())
+    return pageJson(wanted, await this.listPage(query), this.#core.wallMs())
   }
 
   /** The sizes are cached for ten seconds, because counting asks every partition. */
@@ -313,8 +312,9 @@ export class Admin {
     return bucketListOf(await this.#describe(), access, figures)
   }
 
-  async keysInOrder(query: OrderedQuery): Promise<KeysPage> {
-    return this.#ordered.page({ ...query, replicas: await this.buckets.filledOwners(query.bucket, query.timeoutMs) })
+  async listPage(query: ListingQuery): Promise<ListingPage> {
+    const known = query.level === 'quorum' ? undefined : this.#known()
+    return listPage(this.#core, known ?? (await this.#describe(query.timeoutMs)), query)
   }
 
   /** @param host default: all hosts */
@@ -328,14 +328,21 @@ export class Admin {
     return view
   }
 
-  #describe(timeoutMs = this.#timeoutMs): Promise<RingKeeperReply> {
-    return this.#ask<RingKeeperMessage, RingKeeperReply>(
+  /** The ring keeper's last reply, unless it has announced a change of the ring or of a bucket since. */
+  #known(): RingKeeperReply | undefined {
+    return this.#described?.view.revision === this.#core.view?.revision ? this.#described : undefined
+  }
+
+  async #describe(timeoutMs = this.#timeoutMs): Promise<RingKeeperReply> {
+    const question = { kind: 'describe-cluster' } as const
+    this.#described = await this.#ask<RingKeeperMessage, RingKeeperReply>(
       this.#host,
       'system',
       'ring-keeper',
-      { kind: 'describe-cluster' },
+      question,
       timeoutMs
     )
+    return this.#described
   }
 
   #ask<M extends Message, R extends Message>(

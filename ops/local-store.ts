@@ -30,11 +30,13 @@ export interface LocalOptions {
 export function localPorts({ core, clock, host, note }: LocalOptions): StorePorts {
   const ring = followRing(core, clock, host)
   const watches = new LocalWatches(core, clock, host)
+  const load = () => Promise.all([import('./admin.ts'), import('./admin-requests.ts')])
+  let loaded: ReturnType<typeof load> | undefined
   let admin: Admin | undefined
   const answer = async (name: string, request: object, timeoutMs: number): Promise<unknown> => {
     const body = Buffer.from(JSON.stringify(request))
     // Loaded on demand, since the table of operations takes longer to load than the store itself. That time is not the request's.
-    const [{ Admin }, { adminAnswer }] = await Promise.all([import('./admin.ts'), import('./admin-requests.ts')])
+    const [{ Admin }, { adminAnswer }] = await (loaded ??= load())
     if (core.isClosed) throw errorOf(fault('unavailable', 'the client is closed', { outcome: 'refused' }))
     admin ??= new Admin({ core, host, isOpen: true })
     const text = await new Promise<string>((resolve, reject) => {

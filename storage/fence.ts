@@ -1,3 +1,5 @@
+import type { RangeOptions } from 'lmdb'
+import type { Key } from '../model/key.ts'
 import { tablePrefix, tablePrefixCharacters, type Table, type TableKey } from './table.ts'
 
 /**
@@ -57,6 +59,19 @@ export class Fences {
 /** Key after the last pair of a partition in the table. */
 export function endOfPairs(partition: number): TableKey {
   return `${tablePrefix(partition)}${fenceMark}`
+}
+
+/** Selects the pairs of a partition after `after` and before `end`. */
+export function tableRange(
+  partition: number,
+  after: Key | undefined,
+  end: Key | undefined,
+  reverse: boolean
+): RangeOptions & { readonly start: TableKey } {
+  const prefix = tablePrefix(partition)
+  const low = prefix + (after ?? '')
+  const high = end === undefined ? endOfPairs(partition) : prefix + end
+  return { start: reverse ? high : low, end: reverse ? low : high, exclusiveStart: true, reverse }
 }
 
 function fencesOf(prefix: TableKey): TableKey[] {

@@ -2,14 +2,14 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { setTimeout as wait } from 'node:timers/promises'
-import type { Transaction } from 'lmdb'
+import type { RangeOptions, Transaction } from 'lmdb'
 import { fault, type Fault } from '../model/fault.ts'
 import { type Key, systemKeysEnd } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import type { Summary } from '../model/summary.ts'
 import { CommitLog } from './commit-log.ts'
 import type { CommitLogOwner, SealedSegment } from './commit-log-owner.ts'
-import { endOfPairs } from './fence.ts'
+import { tableRange } from './fence.ts'
 import { diskOperations, type FileOperations } from './file-operations.ts'
 import { HotCache, type HotCacheFigures } from './hot-cache.ts'
 import { logExtension, segmentNameOf } from './log-segment.ts'
@@ -35,7 +35,6 @@ import {
   tableRecord,
   type Table,
   type TableSync,
-  tablePrefix,
   tablePrefixCharacters
 } from './table.ts'
 import { TablePrefetcher } from './table-prefetcher.ts'
@@ -100,6 +99,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly #allocate: ((bytes: number) => Buffer) | undefined
   readonly #refused = new RefusedWrites(setImmediate)
   #table: Table
+  #readRange: (range: RangeOptions) => TablePairs
   readonly #frames: RecordFrames
   readonly #summaries: TableSummaries
   readonly #thread: number
@@ -146,6 +146,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
 
   private constructor(options: LmdbStoreOptions, table: Table) {
     this.#table = table
+    this.#readRange = rangeReader(this.#table)
     this.#keepsViews = !tableMapOf(options.directory).inPieces
     this.#frames = options.frames ?? plainFrames
     this.#summaries = new TableSummaries(stampOf(options.directory), this.#frames)
@@ -232,6 +233,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     const old = this.#table
     this.#endView()
     this.#table = openTableForReading(directory, tableSync)
+    this.#readRange = rangeReader(this.#table)
     this.#log.dropSpares(0)
     return this.prefetcher.settled().then(() => old.close())
   }
@@ -287,11 +289,19 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     }
   }
 
-  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key, bytesMax = scanPageBytesMax): StorePage {
+  scan(
+    partition: number,
+    after: Key | undefined,
+    pairsMax: number,
+    end?: Key,
+    bytesMax = scanPageBytesMax,
+    isReverse = false
+  ): StorePage {
     const newer = this.#memory.after(partition, after, end)
-    const page = mergedPage(this.#table, newer, partition, after, end, pairsMax, bytesMax, this.#frames)
+    const older = this.#readRange(tableRange(partition, after, end, isReverse))
+    const page = mergedPage(older, isReverse ? newer.reverse() : newer, partition, isReverse, pairsMax, bytesMax, this.#frames)
     this.#corruptRecords += page.corrupt.length
-    if (page.next !== undefined) this.prefetcher.scanned(partition, page.next, page.pairs.length)
+    if (page.next !== undefined && !isReverse) this.prefetcher.scanned(partition, page.next, page.pairs.length)
     return page
   }
 
@@ -419,29 +429,39 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   }
 }
 
-const withoutCopies = { decoder: { value: { decode: (bytes: Buffer) => bytes } }, decoderCopies: { value: true } }
+type TablePairs = Iterator<{ readonly key: string; readonly value: Buffer }>
+
+const forScans = {
+  // A scan verifies and copies each record before it reads the next, so the library need not copy it too.
+  decoder: { value: { decode: (bytes: Buffer) => bytes } },
+  decoderCopies: { value: true },
+  // Leaves the partition out. A key that is sliced from a longer string is slow to compare.
+  readKey: { value: (bytes: Buffer, start: number, end: number) => bytes.latin1Slice(start + tablePrefixCharacters, end) }
+}
+
+/** Reads one range at a time. `getRange` costs more than a seek, so it is called once: each iteration reads its options again. */
+function rangeReader(table: Table): (range: RangeOptions) => TablePairs {
+  const options: RangeOptions = {}
+  const pairs = (Object.create(table, forScans) as Table).getRange(options)
+  return range => {
+    Object.assign(options, range)
+    return pairs[Symbol.iterator]()
+  }
+}
 
 /**
  * Reads one page of a partition, in which entries of the memory table override those of the table.
- * @param newer the memory table's entries after `after`, sorted by key
+ * @param newer the memory table's entries in the same range and order as `older`
  */
 function mergedPage(
-  table: Table,
+  older: TablePairs,
   newer: readonly Entry[],
   partition: number,
-  after: Key | undefined,
-  end: Key | undefined,
+  isReverse: boolean,
   pairsMax: number,
   bytesMax: number,
   frames: RecordFrames
 ): StorePage {
-  const prefix = tablePrefix(partition)
-  // Each record is verified and copied before the next is read, so the library need not copy it too.
-  const range = (Object.create(table, withoutCopies) as Table).getRange({
-    start: after === undefined ? prefix : `${prefix}${after}\0`,
-    end: end === undefined ? endOfPairs(partition) : prefix + end
-  })
-  const older = range[Symbol.iterator]()
   const pairs: StoredPair[] = []
   const corrupt: Key[] = []
   let last: Key | undefined
@@ -451,10 +471,11 @@ function mergedPage(
   try {
     for (;;) {
       const newest = newer[at]
-      const storedKey = stored.done === true ? undefined : (stored.value.key.slice(tablePrefixCharacters) as Key)
+      const storedKey = stored.done === true ? undefined : (stored.value.key as Key)
       if (newest === undefined && storedKey === undefined) return { pairs, corrupt, next: undefined }
       if (pairs.length + corrupt.length >= pairsMax || bytes >= bytesMax) return { pairs, corrupt, next: last }
-      const fromMemory = newest !== undefined && (storedKey === undefined || newest.key <= storedKey)
+      const fromMemory =
+        newest !== undefined && (storedKey === undefined || (isReverse ? newest.key >= storedKey : newest.key <= storedKey))
       if (fromMemory) {
         at++
         last = newest.key

@@ -70,7 +70,8 @@ export class MemoryStore implements RecordStore {
       isCold: (partition, key) => isOn && this.#memory.get(partition, key) === undefined,
       fetch: (_partition, _key, done) => fetch(done),
       areScansCold: () => isOn,
-      fetchScan: (_partition, _after, _pairsMax, done) => fetch(done)
+      fetchScan: (_partition, _after, _pairsMax, done) => fetch(done),
+      fetchRanges: (_partitions, _range, _pairsMax, done) => fetch(done)
     }
   }
 
@@ -193,7 +194,14 @@ export class MemoryStore implements RecordStore {
     if (this.#closing !== undefined && !this.#isWriting) this.#closing()
   }
 
-  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key, bytesMax = scanPageBytesMax): StorePage {
+  scan(
+    partition: number,
+    after: Key | undefined,
+    pairsMax: number,
+    end?: Key,
+    bytesMax = scanPageBytesMax,
+    isReverse = false
+  ): StorePage {
     const stored = this.#disk.pairs(partition)
     const newer = this.#memory.after(partition, after, end)
     const records = new Map<Key, Uint8Array | undefined>()
@@ -204,7 +212,8 @@ export class MemoryStore implements RecordStore {
     const corrupt: Key[] = []
     let last: Key | undefined
     let bytes = 0
-    for (const key of [...records.keys()].sort()) {
+    const keys = [...records.keys()].sort()
+    for (const key of isReverse ? keys.reverse() : keys) {
       const record = records.get(key)
       if (record === undefined) continue
       if (pairs.length + corrupt.length >= pairsMax || bytes >= bytesMax) return { pairs, corrupt, next: last }

@@ -1,4 +1,5 @@
 import type { Fault } from '../model/fault.ts'
+import type { KeyRange } from '../model/key-range.ts'
 import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
 import type { Summary } from '../model/summary.ts'
@@ -57,6 +58,8 @@ export interface Prefetcher {
   fetch(partition: number, key: Key, done: () => void): void
   areScansCold(): boolean
   fetchScan(partition: number, after: Key | undefined, pairsMax: number, done: () => void): void
+  /** Fetches the first `pairsMax` pairs of a range in each of the partitions. */
+  fetchRanges(partitions: readonly number[], range: KeyRange, pairsMax: number, done: () => void): void
 }
 
 /**
@@ -88,8 +91,8 @@ export interface RecordStore {
    * stop showing them: before their completions, and before any action based on the remaining data.
    */
   readonly failures: number
-  /** Pairs of one partition in key order, starting after `after`. Keys from `end` on are not read. */
-  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key, bytesMax?: number): StorePage
+  /** Pairs of one partition after `after` and before `end`, in key order. In reverse, `next` is the `end` of the next page. */
+  scan(partition: number, after: Key | undefined, pairsMax: number, end?: Key, bytesMax?: number, isReverse?: boolean): StorePage
   /**
    * Call it before each page of bulk writes. It sends what has gathered to the table early, so that it leaves memory.
    * @returns false while the table lags behind; the caller should wait, and leave the rest of the memory table to requests

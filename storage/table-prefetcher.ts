@@ -2,8 +2,9 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { totalmem } from 'node:os'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
-import type { Key } from '../model/key.ts'
-import { endOfPairs } from './fence.ts'
+import type { KeyRange } from '../model/key-range.ts'
+import { type Key, keyBefore } from '../model/key.ts'
+import { endOfPairs, tableRange } from './fence.ts'
 import type { Prefetcher } from './record-store.ts'
 import { type Meta, newestMeta } from './table-check.ts'
 import { TablePage } from './table-page.ts'
@@ -41,6 +42,8 @@ const scanKeysMax = 16
 const scanBatchesMax = 256
 /** Scans are prefetched for this long after a page fault. */
 const scansColdMs = 2_000
+/** Counting faults costs more than a seek, so scans do it at most this often. */
+const faultsCheckMs = 1
 /** Node's thread pool also writes the logs and the table, so prefetches leave two of its threads alone. */
 const poolThreads = (Number(process.env['UV_THREADPOOL_SIZE']) || 4) - 2
 /** How much of the file is read in order for each page that a scan had to wait for, and in which pieces. */
@@ -69,6 +72,7 @@ export class TablePrefetcher implements Prefetcher {
   #stalledMs = 0
   #stalledAtMs = 0
   #faultsAtScan = -1
+  #checksFaultsAtMs = 0
   #scansColdUntilMs = 0
   #sweptTo: number | undefined
   #isSweeping = false
@@ -118,10 +122,14 @@ export class TablePrefetcher implements Prefetcher {
 
   areScansCold(): boolean {
     if (!this.#parts.isEnabled || this.#isClosed || this.#scans.length >= scanBatchesMax) return false
-    const faults = this.#faults()
-    if (faults !== this.#faultsAtScan) this.#scansColdUntilMs = performance.now() + scansColdMs
-    this.#faultsAtScan = faults
-    return performance.now() < this.#scansColdUntilMs
+    const nowMs = performance.now()
+    if (nowMs >= this.#checksFaultsAtMs) {
+      const faults = this.#faults()
+      if (faults !== this.#faultsAtScan) this.#scansColdUntilMs = nowMs + scansColdMs
+      this.#faultsAtScan = faults
+      this.#checksFaultsAtMs = nowMs + faultsCheckMs
+    }
+    return nowMs < this.#scansColdUntilMs
   }
 
   fetchScan(partition: number, after: Key | undefined, pairsMax: number, fetched: () => void): void {
@@ -131,6 +139,10 @@ export class TablePrefetcher implements Prefetcher {
     void (isAhead ? ahead.fetched : this.#fetchPage(partition, after, pairsMax)).then(fetched)
   }
 
+  fetchRanges(partitions: readonly number[], range: KeyRange, pairsMax: number, fetched: () => void): void {
+    void this.#track(this.#fetchRanges(partitions, range, pairsMax)).then(fetched)
+  }
+
   /** A scan has read a page, and will probably continue after its last key. */
   scanned(partition: number, after: Key, pairs: number): void {
     if (pairs >= scanKeysMax && this.areScansCold())
@@ -138,8 +150,7 @@ export class TablePrefetcher implements Prefetcher {
   }
 
   async #fetchPage(partition: number, after: Key | undefined, pairsMax: number): Promise<void> {
-    const start = tablePrefix(partition) + (after === undefined ? '' : `${after}\0`)
-    await this.#track(this.#fetchRange(start, endOfPairs(partition), pairsMax))
+    await this.#track(this.#fetchRanges([partition], after === undefined ? {} : { after }, pairsMax))
   }
 
   /** Resolves when nothing that has started so far uses the table any more. */
@@ -191,16 +202,29 @@ export class TablePrefetcher implements Prefetcher {
     await Promise.all(batches)
   }
 
-  async #fetchRange(start: TableKey, end: TableKey, pairsMax: number): Promise<void> {
+  async #fetchRanges(
+    partitions: readonly number[],
+    { after, end, isReverse = false }: Partial<KeyRange>,
+    pairsMax: number
+  ): Promise<void> {
+    const rangeIn = (partition: number) => tableRange(partition, after, end, isReverse)
     const faults = this.#faults()
     const { meta, keys } = await this.#withFile(async file => {
       const meta = await newestMeta(file)
-      return { meta, keys: await leafKeys(file, meta, start, end, Math.ceil((1.25 * pairsMax * meta.leaves) / meta.entries) + 1) }
+      const count = Math.ceil((1.25 * pairsMax * meta.leaves) / meta.entries) + 1
+      const branches = new Map<number, TablePage>()
+      const keys: TableKey[] = []
+      for (const partition of partitions) {
+        // A scan also reads the first key beyond its range.
+        const edge = isReverse ? tablePrefix(partition) : endOfPairs(partition)
+        keys.push(...(await leafKeys(file, meta, rangeIn(partition).start, edge, count, branches)))
+      }
+      return { meta, keys }
     })
     await this.#fetchKeys(keys)
     // Large values have pages of their own. Their keys can be listed now without a wait.
     if (meta.overflowPages > meta.leaves / 8 && !this.#isClosed)
-      await this.#fetchKeys([...this.#parts.table().getKeys({ start, end, limit: pairsMax })])
+      await this.#fetchKeys(partitions.flatMap(each => [...this.#parts.table().getKeys({ limit: pairsMax, ...rangeIn(each) })]))
     const bytes = Math.min(this.#faults() - faults, keys.length) * sweepBytesPerFault
     if (bytes >= sweepPieceBytes && !this.#isSweeping) void this.#track(this.#sweep(meta, bytes))
   }
@@ -236,21 +260,36 @@ export class TablePrefetcher implements Prefetcher {
 /**
  * One key in each of the first `count` leaves of a range, from the branch pages in the file: LMDB can prefetch only keys that are
  * known. No transaction protects the pages. If the writer reuses one meanwhile, the keys are merely useless.
+ * @param end if it is below `start`, the range is read in reverse
+ * @param branches pages that were read already, by number
  */
-export async function leafKeys(file: FileHandle, meta: Meta, start: TableKey, end: TableKey, count: number): Promise<TableKey[]> {
+export async function leafKeys(
+  file: FileHandle,
+  meta: Meta,
+  start: TableKey,
+  end: TableKey,
+  count: number,
+  branches = new Map<number, TablePage>()
+): Promise<TableKey[]> {
+  const step = end < start ? -1 : 1
   const keys = [start]
   const visit = async (number: number, depth: number): Promise<void> => {
-    const { buffer } = await file.read(Buffer.alloc(meta.pageBytes), 0, meta.pageBytes, number * meta.pageBytes)
-    const page = new TablePage(buffer)
+    if (!branches.has(number)) {
+      const { buffer } = await file.read(Buffer.alloc(meta.pageBytes), 0, meta.pageBytes, number * meta.pageBytes)
+      branches.set(number, new TablePage(buffer))
+    }
+    const page = branches.get(number)!
     if (!page.isBranch) return
     const { nodes } = page
     // The first node has no key: its child begins where this page does.
     let first = 0
     while (first + 1 < nodes && page.keyOf(first + 1) <= start) first++
-    for (let index = first; index < nodes && keys.length < count; index++) {
-      const key = page.keyOf(index)
-      if (index > first && key >= end) return
-      if (index > first) keys.push(key)
+    for (let index = first; index >= 0 && index < nodes && keys.length < count; index += step) {
+      if (index !== first) {
+        const border = page.keyOf(step > 0 ? index : index + 1)
+        if (step > 0 ? border >= end : border <= end) return
+        keys.push(step > 0 ? border : keyBefore(border as Key))
+      }
       if (depth > 2) await visit(page.childOf(index)!, depth - 1)
     }
   }

@@ -154,6 +154,7 @@ function shortage(
   away: readonly number[],
   { smaller = [], ...properties }: ServedProperties
 ): Fault | undefined {
+  if (away.length === 0) return undefined
   const owning = [...new Set(owners.flat())].map(index => hosts[index]!)
   const missing = owning.filter(({ uid }) => away.includes(uid)).map(({ name }) => name)
   const copies = Math.min(...[properties, ...smaller].map(({ n, w }) => Math.min(w || n, quorumOf(Math.min(n, owning.length)))))

@@ -4,7 +4,8 @@ import { heldIn } from '../../model/consistent/held.ts'
 import { shownContext } from '../../model/consistent/shown-value.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { hintsStartOf, keyOfHint } from '../../model/hint.ts'
-import { bucketOf, type Key, keyBefore } from '../../model/key.ts'
+import { type KeyRange, rangeBeyond, rangeOfPrefix } from '../../model/key-range.ts'
+import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { holdsLog } from '../../model/mergeable/entry.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
@@ -13,13 +14,12 @@ import { newest, type Sibling } from '../../model/siblings.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import type { Behaviour, Context, TimerId } from '../../runtime/actor.ts'
 import type { Counter } from '../../runtime/metrics.ts'
-import type { StorePage } from '../../storage/record-store.ts'
 import type { Accepted, ClearRequest, PutReply } from '../coordinator/coordinator-protocol.ts'
 import { defaultsIn, propertiesOf, type ServedProperties, versionOf } from '../ring/bucket-table.ts'
 import { epochOfAll } from '../ring/floor-owners.ts'
 import { type HostView, isReachableDirectly, ownersOf, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { ListReply } from '../vnode/list-protocol.ts'
-import { scanSlice } from '../vnode/sliced-scan.ts'
+import { type RangePage, RangeScan } from '../vnode/range-scan.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
@@ -43,19 +43,18 @@ interface Asked {
   readonly list?: TombstoneList
 }
 
-/** Keys of one partition that are still to be scanned: the users' keys, or the hints for one host. */
+/** Keys that are still to be scanned: the users' keys, or the hints for one host. */
 interface Range {
-  readonly partition: number
-  readonly start: Key
-  after: Key
-  /** Grows with each page, so that little is read beyond a short range. */
-  pairsMax: number
+  readonly partitions: readonly number[]
+  readonly range: KeyRange
 }
 
 /** One pass of one clear on this thread. */
 interface Job {
   readonly id: number
   readonly ranges: Range[]
+  /** Reads the next page of the last range. */
+  scan?: RangeScan | undefined
   found: Found[]
   /** The latest order, and the view and properties when it arrived. */
   order: ClearOrder
@@ -139,7 +138,7 @@ class Clearer {
     const job = this.#jobs.get(message.id)
     if (job === undefined) return
     if (message.kind === 'delete-on') this.#delete(job, context)
-    else if (message.kind === 'scan-on') this.#scan(job, message, context)
+    else if (message.kind === 'scan-on') this.#scan(job, context)
     else if (message.kind === 'forget') this.#jobs.delete(job.id)
     else for (const [id, asked] of [...this.#asked]) if (asked.job === job) this.replied(undefined, context, id)
   }
@@ -163,7 +162,8 @@ class Clearer {
       job.fault ??= outcome
       job.found.push(...found)
     }
-    this.#deleteSoon(job, context)
+    if (job.found.length > 0 || job.ranges.length > 0 || job.isWaiting) this.#deleteSoon(job, context)
+    else if (job.inFlight === 0) this.#reply(job, context)
   }
 
   #take(order: ClearOrder, context: ClearerContext): void {
@@ -223,8 +223,7 @@ class Clearer {
     }
     if (job.inFlight > 0) return
     if (job.found.length > 0) this.#reply(job, context)
-    // A message of its own, since one that is held would keep the deadline of the order.
-    else context.background('clear', { kind: 'scan-on', id: job.id })
+    else this.#scan(job, context)
   }
 
   #deleteSoon(job: Job, context: ClearerContext): void {
@@ -257,18 +256,17 @@ class Clearer {
     return { job, found: listed, list: new TombstoneList(listed, terms, context) }
   }
 
-  /** Reads for one slice, and replies if the step is over. A page that is on the disk is prefetched, and begins a new slice. */
-  #scan(job: Job, message: ClearerMessage, context: ClearerContext): void {
-    const { prefetcher } = context.resources.store
-    for (let scanned = 0; wantsMore(job); ) {
-      if (scanned >= scannedMax || (scanned > 0 && prefetcher.areScansCold()))
-        return void context.background('clear', { kind: 'scan-on', id: job.id })
-      const page = scanSlice(job.ranges.at(-1)!, 'clear', message, context)
-      if (page === undefined) return
-      scanned += takePage(job, page, context)
-      if (context.now() >= job.startedMs + stepMs) break
-    }
-    this.#reply(job, context)
+  /** Reads for one slice, and replies if the step is over. */
+  #scan(job: Job, context: ClearerContext): void {
+    const isOver = (): boolean => !wantsMore(job) || context.now() >= job.startedMs + stepMs
+    const resume = (): void => void context.background('clear', { kind: 'scan-on', id: job.id })
+    if (isOver()) return this.#reply(job, context)
+    job.scan ??= new RangeScan({ pairsMax: scannedMax, bytesMax: foundBytesMax, ...job.ranges.at(-1)! })
+    const page = job.scan.advance(context.resources.store, resume)
+    if (page === undefined) return
+    takePage(job, page, context)
+    if (isOver()) this.#reply(job, context)
+    else resume()
   }
 
   #reply(job: Job, context: ClearerContext): void {
@@ -313,26 +311,36 @@ function listedOwners(terms: Terms, partition: number, self: string): readonly H
 
 function rangesOf(terms: Terms, { resources: { shared }, host }: ClearerContext): Range[] {
   const { keys, pass } = terms.order
-  return [...shared.changes.partitions].flatMap(partition => {
-    const rank = reachableOwners(terms, partition, host).findIndex(({ name }) => name === host)
-    const isOwn = pass === 'first' ? rank === 0 : rank >= 0
-    const heads = pass === 'hints' ? [...(shared.hints.partition(partition)?.targets ?? [])].map(hintsStartOf) : isOwn ? [''] : []
-    return heads.map(head => ({ partition, start: (head + keys) as Key, after: (head + keyBefore(keys)) as Key, pairsMax: 2 }))
-  })
+  const all = [...shared.changes.partitions]
+  const range = rangeOfPrefix(keys)
+  if (pass !== 'hints') {
+    const isOwn = (partition: number): boolean => {
+      const rank = reachableOwners(terms, partition, host).findIndex(({ name }) => name === host)
+      return pass === 'first' ? rank === 0 : rank >= 0
+    }
+    return [{ partitions: all.filter(isOwn), range }]
+  }
+  return all.flatMap(partition =>
+    [...(shared.hints.partition(partition)?.targets ?? [])].map(hintsStartOf).map(head => ({
+      partitions: [partition],
+      range: { ...range, after: (head + range.after) as Key, end: (head + range.end) as Key }
+    }))
+  )
 }
 
 function wantsMore({ ranges, found, foundBytes, fault: why }: Job): boolean {
   return ranges.length > 0 && found.length < foundMax && foundBytes < foundBytesMax && why === undefined
 }
 
-/** Takes the next page of the last range. @returns a measure of the work, in records */
-function takePage(job: Job, { pairs, next }: StorePage, context: ClearerContext): number {
-  const range = job.ranges.at(-1)!
-  const { partition, start, pairsMax } = range
-  for (const { key, record } of pairs) if (key.startsWith(start)) note(job, partition, key, record, context)
-  if (next?.startsWith(start) === true) Object.assign(range, { after: next, pairsMax: Math.min(scannedMax, 8 * pairsMax) })
-  else job.ranges.pop()
-  return pairsMax
+/** Takes a page of the last range. The keys of a partition stay together, so that they are deleted in lists. */
+function takePage(job: Job, { pairs, next }: RangePage, context: ClearerContext): void {
+  const { partitions, range } = job.ranges.pop()!
+  job.scan = undefined
+  for (const { partition, key, siblings } of pairs.toSorted((a, b) => a.partition - b.partition))
+    note(job, partition, key, siblings, context)
+  // A clear needs no order, so a long range continues partition by partition, with fewer seeks and longer lists.
+  if (next !== undefined)
+    for (const partition of partitions) job.ranges.push({ partitions: [partition], range: rangeBeyond(range, next) })
 }
 
 function note(job: Job, partition: number, key: Key, record: Uint8Array, context: ClearerContext): void {

@@ -12,10 +12,14 @@ import type { StoreWatch, WatchOptions } from './watch.ts'
 export interface KeysOptions extends AbortOptions {
   /** Only keys with this prefix, as text. */
   readonly prefix?: string | undefined
-  /** The first key; by default the listing begins with the lowest one. */
+  /** Only this key and higher ones. */
   readonly from?: StoreKey | undefined
-  /** The listing ends before this key. */
+  /** Only keys below this one. */
   readonly to?: StoreKey | undefined
+  /** Lists the same range from its highest key down. */
+  readonly reverse?: boolean | undefined
+  /** With `quorum`, the listing has every key that a strong write had stored before it began. Default: `one`. */
+  readonly consistency?: 'one' | 'quorum' | undefined
   /** The listing ends after this many keys. */
   readonly limit?: number | undefined
   /**
@@ -40,7 +44,6 @@ export interface BucketPorts {
   nowMs(): number
   random(): number
   pause(ms: number): Promise<void>
-  keys(bucket: string, options: KeysOptions): AsyncIterable<StoreKey>
   clear(bucket: string, options: ClearOptions): Promise<Cleared>
   watch(bucket: string, options: WatchOptions): StoreWatch
   admin(name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown>

@@ -21,7 +21,7 @@ import type { Cleared, ClearOptions } from './clear.ts'
 import { badRequest, errorOf, type StoreError } from './errors.ts'
 import { foundOf, readingOf, storedOf, valueOf, type Found, type Reading, type Stored } from './found.ts'
 import type { CallKind, KeyLine } from './key-line.ts'
-import { checkedListing, type Entry, listedEntries } from './listed-keys.ts'
+import { checkedListing, type Entry, listedEntries, listedKeys } from './listed-keys.ts'
 import { checkSource, type MergeSource, mergeTimeoutMsDefault, mergeTimeoutMsMax } from './merge-function.ts'
 import { type MergeTrial, pagesOf, type TrialOptions, trialOf, trialPageKeys } from './merge-trial.ts'
 import { mergedTtl } from './merged-expiry.ts'
@@ -301,7 +301,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   keys(options?: KeysOptions & { readonly keysAs?: undefined }): AsyncIterable<K>
   keys(options?: KeysOptions): AsyncIterable<StoreKey>
   keys(options: KeysOptions = {}): AsyncIterable<StoreKey> {
-    return this.#ports.keys(this.name, checkedListing(options))
+    return listedKeys(this.#ports, this.name, checkedListing(options))
   }
 
   /**
@@ -312,10 +312,12 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
   entries(options?: KeysOptions & { readonly keysAs?: 'text' | undefined }): AsyncIterable<Entry<T>>
   entries(options?: KeysOptions): AsyncIterable<Entry<T, StoreKey>>
   entries(options: KeysOptions = {}): AsyncIterable<Entry<T, StoreKey>> {
-    const listing = checkedListing(options)
-    const { timeoutMs, signal } = options
-    const get = (key: StoreKey) => this.get(key, { timeoutMs, signal })
-    return listedEntries(each => this.keys(each), get, listing, this.#ports.inFlightMax)
+    return listedEntries(this.#ports, this.name, checkedListing(options), {
+      get: (key, read) => this.get(key, read),
+      // A session has to see each read, and a merge function has to write its result back.
+      takes: ({ versions }) => this.#session === undefined && (versions.length < 2 || !this.#ports.resolvers.isAny),
+      found: (key, got, reading) => this.#found(key, got, reading)
+    })
   }
 
   /** @throws {StoreError} */

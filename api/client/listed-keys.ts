@@ -1,24 +1,32 @@
+import { isUtf8 } from 'node:buffer'
+import type { Got } from '../../actors/coordinator/coordinator-protocol.ts'
+import { hostsOfAll } from '../../actors/ring/ring-view.ts'
+import { decodeFrame, type FramedPair } from '../../actors/vnode/record-frame.ts'
 import { performance } from '../../bus/real-time.ts'
 import { fault } from '../../model/fault.ts'
+import { type Key, keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
+import { wireOfAll, wireOfGroupsAndRanges } from '../../model/wire-version.ts'
+import type { AdminReply } from '../../ops/operations.ts'
 import { pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
+import { checkDirection, listingLevels } from '../listing/listing-query.ts'
 import { abortable, checkAbort, signalOf } from './abort.ts'
 import { together } from './batch.ts'
-import type { KeysOptions } from './bucket-ports.ts'
+import type { BucketPorts, KeysOptions } from './bucket-ports.ts'
 import { badRequest, errorOf, StoreError } from './errors.ts'
-import type { Found } from './found.ts'
-import { pagesOf } from './merge-trial.ts'
-import { bad, checkNames, flag, timeoutOf, wholeNumber } from './operation-options.ts'
+import { type Found, type Reading, readingOf } from './found.ts'
+import { bad, checkNames, flag, type ReadOptions, timeoutOf, wholeNumber } from './operation-options.ts'
 import { copyOfKey, keyIn, type StoreKey } from './store-key.ts'
 
 /** Listing a page takes longer on a large cluster. */
 const timeoutMsMin = 10_000
 
-/** Values that `entries` holds at once, unless the caller sets `pageSize`. */
-const entriesPerPage = 500
 /** A busy host would refuse part of a larger burst, and so fail the loop. */
 const readsInFlightMax = 64
+
+/** If the loop took a page within this time, one page is read ahead. A slower loop would get old values. */
+const quickPageMsMax = 100
 
 const retryPauseMs = 100
 /** Failures that may pass. A page is only read, so it is safe to ask for it again. */
@@ -26,7 +34,31 @@ const passingCodes: readonly string[] = ['timeout', 'unavailable', 'overloaded',
 /** Most requests for one page. The pause doubles after each. */
 const attemptsMax = 5
 
-type Ask = (name: string, request: Readonly<Record<string, unknown>>, timeoutMs: number) => Promise<unknown>
+const optionNames = [
+  'prefix',
+  'from',
+  'to',
+  'reverse',
+  'consistency',
+  'limit',
+  'keysAs',
+  'strict',
+  'pageSize',
+  'timeoutMs',
+  'signal'
+]
+const nothing = new Uint8Array(0)
+
+type ListingPorts = Pick<BucketPorts, 'admin' | 'timeoutMs'> & { readonly core: Pick<BucketPorts['core'], 'view'> }
+type Page = Partial<AdminReply<'keys'>>
+
+/** How a bucket reads the values of a listing. */
+interface EntryReader<T> {
+  get(key: StoreKey, options: ReadOptions): Promise<Found<T> | undefined>
+  /** Whether a record that came with its key can take the place of a get. */
+  takes(reading: Reading): boolean
+  found(key: Key, got: Got, reading: Reading): Found<T> | undefined
+}
 
 /** A key with the result of reading it. */
 export interface Entry<T, K extends StoreKey = string> extends Found<T> {
@@ -35,10 +67,14 @@ export interface Entry<T, K extends StoreKey = string> extends Found<T> {
 
 /** @returns a copy, since a listing reads its options only when its loop begins @throws {BadRequest} */
 export function checkedListing(options: KeysOptions): KeysOptions {
-  checkNames(options, ['prefix', 'from', 'to', 'limit', 'keysAs', 'strict', 'pageSize', 'timeoutMs', 'signal'])
-  const { limit, pageSize, keysAs } = options
+  checkNames(options, optionNames)
+  const { limit, pageSize, keysAs, consistency = 'one' } = options
   if (typeof (options.prefix ?? '') !== 'string') throw bad('prefix', options.prefix, 'a string')
   flag('strict', options.strict)
+  flag('reverse', options.reverse)
+  if (!listingLevels.includes(consistency)) throw bad('consistency', consistency, listingLevels.join(' or '))
+  if (consistency === 'quorum' && options.strict === false)
+    throw badRequest('a listing with consistency quorum is always strict: leave out one of the two options')
   signalOf(options)
   if (limit !== undefined) wholeNumber('limit', limit, 0, Number.MAX_SAFE_INTEGER)
   if (pageSize !== undefined) wholeNumber('pageSize', pageSize, 1, limits.listPageMax)
@@ -46,67 +82,143 @@ export function checkedListing(options: KeysOptions): KeysOptions {
   return { ...options, from: options.from && copyOfKey(options.from), to: options.to && copyOfKey(options.to) }
 }
 
-/**
- * Reads the listed keys a page at a time. A listing has values too, but only those of one replica, and without their siblings.
- * @param list lists keys with these options
- */
+/** Lists keys with their values. A page has the records on which enough owners agree, and the other keys are read one by one. */
 export async function* listedEntries<T>(
-  list: (options: KeysOptions) => AsyncIterable<StoreKey>,
-  get: (key: StoreKey) => Promise<Found<T> | undefined>,
-  { limit = Number.POSITIVE_INFINITY, keysAs = 'text', ...options }: KeysOptions,
-  inFlightMax: number
+  ports: BucketPorts,
+  bucket: string,
+  options: KeysOptions,
+  reader: EntryReader<T>
 ): AsyncGenerator<Entry<T, StoreKey>> {
-  if (limit === 0) return
-  const pageSize = Math.min(options.pageSize ?? entriesPerPage, limit)
-  let left = limit
-  for await (const keys of pagesOf(list({ ...options, pageSize, keysAs: keysAs === 'bytes' ? keysAs : undefined }), pageSize)) {
-    // A key that cannot be read fails the loop only when its turn comes.
-    const reads = await together(keys, Math.min(inFlightMax, readsInFlightMax), key => Promise.allSettled([get(key)]))
-    for (const [index, [read]] of reads.entries()) {
-      checkAbort(options.signal)
-      if (read.status === 'rejected') throw read.reason
+  const { keysAs = 'text', timeoutMs, signal } = options
+  let left = options.limit ?? Number.POSITIVE_INFINITY
+  for await (const page of listedPages(ports, bucket, options, true)) {
+    const nowMs = ports.wallMs()
+    const listed = pairsIn(page, bucket).map(({ key, siblings }) => ({ key, read: readOf(siblings, page, nowMs, reader) }))
+    const level = page.records === undefined ? 'quorum' : page.read_level
+    const terms: ReadOptions = {
+      timeoutMs,
+      signal,
+      ...(options.consistency === 'quorum' && { consistency: level, sloppy: false })
+    }
+    const unread = listed.filter(({ read }) => read === undefined)
+    const gets = await together(unread, Math.min(ports.inFlightMax, readsInFlightMax), ({ key }) =>
+      Promise.allSettled([reader.get(storeKeyOf(key), terms)])
+    )
+    let taken = 0
+    for (const { key, read } of listed) {
+      checkAbort(signal)
+      // A key that cannot be read fails the loop only when its turn comes.
+      const found = read === undefined ? resultOf(gets[taken++]![0]) : reader.found(key, read.got, read.reading)
       // The key was deleted or has expired since the listed replica last heard of it.
-      if (read.value === undefined) continue
-      yield { key: keyAs(keysAs, keys[index]!), ...read.value }
+      if (found === undefined) continue
+      const { value, siblings, context, etag, consistency, receipt } = found
+      yield { key: keyAs(keysAs, storeKeyOf(key)), value, siblings, context, etag, consistency, receipt }
       if (--left === 0) return
     }
   }
 }
 
-/** Lists the keys of a bucket, page by page. @param timeoutMs the client's timeout, used unless the options set one */
-export async function* listedKeys(admin: Ask, bucket: string, options: KeysOptions, timeoutMs: number): AsyncGenerator<StoreKey> {
-  const { prefix = '', from, to, strict = true, pageSize = limits.listPageMax, timeoutMs: givenMs, keysAs, signal } = options
+/** Lists the keys of a bucket, page by page. */
+export async function* listedKeys(ports: ListingPorts, bucket: string, options: KeysOptions): AsyncGenerator<StoreKey> {
   let left = options.limit ?? Number.POSITIVE_INFINITY
-  const waitMs = timeoutOf(givenMs, Math.max(timeoutMs, timeoutMsMin))
-  const range = { ...boundOf(bucket, 'from', from), ...boundOf(bucket, 'to', to) }
-  const request = { bucket, limit: Math.min(pageSize, left), strict, ...range, ...(prefix === '' ? {} : { prefix }) }
-  for (let cursor = ''; left > 0; ) {
-    const answer = await pageOf(admin, cursor === '' ? request : { ...request, cursor }, waitMs, signal)
-    const page = answer as { keys?: unknown; cursor?: unknown } | undefined
-    if (!Array.isArray(page?.keys))
-      throw errorOf(fault('internal', 'the cluster did not return a page of keys: check that it runs a compatible version'))
-    for (const entry of page.keys) {
-      checkAbort(signal)
-      yield keyAs(keysAs, keyOfEntry(entry))
+  for await (const page of listedPages(ports, bucket, options, false))
+    for (const key of keysIn(page)) {
+      checkAbort(options.signal)
+      yield keyAs(options.keysAs, key)
       if (--left === 0) return
     }
-    if (typeof page.cursor !== 'string' || page.cursor === '') return
-    cursor = page.cursor
+}
+
+async function* listedPages(
+  ports: ListingPorts,
+  bucket: string,
+  options: KeysOptions,
+  wantsRecords: boolean
+): AsyncGenerator<Page> {
+  const { prefix = '', from, to, reverse, consistency, strict = true, pageSize = limits.listPageMax, limit = pageSize } = options
+  const waitMs = timeoutOf(options.timeoutMs, Math.max(ports.timeoutMs, timeoutMsMin))
+  const { view } = ports.core
+  if (view !== undefined) checkDirection(reverse, view)
+  // Any host may get the request, and those of earlier releases refuse members that they do not know.
+  const isUpgraded = view !== undefined && wireOfAll(hostsOfAll(view)) >= wireOfGroupsAndRanges
+  const request = {
+    bucket,
+    limit: Math.min(pageSize, limit),
+    strict,
+    ...boundOf(bucket, 'from', from),
+    ...boundOf(bucket, 'to', to),
+    ...(prefix !== '' && { prefix }),
+    ...(reverse === true && { reverse }),
+    ...(consistency === 'quorum' && (isUpgraded ? { consistency } : { quorum: true })),
+    ...(wantsRecords && isUpgraded && { records: true })
   }
+  if (limit === 0) return
+  let page = await pageOf(ports, request, waitMs, options.signal)
+  for (let readsAhead = false; typeof page.cursor === 'string' && page.cursor !== ''; ) {
+    const next = { cursor: page.cursor, ...request }
+    const ahead = readsAhead ? ports.admin('keys', { timeout_ms: waitMs, ...next }, waitMs).catch(() => undefined) : undefined
+    // The request has to leave before the loop takes the thread.
+    if (readsAhead) await new Promise<void>(sent => systemClock.defer(() => systemClock.defer(sent)))
+    const yieldedMs = performance.now()
+    yield page
+    readsAhead = options.pageSize === undefined && performance.now() - yieldedMs < quickPageMsMax
+    const early = readsAhead ? await abortable(options, async () => await ahead) : undefined
+    page = early ?? (await pageOf(ports, next, waitMs, options.signal))
+  }
+  yield page
+}
+
+function keysIn({ keys }: Page): StoreKey[] {
+  if (Array.isArray(keys)) return keys.map(keyOfEntry)
+  throw errorOf(fault('internal', 'the cluster did not return a page of keys: check that it runs a compatible version'))
+}
+
+function pairsIn(page: Page, bucket: string): FramedPair[] {
+  const pairs = typeof page.records === 'string' ? decodeFrame(Buffer.from(page.records, 'base64')) : undefined
+  return pairs ?? keysIn(page).map(key => ({ key: keyIn(bucket, key), siblings: nothing }))
+}
+
+/** @returns undefined if the key needs a get, which also reports a value that cannot be read */
+function readOf<T>(
+  siblings: Uint8Array,
+  { strength }: Page,
+  nowMs: number,
+  reader: EntryReader<T>
+): { readonly got: Got; readonly reading: Reading } | undefined {
+  if (siblings.length === 0 || strength === undefined) return undefined
+  const got: Got = { kind: 'got', siblings, strength, answered: 0, epoch: '', receipt: undefined }
+  try {
+    const reading = readingOf(got, nowMs)
+    return reader.takes(reading) ? { got, reading } : undefined
+  } catch (error) {
+    if (error instanceof StoreError) return undefined
+    throw error
+  }
+}
+
+function resultOf<R>(outcome: PromiseSettledResult<R>): R {
+  if (outcome.status === 'rejected') throw outcome.reason
+  return outcome.value
+}
+
+function storeKeyOf(key: Key): StoreKey {
+  if (!/[\x80-\xff]/.test(key)) return key.slice(key.indexOf('\0') + 1)
+  const bytes = keyBytesOf(key)
+  return isUtf8(bytes) ? bytes.toString() : Uint8Array.from(bytes)
 }
 
 /** Asks for one page, and again if that fails while there is time left. @throws {StoreError} */
 async function pageOf(
-  admin: Ask,
+  ports: ListingPorts,
   request: Readonly<Record<string, unknown>>,
   timeoutMs: number,
   signal?: AbortSignal
-): Promise<unknown> {
+): Promise<Page> {
   const untilMs = performance.now() + timeoutMs
   for (let attempt = 1; ; attempt++) {
     const leftMs = Math.max(1, Math.round(untilMs - performance.now()))
     try {
-      return await abortable({ signal }, () => admin('keys', { ...request, timeout_ms: leftMs }, leftMs))
+      return (await abortable({ signal }, () => ports.admin('keys', { timeout_ms: leftMs, ...request }, leftMs))) ?? {}
     } catch (error) {
       const pauseMs = retryPauseMs * 2 ** (attempt - 1)
       const mayPass = error instanceof StoreError && passingCodes.includes(error.code)

@@ -14,7 +14,6 @@ import { type Cleared, clearKeys, dropBucket, type DropOptions } from './clear.t
 import { DoubtfulReads } from './doubtful-reads.ts'
 import { badRequest, errorOf } from './errors.ts'
 import { KeyOrder } from './key-order.ts'
-import { listedKeys } from './listed-keys.ts'
 import { type Lock, type LockOptions, Locks } from './lock.ts'
 import type { MergeSource } from './merge-function.ts'
 import { bad, checkNames, flag, timeoutOf, wholeNumber } from './operation-options.ts'
@@ -117,7 +116,6 @@ export class Store implements Session {
       nowMs: () => clock.now(),
       random: () => ports.random(),
       pause: ms => ports.pause?.(ms) ?? pause(clock, ms),
-      keys: (bucket, options) => listedKeys(ports.admin, bucket, options, settings.timeoutMs),
       clear: (bucket, options) => clearKeys(ports.admin, bucket, options, this.#order),
       watch: (bucket, options) => this.#watch(bucket, options),
       admin: (name, request, timeoutMs) => ports.admin(name, request, timeoutMs),

@@ -1,4 +1,5 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
+import { listingLevels } from '../../api/listing/listing-query.ts'
 import { limits } from '../../model/limits.ts'
 import { interruptible, until } from '../interruption.ts'
 import { bucketOption, keyOfArgument, wholeOption, withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
@@ -12,6 +13,8 @@ interface Flags extends AdminFlags {
   readonly prefix?: string
   readonly from?: string
   readonly to?: string
+  readonly reverse?: boolean
+  readonly consistency?: string
   readonly limit?: number
   readonly cursor?: string
   readonly strict?: boolean
@@ -27,8 +30,10 @@ export function define(command: Command, terminal: Terminal): void {
   command
     .addOption(bucketOption())
     .option('-p, --prefix <TEXT>', 'only keys with this prefix')
-    .option('--from <KEY>', 'begin with this key')
-    .option('--to <KEY>', 'end before this key')
+    .option('--from <KEY>', 'only this key and higher ones')
+    .option('--to <KEY>', 'only keys below this one')
+    .option('--reverse', 'begin with the highest key')
+    .addOption(new Option('--consistency <LEVEL>', 'with quorum, no key of a strong write is missing').choices(listingLevels))
     .addOption(wholeOption('-n, --limit <N>', 'most keys to list (default: all)', 1, Number.MAX_SAFE_INTEGER))
     .option('--cursor <CURSOR>', 'continue where a listing with --limit --json ended')
     .option('--strict', 'fail if a partition does not answer, rather than omit its keys')
@@ -44,6 +49,8 @@ export function define(command: Command, terminal: Terminal): void {
           from: flags.from === undefined ? undefined : keyOfArgument(flags.from, false),
           to: flags.to === undefined ? undefined : keyOfArgument(flags.to, false),
           cursor: flags.cursor,
+          isReverse: flags.reverse,
+          consistency: flags.consistency,
           pageMax: limits.listPageMax,
           keysMax: flags.limit,
           isStrict: flags.strict === true,

@@ -20,6 +20,8 @@ export interface ListingOptions {
   readonly from?: Uint8Array | undefined
   readonly to?: Uint8Array | undefined
   readonly cursor?: string | undefined
+  readonly isReverse?: boolean | undefined
+  readonly consistency?: string | undefined
   readonly pageMax: number
   /** Maximum number of keys to list; undefined: no limit. */
   readonly keysMax?: number | undefined
@@ -53,7 +55,7 @@ export async function* keyPages(cluster: Cluster, options: ListingOptions): Asyn
 /** @param keysMax limits the page, so that its cursor points just after the last key that is listed */
 async function keyPage(
   cluster: Cluster,
-  { bucket, prefix, from, to, cursor, pageMax, isStrict, isQuorum, timeoutMs }: ListingOptions,
+  { bucket, prefix, from, to, cursor, pageMax, isStrict, isQuorum, isReverse, consistency, timeoutMs }: ListingOptions,
   keysMax: number
 ): Promise<KeyPage> {
   const request = {
@@ -65,6 +67,8 @@ async function keyPage(
     ...(cursor === undefined ? {} : { cursor }),
     ...(isStrict ? { strict: true } : {}),
     ...(isQuorum === true ? { quorum: true } : {}),
+    ...(isReverse === true ? { reverse: true } : {}),
+    ...(consistency === 'quorum' ? { consistency } : {}),
     timeout_ms: Math.min(timeoutMs, limits.requestTimeoutMsMax)
   }
   return pageOf(await cluster.admin('keys', request, timeoutMs))

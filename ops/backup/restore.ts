@@ -1,5 +1,5 @@
 import { changedAt } from '../../actors/ring/bucket-entry.ts'
-import { chosenProperties, entryOf, filledOwnersOf, highestN, propertiesOf } from '../../actors/ring/bucket-table.ts'
+import { chosenProperties, entryOf, highestN, propertiesOf } from '../../actors/ring/bucket-table.ts'
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type ReplicaSet, RingIndex } from '../../actors/ring/ring-index.ts'
 import { type HostView, hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
@@ -7,6 +7,7 @@ import { encodeFrame } from '../../actors/vnode/record-frame.ts'
 import type { OfferOutcome } from '../../actors/vnode/vnode-protocol.ts'
 import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
+import { hasKeys } from '../../api/listing/listing-page.ts'
 import { isOfLaterEra, withoutEra } from '../../model/era.ts'
 import { fault } from '../../model/fault.ts'
 import { bucketOf, partitionOf, positionOf } from '../../model/key.ts'
@@ -15,7 +16,6 @@ import { encodeSiblings } from '../../model/siblings-codec.ts'
 import { uidOf } from '../../model/version-vector.ts'
 import { wireOfAll, wireOfCalm, wireOfRecovery } from '../../model/wire-version.ts'
 import { answered } from '../host-questions.ts'
-import { hasKeys } from '../keys/keys.ts'
 import { askVnode, tryVnode } from './backup.ts'
 import { isPassing } from './cut-requests.ts'
 import { askMs, isQuorum, KeyOwners, tooFew } from './key-owners.ts'
@@ -113,7 +113,7 @@ export async function historyOf(
   for (const bucket of buckets) {
     const entry = entryOf(table, bucket)
     const isReset = entry === undefined ? isHeld(held, bucket) : entry.removal !== undefined
-    if (isReset && (await hasKeys(core, bucket, filledOwnersOf(propertiesOf(table, bucket, defaults))))) inUse.push(bucket)
+    if (isReset && (await hasKeys(core, { table, defaults }, bucket))) inUse.push(bucket)
     // A snapshot may bring back a drop from before the cut. Only clocks tell, so this must not affect any key.
     else if (isReset && entry?.changed !== undefined && entry.version < beganMs) continue
     const hasLostType = entry?.properties.type === undefined && changedAt(entry, 'type') > 0

@@ -1,13 +1,6 @@
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { type RingKeeperReply, ringKeeperOf } from '../../actors/membership/ring-keeper-protocol.ts'
-import {
-  bucketsWithProperties,
-  chosenProperties,
-  entryOf,
-  filledOwnersOf,
-  keptProperties,
-  propertiesOf
-} from '../../actors/ring/bucket-table.ts'
+import { bucketsWithProperties, chosenProperties, entryOf, keptProperties } from '../../actors/ring/bucket-table.ts'
 import { progressOf } from '../../actors/ring/resize.ts'
 import { type HostView, hostsOfAll, isReachable } from '../../actors/ring/ring-view.ts'
 import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
@@ -19,7 +12,7 @@ import { isObject } from '../../model/value-checks.ts'
 import { wireOfAll, wireOfEveryday, wireOfResizes, wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
-import { hasKeys } from '../keys/keys.ts'
+import { hasKeys } from '../../api/listing/listing-page.ts'
 import { type BucketSizes, sizesOfBuckets } from './bucket-sizes.ts'
 import { isKnownToAll, misfitOf, unconfirmedFault, notYetConsistent, withoutHome } from './consistent-bucket.ts'
 
@@ -77,12 +70,6 @@ export class BucketAdmin {
   async properties(bucket: string): Promise<BucketShown> {
     checkBucket(bucket)
     return bucketShown(await this.#describe(), bucket)
-  }
-
-  /** See `filledOwnersOf`. */
-  async filledOwners(bucket: string, timeoutMs?: number): Promise<number> {
-    const { table, defaults } = await this.#describe(timeoutMs)
-    return filledOwnersOf(propertiesOf(table, bucket, defaults))
   }
 
   async sizes(timeMs: number): Promise<BucketSizes> {
@@ -159,7 +146,7 @@ export class BucketAdmin {
   }
 
   async #hasKeys(bucket: string): Promise<boolean> {
-    return hasKeys(this.#core, bucket, await this.filledOwners(bucket))
+    return hasKeys(this.#core, await this.#describe(), bucket)
   }
 
   /**

@@ -7,7 +7,7 @@ import { keyBase64Of, keyOf, ordinaryBucketFault } from '../../model/key.ts'
 import { isObject, isWhole } from '../../model/value-checks.ts'
 import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
-import { fieldsOf } from '../keys/keys.ts'
+import { fieldsOf } from '../../api/listing/cursor.ts'
 import { type Members, valid } from '../request-members.ts'
 
 export interface ClearQuery {
@@ -34,13 +34,13 @@ const abandoned = fault('unavailable', 'the connection was closed, so keys may b
 /** Deletes keys by their prefix, and drops buckets. */
 export class ClearAdmin {
   readonly #core: StoreCore
-  readonly #describe: () => Promise<RingKeeperReply>
+  readonly #describe: (mayBeKnown: boolean) => Promise<RingKeeperReply>
   readonly #removeProperties: (bucket: string) => Promise<void>
   readonly #forgetSizes: () => void
 
   constructor(
     core: StoreCore,
-    describe: () => Promise<RingKeeperReply>,
+    describe: (mayBeKnown: boolean) => Promise<RingKeeperReply>,
     removeProperties: (bucket: string) => Promise<void>,
     forgetSizes: () => void
   ) {
@@ -59,7 +59,9 @@ export class ClearAdmin {
     let progress = cursor === undefined || cursor === '' ? noProgress : progressOf(cursor, about)
     for (;;) {
       if (progress.failures > 0) await this.#core.pause(clearPauseMs)
-      const step = valid(clearStep(progress, { keys, isDrop }, await this.#describe()))
+      // The threads refuse a step whose terms are outdated.
+      const mayBeKnown = !isDrop && progress.starts > 0 && progress.failures === 0
+      const step = valid(clearStep(progress, { keys, isDrop }, await this.#describe(mayBeKnown)))
       if (this.#core.isClosed || isAwaited?.() === false) throw errorOf(abandoned)
       if (step.removesProperties === true) await this.#removeProperties(bucket)
       const replies = step.orders.map(({ to, order }) =>

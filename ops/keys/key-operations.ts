@@ -1,6 +1,7 @@
 import { limits } from '../../model/limits.ts'
 import { badRequest } from '../../api/client/errors.ts'
 import { keyBytesOf, keyEncodings, textOfKey } from '../../api/key-text.ts'
+import { keysPerPageDefault, listingLevels } from '../../api/listing/listing-query.ts'
 import { oneOf } from '../../api/request-options.ts'
 import { bucketName } from '../buckets/bucket-operations.ts'
 import { operation, route } from '../operation.ts'
@@ -10,8 +11,6 @@ import { json, schema } from '../schema.ts'
 
 const { text, whole, number, flag, choice, orNull } = schema
 const anyList = { type: 'array' }
-
-export const keysPerPageDefault = 100
 
 function keyOfMembers(key: string | undefined, encoded: string | undefined): Buffer {
   if ((key === undefined) === (encoded === undefined))
@@ -37,19 +36,24 @@ export const keyOperations = {
       limit: parameter.json<number>(),
       strict: parameter.flag(),
       values: parameter.flag(),
+      reverse: parameter.flag(),
+      consistency: parameter.choice(listingLevels, 'one'),
+      records: parameter.flag(),
       quorum: parameter.flag(),
       timeout_ms: parameter.json<number>()
     },
-    handle: (admin, { bucket = 'default', cursor = '', limit = keysPerPageDefault, strict, values, quorum }, { body }) =>
-      admin.keys({ bucket, cursor, limit: Number(limit), strict, values, quorum }, body),
+    handle: (admin, { bucket = 'default', cursor = '', limit = keysPerPageDefault, ...wanted }, { body }) =>
+      admin.keys({ bucket, cursor, limit: Number(limit), ...wanted }, body),
     routes: [
       route({
         route: 'GET /api/v1/buckets/:bucket/keys',
         parameters: {
           bucket: bucketName,
           prefix: parameter.text(),
-          from: parameter.text('First key'),
-          to: parameter.text('The listing ends before this key'),
+          from: parameter.text('Lowest key'),
+          to: parameter.text('Only keys below this one'),
+          reverse: parameter.flag('Begin with the highest key'),
+          consistency: parameter.choice(listingLevels, 'one'),
           cursor: parameter.text('Cursor from the previous page'),
           limit: parameter.whole(1, limits.listPageMax, keysPerPageDefault),
           strict: parameter.flag('Reply 503 instead of omitting a partition that does not answer'),

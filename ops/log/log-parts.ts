@@ -9,6 +9,7 @@ const partOfActors: Readonly<Record<string, LogPart>> = Object.freeze({
   coordinator: 'coordinator',
   vnode: 'vnode',
   'list-server': 'vnode',
+  'range-server': 'vnode',
   'change-lister': 'vnode',
   'feed-server': 'coordinator',
   'record-repairer': 'repair',

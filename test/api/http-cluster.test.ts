@@ -170,6 +170,10 @@ t.test('keys: 2,400 keys, pages of any size → every key once, in order; from a
   const range = (await ask('GET', '/api/v1/buckets/many/keys?from=k1999&to=k2001&prefix=k')).json()
   t.match(range, { keys: ['k1999', 'k2', 'k20', 'k200', 'k2000'], cursor: null, coverage: 1 })
   t.same((await ask('GET', '/api/v1/buckets/many/keys?from=k5&to=k51&prefix=k50&limit=3')).json().keys, ['k50', 'k500', 'k501'])
+  const latest = (await ask('GET', '/api/v1/buckets/many/keys?from=k1999&to=k2001&reverse=true&consistency=quorum')).json()
+  t.same(latest.keys, range.keys.toReversed())
+  for (const wrong of ['reverse=1', 'consistency=all'])
+    t.equal((await ask('GET', `/api/v1/buckets/many/keys?${wrong}`)).statusCode, 400)
   for (const limit of [70, 149, 600, 999]) t.same(await listed(limit), all, `limit ${limit}`)
 })
 

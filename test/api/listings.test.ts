@@ -1,4 +1,5 @@
 import t from 'tap'
+import { cursorOf } from '../../api/listing/cursor.ts'
 import { adminAnswer } from '../../ops/admin-requests.ts'
 import { errorOf } from '../../api/client/errors.ts'
 import { listedKeys } from '../../api/client/listed-keys.ts'
@@ -13,9 +14,9 @@ async function filledStore(t: { teardown(end: () => unknown): void }, hosts: rea
   t.teardown(() => store.close())
   const pair = { value: Buffer.from('1'), contentType: '', context: undefined, mode: 'put', ifMatch: '', ttlSeconds: 0 } as const
   for (const name of names) await store.core.put({ ...pair, key: keyOfText('b', name) }, {}, 10_000)
-  const list = async (members: object) => {
+  const list = async (members: object, first = '') => {
     const keys: string[] = []
-    for (let cursor = ''; ; ) {
+    for (let cursor = first; ; ) {
       const request = Buffer.from(JSON.stringify({ bucket: 'b', limit: 7, cursor, ...members }))
       const page = JSON.parse(await adminAnswer(store.admin, 'keys', request))
       keys.push(...page.keys)
@@ -55,8 +56,49 @@ t.test('keys(): the first requests fail → the page is asked for again, with th
     if (failures.length > 0) throw errorOf(failures.shift()!)
     return { keys: ['k'], cursor: null }
   }
-  t.same(await listedKeys(admin, 'b', {}, 60_000).next(), { value: 'k', done: false })
+  t.same(await listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', {}).next(), { value: 'k', done: false })
   t.same(timeouts, [true, true, true])
   failures.push(fault('forbidden', 'no grant'))
-  await t.rejects(listedKeys(admin, 'b', {}, 60_000).next(), { code: 'forbidden' }, 'a refusal is final')
+  await t.rejects(
+    listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', {}).next(),
+    { code: 'forbidden' },
+    'a refusal is final'
+  )
+})
+
+t.test('listing: a cursor of an earlier release, partition by partition → it is continued to the end', async t => {
+  const { list } = await filledStore(t, ['a'])
+  const { keys } = await list({}, Buffer.from('[1,"b","",0,0,null]').toString('base64url'))
+  t.same(keys.toSorted(), names)
+})
+
+t.test('listing: a cursor that points outside the prefix, or is of the other direction → refused', async t => {
+  const { list } = await filledStore(t, ['a'])
+  const query = {
+    bucket: 'b',
+    prefix: Buffer.from('k2'),
+    cursor: '',
+    limit: 7,
+    bytesMax: 1,
+    content: 'keys',
+    level: 'one',
+    strict: true
+  } as const
+  const at = (key: string, reverse: boolean) => cursorOf({ last: keyOfText('b', key), unanswered: 0 }, { reverse, ...query })
+  t.same((await list({ prefix: 'k2', reverse: true }, at('k22', true))).keys, ['k21', 'k20'])
+  await t.rejects(list({ prefix: 'k2', reverse: true }, at('k40', true)), /not valid/)
+  await t.rejects(list({ prefix: 'k2' }, at('k10', false)), /not valid/)
+  await t.rejects(list({ prefix: 'k2' }, at('k22', true)), /direction/)
+})
+
+t.test('keys(): a page that was read ahead fails → it is asked for again, and no key is missing', async t => {
+  const failing = new Set([3])
+  const admin = async (_name: string, { cursor = 0 }: Readonly<Record<string, unknown>>) => {
+    const at = Number(cursor)
+    if (failing.delete(at)) throw errorOf(fault('unavailable', 'the connection was lost'))
+    return { keys: [names[at]], cursor: at + 1 < names.length ? String(at + 1) : null }
+  }
+  const keys: unknown[] = []
+  for await (const key of listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', {})) keys.push(key)
+  t.same(keys, names)
 })

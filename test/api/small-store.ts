@@ -12,9 +12,12 @@ import type {
   StoreReply,
   StoreRequest
 } from '../../actors/coordinator/coordinator-protocol.ts'
+import type { RangeRead, ReadRange } from '../../actors/vnode/range-protocol.ts'
+import { encodeFrame } from '../../actors/vnode/record-frame.ts'
 import { wireCodecs } from '../../actors/wire.ts'
 import type { Page } from '../../actors/vnode/vnode-protocol.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
+import { isInRange, sortedIn } from '../../model/key-range.ts'
 import { Admin } from '../../ops/admin.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { actorOf, type Bus, type Envelope, type Message, threadAddressOf } from '../../bus/bus.ts'
@@ -345,6 +348,7 @@ export class SmallStore {
       for (const each of this.records.values()) for (const key of cleared) each.delete(key)
       return { kind: 'clear-stepped', deleted: cleared.length } as Message
     }
+    if (message.kind === 'read-range') return this.#range(host, message as ReadRange)
     if (message.kind !== 'scan') return undefined
     const { after, pairsMax, keysOnly } = message as unknown as { after: Key | undefined; pairsMax: number; keysOnly: boolean }
     const all = [...records].filter(
@@ -357,5 +361,17 @@ export class SmallStore {
       .map(([key, bytes]) => ({ key, siblings: keysOnly ? nothing : bytes }))
     const next = page.length < all.length ? page.at(-1)![0] : undefined
     return this.scanned(host, { kind: 'page', pairs, next, corrupt: 0 })
+  }
+
+  #range(host: string, { partitions, range, pairsMax, keysOnly }: ReadRange): RangeRead | undefined {
+    const all = [...this.records.get(host)!]
+      .filter(([key]) => isInRange(range, key) && partitions.includes(partitionOf(positionOf(key), this.view.partitions)))
+      .filter(([, bytes]) => !keysOnly || !isDeleted(decodeSiblings(bytes), Date.now()))
+      .map(([key, bytes]) => ({ key, siblings: keysOnly ? nothing : bytes }))
+    const pairs = sortedIn(range, all).slice(0, pairsMax)
+    const next = pairs.length < all.length ? pairs.at(-1)!.key : undefined
+    const page = this.scanned(host, { kind: 'page', pairs, next, corrupt: 0 })
+    const damaged = page?.corrupt === 0 ? [] : partitions
+    return page && { kind: 'range-read', frame: encodeFrame(page.pairs), next: page.next, damaged, unowned: [], isSettled: true }
   }
 }

@@ -288,6 +288,9 @@ t.test('keys: a prefix, a limit and a key that is not text → the right keys, w
   const rest = new TestTerminal(cluster)
   await run(rest, 'keys', '--prefix', 'a', '--cursor', '2')
   t.equal(rest.out, 'a3\n')
+  const asked = t.capture(cluster, 'admin', cluster.admin.bind(cluster))
+  await run(new TestTerminal(cluster), 'keys', '--reverse', '--consistency', 'quorum')
+  t.match(asked()[0]!.args, ['keys', { reverse: true, consistency: 'quorum' }])
 })
 
 t.test('watch: a prefix and a limit of 2 → two events with this prefix, one a line', async t => {

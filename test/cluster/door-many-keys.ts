@@ -38,8 +38,8 @@ export async function manyKeys(t: Test, { http, kv, stores }: DoorRig): Promise<
     for await (const key of stores[2]!.bucket('ordered').keys(range)) listed.push(key)
     t.same(listed, wanted)
     t.match(await stores[0]!.admin('keys', { bucket: 'ordered', prefix: 'c', from: 'a', strict: true }), { keys: ['c1', 'c2'] })
-    const values = { bucket: 'ordered', values: true, from: 'a' }
-    await t.rejects(stores[0]!.admin('keys', values), { code: 'bad_request', message: /leave out "values"/ })
+    const values = { bucket: 'ordered', values: true, from: 'b2', to: 'e2', reverse: true, consistency: 'quorum' } as const
+    t.match(await stores[0]!.admin('keys', values), { pairs: wanted.toReversed().map(key => ({ key, value: 1 })), cursor: null })
   })
 
   await t.test('session: R = W = 1, each request at another door → it sees what it has written', async t => {

@@ -8,6 +8,7 @@ import { carillonPath } from '../../deploy/host-process.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
 import { buildOf, lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
+import { checkListings } from './mixed-listings.ts'
 
 interface Release {
   readonly commit: string
@@ -125,6 +126,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
       }
       await untilMoreWrites()
       await restartWith(first, carillonPath)
+      await checkListings(t, [store, earlierStore], wire)
       t.equal((await shown(first)).wire, wire, 'an upgraded host uses the wire version of the others')
       await restartWith(second, carillonPath)
       await restartWith(first, before)
@@ -148,6 +150,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
       t.same(failures, [])
       for (const host of cluster.hosts)
         await until(`${host.name} uses the newest wire version`, async () => (await shown(host)).wire === wireRange.most, 30_000)
+      await checkListings(t, [store, earlierStore], wireRange.most)
       if (token !== '') {
         const [status, text] = await addUser()
         t.equal(status, 201, text)

@@ -98,13 +98,16 @@ t.test('clear: the records are on the disk → each page that it reads was prefe
   const { cluster, client } = servingCluster({ seed: 5, hosts: 1, threads: 1, partitions, isCold: true })
   for (const key of keysOf('cold', 60)) client.put('h1', key, 'old')
   const { prefetcher } = [...stores][0]!
-  const fetches = t.capture(prefetcher, 'fetchScan', Reflect.get(prefetcher, 'fetchScan'))
+  const fetches = t.capture(prefetcher, 'fetchRanges', Reflect.get(prefetcher, 'fetchRanges'))
   t.equal(clear(cluster, 'cold'), 60)
-  const pagesOf = (calls: readonly { args: readonly unknown[] }[]) =>
-    calls.filter(({ args }) => String(args[1]).startsWith('cold\0a')).map(({ args }) => args.slice(0, 3))
-  const read = pagesOf(scans())
+  const read = scans()
+    .filter(({ args }) => String(args[1]).startsWith('cold\0a'))
+    .map(({ args }) => args.slice(0, 2))
   t.ok(read.length > partitions)
-  t.same(pagesOf(fetches()), read)
+  t.same(
+    fetches().flatMap(({ args: [fetched, { after }] }) => fetched.map(partition => [partition, after])),
+    read
+  )
 })
 
 t.test('I34: a host dies, unnoticed at first → the clear succeeds, and the host brings no key back', async t => {

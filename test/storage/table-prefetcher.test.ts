@@ -92,3 +92,16 @@ t.test('leaf keys: one for each leaf, and they end with the partition', async t 
   t.equal((await leafKeys(file, meta, '\0', '\xff', 1e6)).length, meta.leaves)
   t.ok(Math.abs((await leafKeys(file, meta, tablePrefix(2), endOfPairs(2), 1e6)).length - meta.leaves / 3) <= 2)
 })
+
+t.test('prefetch of ranges, in reverse: one key in each leaf below the end, in each partition', async t => {
+  const { disk, prefetcher } = rig()
+  await new Promise<void>(done =>
+    prefetcher.fetchRanges([1, 2], { after: keys[0]!, end: keys[1_500]!, isReverse: true }, 200, done)
+  )
+  const pairsOfLeaf = Math.floor((table.getStats() as { pageSize: number }).pageSize / 900)
+  for (const prefix of [1, 2].map(tablePrefix)) {
+    const places = disk.fetched.filter(key => key.startsWith(prefix)).map(key => keys.findIndex(each => prefix + each >= key))
+    t.ok(places.every((place, at) => (places[at - 1] ?? 1_500) - place <= pairsOfLeaf))
+    t.ok(places.at(-1)! <= 1_300 && places.at(-1)! > 1_200)
+  }
+})

@@ -16,6 +16,7 @@ const secret = { ...written, digest: '0'.repeat(64), bcrypt: `$2b$04$${'a'.repea
 /** Requests that the store answers at once, with their members. */
 const asked: readonly (readonly [name: string, members: object])[] = [
   ['keys', { bucket: 'users', prefix: 'a', limit: 5, values: true, cursor: '' }],
+  ['keys', { bucket: 'users', to: 'b', reverse: true, consistency: 'quorum', records: true }],
   ['keys', { bucket: 'users', prefix_base64: 'YQ==', strict: true }],
   ['replication-keys', { to: 'dc2', cursor, limit: '5' }],
   ['explain', { bucket: 'users', key: 'k' }],

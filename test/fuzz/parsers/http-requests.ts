@@ -23,13 +23,7 @@ export const httpParsers: readonly FuzzedParser[] = [
   fuzzed<Buffer>({
     name: 'HTTP request',
     share: 0.05,
-    covers: [
-      'api/http/http-door.ts',
-      'api/http/plain-requests.ts',
-      'api/http/content-coding.ts',
-      'ops/keys/keys.ts',
-      'ops/keys/ordered-keys.ts'
-    ],
+    covers: ['api/http/http-door.ts', 'api/http/plain-requests.ts', 'api/http/content-coding.ts', 'api/listing/cursor.ts'],
     make: request,
     seal: withLength,
     async call(bytes) {

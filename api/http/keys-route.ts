@@ -1,15 +1,16 @@
 import { isUtf8 } from 'node:buffer'
 import type { RouteOptions } from 'fastify'
+import type { FramedPair } from '../../actors/vnode/record-frame.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
+import { keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import type { Door } from '../../api/http/door.ts'
-import { revalidated } from '../../api/http/etags.ts'
-import type { Query } from '../../api/http/unused-input.ts'
-import { listedMembers } from '../../api/reading.ts'
-import { oneOf, wholeNumber } from '../../api/request-options.ts'
-import { valid } from '../request-members.ts'
-import { keysPerPageDefault } from './key-operations.ts'
-import type { KeysPage } from './keys.ts'
+import { valid } from '../../ops/request-members.ts'
+import { keysPerPageDefault, listingLevels, type ListingQuery } from '../listing/listing-query.ts'
+import { listedMembers } from '../reading.ts'
+import { oneOf, wholeNumber } from '../request-options.ts'
+import type { Door } from './door.ts'
+import { revalidated } from './etags.ts'
+import type { Query } from './unused-input.ts'
 
 /** Most bytes of keys and values in one page. */
 const pageBytesMax = 4 * 1024 * 1024
@@ -20,26 +21,18 @@ export function keysRoute({ admin, wallMs }: Door): Pick<RouteOptions, 'handler'
     async handler(request, reply) {
       const { bucket } = request.params as { readonly bucket: string }
       const query = valid(keysQueryOf(request.query as Query))
-      const page = await admin.keysInOrder({ bucket, ...query, bytesMax: pageBytesMax })
+      const page = await admin.listPage({ bucket, ...query, bytesMax: pageBytesMax })
       const shown = page.pairs.map(pair => shownPair(pair, query, wallMs())).filter(text => text !== undefined)
       reply.header('content-type', 'application/json; charset=utf-8').header('cache-control', revalidated)
       const cursor = page.cursor === undefined ? 'null' : JSON.stringify(page.cursor)
-      const list = query.values ? 'pairs' : 'keys'
+      const list = query.content === 'values' ? 'pairs' : 'keys'
       return reply.send(`{"bucket":"${bucket}","${list}":[${shown.join(',')}],"cursor":${cursor},"coverage":${page.coverage}}`)
     }
   }
 }
 
-interface KeysParameters {
-  readonly prefix: Uint8Array
-  readonly from: Uint8Array | undefined
-  readonly to: Uint8Array | undefined
-  readonly cursor: string
-  readonly limit: number
-  readonly strict: boolean
-  readonly values: boolean
+interface KeysParameters extends Omit<ListingQuery, 'bucket' | 'bytesMax'> {
   readonly previews: boolean
-  readonly timeoutMs: number | undefined
   readonly encoding: 'utf8' | 'base64url'
 }
 
@@ -55,7 +48,10 @@ function keysQueryOf(query: Query): KeysParameters | Fault {
   const values = oneOf('the parameter values', query['values'] ?? 'false', ['true', 'false'])
   const previews = oneOf('the parameter previews', query['previews'] ?? 'false', ['true', 'false'])
   const encoding = oneOf('the parameter encoding', query['encoding'] ?? 'utf8', ['utf8', 'base64url'])
-  for (const checked of [limit, strict, values, previews, encoding]) if (isFault(checked)) return checked
+  const reverse = oneOf('the parameter reverse', query['reverse'] ?? 'false', ['true', 'false'])
+  const level = oneOf('the parameter consistency', query['consistency'] ?? 'one', listingLevels)
+  if (isFault(level)) return level
+  for (const checked of [limit, reverse, strict, values, previews, encoding]) if (isFault(checked)) return checked
   if (values === 'true' && previews === 'true') return fault('bad_request', 'both values and previews are true: choose one')
   const bytesOf = (text: string): Buffer => Buffer.from(text, encoding === 'base64url' ? 'base64url' : 'utf8')
   for (const [name, text = ''] of [
@@ -74,7 +70,9 @@ function keysQueryOf(query: Query): KeysParameters | Fault {
     cursor,
     limit: limit as number,
     strict: strict === 'true',
-    values: values === 'true' || previews === 'true',
+    reverse: reverse === 'true',
+    level,
+    content: values === 'true' || previews === 'true' ? 'values' : 'keys',
     previews: previews === 'true',
     timeoutMs,
     encoding: encoding as 'utf8' | 'base64url'
@@ -82,13 +80,9 @@ function keysQueryOf(query: Query): KeysParameters | Fault {
 }
 
 /** @returns undefined if values are requested and the key was deleted or has expired */
-function shownPair(
-  pair: KeysPage['pairs'][number],
-  { values, previews, encoding }: KeysParameters,
-  nowMs: number
-): string | undefined {
-  const { key } = pair
-  if (!values) return shownKey(key, encoding)
+function shownPair(pair: FramedPair, { content, previews, encoding }: KeysParameters, nowMs: number): string | undefined {
+  const key = keyBytesOf(pair.key)
+  if (content === 'keys') return shownKey(key, encoding)
   const members = listedMembers(pair.siblings, nowMs, previews)
   return members === undefined ? undefined : `{"key":${shownKey(key, encoding)},${members}}`
 }

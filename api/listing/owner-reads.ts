@@ -1,0 +1,73 @@
+import { dataThreadOf, type HostView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
+import { type RangeRead, type RangeReply, rangeServerName, type ReadRange } from '../../actors/vnode/range-protocol.ts'
+import { decodeFrame, type FramedPair } from '../../actors/vnode/record-frame.ts'
+import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
+import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { bytesInShare, keysInShare } from '../../model/key-range.ts'
+import { wireOfGroupsAndRanges, wireRangeOf } from '../../model/wire-version.ts'
+import { StoreError } from '../client/errors.ts'
+import type { StoreCore } from '../client/store-core.ts'
+
+export type RangeQuestion = Omit<ReadRange, 'replyTo'>
+
+/** What one owner holds in some partitions. */
+export interface OwnerAnswer extends Omit<RangeRead, 'kind' | 'frame'> {
+  readonly uid: number
+  readonly partitions: readonly number[]
+  readonly pairs: readonly FramedPair[]
+}
+
+/**
+ * Asks a host for its share of a question: one request to each data thread. An earlier release gets one for each partition.
+ * @returns undefined for each request that fails
+ */
+export function askOwner(
+  core: StoreCore,
+  host: HostView,
+  owned: readonly number[],
+  question: RangeQuestion,
+  timeoutMs: number
+): Promise<OwnerAnswer | undefined>[] {
+  const readsRanges = wireRangeOf(host.version).most >= wireOfGroupsAndRanges
+  const parts: number[][] = []
+  for (const partition of owned) (parts[readsRanges ? partition % host.threads : partition] ??= []).push(partition)
+  return Object.values(parts).map(async partitions => {
+    const share = partitions.length / question.partitions.length
+    const [pairsMax, bytesMax] = [keysInShare(question.pairsMax, share), bytesInShare(question.bytesMax, share)]
+    try {
+      return await (readsRanges ? askThread : askVnode)(core, host, { ...question, partitions, pairsMax, bytesMax }, timeoutMs)
+    } catch (error) {
+      if (error instanceof StoreError) return undefined
+      throw error
+    }
+  })
+}
+
+async function askThread(
+  core: StoreCore,
+  host: HostView,
+  question: RangeQuestion,
+  timeoutMs: number
+): Promise<OwnerAnswer | undefined> {
+  const { partitions } = question
+  const server = refTo(addressOf(threadAddressOf(host.name, dataThreadOf(host, partitions[0]!)), rangeServerName))
+  const reply = await core.ask<RangeReply>(server, question, timeoutMs)
+  if (reply.kind !== 'range-read') return undefined
+  const pairs = decodeFrame(reply.frame)
+  return pairs && { uid: host.uid, partitions, pairs, ...reply }
+}
+
+async function askVnode(
+  core: StoreCore,
+  host: HostView,
+  question: RangeQuestion,
+  timeoutMs: number
+): Promise<OwnerAnswer | undefined> {
+  const { partitions, range, pairsMax, keysOnly } = question
+  if (range.isReverse) return undefined
+  const scan = { kind: 'scan', after: range.after, pairsMax, keysOnly }
+  const reply = await core.ask<VnodeReply>(refTo(vnodeAddressOf(host, partitions[0]!)), scan, timeoutMs)
+  if (reply.kind !== 'page') return undefined
+  const { pairs, next, corrupt = 0 } = reply
+  return { uid: host.uid, partitions, pairs, next, damaged: corrupt > 0 ? partitions : [], unowned: [], isSettled: false }
+}
