@@ -6,7 +6,7 @@ import type { FeedPorts } from './feed-ports.ts'
 import { type ChangesPulled, type FeedShare, type PullChanges, sinceFirst } from './feed-protocol.ts'
 import { FeedSession, startOf, unknownPosition } from './feed-session.ts'
 import type { GroupName } from './group-protocol.ts'
-import { type FoundGroup, groupIdOf, type GroupPlace, type GroupRecord, type GroupRecords, sinceGap } from './group-records.ts'
+import { type FoundGroup, groupIdOf, type GroupPlace, type GroupRecord, type GroupRecords, keepsGroups, sinceGap } from './group-records.ts'
 
 /** A member's request. */
 export interface MemberPull extends FeedShare, Pick<PullChanges, 'since' | 'replyTo'> {
@@ -180,7 +180,7 @@ export class GroupFeed {
     const { position } = run.group
     const left = this.#left.length
     const done = (why?: Fault): void => this.#onSynced(left, why)
-    if (!records.areSupported) {
+    if (!keepsGroups(this.#ports.feeds.view())) {
       this.#follow('unknown')
       this.#run.isAnchored = true
       return done()

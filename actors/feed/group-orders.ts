@@ -14,7 +14,7 @@ import type {
   GroupsListed,
   GroupStatus
 } from './group-protocol.ts'
-import { type GroupRecord, type GroupRecords, sinceGap } from './group-records.ts'
+import { groupIdOf, type GroupRecord, type GroupRecords, keepsGroups, sinceGap } from './group-records.ts'
 
 type Lag = Pick<GroupStatus, 'behind' | 'behindMs' | 'startsOver'>
 type Changed = (why: Fault | undefined) => void
@@ -38,7 +38,7 @@ export class GroupOrderRun {
   }
 
   start(order: GroupOrder, done: (reply: GroupsListed | GroupChanged | Fault) => void): void {
-    if (!this.#records.areSupported) return done(order.kind === 'list-groups' ? { kind: 'groups-listed', groups: [] } : tooEarly)
+    if (!keepsGroups(this.#ports.view())) return done(order.kind === 'list-groups' ? { kind: 'groups-listed', groups: [] } : tooEarly)
     if (order.kind === 'list-groups') return this.#list(order.namesOnly === true, done)
     const changed: Changed = why => done(why ?? { kind: 'group-changed' })
     this.#records.read(order, found => {
@@ -86,8 +86,7 @@ export class GroupOrderRun {
   #list(namesOnly: boolean, done: (reply: GroupsListed | Fault) => void): void {
     this.#records.list(all => {
       if (isFault(all)) return done(all)
-      const order = ({ bucket, group, prefix }: GroupName): string => `${bucket}\0${group}\0${prefix}`
-      const records = all.filter(({ dc }) => dc === this.#records.dc).sort((a, b) => (order(a) < order(b) ? -1 : 1))
+      const records = all.filter(({ dc }) => dc === this.#records.dc).sort((a, b) => (groupIdOf(a) < groupIdOf(b) ? -1 : 1))
       const groups = records.map(statusOf)
       const measure = (at: number): void => {
         const record = records[at]

@@ -8,7 +8,7 @@ import { decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
 import { digestOfText } from '../../model/text-digest.ts'
 import { wireOfAll, wireOfGroupsAndRanges } from '../../model/wire-version.ts'
 import type { Got, Refused, Written } from '../coordinator/coordinator-protocol.ts'
-import { coordinatorAddressOf, hostNamed, hostsOfAll } from '../ring/ring-view.ts'
+import { coordinatorAddressOf, hostNamed, hostsOfAll, type RingView } from '../ring/ring-view.ts'
 import type { FeedPorts } from './feed-ports.ts'
 import { FeedReads } from './feed-reads.ts'
 import type { GroupName } from './group-protocol.ts'
@@ -45,9 +45,14 @@ const recordsBegin = `${groupBucket}\0` as Key
 const options = Object.freeze({ level: 'quorum', sloppy: false })
 const timeoutMs = 2_000
 
-/** A text that differs for all groups of a datacenter. It begins with the bucket and NUL. */
+/** A text that differs for all groups of a datacenter. It begins with the bucket and NUL, and orders listings. */
 export function groupIdOf({ bucket, prefix, group }: GroupName): string {
-  return `${bucket}\0${prefix}\0${group}`
+  return `${bucket}\0${group}\0${prefix}`
+}
+
+/** Earlier hosts would refuse the records, or put them into backups. */
+export function keepsGroups(view: RingView): boolean {
+  return wireOfAll(hostsOfAll(view)) >= wireOfGroupsAndRanges
 }
 
 /** Reads and writes the records of groups. Each call ends in time, with its result or a fault. */
@@ -60,11 +65,6 @@ export class GroupRecords {
     this.#ports = ports
     this.#host = host
     this.thread = thread
-  }
-
-  /** Earlier hosts would refuse the records, or put them into backups. */
-  get areSupported(): boolean {
-    return wireOfAll(hostsOfAll(this.#ports.view())) >= wireOfGroupsAndRanges
   }
 
   get dc(): string {

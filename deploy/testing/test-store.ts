@@ -143,8 +143,8 @@ class TestCore extends StoreCore {
 
   override ask<R extends Message = Message>(to: Ref<never>, message: { readonly kind: string }, timeoutMs: number): Promise<R> {
     const asked = super.ask<R>(to, message, timeoutMs)
-    if (message.kind !== 'pull-changes') return asked
-    const { since } = message as Partial<PullChanges>
+    const { since, share } = message as Partial<PullChanges>
+    if (message.kind !== 'pull-changes' || share?.leavesAfter !== undefined) return asked
     this.#pulls++
     return asked
       .then(reply => {

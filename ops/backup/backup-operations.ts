@@ -9,7 +9,7 @@ const restore = { right: 'admin', effect: 'idempotent', audit: 'counted', checks
 export const backupOperations = {
   'backup-begin': operation({
     ...backup,
-    summary: 'Begin `carillon backup`, which also sends the next six',
+    summary: 'Begin `carillon backup`, which also sends the next seven',
     // It exports all data.
     audit: 'always',
     handle: admin => admin.backup.begin()
@@ -30,6 +30,8 @@ export const backupOperations = {
     summary: 'A page of users',
     handle: (admin, _, { body }) => admin.backup.users(body)
   }),
+  'backup-groups': operation({
+ ...backup, summary: 'A page of consumer groups', handle: (admin, _, { body }) => admin.backup.groups(body) }),
   'backup-end': operation({
     ...backup,
     summary: 'Record the time of a good cut',
@@ -44,7 +46,7 @@ export const backupOperations = {
   }),
   'restore-open': operation({
     ...restore,
-    summary: 'Open partitions for `carillon restore`, which also sends the next five',
+    summary: 'Open partitions for `carillon restore`, which also sends the next six',
     handle: (admin, _, { body }) => admin.backup.openRestore(body)
   }),
   'restore-history': operation({
@@ -72,6 +74,8 @@ export const backupOperations = {
     checksMembers: true,
     handle: (admin, _, { body }) => admin.backup.restoreUsers(body)
   }),
+  'restore-group': operation({
+ ...restore, summary: 'Add a consumer group, unless it exists', handle: (admin, _, { body }) => admin.backup.restoreGroup(body) }),
   'restore-close': operation({
     ...restore,
     summary: 'Close the partitions',

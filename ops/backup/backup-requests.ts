@@ -15,6 +15,7 @@ import { flagOf, type Members, requiredTextOf, textOf, valid } from '../request-
 import type { UserAdmin, UsersRestored } from '../users/users.ts'
 import { beginCut, childrenOf, type CutBegun, openPartition, type PartitionOpened } from './backup.ts'
 import { cutPage } from './cut-page.ts'
+import { groupsPage, restoreGroup } from './group-backup.ts'
 import { leaveReceipt } from './receipts.ts'
 import { closeRestore, historyOf, openRestore, restoreRecords } from './restore.ts'
 import type { CutHistory, RestoreRecord } from './restore-outcome.ts'
@@ -133,6 +134,15 @@ export class BackupAdmin {
       throw badRequest(`"users" is not valid: expected at most ${limits.backupUsersMax} users, as backup-users returns them`)
     if (!/^[\w-]{1,64}$/.test(id)) throw badRequest('"id" is not valid: expected the id of the cluster that was backed up')
     return this.#users.restore(rows, id, flagOf(request, 'dry'))
+  }
+
+  async groups(request: Members) {
+    return groupsPage(this.#core, (await this.#describe()).view, textOf(request, 'after') ?? '')
+  }
+
+  async restoreGroup(request: Members) {
+    const name = { bucket: stringOf(request, 'bucket'), prefix: stringOf(request, 'prefix'), group: stringOf(request, 'group') }
+    return restoreGroup(this.#core, (await this.#describe()).view, name)
   }
 
   async closeRestore(request: Members): Promise<{ readonly unreached: readonly string[] }> {

@@ -1,3 +1,4 @@
+import type { GroupName } from '../../actors/feed/group-protocol.ts'
 import { classesHash } from '../../actors/ring/key-classes.ts'
 import { printable } from '../../api/wording.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -6,7 +7,7 @@ import { WorkFailure } from '../work-failure.ts'
 import { BackupJournal } from './backup-journal.ts'
 import type { BackupDirectory } from './backup-directory.ts'
 import { nextCutId } from './cut-choice.ts'
-import type { CutRequests } from './cut-requests.ts'
+import { type CutRequests, isPassing } from './cut-requests.ts'
 import type { Manifest, PartCut } from './manifest.ts'
 import { backUpPart, Interrupted, type PartTerms } from './part-backup.ts'
 import { classesOfCut } from './record-trees.ts'
@@ -84,6 +85,7 @@ export class BackupRun {
     const users = wantsUsers ? await this.#requests.users() : undefined
     if (wantsUsers && users === undefined)
       this.#say('warning: the cut will have no users, because a host runs an earlier release')
+    const groups = await this.#groups()
     const journal = isResumed ? await this.#resume(begun) : undefined
     const parent = journal === undefined ? await this.#parentFor(begun) : await this.#parentOf(journal)
     const head = {
@@ -117,6 +119,7 @@ export class BackupRun {
       hosts: begun.hosts,
       buckets: begun.buckets,
       ...(users && { users }),
+      ...(groups.length > 0 && { groups }),
       bucket: bucket ?? null,
       began: own.head.began,
       ended: new Date(this.#clock.wallMs()).toISOString(),
@@ -131,6 +134,17 @@ export class BackupRun {
         'warning: too few hosts have recorded the cut, so a restore into this cluster cannot tell deleted keys from lost ones'
       )
     return cut
+  }
+
+  /** Groups need a quorum, but a cut of the records is still worth having without one. */
+  async #groups(): Promise<readonly GroupName[]> {
+    try {
+      return (await this.#requests.groups()).filter(({ bucket }) => bucket === (this.#options.bucket ?? bucket))
+    } catch (error) {
+      if (!isPassing(error)) throw error
+      this.#say(`warning: the cut will have no consumer groups: ${error.message}`)
+      return []
+    }
   }
 
   /** Tells the hosts the time of a good cut, for their metrics, unless it is partial or holds one bucket. */

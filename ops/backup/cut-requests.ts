@@ -1,3 +1,4 @@
+import type { GroupName } from '../../actors/feed/group-protocol.ts'
 import { StoreError } from '../../api/client/errors.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
 import { faultStatus } from '../../model/fault.ts'
@@ -97,6 +98,18 @@ export class CutRequests {
       pairs.push({ key: keyOf(reply.pairs[at]!), record: Buffer.from(reply.pairs[at + 1]!, 'base64') })
     const { corrupt, oversized, next } = reply
     return { pairs, next: next === null ? undefined : keyOf(next), corrupt, oversized: oversized.map(keyOf) }
+  }
+
+  /** A host of an earlier release has none. */
+  async groups(after = ''): Promise<readonly GroupName[]> {
+    const reply = await this.#cluster.admin('backup-groups', { after }, requestMs).catch(unlessUnknown)
+    if (reply === undefined) return []
+    const { groups, next } = shaped<{ groups: GroupName[]; next: string | null }>(reply, 'groups', 'backup-groups')
+    return next === null ? groups : [...groups, ...(await this.groups(next))]
+  }
+
+  async restoreGroup({ bucket, prefix, group }: GroupName): Promise<void> {
+    await this.#cluster.admin('restore-group', { bucket, prefix, group }, requestMs)
   }
 
   /** @returns undefined if the host runs a release that does not back up users */

@@ -1,3 +1,4 @@
+import type { GroupName } from '../../actors/feed/group-protocol.ts'
 import type { UserTable } from '../../model/access/user-table.ts'
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { bucketFault } from '../../model/key.ts'
@@ -52,6 +53,8 @@ export interface Manifest {
   readonly buckets: Readonly<Record<string, Partial<BucketProperties>>>
   /** With the hashes of their tokens. Missing if they were left out, as by earlier releases, which ignore this member. */
   readonly users?: UserTable
+  /** Consumer groups; missing if there are none. Earlier releases ignore this member. */
+  readonly groups?: readonly GroupName[]
   /** The only bucket that was read; null for all. */
   readonly bucket: string | null
   /** ISO 8601. The cut contains every write acknowledged before this time. */
@@ -120,6 +123,7 @@ function isManifest(cut: unknown): cut is Manifest {
       ([name, properties]) => bucketFault(name) === undefined && areProperties(properties)
     ) &&
     areRows(membersOf(cut)['users']) &&
+    areGroups(membersOf(cut)['groups']) &&
     Array.isArray(parts) &&
     parts.length === partitions &&
     parts.every((part, partition) => isPart(part) && part.partition === partition)
@@ -129,6 +133,11 @@ function isManifest(cut: unknown): cut is Manifest {
 /** The cluster checks the rest, so that an invalid user does not keep the records from being restored. */
 function areRows(users: unknown): boolean {
   return users === undefined || (isObject(users) && Object.values(users).every(isObject))
+}
+
+function areGroups(groups: unknown = []): boolean {
+  const isName = (each: unknown) => ['bucket', 'prefix', 'group'].every(member => typeof membersOf(each)[member] === 'string')
+  return Array.isArray(groups) && groups.every(isName)
 }
 
 function areProperties(value: unknown): boolean {

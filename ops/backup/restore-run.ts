@@ -1,3 +1,4 @@
+import { StoreError } from '../../api/client/errors.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { emptySiblings } from '../../model/siblings.ts'
@@ -79,6 +80,8 @@ export class RestoreRun {
   unreached: readonly string[] = []
   /** Undefined unless the users of the cut were restored. */
   users: UsersRestored | undefined
+  /** Why consumer groups of the cut were not restored; undefined if all were. */
+  groupsFailure: string | undefined
   readonly #requests: CutRequests
   readonly #directory: BackupDirectory
   readonly #clock: Clock
@@ -119,6 +122,7 @@ export class RestoreRun {
     await this.#restoreParts(cut.partitions, partition => this.#recordsOf(cut, partition), terms, signal)
     if (isMirror) await this.#removeSurplus(cut, begun, bucket, terms, signal)
     if (signal.aborted) return
+    if (!isDry) await this.#restoreGroups(cut, bucket)
     // Last, so that applications do not get in before their data.
     this.users = await this.#restoreUsers(cut, isDry)
     // The restore stays open until failed records are retried.
@@ -136,6 +140,16 @@ export class RestoreRun {
       await this.#requests.open(0)
       return begun
     })
+  }
+
+  /** A cluster that cannot take the groups still gets all else. */
+  async #restoreGroups({ groups = [] }: Manifest, bucket: string | undefined): Promise<void> {
+    try {
+      for (const name of groups) if (name.bucket === (bucket ?? name.bucket)) await this.#retried(() => this.#requests.restoreGroup(name))
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error
+      this.groupsFailure = error.message
+    }
   }
 
   async #restoreUsers({ cluster_id, users }: Manifest, isDry: boolean): Promise<UsersRestored | undefined> {

@@ -27,6 +27,8 @@ const asked: readonly (readonly [name: string, members: object])[] = [
     'restore-users',
     { id: 'c1', dry: true, users: { ann: { life: written, rights, secret }, bob: { life: written, isRemoved: true } } }
   ],
+  ['backup-groups', { after: 'a' }],
+  ['restore-group', { bucket: 'users', prefix: 'a', group: 'g' }],
   ['backup-receipt', { cut: '20260101T000000Z-0000-c1', bucket: 'users' }],
   ['restore-history', { cut: '20260101T000000Z-0000-c1', buckets: ['users'] }],
   ['restore-mirror', { pairs: [], dry: true, forms: ['users plain '], held: [''], ended_ms: 1 }],

@@ -1,0 +1,61 @@
+// test: slow
+import { join } from 'node:path'
+import t from 'tap'
+import type { Store } from '../../api/client/store.ts'
+import { testStore } from '../../deploy/testing/test-store.ts'
+import { openStore } from '../../index.ts'
+import { run, TestTerminal } from '../cli/test-terminal.ts'
+import { temporaryDirectory } from '../cluster/cluster-rig.ts'
+
+const group = 'mail'
+
+async function nextKey(store: Store, onGap: () => void): Promise<unknown> {
+  return (await store.bucket('b').changes({ group, onGap }).next()).value?.key
+}
+
+t.test('group: a handler throws, and another confirms and breaks → only the change that threw comes again', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  const bucket = store.bucket('b')
+  const first = bucket.changes({ group })
+  await first.ready()
+  for (const key of ['x', 'y', 'z']) await bucket.set(key, 1)
+  await t.rejects(async () => {
+    for await (const { key } of first) if (key === 'y') throw new Error('no mail server')
+  })
+  const second = bucket.changes({ group })
+  t.match(await second.next(), { value: { key: 'y', repeated: true } })
+  second.confirm()
+  await second.return()
+  t.equal(await nextKey(store, () => t.fail('gap')), 'z')
+  t.throws(() => store.bucket('_groups'), { code: 'bad_request' })
+  t.notMatch(JSON.stringify(await store.admin('buckets')), '_groups')
+})
+
+t.test('group: the store is opened again → it continues; restored into a new store → a gap', async t => {
+  const [data, cuts, copy] = ['data', 'cuts', 'copy'].map(name => join(temporaryDirectory(t), name)) as [string, string, string]
+  const open = async (directory: string) => {
+    const store = await openStore({ data: directory, timeoutMs: 30_000 })
+    t.teardown(() => store.close())
+    return store
+  }
+  const first = await open(data)
+  const feed = first.bucket('b').changes({ group })
+  await feed.ready()
+  await first.bucket('b').set('handled', 1)
+  await feed.next()
+  feed.confirm()
+  await first.close()
+
+  let gaps = 0
+  const second = await open(data)
+  await second.bucket('b').set('later', 1)
+  t.same([await nextKey(second, () => gaps++), gaps], ['later', 0])
+  t.equal((await second.backup(cuts)).records, 2)
+  await second.close()
+
+  t.equal(await run(new TestTerminal(), 'restore', cuts, '--data', copy), 0)
+  const restored = await open(copy)
+  t.match([await nextKey(restored, () => gaps++), gaps], [/handled|later/, 1])
+  await restored.close()
+})
