@@ -6,6 +6,7 @@ import { limits } from '../../model/limits.ts'
 import { contextForClient } from '../../model/siblings.ts'
 import { decodeSiblingsOrEmpty } from '../../model/siblings-codec.ts'
 import { digestOfText } from '../../model/text-digest.ts'
+import { plainVersions } from '../../model/value-coding.ts'
 import { wireOfAll, wireOfGroupsAndRanges } from '../../model/wire-version.ts'
 import type { Got, Refused, Written } from '../coordinator/coordinator-protocol.ts'
 import { coordinatorAddressOf, hostNamed, hostsOfAll, type RingView } from '../ring/ring-view.ts'
@@ -134,7 +135,7 @@ export class GroupRecords {
 /** Concurrent positions of one generation are all safe, since each host stores only what its own consumers confirmed. */
 function foundIn(bytes: Uint8Array): FoundGroup {
   const siblings = decodeSiblingsOrEmpty(bytes)
-  const [record] = siblings.versions
+  const [record] = plainVersions(siblings.versions)
     .filter(({ tombstone }) => !tombstone)
     .map(({ value }) => JSON.parse(Buffer.from(value).toString()) as GroupRecord)
     .sort((one, other) => other.generation - one.generation || other.savedMs - one.savedMs)

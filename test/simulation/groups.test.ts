@@ -11,7 +11,7 @@ const name = { bucket: 'b', prefix: '', group: 'g' }
 
 /** A cluster with the group `g`, whose first consumer has come and gone. The key `old` is from before the group. */
 function clusterWithGroup(seed: number, hosts = 3) {
-  const { cluster, client } = servingCluster({ seed, hosts, partitions: 8, isRepairing: true })
+  const { cluster, client } = servingCluster({ seed, hosts, partitions: 8, isRepairing: true, mixesForms: true })
   let count = 0
   const askAll = (host: string, requests: readonly object[]): any[] => {
     const replies: unknown[] = []
