@@ -6,7 +6,15 @@ import type { FeedPorts } from './feed-ports.ts'
 import { type ChangesPulled, type FeedShare, type PullChanges, sinceFirst } from './feed-protocol.ts'
 import { FeedSession, startOf, unknownPosition } from './feed-session.ts'
 import type { GroupName } from './group-protocol.ts'
-import { type FoundGroup, groupIdOf, type GroupPlace, type GroupRecord, type GroupRecords, keepsGroups, sinceGap } from './group-records.ts'
+import {
+  type FoundGroup,
+  groupIdOf,
+  type GroupPlace,
+  type GroupRecord,
+  type GroupRecords,
+  keepsGroups,
+  sinceGap
+} from './group-records.ts'
 
 /** A member's request. */
 export interface MemberPull extends FeedShare, Pick<PullChanges, 'since' | 'replyTo'> {

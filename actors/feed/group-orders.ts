@@ -38,7 +38,8 @@ export class GroupOrderRun {
   }
 
   start(order: GroupOrder, done: (reply: GroupsListed | GroupChanged | Fault) => void): void {
-    if (!keepsGroups(this.#ports.view())) return done(order.kind === 'list-groups' ? { kind: 'groups-listed', groups: [] } : tooEarly)
+    if (!keepsGroups(this.#ports.view()))
+      return done(order.kind === 'list-groups' ? { kind: 'groups-listed', groups: [] } : tooEarly)
     if (order.kind === 'list-groups') return this.#list(order.namesOnly === true, done)
     const changed: Changed = why => done(why ?? { kind: 'group-changed' })
     this.#records.read(order, found => {

@@ -192,7 +192,9 @@ async function restore(
   try {
     await run.run(cut, signal)
     if (run.groupsFailure !== undefined)
-      progress.say(`warning: consumer groups are missing, and will begin without a gap unless you restore again: ${printable(run.groupsFailure)}`)
+      progress.say(
+        `warning: consumer groups are missing, and will begin without a gap unless you restore again: ${printable(run.groupsFailure)}`
+      )
     if (flags.bucket !== undefined && figures.records === 0 && !signal.aborted && flags.json !== true)
       progress.say(`warning: cut ${cut.id} has no records of the bucket ${flags.bucket}`)
   } finally {

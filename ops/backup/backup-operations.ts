@@ -31,7 +31,10 @@ export const backupOperations = {
     handle: (admin, _, { body }) => admin.backup.users(body)
   }),
   'backup-groups': operation({
- ...backup, summary: 'A page of consumer groups', handle: (admin, _, { body }) => admin.backup.groups(body) }),
+    ...backup,
+    summary: 'A page of consumer groups',
+    handle: (admin, _, { body }) => admin.backup.groups(body)
+  }),
   'backup-end': operation({
     ...backup,
     summary: 'Record the time of a good cut',
@@ -75,7 +78,10 @@ export const backupOperations = {
     handle: (admin, _, { body }) => admin.backup.restoreUsers(body)
   }),
   'restore-group': operation({
- ...restore, summary: 'Add a consumer group, unless it exists', handle: (admin, _, { body }) => admin.backup.restoreGroup(body) }),
+    ...restore,
+    summary: 'Add a consumer group, unless it exists',
+    handle: (admin, _, { body }) => admin.backup.restoreGroup(body)
+  }),
   'restore-close': operation({
     ...restore,
     summary: 'Close the partitions',

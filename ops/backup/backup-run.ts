@@ -152,7 +152,9 @@ export class BackupRun {
     if (cut.bucket !== null || cut.isPartial) return
     await this.#requests
       .end(this.#clock.wallMs() - Date.parse(cut.began))
-      .catch((error: Error) => this.#say(`warning: the cut is complete, but metrics will not show it: ${printable(error.message)}`))
+      .catch((error: Error) =>
+        this.#say(`warning: the cut is complete, but metrics will not show it: ${printable(error.message)}`)
+      )
   }
 
   async #readAll(terms: PartTerms, journal: BackupJournal): Promise<void> {

@@ -31,7 +31,11 @@ export async function restoreGroup(core: StoreCore, view: RingView, name: GroupN
   return name
 }
 
-function ask<R extends GroupsListed | GroupChanged>(core: StoreCore, { hosts }: RingView, order: WithoutReplyTo<GroupOrder>): Promise<R> {
+function ask<R extends GroupsListed | GroupChanged>(
+  core: StoreCore,
+  { hosts }: RingView,
+  order: WithoutReplyTo<GroupOrder>
+): Promise<R> {
   const { name } = hosts.find(isReachableDirectly) ?? hosts[0]!
   return core.ask<R>(refTo(feedServerOf(threadAddressOf(name, 'data-0'))), order, timeoutMs)
 }

@@ -145,7 +145,8 @@ export class RestoreRun {
   /** A cluster that cannot take the groups still gets all else. */
   async #restoreGroups({ groups = [] }: Manifest, bucket: string | undefined): Promise<void> {
     try {
-      for (const name of groups) if (name.bucket === (bucket ?? name.bucket)) await this.#retried(() => this.#requests.restoreGroup(name))
+      for (const name of groups)
+        if (name.bucket === (bucket ?? name.bucket)) await this.#retried(() => this.#requests.restoreGroup(name))
     } catch (error) {
       if (!(error instanceof StoreError)) throw error
       this.groupsFailure = error.message
