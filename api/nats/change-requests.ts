@@ -1,5 +1,5 @@
 import type { Refused } from '../../actors/coordinator/coordinator-protocol.ts'
-import type { ChangesPulled, PullChanges } from '../../actors/feed/feed-protocol.ts'
+import { type ChangesPulled, type PullChanges, wholeReply } from '../../actors/feed/feed-protocol.ts'
 import { isReachable } from '../../actors/ring/ring-view.ts'
 import { parseChangesSubject, processInbox } from '../../bus/subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
@@ -8,7 +8,7 @@ import { limits } from '../../model/limits.ts'
 import { isWhole } from '../../model/value-checks.ts'
 import { changeText } from '../change-text.ts'
 import { clientNameOf } from '../client-limits.ts'
-import { feedServerAt, meetingPlace } from '../feed-place.ts'
+import { feedServerAt, knowsLeaving, meetingPlace } from '../feed-place.ts'
 import { textOfBytes } from '../json-value.ts'
 import type { Incoming } from './connection.ts'
 import { nextCorrelation, publish, userBehind, userRefusal } from './door-requests.ts'
@@ -53,6 +53,8 @@ export function takePull(state: State, { subject, headers, data, reply }: Incomi
   const client = clientNameOf(user ?? userBehind(state, subject, reply), processInbox(reply))
   const message: PullChanges = { kind: 'pull-changes', bucket, ...asked, client, replyTo }
   if (host === undefined) pullMissed(state, state.correlation, context)
+  else if (share?.leavesAfter !== undefined && !knowsLeaving(host))
+    pullReplied(state, state.correlation, { kind: 'refused', fault: cannotLeave, epoch: '' }, context)
   else context.send(feedServerAt(host, message), message, asked.waitMs + graceMs)
   return true
 }
@@ -89,16 +91,25 @@ function termsOf(data: Uint8Array): Pick<PullChanges, 'since' | 'prefix' | 'wait
   }
   if (typeof given !== 'object' || given === null || Array.isArray(given)) return malformed
   const { since = '', prefix = '', wait_ms: waitMs = waitMsDefault, ...more } = given as Readonly<Record<string, unknown>>
-  const { group, member, seen = 0, ...others } = more
+  const { group, member, seen = 0, leave = false, handled, ...others } = more
   const isValidWait = isWhole(waitMs, 0, limits.feedWaitMsMax)
   if (typeof since !== 'string' || typeof prefix !== 'string' || !isValidWait || Object.keys(others).length > 0) return malformed
   const terms = { since, prefix: Buffer.from(prefix, 'utf8').latin1Slice(), waitMs }
-  if (group === undefined && member === undefined && seen === 0) return terms
+  if (typeof leave !== 'boolean' || (handled !== undefined && !(leave && isWhole(handled, 0, wholeReply)))) return malformedLeave
+  if (group === undefined && member === undefined && seen === 0 && !leave) return terms
   if (typeof group !== 'string' || typeof member !== 'string' || !Number.isSafeInteger(seen) || (seen as number) < 0)
     return malformedShare
-  return { ...terms, share: { group, member, seen: seen as number } }
+  return { ...terms, share: { group, member, seen: seen as number, ...(leave && { leavesAfter: handled ?? wholeReply }) } }
 }
 
+const cannotLeave = fault(
+  'unavailable',
+  'the host of this group has an earlier release: stop asking, and others take over in 10 s'
+)
+const malformedLeave = fault(
+  'bad_request',
+  'a member leaves with "leave":true: add "handled":N if it handled only the first N changes of the last reply'
+)
 const malformedShare = fault(
   'bad_request',
   'a member of a group sends {"group":"…","member":"…","seen":N}: its own name, and the number of the last reply'

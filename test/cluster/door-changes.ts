@@ -84,6 +84,14 @@ export async function changes(t: Test, { cluster, http, kv, stores }: DoorRig): 
     t.match(await ask(0, { prefix: 'n', since: next.position, wait_ms: 0 }), { changes: [] })
     t.match(await ask(0, { since: 'nothing' }), { status: 400 })
     t.match(await ask(0, { sinse: position }), { status: 400 })
+
+    const one = { prefix: 'n', group: 'g', member: 'one', wait_ms: 5_000 }
+    const begun = await ask(0, one)
+    await http(1, 'PUT', '/api/v1/store/n2?bucket=fed', { value: 'x' })
+    const { number: seen, changes } = await ask(1, { ...one, seen: begun.number })
+    t.match(await ask(0, { ...one, seen, handled: 0 }), { status: 400 })
+    t.same((await ask(0, { ...one, seen, leave: true, handled: 0 })).changes, [])
+    t.match(await ask(1, { ...one, member: 'other' }), { changes: [{ key: changes[0].key, repeated: true }] }, 'handed over')
   })
 }
 
