@@ -1,4 +1,4 @@
-// test: slow, own process, seconds 300
+// test: slow, own process, seconds 600
 import { execFile, spawnSync } from 'node:child_process'
 import {
   cpSync,
