@@ -6,7 +6,7 @@ import type { ThreadAddress } from '../../bus/bus.ts'
 import { codecRegistry } from '../../bus/codec.ts'
 import type { DirectOptions } from '../../bus/direct-links.ts'
 import { NatsBus } from '../../bus/nats-bus.ts'
-import { loginIn } from '../../bus/nats-login.ts'
+import { inboxPrefixOf, loginIn } from '../../bus/nats-login.ts'
 import { clientThread, prefixedThread, subjectScheme, userThread } from '../../bus/subject.ts'
 import { userOf } from '../../model/access/user-token.ts'
 import { type Fault, fault } from '../../model/fault.ts'
@@ -93,7 +93,8 @@ export async function connectWith(settings: ClientSettings, place: StorePlace = 
 function lateError(settings: ClientSettings, last: Error | undefined): Error {
   const { servers, cluster, connectTimeoutMs } = settings
   if (last !== undefined && isUnreached(last)) return last
-  const why = last === undefined ? '' : `: ${last.message}; ${importsText(settings)}`
+  const advice = `on your own NATS servers, allow the hosts to publish to ${inboxPrefixOf(settings)}.> and _R_.>`
+  const why = last === undefined ? '' : `: ${last.message}; ${advice}; ${importsText(settings)}`
   const detail = `${servers.join(', ')} did not give the ring of a cluster named ${cluster} within ${connectTimeoutMs} ms${why}`
   return errorOf(fault('timeout', detail))
 }
