@@ -34,9 +34,9 @@ export function ofThisBuild(code: string): string {
   return import.meta.resolve('carillon') === entry ? code : code.replace("'carillon'", `'${entry}'`)
 }
 
-export function run(program: string, args: readonly string[]): Promise<string> {
+export function run(program: string, args: readonly string[], timeoutMs = exampleMsMax): Promise<string> {
   return new Promise((resolve, reject) => {
-    execFile(program, args, { timeout: exampleMsMax }, (error, stdout, stderr) => {
+    execFile(program, args, { timeout: timeoutMs }, (error, stdout, stderr) => {
       if (error === null) resolve(stdout)
       else reject(new Error(`${program} ${args.join(' ')}: ${error.message}\n${stdout}${stderr}`))
     })

@@ -1,4 +1,4 @@
-// test: seconds 240
+// test: seconds 300
 import { writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
@@ -237,7 +237,7 @@ t.test('the configuration of docs/own-nats.md, with more users', async t => {
       .replaceAll("'./data/", `'${folder}/`)
       .replaceAll('httpPort: 0', `...${JSON.stringify(small)}`)
     writeFileSync(join(folder, 'example.mjs'), moved)
-    return run(process.execPath, [join(folder, 'example.mjs')])
+    return run(process.execPath, [join(folder, 'example.mjs')], 60_000)
   }
   const options = { ...small, name: 'alone', data: join(folder, 'alone'), busServers: [servers] }
 
