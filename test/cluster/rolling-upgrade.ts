@@ -8,6 +8,7 @@ import { carillonPath } from '../../deploy/host-process.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
 import { buildOf, lastRelease, libraryOf, unlessInHistory } from './earlier-build.ts'
+import { followTogether } from './mixed-feeds.ts'
 import { checkListings } from './mixed-listings.ts'
 
 interface Release {
@@ -74,6 +75,8 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
       /** The last stopped host of a release that may end without answering its last writes. */
       let endedEarlier: string | undefined
       const failures: string[] = []
+      const followers = commit === lastRelease ? [store, earlierStore] : []
+      const haveArrived = await followTogether(followers, 'mixed', text => failures.push(text))
       const stop = new AbortController()
       t.teardown(() => stop.abort())
       const load = Array.from({ length: writers }, async (_, writer) => {
@@ -147,6 +150,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
       await restartWith(third, carillonPath)
       stop.abort()
       await Promise.all(load)
+      await until('consumers of both releases have the last values', () => haveArrived([...acknowledged.values()]), 60_000)
       t.same(failures, [])
       for (const host of cluster.hosts)
         await until(`${host.name} uses the newest wire version`, async () => (await shown(host)).wire === wireRange.most, 30_000)
