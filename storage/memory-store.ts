@@ -71,6 +71,7 @@ export class MemoryStore implements RecordStore {
       fetch: (_partition, _key, done) => fetch(done),
       areScansCold: () => isOn,
       fetchScan: (_partition, _after, _pairsMax, done) => fetch(done),
+      areRangesCold: () => isOn,
       fetchRanges: (_partitions, _range, _pairsMax, done) => fetch(done)
     }
   }

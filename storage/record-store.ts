@@ -58,6 +58,8 @@ export interface Prefetcher {
   fetch(partition: number, key: Key, done: () => void): void
   areScansCold(): boolean
   fetchScan(partition: number, after: Key | undefined, pairsMax: number, done: () => void): void
+  /** As `areScansCold`, for a scan that asks before each seek. It can test the disk, so only recent waits count. */
+  areRangesCold(): boolean
   /** Fetches the first `pairsMax` pairs of a range in each of the partitions. */
   fetchRanges(partitions: readonly number[], range: KeyRange, pairsMax: number, done: () => void): void
 }

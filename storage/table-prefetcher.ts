@@ -72,7 +72,8 @@ export class TablePrefetcher implements Prefetcher {
   #stalledMs = 0
   #stalledAtMs = 0
   #faultsAtScan = -1
-  #checksFaultsAtMs = 0
+  #checksFaultsAtMs = Number.NEGATIVE_INFINITY
+  #rangesColdUntilMs = 0
   #scansColdUntilMs = 0
   #sweptTo: number | undefined
   #isSweeping = false
@@ -125,7 +126,11 @@ export class TablePrefetcher implements Prefetcher {
     const nowMs = performance.now()
     if (nowMs >= this.#checksFaultsAtMs) {
       const faults = this.#faults()
-      if (faults !== this.#faultsAtScan) this.#scansColdUntilMs = nowMs + scansColdMs
+      if (faults !== this.#faultsAtScan) {
+        this.#scansColdUntilMs = nowMs + scansColdMs
+        // The fault may be as old as the last check.
+        this.#rangesColdUntilMs = this.#checksFaultsAtMs + scansColdMs
+      }
       this.#faultsAtScan = faults
       this.#checksFaultsAtMs = nowMs + faultsCheckMs
     }
@@ -137,6 +142,10 @@ export class TablePrefetcher implements Prefetcher {
     this.#ahead.delete(partition)
     const isAhead = ahead !== undefined && ahead.after === after && 2 * ahead.pairs >= pairsMax
     void (isAhead ? ahead.fetched : this.#fetchPage(partition, after, pairsMax)).then(fetched)
+  }
+
+  areRangesCold(): boolean {
+    return this.areScansCold() && performance.now() < this.#rangesColdUntilMs
   }
 
   fetchRanges(partitions: readonly number[], range: KeyRange, pairsMax: number, fetched: () => void): void {

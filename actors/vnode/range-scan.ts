@@ -73,7 +73,7 @@ export class RangeScan {
         resume()
         return undefined
       }
-      if (this.#read >= this.#warm && store.prefetcher.areScansCold()) {
+      if (this.#read >= this.#warm && store.prefetcher.areRangesCold()) {
         this.#warm = this.#read + prefetchedMax
         store.prefetcher.fetchRanges(partitions.slice(this.#read, this.#warm), this.#range, eachMax, resume)
         return undefined

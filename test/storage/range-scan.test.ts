@@ -69,7 +69,7 @@ void t.test('range scan: 4,000 keys → little is read beyond the page, and only
   t.teardown(() => harness.end())
   const store = await harness.open()
   await Promise.all(Array.from({ length: 4_000 }, (_, at) => put(store, at % 16, `b\0${1_000 + at}` as Key, Buffer.from('1'))))
-  t.capture(store.prefetcher, 'areScansCold', () => false)
+  t.capture(store.prefetcher, 'areRangesCold', () => false)
   for (const pairsMax of [20, 1_000]) {
     let read = 0
     const scan: RecordStore['scan'] = (...terms) => {

@@ -105,3 +105,10 @@ t.test('prefetch of ranges, in reverse: one key in each leaf below the end, in e
     t.ok(places.at(-1)! <= 1_300 && places.at(-1)! > 1_200)
   }
 })
+
+t.test('ranges: faults of unknown age → not cold; faults while they are read → cold', async t => {
+  const { disk, prefetcher } = rig()
+  t.notOk(prefetcher.areRangesCold())
+  while (!prefetcher.areRangesCold() && disk.faults < 1e7) disk.faults++
+  t.ok(disk.faults < 1e7)
+})
