@@ -17,13 +17,15 @@ const run = grouped('Run', [
   },
   {
     name: 'backup',
-    needs: { create: 'admin.backup-begin', verify: 'nothing', list: 'nothing', prune: 'nothing' }, takesData: true,
+    needs: { create: 'admin.backup-begin', verify: 'nothing', list: 'nothing', prune: 'nothing' },
+    takesData: true,
     summary: 'back up the cluster to a directory',
     load: () => import('./commands/backup.ts')
   },
   {
     name: 'restore',
-    needs: 'admin.restore-records', takesData: true,
+    needs: 'admin.restore-records',
+    takesData: true,
     summary: 'merge a backup into a cluster',
     load: () => import('./commands/restore.ts')
   },
@@ -100,28 +102,80 @@ const data = grouped('Data', [
 const watch = grouped('Watch', [
   {
     name: 'status',
-    needs: 'admin.cluster', takesData: true,
+    needs: 'admin.cluster',
+    takesData: true,
     summary: 'show the health of the cluster on one screen',
     load: () => import('./commands/status.ts')
   },
-  { name: 'console', isPrivate: true, summary: 'show an embedded store in the browser', load: () => import('./commands/console.ts') },
+  {
+    name: 'console',
+    isPrivate: true,
+    summary: 'show an embedded store in the browser',
+    load: () => import('./commands/console.ts')
+  },
   {
     name: 'doctor',
-    needs: 'admin.checkup', takesData: true,
+    needs: 'admin.checkup',
+    takesData: true,
     summary: 'check the cluster and this machine, with a remedy for each finding',
     load: () => import('./commands/doctor.ts')
   },
-  { name: 'top', needs: 'admin.history', takesData: true, summary: 'show the load of all hosts, live', load: () => import('./commands/top.ts') },
-  { name: 'hosts', needs: 'admin.cluster', takesData: true, summary: 'list the hosts', load: () => import('./commands/hosts.ts') },
-  { name: 'ring', needs: 'admin.ring', takesData: true, summary: 'show which hosts own what', load: () => import('./commands/ring.ts') },
+  {
+    name: 'top',
+    needs: 'admin.history',
+    takesData: true,
+    summary: 'show the load of all hosts, live',
+    load: () => import('./commands/top.ts')
+  },
+  {
+    name: 'hosts',
+    needs: 'admin.cluster',
+    takesData: true,
+    summary: 'list the hosts',
+    load: () => import('./commands/hosts.ts')
+  },
+  {
+    name: 'ring',
+    needs: 'admin.ring',
+    takesData: true,
+    summary: 'show which hosts own what',
+    load: () => import('./commands/ring.ts')
+  },
   {
     name: 'slow',
-    needs: 'admin.slow', takesData: true,
+    needs: 'admin.slow',
+    takesData: true,
     summary: 'show slow and failed requests, and what they waited for',
     load: () => import('./commands/slow.ts')
   },
-  { name: 'log', needs: 'admin.log', takesData: true, summary: 'show recent log lines of the hosts', load: () => import('./commands/log.ts') },
-  { name: 'audit', needs: 'admin.audit', takesData: true, summary: 'show what operators did', load: () => import('./commands/audit.ts') },
+  {
+    name: 'log',
+    needs: 'admin.log',
+    takesData: true,
+    summary: 'show recent log lines of the hosts',
+    load: () => import('./commands/log.ts')
+  },
+  {
+    name: 'audit',
+    needs: 'admin.audit',
+    takesData: true,
+    summary: 'show what operators did',
+    load: () => import('./commands/audit.ts')
+  },
+  {
+    name: 'groups',
+    needs: { list: 'admin.groups', reset: 'admin.group-reset', remove: 'admin.group-remove' },
+    takesData: true,
+    summary: 'show how far consumer groups are behind; reset or remove one',
+    load: () => import('./commands/groups.ts')
+  },
+  {
+    name: 'locks',
+    needs: 'admin.locks',
+    takesData: true,
+    summary: 'list the held locks',
+    load: () => import('./commands/locks.ts')
+  },
   {
     name: 'replication',
     needs: 'admin.replication',
@@ -195,7 +249,8 @@ const change = grouped('Change', [
   },
   {
     name: 'compact',
-    needs: 'admin.compact', takesData: true,
+    needs: 'admin.compact',
+    takesData: true,
     summary: 'shrink the files of a host while it serves',
     load: () => import('./commands/compact.ts')
   }
@@ -232,11 +287,18 @@ const secure = grouped('Secure', [
 const debug = grouped('Debug', [
   {
     name: 'explain',
-    needs: 'admin.explain', takesData: true,
+    needs: 'admin.explain',
+    takesData: true,
     summary: 'show what each replica holds for a key',
     load: () => import('./commands/explain.ts')
   },
-  { name: 'actors', needs: 'admin.actors', takesData: true, summary: 'show a host’s tree of actors', load: () => import('./commands/actors.ts') },
+  {
+    name: 'actors',
+    needs: 'admin.actors',
+    takesData: true,
+    summary: 'show a host’s tree of actors',
+    load: () => import('./commands/actors.ts')
+  },
   {
     name: 'profile',
     needs: 'admin.profile-begin',

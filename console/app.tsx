@@ -9,6 +9,7 @@ import { mayOperate } from './model/rights.ts'
 import { oneLine } from './model/text.ts'
 import { ActorsPage } from './pages/actors.tsx'
 import { DataPage } from './pages/data.tsx'
+import { GroupsPage } from './pages/groups.tsx'
 import { HostPage } from './pages/host.tsx'
 import { LoadPage } from './pages/load.tsx'
 import { LogPage } from './pages/log.tsx'
@@ -48,6 +49,7 @@ const pages: readonly Page[] = [
     icon: 'M3 4c0-2.7 10-2.7 10 0s-10 2.7-10 0v8c0 2.7 10 2.7 10 0V4M3 8c0 2.7 10 2.7 10 0',
     Content: DataPage
   },
+  { name: 'groups', title: 'Groups and locks', icon: 'M1.5 8h13M5 8l4-5h5.5M5 8l4 5h5.5', Content: GroupsPage },
   {
     name: 'actors',
     title: 'Actors',
@@ -62,7 +64,8 @@ const pages: readonly Page[] = [
     title: 'Users',
     icon: 'M8 2a2.8 2.8 0 1 0 .01 0M2.5 14c0-5.3 11-5.3 11 0',
     isForAdmins: true,
-    isForClusters: true, Content: UsersPage
+    isForClusters: true,
+    Content: UsersPage
   },
   { name: 'api', title: 'API', Content: ApiPage }
 ]
@@ -94,7 +97,9 @@ export function App() {
       <header class="side">
         <div class="brand">
           <Mark />
-          <strong>Carillon{cluster.value !== undefined && <small>{embedded ? 'embedded store' : `cluster ${name}`}</small>}</strong>
+          <strong>
+            Carillon{cluster.value !== undefined && <small>{embedded ? 'embedded store' : `cluster ${name}`}</small>}
+          </strong>
         </div>
         {access === 'open' && <Pages shown={offered.filter(isAllowed)} current={page} />}
         {access === 'open' && <Account embedded={embedded} />}
@@ -109,7 +114,9 @@ export function App() {
               </p>
             )}
             {isAllowed(page) ? (
-              <IsEmbedded.Provider value={embedded}><page.Content route={route} /></IsEmbedded.Provider>
+              <IsEmbedded.Provider value={embedded}>
+                <page.Content route={route} />
+              </IsEmbedded.Provider>
             ) : (
               rights !== undefined && (
                 <Empty title={`This page is for ${page.isForAdmins === true ? 'admins' : 'operators'}.`}>
@@ -193,7 +200,9 @@ function TokenForm({ access }: { readonly access: Access }) {
     <form class="panel narrow" onSubmit={submit}>
       <h1>Token</h1>
       <p>This cluster answers only to its token, or to that of a user. The browser keeps it until this tab is closed.</p>
-<p class="muted">For an embedded store, open the whole link that <code>carillon console</code> printed.</p>
+      <p class="muted">
+        For an embedded store, open the whole link that <code>carillon console</code> printed.
+      </p>
       {access === 'refused' && (
         <p class="failure" role="alert">
           The host refused this token. It is wrong, has expired, or was revoked.

@@ -10,6 +10,13 @@ export function holderOf(claim: string, opening: string | undefined): Uint8Array
   return Buffer.from(opening === undefined ? `"${claim}"` : `${openingMark}${opening}:${claim}"`)
 }
 
+/** The claim in the value of a lock, for people. Clients in other languages may store any value. */
+export function claimIn(holder: Uint8Array): string {
+  const text = Buffer.from(holder).toString('utf8')
+  if (text.startsWith(openingMark)) return text.slice(text.indexOf(':', openingMark.length) + 1, -1)
+  return text.replace(/^"(.*)"$/, '$1')
+}
+
 /** Whether the holder had this embedded store open before the present program, so that it cannot still hold the lock. */
 export function hasEnded(holder: Uint8Array, opening: string | undefined): boolean {
   if (opening === undefined) return false

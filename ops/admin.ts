@@ -28,9 +28,11 @@ import { type CheckupShown, checkupOf } from './cluster/checkup.ts'
 import { clocksShown } from './cluster/clock-offsets.ts'
 import { type ClusterShown, clusterShown, type PlaceShown, type RingShown, ringShown } from './cluster/cluster.ts'
 import { type OwedKeysPage, owedKeys, type ReplicationShown, replicationOf } from './cluster/replication.ts'
+import { GroupAdmin } from './groups/groups.ts'
 import { type HistoryQuery, type HostHistoryShown, historyOf } from './history/history.ts'
 import { askHost } from './host-questions.ts'
 import { type Explanation, explainKey } from './keys/explain.ts'
+import { heldLocks, type LocksShown } from './locks/locks.ts'
 import { LogAdmin } from './log/log.ts'
 import { type MovesShown, movesShown, transfersOf } from './plans/moves.ts'
 import { PlanAdmin, type PlanBrief } from './plans/plan.ts'
@@ -94,6 +96,7 @@ export class Admin {
   readonly log: LogAdmin
   readonly audit: AuditAdmin
   readonly users: UserAdmin
+  readonly groups: GroupAdmin
 
   /** @param host the door's own host, whose ring keeper, gossip agent and inspector are asked */
   constructor(options: {
@@ -121,6 +124,7 @@ export class Admin {
     this.audit = new AuditAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     this.log = new LogAdmin(options.core, host => this.#hostsNamed(host), this.#surveyMs)
     const { core, host, isOpen = false } = options
+    this.groups = new GroupAdmin(core, host)
     this.users = new UserAdmin(core, { host, timeoutMs: this.#timeoutMs, isOpen }, () => this.#describe())
     this.backup = new BackupAdmin(core, this.users, () => this.#describe())
   }
@@ -243,8 +247,15 @@ export class Admin {
 
   /** Metrics of this host, in the Prometheus text format, without the series of buckets that the caller may not see. */
   async metrics(access: Access): Promise<string> {
-    const reply = await askHost(this.#core, this.#host, { kind: 'collect-metrics' }, 'host-metrics', metricsTimeoutMs)
-    return reply.text.replaceAll(bucketSeries, (line, bucket: string) => (knowsBucket(access, bucket) ? line : ''))
+    const [reply, groups] = await Promise.all([
+      askHost(this.#core, this.#host, { kind: 'collect-metrics' }, 'host-metrics', metricsTimeoutMs),
+      this.groups.metrics(access)
+    ])
+    return reply.text.replaceAll(bucketSeries, (line, bucket: string) => (knowsBucket(access, bucket) ? line : '')) + groups
+  }
+
+  locks(access: Access, prefix: string, limit: number): Promise<LocksShown> {
+    return heldLocks(this.#core, query => this.listPage(query), access, { prefix, limit })
   }
 
   /** What each replica holds for one key. A replica that does not answer is shown as such. */

@@ -4,8 +4,10 @@ import { backupOperations } from './backup/backup-operations.ts'
 import { bucketOperations } from './buckets/bucket-operations.ts'
 import { busiestOperations } from './busiest/busiest-operations.ts'
 import { clusterOperations } from './cluster/cluster-operations.ts'
+import { groupOperations } from './groups/group-operations.ts'
 import { historyOperations } from './history/history-operations.ts'
 import { keyOperations } from './keys/key-operations.ts'
+import { lockOperations } from './locks/lock-operations.ts'
 import { logOperations } from './log/log-operations.ts'
 import type { Effect, HttpOperation, Operation } from './operation.ts'
 import { planOperations } from './plans/plan-operations.ts'
@@ -22,6 +24,8 @@ const table = {
   ...repairOperations,
   ...bucketOperations,
   ...keyOperations,
+  ...groupOperations,
+  ...lockOperations,
   ...historyOperations,
   ...slowOperations,
   ...busiestOperations,

@@ -113,16 +113,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         )
       }
     }
-    metrics.observe('requests_in_flight', 'Requests in flight at coordinators', () => state.inFlight)
-    metrics.observe('request_bytes_in_flight', 'Bytes of values in writes in flight at coordinators', () => state.bytes)
-    metrics.observe('hot_keys', 'Keys that are read very often', () => state.hotReads.keys)
-    metrics.observe(
-      'request_wait_seconds',
-      'How long messages wait in the mailboxes of coordinators',
-      () => state.admission.waitedMs(context.now()) / 1000,
-      {},
-      { over: 'max' }
-    )
+    observe(state, context)
     subscribe(state, context)
     return state
   },
@@ -357,4 +348,19 @@ function listOwed(replyTo: Ref<OwedListed>, context: CoordinatorContext): void {
     return sinceMs === undefined ? [] : [{ tag, sinceMs }]
   })
   context.send(replyTo, { kind: 'owed-listed', owed, oldest, figures: ledger.figures })
+}
+
+function observe(state: CoordinatorState, context: CoordinatorContext): void {
+  const { metrics } = context
+  metrics.observe('requests_in_flight', 'Requests in flight at coordinators', () => state.inFlight)
+  metrics.observe('request_bytes_in_flight', 'Bytes of values in writes in flight at coordinators', () => state.bytes)
+  metrics.observe('locks_held', 'Held locks that this host decides', () => state.decisions.leases.heldAt(context.now()))
+  metrics.observe('hot_keys', 'Keys that are read very often', () => state.hotReads.keys)
+  metrics.observe(
+    'request_wait_seconds',
+    'How long messages wait in the mailboxes of coordinators',
+    () => state.admission.waitedMs(context.now()) / 1000,
+    {},
+    { over: 'max' }
+  )
 }

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { hostname } from 'node:os'
 import { type ClaimReply, type ClaimRequest, LockClaim } from '../../actors/coordinator/lock-claim.ts'
 import { noOptions } from '../../actors/coordinator/option-table.ts'
 import { queueMicrotask } from '../../bus/real-time.ts'
@@ -52,6 +53,7 @@ const unwatchedPauseMsMax = 1_000
  */
 const turnMs = 250
 const yieldMs = 25
+const machineCharactersMax = 64
 
 const closed = fault('unavailable', 'the client is closed', { outcome: 'refused' })
 
@@ -59,6 +61,7 @@ const closed = fault('unavailable', 'the client is closed', { outcome: 'refused'
 export class Locks {
   readonly #ports: LockPorts
   readonly #timeoutMs: number
+  readonly #pairBytesMax: () => number
   /** Claims that are not over, each with the function that releases it. */
   readonly #claims = new Map<LockClaim, () => Promise<void>>()
   /** Claims that do not hold their lock yet, oldest first. */
@@ -69,9 +72,10 @@ export class Locks {
   #mayWatch = true
   #isClosed = false
 
-  constructor(ports: LockPorts, timeoutMs: number) {
+  constructor(ports: LockPorts, timeoutMs: number, pairBytesMax: () => number) {
     this.#ports = ports
     this.#timeoutMs = timeoutMs
+    this.#pairBytesMax = pairBytesMax
   }
 
   async take(name: string, options: LockOptions): Promise<Lock> {
@@ -83,7 +87,8 @@ export class Locks {
     const { clock, opening } = this.#ports
     const turn = this.#recentlyReleased().get(key)
     const delayMs = turn !== undefined && turn.atMs - turn.sinceMs >= turnMs ? yieldMs : 0
-    const terms = { key, holder: holderOf(randomUUID(), opening), ttlSeconds: ttl, waitMs, delayMs, timeoutMs: this.#timeoutMs }
+    const holder = newHolder(opening, this.#pairBytesMax() - key.length)
+    const terms = { key, holder, ttlSeconds: ttl, waitMs, delayMs, timeoutMs: this.#timeoutMs }
     return await new Promise((resolve, reject) => {
       let sinceMs: number | undefined
       let onOver: () => void
@@ -194,6 +199,13 @@ export class Locks {
     }
     watch.isWorking = false
   }
+}
+
+/** A unique value for a lock. If there is room, it tells operators which process holds it. */
+function newHolder(opening: string | undefined, bytesMax: number): Uint8Array {
+  const machine = hostname().replaceAll(/[^\w.-]/g, '_')
+  const named = holderOf(`${machine.slice(0, machineCharactersMax)}:${process.pid}:${randomUUID()}`, opening)
+  return named.length <= bytesMax ? named : holderOf(randomUUID(), opening)
 }
 
 /** @throws {BadRequest} */

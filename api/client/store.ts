@@ -103,7 +103,8 @@ export class Store implements Session {
     const { core, clock } = ports
     this.#ports = ports
     this.#settings = settings
-    this.#locks = new Locks(ports, settings.timeoutMs)
+    const pairBytesMax = (): number => ports.pairBytesMax?.() ?? settings.pairBytesMax
+    this.#locks = new Locks(ports, settings.timeoutMs, pairBytesMax)
     this.#order = new KeyOrder(core, settings.timeoutMs)
     this.#resolvers = new Resolvers(
       bucket => this.#mergeOf(bucket),
@@ -124,7 +125,7 @@ export class Store implements Session {
       doubtful: new DoubtfulReads(),
       resolvers: this.#resolvers,
       timeoutMs: settings.timeoutMs,
-      pairBytesMax: () => ports.pairBytesMax?.() ?? settings.pairBytesMax,
+      pairBytesMax,
       inFlightMax: settings.inFlightMax
     }
   }

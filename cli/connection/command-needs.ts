@@ -20,6 +20,7 @@ const words: Readonly<Record<Need, string>> = Object.freeze({
   range: 'a grant for all keys that it reads',
   clear: 'a grant to write all keys that it deletes',
   drop: 'the role operator, and a grant to write the whole bucket',
+  group: 'the role operator, and a grant for all keys that the group follows',
   bucket: 'a grant for keys of the bucket, or the role operator',
   data: 'the role admin, or operator with a grant for every bucket'
 })

@@ -257,7 +257,7 @@ function Actions({
   const revoke = (field: Field): Promise<void> =>
     change('DELETE', `${path}/grants`, `The grant of ${user} was revoked.`, { grants: [JSON.parse(field('grant'))] })
   return (
-    <div class="user-actions">
+    <div class="row-actions">
       <FormButton label="Grant" title={`Let ${user} use more keys`} act={grant}>
         <GrantFields />
       </FormButton>

@@ -180,3 +180,32 @@ tests:
             exp_annotations:
               summary: The last good backup began 1d 13h 0m 0s ago
               do: See `journalctl -u carillon-backup`, or the log of the CronJob, and run the backup again.
+
+  - name: a group that falls behind while another host takes over the reporting; other trouble with groups and locks
+    interval: 1m
+    input_series:
+      - { series: 'carillon_group_behind_seconds{instance="a",bucket="orders",group="billing"}', values: 0+60x8 stale }
+      - { series: 'carillon_group_behind_seconds{instance="b",bucket="orders",group="billing"}', values: _x9 540+60x5 0x60 }
+      - { series: 'carillon_group_behind_seconds{instance="b",bucket="orders",group="mail"}', values: 2x70 }
+      - { series: 'carillon_group_starts_over{instance="b",bucket="orders",group="mail"}', values: 1x20 0x50 }
+      - { series: 'carillon_group_starts_over{instance="b",bucket="orders",group="index"}', values: 1x70 }
+      - { series: 'carillon_groups_measured{instance="b"}', values: 1x70 }
+      - { series: 'carillon_groups_measured{instance="c"}', values: 0x70 }
+      - { series: 'carillon_feed_group_failures_total{instance="a"}', values: 0+1x70 }
+      - { series: 'carillon_locks_held{instance="a"}', values: 0+1000x70 }
+      - { series: 'carillon_locks_held{instance="b"}', values: 1000x70 }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - { labels: '{alertname="CarillonGroupStartsOver"}', value: 1 }
+          - { labels: '{alertname="CarillonGroupsFail"}', value: 2 }
+          - { labels: '{alertname="CarillonLocksPileUp"}', value: 1 }
+    alert_rule_test:
+      - alertname: CarillonGroupBehind
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: warning, bucket: orders, group: billing }
+            exp_annotations:
+              summary: The group billing of orders is 12m 0s behind
+              do: Start or add consumers; `carillon groups` shows them. Remove the group if it is no longer used.

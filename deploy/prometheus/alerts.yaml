@@ -114,6 +114,39 @@ groups:
           summary: "Another datacenter lacks writes of {{ $labels.instance }} that are {{ $value | humanizeDuration }} old"
           do: Check the network between the datacenters.
 
+      - alert: CarillonGroupBehind
+        expr: max by (job, bucket, group) (carillon_group_behind_seconds) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The group {{ $labels.group }} of {{ $labels.bucket }} is {{ $value | humanizeDuration }} behind
+          do: Start or add consumers; `carillon groups` shows them. Remove the group if it is no longer used.
+
+      - alert: CarillonGroupStartsOver
+        expr: max by (job, bucket, group) (carillon_group_starts_over) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The group {{ $labels.group }} of {{ $labels.bucket }} has to get all keys again, and has not finished in an hour
+          do: Start or add consumers; `carillon groups` shows them.
+
+      - alert: CarillonGroupsFail
+        expr: carillon_groups_measured == 0 or increase(carillon_feed_group_failures_total[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot read or store the positions of groups"
+          do: See its log and `carillon groups` for the reason.
+
+      # A data thread times 65,536 locks. Beyond that, abandoned ones expire late.
+      - alert: CarillonLocksPileUp
+        expr: carillon_locks_held > 50000
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} decides {{ $value | humanize }} held locks"
+          do: Look in `carillon locks` for a program that does not release them.
+
       - alert: CarillonRepairFails
         expr: increase(carillon_work_lost_total[30m]) > 3
         labels: { severity: warning }

@@ -45,6 +45,11 @@ export function knowsBucket({ role, reads }: Access, bucket: string): boolean {
   return isAtLeast(role, 'operator') || reads.some(each => each === '' || each.startsWith(`${bucket}\0`))
 }
 
+/** Whether the user may see the names of these keys: it is an operator, or may read them. @param keys as for `mayUse` */
+export function knowsKeys(access: Access, keys: string): boolean {
+  return isAtLeast(access.role, 'operator') || mayUse(access, 'read', keys)
+}
+
 /** Formats key prefixes as grants: `BUCKET`, `BUCKET:PREFIX`, or `*`. */
 export function grantTexts(beginnings: readonly string[]): readonly string[] {
   return beginnings.map(each => {

@@ -8,10 +8,11 @@ import { isAtLeast, type Role } from './role.ts'
  * - `range`: the caller must be allowed to read all keys with the prefix in the request
  * - `clear`: the caller must be allowed to write all keys with the prefix in the request
  * - `drop`: the caller must be an operator who may write all keys of the bucket in the request
+ * - `group`: the caller must be an operator who may read all keys with the prefix in the request
  * - `bucket`: the caller must be allowed to read at least one key of the bucket in the request
  * - `data`: the request can return any stored data, so the caller must be an operator who may read all keys
  */
-export type Need = Role | 'keys' | 'range' | 'clear' | 'drop' | 'bucket' | 'data'
+export type Need = Role | 'keys' | 'range' | 'clear' | 'drop' | 'group' | 'bucket' | 'data'
 
 /** Keys that a request names, for the needs that depend on them. */
 export interface Named {
@@ -32,6 +33,8 @@ export function needRefusal(access: Access, need: Need, { bucket, prefix }: Name
     }
     case 'drop':
       return needRefusal(access, 'operator', { bucket, prefix }) ?? needRefusal(access, 'clear', { bucket, prefix: '' })
+    case 'group':
+      return needRefusal(access, 'operator', { bucket, prefix }) ?? needRefusal(access, 'range', { bucket, prefix })
     case 'bucket':
       return knowsBucket(access, bucket) ? undefined : refusalText(access, 'read', `${bucket}\0`)
     case 'data': {

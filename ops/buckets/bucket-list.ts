@@ -1,7 +1,6 @@
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { bucketsWithProperties, chosenProperties, entryOf } from '../../actors/ring/bucket-table.ts'
-import { type Access, knowsBucket, mayUse } from '../../model/access/access.ts'
-import { isAtLeast } from '../../model/access/role.ts'
+import { type Access, knowsBucket, knowsKeys } from '../../model/access/access.ts'
 import { type BucketProperties, propertyNames } from '../../model/bucket-properties.ts'
 import type { BusiestOfHosts, BusyBucket } from '../busiest/busiest.ts'
 import type { BucketSizes } from './bucket-sizes.ts'
@@ -40,7 +39,7 @@ export function bucketListOf(
     const own = propertyNames.filter(name => name in (entryOf(table, bucket)?.properties ?? {}))
     const about = { bucket, properties: bucketShown(described, bucket), own }
     // The figures include keys outside the prefix of a grant.
-    if (counted === undefined || !(isAtLeast(access.role, 'operator') || mayUse(access, 'read', `${bucket}\0`))) return about
+    if (counted === undefined || !knowsKeys(access, `${bucket}\0`)) return about
     const busy = busiest?.buckets.find(each => each.bucket === bucket)
     return {
       ...about,

@@ -64,7 +64,11 @@ t.test('I25: every HTTP route × role × grant × bucket → only what its decla
     t.ok(app.hasRoute({ method, url: path }), `${route} exists: remove it from routeNeeds otherwise`)
     return (path.includes(':bucket') || need === 'keys' ? ['mine', 'other'] : ['mine']).map(async bucket => {
       const url = path.replace(':bucket', bucket).replace(':key', key).replaceAll(/:\w+/g, 'zz').replace('*', 'json')
-      const inQuery = need === 'range' || need === 'clear' ? '?prefix=eu-' : path.includes('/store') ? `?bucket=${bucket}` : ''
+      const inQuery = ['range', 'clear', 'group'].includes(need)
+        ? '?prefix=eu-'
+        : path.includes('/store')
+          ? `?bucket=${bucket}`
+          : ''
       const body = method === 'GET' ? undefined : (bodies[route] ?? {})
       t.equal((await ask(method, url + inQuery, body)).statusCode === 401, need !== 'open', `${route}, a stranger`)
       const used = { bucket, key, isWrite: method !== 'GET' }
@@ -93,7 +97,7 @@ t.test('I25: every NATS operation and admin request × role × grant × bucket �
     const { user } = person
     const admin = `carillon.admin.@${user.name}`
     const checks: Promise<unknown>[] = [...requests].flatMap(([name, { right: need }]) =>
-      (['range', 'clear', 'drop', 'bucket'].includes(need) ? ['mine', 'other'] : ['mine']).map(async bucket => {
+      (['range', 'clear', 'drop', 'group', 'bucket'].includes(need) ? ['mine', 'other'] : ['mine']).map(async bucket => {
         const outcome = await ask(user, `${admin}.${name}`, { bucket, prefix: 'eu-', host: 'zz', user: 'zz', limit: 1 })
         t.equal(!isRefused(outcome), isAllowed(person, need, { bucket, key }), `${name} of ${bucket}, ${user.name}: ${outcome}`)
       })

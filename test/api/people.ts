@@ -49,6 +49,8 @@ export function isAllowed({ user, reads, writes }: Person, need: Need | 'open', 
       return writes !== undefined && named.startsWith(writes)
     case 'drop':
       return writes !== undefined && `${bucket}:`.startsWith(writes) && ['operator', 'admin'].includes(user.role)
+    case 'group':
+      return named.startsWith(reads) && ['operator', 'admin'].includes(user.role)
     case 'bucket':
       return reads === '' || reads.startsWith(`${bucket}:`) || ['operator', 'admin'].includes(user.role)
     case 'data':

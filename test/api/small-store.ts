@@ -1,5 +1,6 @@
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { feedServerName } from '../../actors/feed/feed-protocol.ts'
+import type { GroupStatus } from '../../actors/feed/group-protocol.ts'
 import type { BusiestShown, HostMessage } from '../../actors/membership/host-protocol.ts'
 import type { ProbesReach } from '../../actors/membership/reach-protocol.ts'
 import type { GossipMessage } from '../../actors/membership/gossip-protocol.ts'
@@ -103,6 +104,8 @@ export class SmallStore {
   readonly requests: StoreRequest[] = []
   table: BucketTable = {}
   users: UserTable = {}
+  /** Undefined: they cannot be listed. */
+  groups: readonly GroupStatus[] | undefined = []
   /** The latest log lines of each host. */
   readonly logs = new Map<string, RecentLines>()
   readonly logLevels = new Map<string, PartLevels>()
@@ -204,6 +207,8 @@ export class SmallStore {
       this.table = { ...this.table, [bucket]: { version: 1, writer: host, properties, ...removal } }
       return { kind: 'bucket-set' }
     }
+    if (message.kind === 'list-groups' && this.groups !== undefined)
+      return { kind: 'groups-listed', groups: this.groups } as Message
     if (actor === feedServerName)
       return { kind: 'refused', fault: fault('unavailable', 'a small store has no feed'), epoch: '' } as Message
     if (actor === 'user-keeper') return this.#usersAfter(host, message as UserQuestion)

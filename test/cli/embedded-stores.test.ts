@@ -139,6 +139,28 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
       t.match(await carillon(data, ['backup', cuts, '--incremental']), { status: 0, out: /3 records.*; 2 read/ })
     })
 
+    await t.test('groups and locks → show the program’s; a reset or removal needs a yes', async t => {
+      await store.lock('nightly', { ttl: 600 })
+      t.match((await carillon(data, ['locks'])).out, new RegExp(`nightly +[\\w.-]+:${process.pid}:`))
+      const jobs = store.bucket('jobs')
+      const groups = (...words: string[]) => carillon(data, ['groups', ...words, '-b', 'jobs'])
+      const feed = jobs.changes({ group: 'mail' })
+      await feed.ready()
+      void feed.next()
+      t.match(await groups('remove', 'mail', '-y'), { status: 1, err: /consumer/ })
+      await feed.return()
+      for (const key of ['a', 'b', 'c']) await jobs.set(key, 1)
+      t.match(await groups('reset', 'mail', '--to', 'now'), { status: 1, err: /never get.*was not reset/s })
+      t.match(await groups('reset', 'mail', '--to', 'soon', '-y'), { status: 1, err: /position/ })
+      t.match((await groups()).out, /mail +jobs +no consumers +0 +3 /)
+      const series = 'carillon_group_behind_changes{bucket="jobs",group="mail"} 3\n'
+      await until('the metrics show it', async () => String(await store.admin('metrics')).includes(series))
+      t.match(await groups('reset', 'mail', '--to', 'now', '-y'), { status: 0 })
+      t.has(JSON.parse((await groups('--json')).out), { groups: [{ group: 'mail', behind: 0 }] })
+      t.match(await groups('remove', 'mail', '-y'), { status: 0, out: 'the group mail of jobs was removed' })
+      t.equal((await groups()).out, 'no groups\n')
+    })
+
     await t.test('console → serves on loopback, only with the token of its link, until it is interrupted', async t => {
       const terminal = new TestTerminal()
       const status = run(terminal, 'console', '--data', data, '--json')
@@ -166,7 +188,7 @@ t.test('--data: an encrypted store with a higher size limit', async t => {
         t.notMatch(page.url(), token)
         const pages = page.getByRole('navigation', { name: 'Pages' }).getByRole('link')
         await pages.getByText('Log').waitFor()
-        t.same(await pages.allInnerTexts(), ['Overview', 'Load', 'Data', 'Actors', 'Log'])
+        t.same(await pages.allInnerTexts(), ['Overview', 'Load', 'Data', 'Groups and locks', 'Actors', 'Log'])
         await visit(page, 'Data')
         await page.getByText('An embedded store has one replica').waitFor()
       })

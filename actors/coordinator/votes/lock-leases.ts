@@ -27,8 +27,15 @@ export interface LeaseTime {
  * @see docs/decisions/0039-locks.md
  */
 export class LockLeases {
-  /** For each held lock, the stamp of the latest version that a majority has confirmed, and since when it is known here. */
-  readonly #known = new Map<Key, { readonly stamp: number; readonly sinceMs: number }>()
+  /** For each held lock, the stamp of the latest version that a majority has confirmed, since when it is known here, and its end. */
+  readonly #known = new Map<Key, { readonly stamp: number; readonly sinceMs: number; readonly untilMs: number }>()
+
+  /** Number of locks that are held, as far as this coordinator has decided them. */
+  heldAt(nowMs: number): number {
+    let held = 0
+    for (const { untilMs } of this.#known.values()) if (untilMs > nowMs) held++
+    return held
+  }
 
   /** As `effectsOf`, but the round serves as the time of new versions. Rounds also rise across a purge, so stamps do. */
   effectsOf(requests: readonly DecidedRequest[], before: Sibling | undefined, round: number, time: LeaseTime): readonly Effect[] {
@@ -55,13 +62,13 @@ export class LockLeases {
       this.#known.delete(key)
       return effect
     }
+    const leftMs = Math.ceil(this.#leftMs(key, value, time))
     if (this.#known.get(key)?.stamp !== stampOf(value)) {
       this.#known.delete(key)
       // Forgetting a lock only makes it expire later.
       if (this.#known.size >= limits.locksTimedMax) this.#known.delete(this.#known.keys().next().value!)
-      this.#known.set(key, { stamp: stampOf(value), sinceMs: time.nowMs })
+      this.#known.set(key, { stamp: stampOf(value), sinceMs: time.nowMs, untilMs: time.nowMs + leftMs })
     }
-    const leftMs = Math.ceil(this.#leftMs(key, value, time))
     const shown = { ...value, expiresMs: leftMs > 0 ? Math.floor(time.wallMs) + leftMs : longAgoMs }
     return { ...effect, value: shown, refusal: refusal && { ...refusal, retryAfterMs: leftMs } }
   }

@@ -1,0 +1,39 @@
+import type { Command } from 'commander'
+import { locksListedDefault, locksListedMax } from '../../ops/locks/lock-operations.ts'
+import type { LocksShown } from '../../ops/locks/locks.ts'
+import { shaped } from '../../ops/reply-shape.ts'
+import { addAdminOptions, type AdminFlags, wholeOption, withCluster } from '../options.ts'
+import { durationText } from '../quantity.ts'
+import type { Terminal } from '../terminal.ts'
+import { jsonLine } from '../text/silent-host.ts'
+import { tableOf } from '../text/table.ts'
+
+interface Flags extends AdminFlags {
+  readonly prefix?: string
+  readonly limit: number
+}
+
+const timeoutMsDefault = 15_000
+
+export const notes = `A holder in TypeScript appears as MACHINE:PID:RANDOM. Users see the locks of their grants. Operators see all locks, but their
+holders only with a grant.`
+
+export function define(command: Command, terminal: Terminal): void {
+  command
+    .option('-p, --prefix <TEXT>', 'only locks whose names begin with this')
+    .addOption(wholeOption('--limit <N>', 'most locks to list', 1, locksListedMax).default(locksListedDefault))
+  addAdminOptions(command, timeoutMsDefault).action(({ prefix, limit, ...flags }: Flags) =>
+    withCluster(terminal, flags, async cluster => {
+      const { output, errors } = terminal
+      const shown = shaped<LocksShown>(await cluster.admin('locks', { prefix, limit }, flags.timeout), 'locks', 'locks')
+      if (flags.json === true) return output.write(jsonLine(cluster, shown))
+      const rows = shown.locks.map(lock => [
+        lock.name,
+        lock.holder ?? '(needs a grant)',
+        durationText(lock.expires_in_ms / 1_000)
+      ])
+      await output.write(rows.length === 0 ? 'no locks\n' : await tableOf(output, ['LOCK', 'HOLDER', 'EXPIRES IN'], rows))
+      if (shown.more) await errors.write('there may be more locks: use --prefix, or a higher --limit\n')
+    })
+  )
+}

@@ -1,0 +1,138 @@
+import { useState } from 'preact/hooks'
+import { effectOfRemoval, effectOfReset, groupText, stateOfGroup } from '../../ops/groups/group-words.ts'
+import type { GroupShown, GroupsShown } from '../../ops/groups/groups.ts'
+import type { LockShown, LocksShown } from '../../ops/locks/locks.ts'
+import { mayOperate, mayUse } from '../model/rights.ts'
+import { counted, durationText, oneLine } from '../model/text.ts'
+import { Card, Empty } from '../parts/card.tsx'
+import { ConfirmButton } from '../parts/confirm-button.tsx'
+import { Badge, PollNote } from '../parts/notes.tsx'
+import { type SortedColumn, SortedTable } from '../parts/table.tsx'
+import { refresh, usePoll } from '../polling.ts'
+import { ask } from '../requests.ts'
+import { useRights } from '../rights.ts'
+
+const groupsPath = 'api/v1/groups'
+const timeoutMs = 15_000
+/** Both lists query every host. */
+const polling = { everyMs: 15_000, timeoutMs }
+
+const groupColumns: readonly SortedColumn<GroupShown>[] = [
+  {
+    heading: 'Group',
+    by: groupText,
+    cell: group => (
+      <>
+        {oneLine(groupText(group))} <State group={group} />
+      </>
+    )
+  },
+  { heading: 'Consumers', kind: 'wide number', by: ({ consumers }) => consumers, cell: ({ consumers }) => consumers },
+  { heading: 'Behind', kind: 'number', by: ({ behind }) => behind, cell: ({ behind }) => counted(behind, 'write') },
+  {
+    heading: 'Oldest',
+    kind: 'wide number',
+    by: group => group.behind_ms,
+    cell: group => group.behind > 0 && durationText(group.behind_ms)
+  },
+  { heading: 'Host', kind: 'wide', by: ({ host }) => host ?? '', cell: ({ host }) => host }
+]
+const actionColumn: SortedColumn<GroupShown> = { heading: 'Actions', cell: group => <Actions group={group} /> }
+
+const lockColumns: readonly SortedColumn<LockShown>[] = [
+  { heading: 'Lock', by: ({ name }) => name, cell: ({ name }) => oneLine(name) },
+  {
+    heading: 'Holder',
+    by: ({ holder }) => holder ?? '',
+    cell: ({ holder }) => (holder === null ? <span class="muted">needs a grant</span> : <code>{oneLine(holder)}</code>)
+  },
+  { heading: 'Expires in', kind: 'number', by: lock => lock.expires_in_ms, cell: lock => durationText(lock.expires_in_ms) }
+]
+
+export function GroupsPage() {
+  return (
+    <>
+      <h1>Groups and locks</h1>
+      <Groups />
+      <Locks />
+    </>
+  )
+}
+
+function Groups() {
+  const poll = usePoll<GroupsShown>(groupsPath, polling)
+  const columns = mayOperate(useRights()) ? [...groupColumns, actionColumn] : groupColumns
+  const groups = poll.value?.groups.toSorted((one, other) => Number(isLagging(other)) - Number(isLagging(one)))
+  return (
+    <Card title="Consumer groups">
+      <PollNote poll={poll} what="the groups" />
+      {groups?.length === 0 ? (
+        <Empty title="There are no groups to show.">A group appears when its first consumer asks for changes.</Empty>
+      ) : (
+        groups && <SortedTable columns={columns} rows={groups} keyOf={groupText} noun="group" first={25} />
+      )}
+    </Card>
+  )
+}
+
+function isLagging(group: GroupShown): boolean {
+  return group.starts_over || (group.behind > 0 && stateOfGroup(group) !== 'keeps up')
+}
+
+function State({ group }: { readonly group: GroupShown }) {
+  return <Badge level={isLagging(group) ? 'warn' : group.consumers > 0 ? 'good' : 'none'}>{stateOfGroup(group)}</Badge>
+}
+
+function Actions({ group }: { readonly group: GroupShown }) {
+  const { bucket, prefix, consumers } = group
+  const [to, setTo] = useState('first')
+  if (!mayUse(useRights(), 'reads', bucket, prefix)) return <span class="muted">needs a grant</span>
+  const name = oneLine(groupText(group))
+  const change = async (method: 'POST' | 'DELETE', rest: string, query: Readonly<Record<string, string>>): Promise<void> => {
+    await ask(`api/v1/buckets/${bucket}/groups/${group.group}${rest}?${new URLSearchParams(query)}`, { method, timeoutMs })
+    refresh(groupsPath)
+  }
+  return (
+    <div class="row-actions">
+      <ConfirmButton label="Reset" title={`Reset ${name}?`} act={() => change('POST', '/reset', { prefix, to })}>
+        <label>
+          Continue from
+          <select value={to} onChange={event => setTo(event.currentTarget.value)}>
+            <option value="first">the first key</option>
+            <option value="now">now</option>
+          </select>
+        </label>
+        <p class={to === 'now' ? 'failure' : ''}>{effectOfReset(to)}</p>
+      </ConfirmButton>
+      {consumers === 0 && (
+        <ConfirmButton isDanger label="Remove" title={`Remove ${name}?`} act={() => change('DELETE', '', { prefix })}>
+          <p>{effectOfRemoval}</p>
+        </ConfirmButton>
+      )}
+    </div>
+  )
+}
+
+function Locks() {
+  const [prefix, setPrefix] = useState('')
+  const poll = usePoll<LocksShown>(`api/v1/locks?${new URLSearchParams({ prefix })}`, polling)
+  const { locks, more = false } = poll.value ?? {}
+  const search = (
+    <input
+      aria-label="Prefix of the locks"
+      placeholder="Prefix, then Enter"
+      onChange={event => setPrefix(event.currentTarget.value)}
+    />
+  )
+  return (
+    <Card title="Held locks" actions={search}>
+      <PollNote poll={poll} what="the locks" />
+      {locks?.length === 0 ? (
+        <Empty title="There are no locks to show.">A lock appears here while a client holds it.</Empty>
+      ) : (
+        locks && <SortedTable columns={lockColumns} rows={locks} keyOf={({ name }) => name} noun="lock" first={25} />
+      )}
+      {more && <p class="muted">There may be more locks. Enter a prefix to find them.</p>}
+    </Card>
+  )
+}

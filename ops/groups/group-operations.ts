@@ -1,0 +1,59 @@
+import { bucketName } from '../buckets/bucket-operations.ts'
+import { operation } from '../operation.ts'
+import { parameter } from '../parameter.ts'
+import { json, schema } from '../schema.ts'
+
+const { text, whole, flag, objects, orNull } = schema
+
+const naming = {
+  bucket: bucketName,
+  group: parameter.requiredText(),
+  prefix: parameter.text('The prefix that its consumers follow; default: none')
+}
+const named = { bucket: text(), group: text(), prefix: text() }
+
+export const groupOperations = {
+  groups: operation({
+    summary: 'The consumer groups that the caller may see, and how far each is behind',
+    route: 'GET /api/v1/groups',
+    tag: 'buckets',
+    right: 'reader',
+    effect: 'reads',
+    parameters: { bucket: parameter.text('Only the groups of this bucket') },
+    reply: json('The groups of this datacenter', {
+      groups: objects({
+        ...named,
+        consumers: whole(),
+        host: orNull(text('The host that serves the consumers')),
+        behind: whole('About how many writes are not confirmed'),
+        behind_ms: whole('Age of the oldest of them'),
+        starts_over: flag('Whether the group gets all existing keys again'),
+        position: text('All changes before it are confirmed')
+      })
+    }),
+    errors: [400, 503],
+    handle: (admin, { bucket }, { sender }) => admin.groups.list(sender, bucket)
+  }),
+  'group-reset': operation({
+    summary: 'Move a consumer group to another position',
+    route: 'POST /api/v1/buckets/:bucket/groups/:group/reset',
+    tag: 'buckets',
+    right: 'group',
+    effect: 'changes',
+    parameters: { ...naming, to: parameter.requiredText('`now`, `first` for all existing keys, or a position') },
+    reply: json('The group', named),
+    errors: [400, 404, 503],
+    handle: (admin, { bucket, group, prefix = '', to }) => admin.groups.reset({ bucket, group, prefix }, to)
+  }),
+  'group-remove': operation({
+    summary: 'Remove a consumer group that has no consumers',
+    route: 'DELETE /api/v1/buckets/:bucket/groups/:group',
+    tag: 'buckets',
+    right: 'group',
+    effect: 'changes',
+    parameters: naming,
+    reply: json('The group', named),
+    errors: [400, 404, 503],
+    handle: (admin, { bucket, group, prefix = '' }) => admin.groups.remove({ bucket, group, prefix })
+  })
+}

@@ -1,0 +1,129 @@
+import { feedServerOf } from '../../actors/feed/feed-protocol.ts'
+import type { GroupChanged, GroupName, GroupOrder, GroupsListed, GroupStatus } from '../../actors/feed/group-protocol.ts'
+import { isReachable } from '../../actors/ring/ring-view.ts'
+import { badRequest, errorOf } from '../../api/client/errors.ts'
+import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
+import { isToken, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { type Access, knowsKeys } from '../../model/access/access.ts'
+import { bucketFault } from '../../model/key.ts'
+import { keyPartOf } from '../request-members.ts'
+import { groupMetrics } from './group-metrics.ts'
+
+/** A group as requests and replies name it. */
+export interface NamedGroup {
+  readonly bucket: string
+  readonly group: string
+  /** Prefix of the keys that it follows, as text. */
+  readonly prefix: string
+}
+
+export interface GroupShown extends NamedGroup {
+  readonly consumers: number
+  /** The host that serves the consumers; null if there are none. */
+  readonly host: string | null
+  /** About how many writes are not confirmed, and the age of the oldest. */
+  readonly behind: number
+  readonly behind_ms: number
+  /** Whether it gets all existing keys again, which `behind` does not count. */
+  readonly starts_over: boolean
+  readonly position: string
+}
+
+export interface GroupsShown {
+  readonly groups: readonly GroupShown[]
+}
+
+const timeoutMs = 10_000
+/** If measuring the groups takes longer, metrics show the previous measurement. */
+const metricsWaitMs = 1_000
+
+/** The consumer groups of this host's datacenter. Every method but `metrics` may reject with a `StoreError`. */
+export class GroupAdmin {
+  readonly #core: StoreCore
+  readonly #host: string
+  /** The measurement in flight. Callers share it, since it asks every data thread about every group. */
+  #measuring: Promise<GroupsListed> | undefined
+  /** The last measurement for metrics; undefined if it failed. */
+  #measured: readonly GroupStatus[] | undefined = []
+
+  constructor(core: StoreCore, host: string) {
+    this.#core = core
+    this.#host = host
+  }
+
+  /** @param bucket default: all buckets */
+  async list(access: Access, bucket: string | undefined): Promise<GroupsShown> {
+    if (bucket !== undefined) checkBucket(bucket)
+    const { groups } = await this.#measure()
+    return { groups: groups.filter(each => (bucket ?? each.bucket) === each.bucket && knowsGroup(access, each)).map(groupShown) }
+  }
+
+  /** @param to `now`, `first` or a position */
+  async reset(named: NamedGroup, to: string): Promise<NamedGroup> {
+    // To a feed, an empty position means now. An unset variable of a script must not skip changes.
+    if (to === '') throw badRequest('"to" is empty: expected now, first or a position')
+    await this.#change({ kind: 'reset-group', to, ...checkedName(named) })
+    return named
+  }
+
+  async remove(named: NamedGroup): Promise<NamedGroup> {
+    await this.#change({ kind: 'remove-group', ...checkedName(named) })
+    return named
+  }
+
+  /** Prometheus text. All hosts of a datacenter would report the same, so only the first one that is up does. */
+  async metrics(access: Access): Promise<string> {
+    if (this.#core.view?.hosts.find(isReachable)?.name !== this.#host) {
+      this.#measured = []
+      return ''
+    }
+    const measured = this.#measure().then(
+      ({ groups }) => (this.#measured = groups),
+      () => (this.#measured = undefined)
+    )
+    await Promise.race([measured, this.#core.pause(metricsWaitMs)])
+    return groupMetrics(this.#measured, group => knowsGroup(access, group))
+  }
+
+  #measure(): Promise<GroupsListed> {
+    return (this.#measuring ??= this.#ask<GroupsListed>({ kind: 'list-groups' }).finally(() => (this.#measuring = undefined)))
+  }
+
+  async #change(order: WithoutReplyTo<GroupOrder>): Promise<void> {
+    await this.#ask<GroupChanged>(order)
+    this.#measuring = undefined
+  }
+
+  #ask<Reply extends GroupsListed | GroupChanged>(order: WithoutReplyTo<GroupOrder>): Promise<Reply> {
+    return this.#core.ask<Reply>(refTo(feedServerOf(threadAddressOf(this.#host, 'data-0'))), order, timeoutMs)
+  }
+}
+
+function knowsGroup(access: Access, { bucket, prefix }: GroupName): boolean {
+  return knowsKeys(access, `${bucket}\0${prefix}`)
+}
+
+function checkBucket(bucket: string): void {
+  const wrong = bucketFault(bucket)
+  if (wrong !== undefined) throw errorOf(wrong)
+}
+
+function checkedName({ bucket, group, prefix }: NamedGroup): GroupName {
+  checkBucket(bucket)
+  if (!isToken(group)) throw badRequest('group has to be 1 to 64 of A-Z a-z 0-9 _ -')
+  return { bucket, group, prefix: keyPartOf({ prefix }, 'prefix')!.toString('latin1') }
+}
+
+function groupShown({ bucket, group, prefix, members, host, behind, behindMs, startsOver, position }: GroupStatus): GroupShown {
+  return {
+    bucket,
+    group,
+    prefix: Buffer.from(prefix, 'latin1').toString('utf8'),
+    consumers: members,
+    host: host === '' ? null : host,
+    behind,
+    behind_ms: Math.round(behindMs),
+    starts_over: startsOver,
+    position
+  }
+}

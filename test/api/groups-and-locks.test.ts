@@ -1,0 +1,92 @@
+import t from 'tap'
+import { noOptions } from '../../actors/coordinator/option-table.ts'
+import type { GroupStatus } from '../../actors/feed/group-protocol.ts'
+import { BadRequest } from '../../api/client/errors.ts'
+import { testStore } from '../../deploy/testing/test-store.ts'
+import { type Access, accessOf, fullAccess } from '../../model/access/access.ts'
+import { keyOfText, lockBucket } from '../../model/key.ts'
+import { Admin } from '../../ops/admin.ts'
+import { SmallStore } from './small-store.ts'
+
+const idle = { position: 'p', savedMs: 0, members: 0, host: '', startsOver: false }
+const groups: readonly GroupStatus[] = [
+  { ...idle, bucket: 'orders', group: 'billing', prefix: Buffer.from('ü-').toString('latin1'), behind: 1, behindMs: 7_000 },
+  { ...idle, bucket: 'orders', group: 'billing', prefix: '', behind: 20, behindMs: 9_000 },
+  { ...idle, bucket: 'staff', group: 'payroll', prefix: '', behind: 300, behindMs: 2_000 }
+]
+const readerOf = (bucket: string, ...prefixes: string[]): Access =>
+  accessOf(
+    'u',
+    'reader',
+    prefixes.map(prefix => ({ bucket, prefix }))
+  )
+const operator = accessOf('o', 'operator', [])
+
+t.test('groups: a user with a grant for a prefix → sees only its group, and the others as one series', async t => {
+  const store = new SmallStore(undefined, undefined, 30_000)
+  t.teardown(() => store.close())
+  store.groups = groups
+  const { admin } = store
+  const reader = readerOf('orders', 'ü')
+  const listed = async (access: Access, bucket?: string) =>
+    (await admin.groups.list(access, bucket)).groups.map(({ group, prefix }) => `${group}:${prefix}`)
+  t.same(await listed(reader), ['billing:ü-'])
+  t.same(await listed(operator), ['billing:ü-', 'billing:', 'payroll:'])
+  t.same(await listed(operator, 'staff'), ['payroll:'])
+  t.same((await admin.metrics(reader)).match(/^carillon_group_behind.*/gm)?.sort(), [
+    'carillon_group_behind_changes{bucket="_others",group="_others"} 320',
+    'carillon_group_behind_changes{bucket="orders",group="billing"} 1',
+    'carillon_group_behind_seconds{bucket="_others",group="_others"} 9',
+    'carillon_group_behind_seconds{bucket="orders",group="billing"} 7'
+  ])
+  t.equal(await new Admin({ core: store.core, host: 'b' }).metrics(fullAccess), store.metrics, 'only one host reports groups')
+  store.groups = undefined
+  t.same((await admin.metrics(fullAccess)).match(/^carillon.*/gm), ['carillon_up 1', 'carillon_groups_measured 0'])
+
+  const named = { bucket: 'orders', group: 'billing', prefix: '' }
+  await t.rejects(admin.groups.reset(named, ''), BadRequest)
+  for (const wrong of [{ bucket: 'a\0b' }, { group: 'a b' }, { prefix: 'x'.repeat(70_000) }])
+    await t.rejects(admin.groups.remove({ ...named, ...wrong }), BadRequest)
+})
+
+t.test('locks: held, released and abandoned ones → only the held are listed and counted', async t => {
+  const store = await testStore()
+  t.teardown(() => store.close())
+  t.same(await store.admin('locks'), { locks: [], more: false })
+  await store.lock('held', { ttl: 600 })
+  await (await store.lock('released')).release()
+  await store.bucket(lockBucket).create('abandoned', 'a script', { ttl: 14 })
+  t.match(await store.admin('locks', { limit: 1 }), { locks: { length: 1, 0: { holder: /^a script$/ } }, more: true })
+  t.match(await store.admin('metrics'), /^carillon_locks_held 2$/m)
+  await store.advance(15_000)
+  const { locks, more } = await store.admin('locks', { limit: 1 })
+  t.same([locks.map(({ name }) => name), more], [['held'], false])
+  t.match(locks[0]!.holder, new RegExp(`^[\\w.-]+:${process.pid}:[\\w-]+$`))
+  t.ok(locks[0]!.expires_in_ms > 400_000 && locks[0]!.expires_in_ms < 590_000)
+  t.match(await store.admin('metrics'), /^carillon_locks_held 1$/m)
+})
+
+t.test('locks: grants that overlap → each of their locks once; an operator without a grant → no holders', async t => {
+  const store = new SmallStore(undefined, undefined, 30_000)
+  t.teardown(() => store.close())
+  for (const name of ['a', 'b1', 'b2', 'c', 'd']) {
+    const lock = { key: keyOfText(lockBucket, name), value: Buffer.from('me'), contentType: 'text/plain', ttlSeconds: 600 }
+    await store.core.put({ ...lock, mode: 'create', context: undefined, ifMatch: '' }, noOptions, 30_000)
+  }
+  const listed = async (access: Access, prefix = '', limit = 9) => {
+    const { locks, more } = await store.admin.locks(access, prefix, limit)
+    return [...locks.map(({ name, holder }) => `${name} ${holder}`), more]
+  }
+  const reader = readerOf(lockBucket, 'd', 'b1', 'b')
+  t.same(await listed(reader), ['b1 me', 'b2 me', 'd me', false])
+  t.same(await listed(reader, '', 2), ['b1 me', 'b2 me', true])
+  t.same(await listed(reader, 'c'), [false])
+  t.same(await listed(readerOf('orders', '')), [false])
+  t.same(await listed(operator, 'c'), ['c null', false])
+})
+
+t.test('locks: a size limit with no room for the name of the machine → the lock is still taken', async t => {
+  const store = await testStore({ pairBytesMax: 40 })
+  t.teardown(() => store.close())
+  await t.resolves(store.lock('a', { waitMs: 0 }))
+})

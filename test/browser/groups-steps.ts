@@ -1,0 +1,46 @@
+import { connect } from '../../index.ts'
+import { type Steps, token, visit } from './browser-rig.ts'
+
+export const groupsSteps: Steps = {
+  async healthy(t, { cluster, page, writer }) {
+    await t.test(
+      'groups and locks: a group is left behind → it shows by grant, and an operator resets and removes it',
+      async t => {
+        const store = await connect({ servers: cluster.servers, token, timeoutMs: 30_000 })
+        t.teardown(() => store.close())
+        const orders = store.bucket('orders')
+        await store.lock('invoices', { ttl: 600 })
+        for (const prefix of ['eu-', 'us&ü']) {
+          const feed = orders.changes({ group: 'billing', prefix })
+          await feed.ready()
+          await feed.return()
+        }
+        await orders.set('us&ü-1', 1)
+        await orders.delete('us&ü-1')
+
+        await visit(writer, 'Groups and locks')
+        await writer.getByText('billing of orders:eu-').waitFor()
+        await writer.getByText('There are no locks to show.').waitFor()
+        t.notMatch(await writer.getByRole('main').innerText(), /us&|Reset/)
+        await visit(writer, 'Overview')
+
+        await visit(page, 'Groups and locks')
+        await page.getByRole('row', { name: new RegExp(`invoices .*:${process.pid}:`) }).waitFor()
+        const row = page.getByRole('row', { name: 'billing of orders:us&ü' })
+        const dialog = page.getByRole('dialog')
+        await row.getByText(/^[12] writes?$/).waitFor()
+        await row.getByRole('button', { name: 'Reset' }).click()
+        await dialog.getByLabel('Continue from').selectOption('now')
+        await dialog.getByRole('button', { name: 'Reset' }).click()
+        await row.getByText('0 writes').waitFor()
+        await row.getByRole('button', { name: 'Remove' }).click()
+        await dialog.getByRole('button', { name: 'Remove' }).click()
+        await row.waitFor({ state: 'detached' })
+        t.same(
+          (await store.admin('groups')).groups.map(({ prefix }) => prefix),
+          ['eu-']
+        )
+      }
+    )
+  }
+}
