@@ -96,8 +96,10 @@ function RemoveButton({ host: { name, partitions }, cost }: { readonly host: Hos
       }}
     >
       <p>
-        The other hosts take over its {counted(partitions, 'replica')} of partitions, and copy the data from each other. It must
-        not come back with its old data.
+        {cost === undefined
+          ? `The other hosts take over its ${counted(partitions, 'replica')} of partitions, and copy the data from each other.`
+          : `The cluster gives up its ${counted(partitions, 'replica')} of partitions, and goes on with the copies of the other hosts.`}{' '}
+        It must not come back with its old data.
       </p>
       {cost !== undefined && <p class="failure">This {cost}. Make sure that the host stays off.</p>}
     </ConfirmButton>
