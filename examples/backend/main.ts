@@ -18,8 +18,12 @@ const nats = await connectNats({ servers: streamServers.split(','), maxReconnect
 const streams = jetstream(nats)
 const ledger = await Ledger.open(store)
 const payments = await setUpStreams(streams)
+// After a gap all accounts come again, which is all that this group needs.
+const changes = ledger.accounts.changes({ group: 'totals' })
+// A new group begins now, so it has to exist before the first payment is booked.
+await changes.ready()
 const stopped = new Promise<void>(resolve => process.once('SIGINT', resolve).once('SIGTERM', resolve))
 
 console.log('taking payments; press Ctrl-C to stop')
-await Promise.all([bookPayments(payments, ledger, stopped), publishTotals(ledger, streams, stopped)])
+await Promise.all([bookPayments(payments, ledger, stopped), publishTotals(changes, streams, stopped)])
 await Promise.all([nats.drain(), store.close()])

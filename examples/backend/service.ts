@@ -1,7 +1,7 @@
 import { AckPolicy, type Consumer, type JetStreamClient, type JsMsg } from '@nats-io/jetstream'
 import { nanos } from 'nats'
-import { StoreError } from '../../index.ts'
-import type { Ledger, Payment } from './ledger.ts'
+import { type ChangeFeed, StoreError } from '../../index.ts'
+import type { Account, Ledger, Payment } from './ledger.ts'
 
 /** JetStream delivers a payment again if it is not acknowledged within this time. */
 const ackWaitMs = 5_000
@@ -43,9 +43,11 @@ export async function bookPayments(consumer: Consumer, ledger: Ledger, stopped: 
 }
 
 /** A group out: each change of an account goes to one instance. If that instance fails before it has published, another gets it. */
-export async function publishTotals(ledger: Ledger, streams: JetStreamClient, stopped: Promise<void>): Promise<void> {
-  // After a gap all accounts come again, which is all that this consumer needs.
-  const changes = ledger.accounts.changes({ group: 'totals', since: 'first' })
+export async function publishTotals(
+  changes: ChangeFeed<Account>,
+  streams: JetStreamClient,
+  stopped: Promise<void>
+): Promise<void> {
   void stopped.then(() => changes.return())
   for await (const { key: customer, value: account } of changes) {
     if (account === undefined) continue
