@@ -1,6 +1,7 @@
 import { once } from 'node:events'
-import { chmodSync } from 'node:fs'
+import { chmodSync, renameSync, rmSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
+import { dirname, join } from 'node:path'
 import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { MalformedFrame } from '../../bus/codec.ts'
 import type { Frame } from '../../bus/encoded-bus.ts'
@@ -14,7 +15,7 @@ import { systemClock } from '../../runtime/system-clock.ts'
 import { type EmbeddedBus, isGuestName } from '../threads/embedded-bus.ts'
 import type { DataThreadSettings } from '../threads/thread-settings.ts'
 import { backlogBytesMax, type Hello, type Packet, packetBytes, receivePackets, sendPacket } from './packets.ts'
-import { continuedOpening, recordGuest, removeSocket, withSocketPath } from './shared-folder.ts'
+import { continuedOpening, recordGuest, removeSocket, socketInode, withSocketPath } from './shared-folder.ts'
 import { termsOf } from './shared-terms.ts'
 
 /** How long a connection may take to say hello. */
@@ -54,6 +55,7 @@ export class GuestDoor {
   readonly #guests = new Map<ThreadAddress, Guest>()
   readonly #failures: Counter
   #isTaking = true
+  #inode: bigint | undefined
 
   constructor(settings: DataThreadSettings, parts: GuestDoorParts) {
     this.#settings = settings
@@ -70,11 +72,15 @@ export class GuestDoor {
     const { data } = this.#settings.host
     while (this.#isTaking && !this.#parts.isServing()) await pause(systemClock, servingPollMs)
     if (!this.#isTaking) return
-    removeSocket(data)
-    await withSocketPath(data, async path => {
+    await withSocketPath(data, async finalPath => {
+      // A server that closes unlinks its path. If the directory was deleted and opened anew, that is another holder's socket.
+      const path = join(dirname(finalPath), 'new')
+      rmSync(path, { force: true })
       // Without `exclusive`, a worker of node:cluster asks its primary to listen.
       await once(this.#server.listen({ path, exclusive: true }), 'listening')
       chmodSync(path, 0o600)
+      renameSync(path, finalPath)
+      this.#inode = socketInode(data)
     })
   }
 
@@ -82,8 +88,9 @@ export class GuestDoor {
   stopTaking(): void {
     if (!this.#isTaking) return
     this.#isTaking = false
+    const { data } = this.#settings.host
+    if (socketInode(data) === this.#inode) removeSocket(data)
     this.#server.close()
-    removeSocket(this.#settings.host.data)
   }
 
   /** Call once the requests that were taken have their replies. */

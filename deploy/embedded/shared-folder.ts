@@ -72,6 +72,11 @@ export async function withSocketPath<T>(data: string, use: (path: string) => Pro
   }
 }
 
+/** Tells one holder's socket from another's; undefined if there is none. */
+export function socketInode(data: string): bigint | undefined {
+  return unlessMissing(() => lstatSync(join(folderOf(data), 'socket'), { bigint: true }).ino)
+}
+
 /** Only for the host that has the lock of the directory. */
 export function removeSocket(data: string): void {
   unlessMissing(() => unlinkSync(join(folderOf(data), 'socket')))

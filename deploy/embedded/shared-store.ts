@@ -1,5 +1,5 @@
 import { wireCodecs } from '../../actors/wire.ts'
-import { errorOf } from '../../api/client/errors.ts'
+import { errorOf, Timeout } from '../../api/client/errors.ts'
 import type { StorePorts, StoreSettings } from '../../api/client/store.ts'
 import { StoreCore } from '../../api/client/store-core.ts'
 import { threadAddressOf } from '../../bus/bus.ts'
@@ -9,6 +9,7 @@ import { fault } from '../../model/fault.ts'
 import { type LocalAct, localPorts } from '../../ops/local-store.ts'
 import { pause } from '../../runtime/clock.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
+import { ConfigurationError } from '../configuration/configuration-error.ts'
 import { GuestBus } from './guest-bus.ts'
 import type { HolderConnection } from './holder-connection.ts'
 import { HolderSearch } from './holder-search.ts'
@@ -43,12 +44,27 @@ export async function openShared(settings: OpenSettings): Promise<StoreParts> {
   const search = new HolderSearch(settings, error => warn(settings, `has failed, and starts again: ${error.message}`))
   let store: SharedStore | undefined
   try {
-    store = new SharedStore(settings, search, await search.connect())
+    const first = await search.connect()
+    store = new SharedStore(settings, search, first)
     await store.ready
+    if (!settings.isCommand) await checkKeys(settings, first.welcome)
     return store
   } catch (error) {
     await (store?.ports ?? search).close()
     throw error
+  }
+}
+
+/** Keys from another option than the holder's cannot be compared with those. Wrong ones would only show at a takeover. */
+async function checkKeys({ host }: OpenSettings, { terms }: Welcome): Promise<void> {
+  const key = Object.keys(termsOf(host).keys).find(name => !(name in terms.keys))
+  if (key === undefined) return
+  const { NeededKeys, readRecordKeys } = await import('../disk/host-encryption.ts')
+  try {
+    new NeededKeys(host.data).check(await readRecordKeys(host))
+  } catch (error) {
+    const text = `${key} cannot open the store in ${host.data}: ${(error as Error).message}`
+    throw new ConfigurationError([{ key, source: 'openStore', text }])
   }
 }
 
@@ -177,7 +193,9 @@ class SharedStore implements StoreParts {
         const answer = await this.#local.admin(name, request, Math.max(1, deadlineMs - systemClock.now()))
         if (effect !== 'reads' || isFinal()) return answer
       } catch (error) {
-        if (effect === 'changes' || isFinal()) throw error
+        // A holder that stops ignores requests, and may keep the connection for longer than a step waits.
+        const isStepLate = error instanceof Timeout && systemClock.now() < deadlineMs
+        if (effect === 'changes' || (isFinal() && !isStepLate)) throw error
       }
     }
   }

@@ -1,7 +1,7 @@
 // test: seconds 240, own process
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, mkdirSync, readdirSync, statSync } from 'node:fs'
+import { closeSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { createConnection } from 'node:net'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -161,6 +161,9 @@ t.test(
       message: /pairBytesMax is 10240.*400000.*\nstorageKeys is not set/
     })
     await t.rejects(open(t, data, { ...options, storageKeys: Buffer.alloc(32, 2).toString('base64') }), /another value/)
+    const byCommand = (key: string) => open(t, data, { pairBytesMax: 400_000, storageKeysCommand: `echo ${key}` })
+    await t.rejects(byCommand(Buffer.alloc(32, 2).toString('base64')), /storageKeysCommand cannot open/)
+    await (await byCommand(options.storageKeys)).close()
     await t.rejects(open(t, data, { ...options, name: 'shop' }), /name is shop/)
     const command = await openShared(openSettings({ data, shared: true }, 'command'))
     t.equal(command.client.pairBytesMax, 400_000)
@@ -186,6 +189,31 @@ t.test(
     await Promise.all([one.close(), other.close()])
   }
 )
+
+t.test(
+  'shared store: the holder is silent for longer than a step of an admin request waits → the request is repeated',
+  async t => {
+    const data = temporaryDirectory(t)
+    const holder = await blockedHolder(t, data)
+    const store = await open(t, data)
+    holder.kill('SIGSTOP')
+    const resumed = until('a step times out', () => store.figures().timeouts > 0, timeoutMs).then(() => holder.kill('SIGCONT'))
+    await t.resolves(Promise.all([store.admin('backup-begin', {}, timeoutMs), resumed]))
+    await store.close()
+    holder.stdin.end()
+    await once(holder, 'exit')
+  }
+)
+
+t.test('shared store: deleted and opened anew before its old holder closes → the new holder keeps its socket', async t => {
+  const data = join(temporaryDirectory(t), 'store')
+  const old = await open(t, data)
+  rmSync(data, { recursive: true, maxRetries: 5 })
+  const store = await open(t, data)
+  await old.close()
+  t.ok(statSync(join(data, 'shared', 'socket')).isSocket())
+  await store.close()
+})
 
 t.test('shared store: its data thread crashes → it serves again; no holder → a write times out without effect', async t => {
   process.env['CARILLON_FAULTS'] = 'on'
