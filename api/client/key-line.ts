@@ -109,21 +109,34 @@ export class KeyLine {
   }
 
   /** The line that a call joins: this one, unless it passes a callback that is overdue or that waits for the caller. */
-  lineFor(call: KeyCall): KeyLine {
+  lineFor(call: KeyCall, beforeClears: BeforeClears): KeyLine {
     if (this.callbacks === undefined) return this
     const { caller, kind } = call
-    if (caller?.line === this && caller.state !== 'ended') return caller.passing.lineFor(call)
+    if (caller?.line === this && caller.state !== 'ended') return caller.passing.lineFor(call, beforeClears)
     for (const callback of this.callbacks) {
-      if ((callback.state === 'overdue' && kind !== 'update') || (caller !== undefined && waitsFor(callback, caller)))
-        return callback.passing.lineFor(call)
+      if (
+        (callback.state === 'overdue' && kind !== 'update') ||
+        (caller !== undefined && waitsFor([callback], caller, beforeClears))
+      )
+        return callback.passing.lineFor(call, beforeClears)
     }
     return this
   }
 }
 
-/** Whether the calls of `callback` wait for `other`, directly or through further callbacks. */
-function waitsFor(callback: Callback, other: Callback): boolean {
-  const reached = new Set([callback])
-  for (const { calls } of reached) for (const { line } of calls) for (const next of line?.callbacks ?? []) reached.add(next)
+/** The callbacks that keep clears from beginning, and so the calls behind those clears. */
+export type BeforeClears = () => readonly Callback[]
+
+/** Whether one of `callbacks` is `other`, or has calls that wait for it, directly or through further callbacks. */
+export function waitsFor(callbacks: readonly Callback[], other: Callback, beforeClears: BeforeClears): boolean {
+  const reached = new Set(callbacks)
+  const seen = new Set<KeyLine | undefined>()
+  for (const { calls } of reached)
+    for (const { line } of calls) {
+      if (reached.has(other)) return true
+      if (seen.has(line)) continue
+      seen.add(line)
+      for (const next of line === undefined ? beforeClears() : (line.callbacks ?? [])) reached.add(next)
+    }
   return reached.has(other)
 }

@@ -7,13 +7,14 @@ import type { Clock } from '../../runtime/clock.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import type { BatchWindow } from './batch-window.ts'
 import { errorOf, StoreError } from './errors.ts'
-import { type Callback, type CallKind, KeyCall, KeyLine } from './key-line.ts'
+import { type BeforeClears, type Callback, type CallKind, KeyCall, KeyLine, waitsFor } from './key-line.ts'
 import type { StoreCore } from './store-core.ts'
 import { TimeoutWheel } from './timeout-wheel.ts'
 
 /** A call on all keys with a prefix. */
 interface Clear {
   readonly prefix: string
+  readonly caller: Callback | undefined
   /** Later calls on these keys, in order. */
   readonly held: Set<KeyCall>
   readonly ended: Promise<void>
@@ -43,7 +44,7 @@ export class KeyOrder {
   #clears: readonly Clear[] = []
   /** Enabled only while a callback runs, since it slows every promise of the process before Node 24. */
   readonly #current = new AsyncLocalStorage<Callback>()
-  #callbacks = 0
+  readonly #callbacks = new Set<Callback>()
   #hasWarned = false
   #isClosed = false
 
@@ -71,6 +72,8 @@ export class KeyOrder {
     const caller = this.#caller()
     const call = new KeyCall(key, kind, timeoutMs, work, window, caller)
     const clear = this.#clears.length === 0 ? undefined : this.#clearsOf(key, false, caller).at(-1)
+    if (clear === undefined && caller?.line.key === key && caller.line.kind === 'update')
+      return this.#followCaller(call, caller) as Promise<T>
     return this.#enter(call, clear ?? this.#lineFor(call)) as Promise<T>
   }
 
@@ -80,7 +83,7 @@ export class KeyOrder {
     const callback: Callback = { line, passing, calls: new Set(), state: 'running' }
     line.callbacks = (line.callbacks ?? new Set()).add(callback)
     line.movedMs = this.#clock.now()
-    this.#callbacks += 1
+    this.#callbacks.add(callback)
     try {
       return await this.#current.run(callback, run)
     } finally {
@@ -88,7 +91,8 @@ export class KeyOrder {
       if (passing.running > 0) await this.#wait(new KeyCall(line.key, 'update', 0, nothing), passing)
       line.callbacks.delete(callback)
       line.movedMs = this.#clock.now()
-      if (--this.#callbacks === 0) this.#current.disable()
+      this.#callbacks.delete(callback)
+      if (this.#callbacks.size === 0) this.#current.disable()
     }
   }
 
@@ -100,7 +104,7 @@ export class KeyOrder {
     const caller = this.#caller()
     const before = this.#clearsOf(prefix, true, caller).map(({ ended }) => ended)
     let end!: () => void
-    const clear: Clear = { prefix, held: new Set(), ended: new Promise(resolve => (end = resolve)), hasBegun: false }
+    const clear: Clear = { prefix, caller, held: new Set(), ended: new Promise(resolve => (end = resolve)), hasBegun: false }
     this.#clears = [...this.#clears, clear]
     try {
       return await work(async () => {
@@ -127,19 +131,40 @@ export class KeyOrder {
   }
 
   #caller(): Callback | undefined {
-    const callback = this.#callbacks === 0 ? undefined : this.#current.getStore()
+    const callback = this.#callbacks.size === 0 ? undefined : this.#current.getStore()
     return callback?.state === 'ended' ? undefined : callback
   }
 
-  /** The clears that a new call follows. One that has not begun may be waiting for the caller. */
+  /** The clears that a new call follows. It passes those that may be waiting for its caller. */
   #clearsOf(key: string, isPrefix: boolean, caller: Callback | undefined): Clear[] {
-    return this.#clears.filter(
-      ({ prefix, hasBegun }) =>
-        (hasBegun || caller === undefined) && (key.startsWith(prefix) || (isPrefix && prefix.startsWith(key)))
-    )
+    const clears = this.#clears.filter(({ prefix }) => key.startsWith(prefix) || (isPrefix && prefix.startsWith(key)))
+    if (caller === undefined || clears.length === 0) return clears
+    // `waitsFor` cannot see that one clear waits for another, so a callback's clear always passes.
+    const passes = isPrefix || waitsFor(this.#beforeClears(), caller, this.#beforeClears)
+    return passes ? clears.filter(clear => clear.hasBegun || clear.caller === caller) : clears
   }
 
+  readonly #beforeClears: BeforeClears = () =>
+    [...this.#callbacks].filter(({ line }) =>
+      this.#clears.some(({ prefix, hasBegun }) => !hasBegun && line.key.startsWith(prefix))
+    )
+
   // ---- the life of a call
+
+  /**
+   * A call of an update's function on its own key. A write that passes makes the update start over, and the function would then
+   * repeat that write. So the call passes only if the function goes on running, and may be awaiting it.
+   */
+  #followCaller(call: KeyCall, caller: Callback): Promise<unknown> {
+    const place = this.#clearsOf(call.key, false, undefined).at(-1) ?? caller.line
+    const timer = this.#clock.after(call.kind === 'update' ? this.#timeoutMs : 0, () => {
+      if (caller.state === 'ended' || call.resolve === undefined || (call.line ?? caller.line) !== caller.line) return
+      call.line?.remove(call)
+      for (const { held } of this.#clears) held.delete(call)
+      this.#join(call, caller.passing.lineFor(call, this.#beforeClears))
+    })
+    return this.#enter(call, place).finally(() => timer.cancel())
+  }
 
   #enter(call: KeyCall, place: KeyLine | Clear): Promise<unknown> {
     if (place instanceof KeyLine && place.admits(call)) return this.#start(call, place)
@@ -275,7 +300,8 @@ export class KeyOrder {
   #lineFor(call: KeyCall): KeyLine {
     const hash = positionOf(call.key)
     const head = this.#lines.get(hash)
-    for (let line = head; line !== undefined; line = line.collision) if (line.key === call.key) return line.lineFor(call)
+    for (let line = head; line !== undefined; line = line.collision)
+      if (line.key === call.key) return line.lineFor(call, this.#beforeClears)
     const line = new KeyLine(call.key, hash)
     line.collision = head
     this.#lines.set(hash, line)

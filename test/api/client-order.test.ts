@@ -136,6 +136,36 @@ t.test('order: the function of an update awaits a later call → that passes aft
   request.disable()
 })
 
+t.test('order: the function of an update leaves writes of its key unawaited → each follows the update, once', async t => {
+  const bucket = store.bucket<number>('followed')
+  await bucket.set('k', 1)
+  const updated = await bucket.update('k', async value => {
+    void bucket.update('k', later => later! * 10)
+    await bucket.get('k')
+    void bucket.touch('k', 60)
+    return value! + 1
+  })
+  t.match([updated, await bucket.get('k')], [{ attempts: 1 }, { value: 20 }])
+})
+
+t.test('order: the function of an update awaits another update of its key → that passes after the timeout', async t => {
+  const { store, run } = storeRig()
+  const bucket = store.bucket<number>('b')
+  const outer = bucket.update('k', async value => (value ?? (await bucket.update('k', () => 5))!.value) + 1)
+  t.match(await run(outer), { value: 6, attempts: 2 })
+})
+
+t.test('order: the function of an update sets a key after a clear that does not wait for it → the value stays', async t => {
+  const [cache, jobs] = [store.bucket('refilled'), store.bucket('refills')]
+  const calls: Promise<unknown>[] = []
+  const isSet = new Promise<void>(resolve => calls.push(jobs.update('j', () => (resolve(), cache.set('k', 1)))))
+  calls.push(cache.update('slow', async () => (await isSet, await jobs.get('j'), 1)))
+  await Promise.all([...calls, cache.clear()])
+  t.same([await cache.has('k'), await cache.has('slow')], [true, false])
+  await cache.update('own', () => Promise.all([cache.clear(), cache.set('k', 2)]))
+  t.equal((await cache.get('k'))?.value, 2)
+})
+
 t.test('order: all calls have ended → none is left waiting', async t => {
   t.equal(store.figures().queued, 0)
   await store.close()
