@@ -1,5 +1,6 @@
 import type { AbortOptions } from './abort.ts'
 import type { BatchWindow } from './batch-window.ts'
+import type { GroupMembers } from './change-feed.ts'
 import type { Cleared, ClearOptions } from './clear.ts'
 import type { DoubtfulReads } from './doubtful-reads.ts'
 import type { FeedCore } from './feed-reader.ts'
@@ -40,6 +41,7 @@ export interface BucketPorts {
   readonly core: KeyStore
   /** Connection to the hosts that serve change feeds. */
   readonly feeds: FeedCore
+  readonly groupMembers: GroupMembers
   wallMs(): number
   nowMs(): number
   random(): number

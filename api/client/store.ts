@@ -113,6 +113,7 @@ export class Store implements Session {
     this.#forBuckets = {
       core,
       feeds: core,
+      groupMembers: new Set(),
       wallMs: () => this.wallMs(),
       nowMs: () => clock.now(),
       random: () => ports.random(),
@@ -239,7 +240,8 @@ export class Store implements Session {
 
   /** Releases locks, ends requests in flight with `Unavailable`, ends watches, and closes the connections. */
   async close(): Promise<void> {
-    for (const released of this.#locks.close()) await released
+    const leaving = [...this.#forBuckets.groupMembers].map(feed => feed.return())
+    for (const ended of [...this.#locks.close(), ...leaving]) await ended
     this.#order.close()
     await Promise.all([this.#ports.close(), this.#resolvers.calls.close()])
   }

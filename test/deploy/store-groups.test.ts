@@ -45,11 +45,11 @@ t.test('group: the store is opened again → it continues; restored into a new s
   await first.bucket('b').set('handled', 1)
   await feed.next()
   feed.confirm()
+  await first.bucket('b').set('later', 1)
   await first.close()
 
   let gaps = 0
   const second = await open(data)
-  await second.bucket('b').set('later', 1)
   t.same([await nextKey(second, () => gaps++), gaps], ['later', 0])
   t.equal((await second.backup(cuts)).records, 2)
   await second.close()
