@@ -38,6 +38,8 @@ export class Generation {
   number: number
   /** Pairs by partition. Looked up for every read and write. */
   readonly partitions: (Map<Key, Entry> | undefined)[] = []
+  /** The keys of each partition in order, as of its last scan. Writes do not pay for them. */
+  readonly #sorted: (Key[] | undefined)[] = []
   bytes = 0
   pairs = 0
 
@@ -56,6 +58,23 @@ export class Generation {
     pairs.set(entry.key, entry)
   }
 
+  /** The entries of a partition after `after` and before `end`, sorted by key. */
+  between(partition: number, after: Key | undefined, end: Key | undefined): Entry[] {
+    const pairs = this.partitions[partition]
+    if (pairs === undefined) return []
+    let keys = this.#sorted[partition] ?? []
+    // A map lists its new keys last, and sorting is quick if most keys are in order.
+    if (keys.length < pairs.size) keys = this.#sorted[partition] = keys.concat([...pairs.keys()].slice(keys.length)).sort()
+    const entries: Entry[] = []
+    for (
+      let at = after === undefined ? 0 : firstAfter(keys, after);
+      at < keys.length && isBetween(keys[at]!, undefined, end);
+      at++
+    )
+      entries.push(pairs.get(keys[at]!)!)
+    return entries
+  }
+
   /** Removes a refused entry. If there are several for one key, start with the newest. */
   undo(entry: Entry): void {
     const pairs = this.partitions[entry.partition]
@@ -64,6 +83,7 @@ export class Generation {
     if (entry.previous === undefined) {
       this.pairs--
       pairs.delete(entry.key)
+      this.#sorted[entry.partition] = undefined
     } else {
       this.bytes += bytesOf(entry.previous)
       pairs.set(entry.key, entry.previous)
@@ -120,14 +140,18 @@ export class MemoryTable {
 
   /** The newest entry of each key of the partition after `after` and before `end`, sorted by key. */
   after(partition: number, after: Key | undefined, end?: Key): Entry[] {
-    let newest: Map<Key, Entry> | undefined
+    let newest: Entry[] = []
     for (const generation of this.#generations) {
-      const pairs = generation.partitions[partition]
-      if (pairs === undefined) continue
-      newest ??= new Map()
-      for (const [key, entry] of pairs) if (isBetween(key, after, end) && !newest.has(key)) newest.set(key, entry)
+      const older = generation.between(partition, after, end)
+      if (newest.length === 0) newest = older
+      // The sort is stable, so the newest entry of a key comes first.
+      else if (older.length > 0)
+        newest = newest
+          .concat(older)
+          .sort(byKey)
+          .filter(({ key }, at, all) => key !== all[at - 1]?.key)
     }
-    return newest === undefined ? [] : [...newest.values()].sort(byKey)
+    return newest
   }
 
   get bytes(): number {
@@ -148,5 +172,16 @@ export function isBetween(key: Key, after: Key | undefined, end: Key | undefined
 }
 
 function byKey(a: Entry, b: Entry): number {
-  return a.key < b.key ? -1 : 1
+  return a.key < b.key ? -1 : a.key > b.key ? 1 : 0
+}
+
+/** Index of the first of the sorted keys that is greater than `key`. */
+function firstAfter(keys: readonly Key[], key: Key): number {
+  let low = 0
+  for (let high = keys.length; low < high; ) {
+    const middle = (low + high) >>> 1
+    if (keys[middle]! > key) high = middle
+    else low = middle + 1
+  }
+  return low
 }
