@@ -95,7 +95,9 @@ export function addPaceOptions(command: Command): Command {
   return command
     .addOption(wholeOption('--in-flight <N>', 'partitions to process at once', 1, 64).default(backupDefaults.inFlightMax))
     .addOption(
-      wholeOption('--rate <MB>', 'most megabytes per second; less while the hosts are busy', 1, 1024).default(backupDefaults.bytesPerSecond / megabyte)
+      wholeOption('--rate <MB>', 'most megabytes per second; less while the hosts are busy', 1, 1024).default(
+        backupDefaults.bytesPerSecond / megabyte
+      )
     )
 }
 
@@ -113,7 +115,11 @@ function defineCreate(command: Command, terminal: Terminal): void {
     .option('-b, --bucket <NAME>', 'only this bucket, and no users', bucketName)
     .option('--no-users', 'leave out the users, with their grants and the hashes of their tokens')
     .option('--partial', 'continue without hosts that may hold the only copy of a write, and report them')
-    .addOption(wholeOption('--patience <SECONDS>', 'seconds to retry a partition that cannot be read', 0, 86_400).default(backupDefaults.patienceMs / 1_000))
+    .addOption(
+      wholeOption('--patience <SECONDS>', 'seconds to retry a partition that cannot be read', 0, 86_400).default(
+        backupDefaults.patienceMs / 1_000
+      )
+    )
   addConnectionOptions(addPaceOptions(create)).action((path: string, flags: CreateFlags) =>
     withCluster(terminal, flags, cluster =>
       interruptible(terminal, async signal => {

@@ -40,10 +40,13 @@ export async function doctorFacts(terminal: Terminal, flags: DoctorFlags): Promi
     cluster,
     silent,
     // An embedded store needs no ports and no nats-server.
-    local: flags.data !== undefined && flags.config === undefined ? undefined : await localFactsBeside(
-      hosts.map(({ http }) => http),
-      flags.config
-    )
+    local:
+      flags.data !== undefined && flags.config === undefined
+        ? undefined
+        : await localFactsBeside(
+            hosts.map(({ http }) => http),
+            flags.config
+          )
   }
 }
 

@@ -215,7 +215,7 @@ function Buckets({ known }: { readonly known: readonly ListedBucket[] }) {
           {rows.length > 0 && (
             <small>
               Sizes are those of one replica. Requests are counted for the busiest buckets.
-{isEmbedded && ' An embedded store has one replica; the others are made if it grows into a cluster.'}
+              {isEmbedded && ' An embedded store has one replica; the others are made if it grows into a cluster.'}
               {!mayOperate(rights) && ' Figures need a grant for the whole bucket.'}
             </small>
           )}

@@ -51,14 +51,16 @@ export function OverviewPage({ route }: { readonly route: Route }) {
       <Card title="Hosts">
         <HostTable cluster={cluster.value} disks={watched.figures.flatMap(each => diskOf(each) ?? [])} />
       </Card>
-      {!isEmbedded && <div class="pair">
-        <ReachView
-          poll={reach}
-          names={presentHosts(cluster.value).map(({ name }) => name)}
-          chosen={route.query.get('reach') ?? ''}
-        />
-        <Changes changes={changes} />
-      </div>}
+      {!isEmbedded && (
+        <div class="pair">
+          <ReachView
+            poll={reach}
+            names={presentHosts(cluster.value).map(({ name }) => name)}
+            chosen={route.query.get('reach') ?? ''}
+          />
+          <Changes changes={changes} />
+        </div>
+      )}
     </>
   )
 }
@@ -67,8 +69,8 @@ function EmbeddedNote() {
   return (
     <Card title="Embedded store" actions={<a href={hashOf('data')}>Show its data</a>}>
       <p>
-        This store is one host inside a program, with one copy of each key. Its load and log are those of the process that holds it.
-        If the store was closed, that process is <code>carillon console</code> itself.
+        This store is one host inside a program, with one copy of each key. Its load and log are those of the process that holds
+        it. If the store was closed, that process is <code>carillon console</code> itself.
       </p>
     </Card>
   )

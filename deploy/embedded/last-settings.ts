@@ -19,10 +19,10 @@ export function saveSettings(settings: HostSettings, log: Log): void {
   const path = join(settings.data, fileName)
   const text = `${JSON.stringify({ version: formatVersion, ...valuesOf(settings) })}\n`
   try {
-  if (!existsSync(path) || readFileSync(path, 'utf8') !== text) replaceFile(path, text)
-} catch (error) {
-log.warn({ path, error: (error as Error).message }, 'the settings cannot be saved, so commands with --data may use others')
-}
+    if (!existsSync(path) || readFileSync(path, 'utf8') !== text) replaceFile(path, text)
+  } catch (error) {
+    log.warn({ path, error: (error as Error).message }, 'the settings cannot be saved, so commands with --data may use others')
+  }
 }
 
 /**
