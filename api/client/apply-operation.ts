@@ -78,10 +78,8 @@ export async function applyOperation(
   return ports.order.run(key, kindOf(operation, put.ttlSeconds), timeoutMs, send, ports.window)
 }
 
-/** Increments and additions give the same value in any order, and so do removals among themselves. */
+/** Increments and additions give the same value in any order. Two concurrent removals may leave no key in place of an empty one. */
 function kindOf(operation: ValueOperation, ttlSeconds: number): CallKind {
-  const { increment, add, remove, set } = operation ?? {}
-  if (set !== undefined) return 'alone'
-  if (remove === undefined) return `shared add ${ttlSeconds}`
-  return increment === undefined && add === undefined ? `shared remove ${ttlSeconds}` : 'alone'
+  const { remove, set } = operation ?? {}
+  return set === undefined && remove === undefined ? `shared add ${ttlSeconds}` : 'alone'
 }

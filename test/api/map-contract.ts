@@ -140,8 +140,18 @@ class Run {
       const result = await found
       // If the client has set its clock back, it may show a value that has just expired.
       fc.pre(!this.#isCluster || this.#store.wallMs() - Date.now() >= this.#aheadMs - roundingMs)
-      deepStrictEqual({ step, result }, { step, result: wanted })
+      deepStrictEqual({ step, result: this.#promised(step, result) }, { step, result: this.#promised(step, wanted) })
     }
+  }
+
+  /** Increments and additions that travel together may reach different owners. Only later reads must show all of them. */
+  #promised(step: Step, result: unknown): unknown {
+    const of = (call: KeyCall, value: unknown): unknown => {
+      const commutes = call.op === 'apply' && !('set' in call.operation || 'remove' in call.operation)
+      return this.#isCluster && commutes && typeof value !== 'string' ? 'applied' : value
+    }
+    if (step.kind === 'batch' && Array.isArray(result)) return step.calls.map((call, at) => of(call, result[at]))
+    return step.kind === 'call' ? of(step.call, result) : result
   }
 
   #begin(step: Step): [wanted: unknown, found: Promise<unknown>] {
