@@ -55,7 +55,7 @@ async function run(node, cwd, command, ...args) {
     stream.setEncoding('utf8').on('data', text => (output = (output + text).slice(-outputCharactersMax)))
   const endGroup = () => {
     try {
-      process.kill(-child.pid, 'SIGKILL')
+      if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
     } catch {
       // No process is left.
     }

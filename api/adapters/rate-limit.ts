@@ -73,9 +73,9 @@ export class CarillonStore implements Store {
   }
 
   /** Called by express-rate-limit. */
-  init({ windowMs, limit }: Pick<Options, 'windowMs'> & Partial<Pick<Options, 'limit'>>): void {
+  init({ windowMs, limit }: { readonly windowMs: number | string } & Partial<Pick<Options, 'limit'>>): void {
     // It may be text from an environment variable.
-    this.#windowMs = Number(windowMs as number | string)
+    this.#windowMs = Number(windowMs)
     const isByLimit = !this.#hasOwnPrefix && limit !== undefined && typeof limit !== 'function'
     this.#limiter = isByLimit ? `${limit}/${windowMs}` : `${windowMs}`
     if (!this.#hasOwnPrefix) this.prefix = `${this.#keyPrefix}${this.#limiter}:`

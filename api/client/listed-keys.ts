@@ -161,7 +161,7 @@ async function* listedPages(
     if (readsAhead) await new Promise<void>(sent => systemClock.defer(() => systemClock.defer(sent)))
     const yieldedMs = performance.now()
     yield page
-    readsAhead = options.pageSize === undefined && performance.now() - yieldedMs < quickPageMsMax
+    readsAhead = options.pageSize === undefined && limit >= pageSize && performance.now() - yieldedMs < quickPageMsMax
     const early = readsAhead ? await abortable(options, async () => await ahead) : undefined
     page = early ?? (await pageOf(ports, next, waitMs, options.signal))
   }

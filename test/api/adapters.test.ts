@@ -45,7 +45,7 @@ t.test("Keyv's own test suite → passes", async t => {
   }
   let bucket = ''
   const adapter = (): KeyvStoreAdapter => new KeyvCarillon(store, { bucket })
-  for (const tests of [suite, keyvIteratorTests]) tests(runner as never, Keyv, adapter)
+  for (const tests of [suite, keyvIteratorTests]) tests(runner, Keyv, adapter)
   t.equal(cases.length, 42)
   for (const [index, [name, run]] of cases.entries()) {
     // Some cases leave writes in flight.

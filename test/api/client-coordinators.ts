@@ -130,11 +130,14 @@ export class Coordinators {
     )
     done.catch(() => {})
     const untilMs = this.clock.now() + withinMs
-    for (;;) {
+    // A listing that reads ahead waits for turns of the real event loop.
+    const idleTurnsMax = 20
+    for (let idleTurns = 0; ; ) {
       // Continuations run between events, as in a real event loop.
       await new Promise(resolve => setImmediate(resolve))
       if (settled) return done
-      if (!this.clock.step(untilMs)) throw new Error(`the promise has not settled within ${withinMs} ms of virtual time`)
+      if (!this.clock.step(untilMs) && ++idleTurns > idleTurnsMax)
+        throw new Error(`the promise has not settled within ${withinMs} ms of virtual time`)
     }
   }
 }

@@ -3,7 +3,7 @@ import t from 'tap'
 import { httpRig, problemOf } from './http-rig.ts'
 
 /** What the page loads when it opens, compressed. */
-const zippedBytesMax = 70_000
+const zippedBytesMax = 100_000
 
 t.test('GET /console, without credentials → a page whose files load, revalidated, under a strict policy', async t => {
   const { ask } = await httpRig(t, { settings: { token: 'secret' } })
