@@ -125,6 +125,20 @@ const replies: Readonly<Record<string, unknown>> = {
   ring: { epoch: '0000000a', partitions: 4, replicas: 3, owners: Array.from({ length: 4 }, () => names) },
   actors: { host: names[0], tree: actors },
   plan: { plan },
+  groups: {
+    groups: [
+      {
+        group: 'billing-service-in-production',
+        bucket: longBucket,
+        prefix: 'eu-central-1',
+        consumers: 12,
+        behind: 1_234_567,
+        behind_ms: 1e8,
+        host: names[0]
+      }
+    ]
+  },
+  locks: { locks: [{ name: 'nightly-report-of-the-shop', holder: `${names[0]}:1234567:1d4b4acf9bf1`, expires_in_ms: 1e5 }] },
   users: {
     users: ['billing-service-in-production-01', 'shop'].map(user => ({
       user,
@@ -188,6 +202,8 @@ const cases: readonly (readonly [words: readonly string[], kept: readonly string
     ['billing-service-in-production-01', 'shop', 'carts:eu-central-1']
   ],
   [['plan'], allHosts],
+  [['groups'], ['billing-service-in-production', '1234567', names[0]]],
+  [['locks'], ['nightly-report-of-the-shop', '1d4b4acf9bf1']],
   [
     ['explain', 'user:1'],
     [...allHosts, '3725585751.3.0:123456', '1d4b4acf9bf12']
