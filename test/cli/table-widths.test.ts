@@ -128,7 +128,7 @@ const replies: Readonly<Record<string, unknown>> = {
   groups: {
     groups: [
       {
-        group: 'billing-service-in-production',
+        group: 'billing-eu',
         bucket: longBucket,
         prefix: 'eu-central-1',
         consumers: 12,
@@ -202,7 +202,7 @@ const cases: readonly (readonly [words: readonly string[], kept: readonly string
     ['billing-service-in-production-01', 'shop', 'carts:eu-central-1']
   ],
   [['plan'], allHosts],
-  [['groups'], ['billing-service-in-production', '1234567', names[0]]],
+  [['groups'], ['billing-eu', '1234567', names[0]]],
   [['locks'], ['nightly-report-of-the-shop', '1d4b4acf9bf1']],
   [
     ['explain', 'user:1'],
