@@ -156,7 +156,7 @@ async function* listedPages(
   let page = await pageOf(ports, request, waitMs, options.signal)
   for (let readsAhead = false; typeof page.cursor === 'string' && page.cursor !== ''; ) {
     const next = { cursor: page.cursor, ...request }
-    const ahead = readsAhead ? ports.admin('keys', { timeout_ms: waitMs, ...next }, waitMs).catch(() => undefined) : undefined
+    const ahead = readsAhead ? askForPage(ports, next, waitMs).catch(() => undefined) : undefined
     // The request has to leave before the loop takes the thread.
     if (readsAhead) await new Promise<void>(sent => systemClock.defer(() => systemClock.defer(sent)))
     const yieldedMs = performance.now()
@@ -218,7 +218,7 @@ async function pageOf(
   for (let attempt = 1; ; attempt++) {
     const leftMs = Math.max(1, Math.round(untilMs - performance.now()))
     try {
-      return (await abortable({ signal }, () => ports.admin('keys', { timeout_ms: leftMs, ...request }, leftMs))) ?? {}
+      return (await abortable({ signal }, () => askForPage(ports, request, leftMs))) ?? {}
     } catch (error) {
       const pauseMs = retryPauseMs * 2 ** (attempt - 1)
       const mayPass = error instanceof StoreError && passingCodes.includes(error.code)
@@ -226,6 +226,18 @@ async function pageOf(
       await pause(systemClock, pauseMs, signal)
     }
   }
+}
+
+/** A request to a host that has just died gets no answer. So a second one follows halfway, and the earlier answer counts. */
+function askForPage(ports: ListingPorts, request: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<unknown> {
+  const ask = (ms: number): Promise<unknown> => ports.admin('keys', { timeout_ms: ms, ...request }, ms)
+  const halfMs = Math.ceil(timeoutMs / 2)
+  return new Promise((resolve, reject) => {
+    const first = ask(timeoutMs)
+    // If the second fails, the first may still succeed.
+    const timer = systemClock.after(halfMs, () => void ask(halfMs).then(resolve, () => {}))
+    first.finally(() => timer.cancel()).then(resolve, reject)
+  })
 }
 
 /** @throws {StoreError} the bound is not a valid key */

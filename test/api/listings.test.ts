@@ -102,3 +102,10 @@ t.test('keys(): a page that was read ahead fails → it is asked for again, and 
   for await (const key of listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', {})) keys.push(key)
   t.same(keys, names)
 })
+
+t.test('keys: the request for a page is lost with its host → a second one gets the page', async t => {
+  let requests = 0
+  const admin = (): Promise<any> => (++requests === 1 ? new Promise(() => {}) : Promise.resolve({ keys: ['k'], cursor: null }))
+  const keys = listedKeys({ admin, core: { view: undefined }, timeoutMs: 60_000 }, 'b', { timeoutMs: 100 })
+  t.same([(await keys.next()).value, requests], ['k', 2])
+})
