@@ -3,6 +3,7 @@ import { hash32 } from '../../model/hash.ts'
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import type { Change, ChangesPulled } from './feed-protocol.ts'
+import { HandledChanges } from './handled-changes.ts'
 
 /** A member that has not pulled for this long is late. Its changes go to the other members, unless they are late, too. */
 export const memberMsMax = 10_000
@@ -81,20 +82,30 @@ export class FeedGroup {
   /** A gap waits until all before it is confirmed. Otherwise an earlier put could be taken for a key that still exists. */
   #afterGap: ChangesPulled | undefined = undefined
   readonly #firstNumber: (seen: number) => number
+  readonly #handled: HandledChanges
   #position: string
   #unconfirmed = 0
 
   /**
    * @param position '' if the group begins where its feed does
    * @param firstNumber gives the number after which the replies to a new member are counted
+   * @param handled what `handled` returned at that position
    */
-  constructor(position: string, firstNumber = (seen: number) => seen) {
+  constructor(position: string, firstNumber = (seen: number) => seen, handled: readonly string[] = []) {
+    this.#handled = new HandledChanges(handled)
     this.#position = position
     this.#firstNumber = firstNumber
   }
 
   get position(): string {
     return this.#position
+  }
+
+  /** Fingerprints of the confirmed changes after the position; undefined if there are none, or while the group has members. */
+  handled(): readonly string[] | undefined {
+    if (this.#members.size > 0) return undefined
+    const fingerprints = this.#handled.fingerprints(new Set(this.#unassigned.map(({ change }) => change.key)))
+    return fingerprints.length === 0 ? undefined : fingerprints
   }
 
   /** Whether all that the group has taken is confirmed. */
@@ -185,9 +196,17 @@ export class FeedGroup {
     }
     this.#parts.push(part)
     this.#unconfirmed += changes.length
-    if (gap !== undefined) for (const member of this.#members.values()) member.due = { gap: part.gap }
-    for (const change of changes) this.#assign({ change, slot: slotOf(change.key), part, isRepeated: false, isConfirmed: false })
-    this.#advance()
+    if (gap !== undefined) {
+      this.#handled.forgetStored()
+      for (const member of this.#members.values()) member.due = { gap: part.gap }
+    }
+    const handled: Assigned[] = []
+    for (const change of changes) {
+      const assigned = { change, slot: slotOf(change.key), part, isRepeated: false, isConfirmed: false }
+      if (this.#handled.recognize(change)) handled.push(assigned)
+      else this.#assign(assigned)
+    }
+    this.#confirm(handled, {})
   }
 
   /** Whether there is anything to send to the member. Its first reply is always sent, since it carries the position. */
@@ -304,6 +323,7 @@ export class FeedGroup {
       assigned.isConfirmed = true
       assigned.part.left--
       this.#unconfirmed--
+      this.#handled.add(assigned.change, assigned.part)
     }
     this.#advance()
   }
@@ -322,6 +342,7 @@ export class FeedGroup {
         for (const member of this.#members.values()) member.due.current = current
       }
       if ((ifAnnounced(gap) ?? ifAnnounced(current)) !== undefined) return
+      this.#handled.passed(this.#parts[0])
       this.#position = this.#parts.shift()!.position
     }
     const pulled = this.#afterGap

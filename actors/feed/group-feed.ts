@@ -36,7 +36,10 @@ interface Run {
   readonly group: FeedGroup
   /** Until this time, the run may not have caught up with what an earlier one delivered. */
   readonly repeatsUntilMs: number
-  /** Whether its position is known outside this host. Until then members get no reply, since a crash would lose their place. */
+  /**
+   * Whether its position is known outside this host. Until then members get no reply, since a crash would lose their place. A
+   * record with handled changes does not count, since a reply may outdate them.
+   */
   isAnchored: boolean
   isAwaiting: boolean
   /** That of the stored record; undefined until the group is known to have one. */
@@ -147,13 +150,13 @@ export class GroupFeed {
   }
 
   /** A position that is of no use here, such as `sinceGap`, leads to a gap. */
-  #runFrom(since: string, mayRepeat: boolean, generation: number | undefined): Run {
+  #runFrom(since: string, mayRepeat: boolean, generation: number | undefined, handled?: readonly string[]): Run {
     const { feeds } = this.#ports
     const start = startOf(this.#name, since, feeds)
     if (isFault(start)) return this.#runFrom(encodePosition(unknownPosition, feeds.placeOf(this.#name.bucket)), true, generation)
     return {
       session: new FeedSession({ mayRepeat, ...start }, feeds),
-      group: new FeedGroup(since === sinceFirst ? '' : since, () => Math.floor(this.#ports.random() * firstNumberMax)),
+      group: new FeedGroup(since === sinceFirst ? '' : since, () => Math.floor(this.#ports.random() * firstNumberMax), handled),
       repeatsUntilMs: mayRepeat ? feeds.now() + memberMsMax : 0,
       isAnchored: false,
       isAwaiting: false,
@@ -162,9 +165,9 @@ export class GroupFeed {
     }
   }
 
-  #begin(since: string, mayRepeat: boolean, generation?: number): void {
+  #begin(since: string, mayRepeat: boolean, generation?: number, handled?: readonly string[]): void {
     this.session.end()
-    this.#run = this.#runFrom(since, mayRepeat, generation)
+    this.#run = this.#runFrom(since, mayRepeat, generation, handled)
     for (const pull of this.#pulls.values()) this.#admit(pull)
   }
 
@@ -219,7 +222,7 @@ export class GroupFeed {
     const isAlone = this.members === 0 && this.#ports.feeds.now() - this.#askedMs >= memberMsMax
     if (isAlone && first?.seen === 0 && first.since !== '' && !group.has(first.member))
       this.#begin(first.since, record?.mayRepeat ?? false, record?.generation)
-    else if (isReset || hasMoved) this.#begin(record.position, record.mayRepeat, record.generation)
+    else if (isReset || hasMoved) this.#begin(record.position, record.mayRepeat, record.generation, record.handled)
     else if (first !== undefined && (isRemoved || this.#state === 'new')) {
       const isContinuing = first.seen !== 0
       const since = first.since === '' && isContinuing ? sinceGap : first.since
@@ -249,12 +252,16 @@ export class GroupFeed {
   #save({ record, seen }: FoundGroup, position: string, generation: number, done: (why?: Fault) => void): void {
     assert(position !== '', 'a group stores a position only once it has one')
     const run = this.#run
-    const place = { position, generation, mayRepeat: !run.group.isSettled || this.#ports.feeds.now() < run.repeatsUntilMs }
-    if (record !== undefined && run.saved?.position === position && run.saved.mayRepeat === place.mayRepeat) return done()
+    const handled = run.group.handled()
+    const mayRepeat = !run.group.isSettled || this.#ports.feeds.now() < run.repeatsUntilMs
+    const place = { position, generation, mayRepeat, handled }
+    const isPlain = record !== undefined && (handled ?? record.handled) === undefined
+    if (isPlain && run.isAnchored && run.saved?.position === position && run.saved.mayRepeat === mayRepeat) return done()
+    if (handled !== undefined) run.isAnchored = false
     this.#ports.records.write(this.#name, place, seen, why => {
       run.saved = why === undefined ? place : undefined
       if (why === undefined) run.generation = generation
-      run.isAnchored ||= why === undefined || record !== undefined
+      run.isAnchored ||= isPlain || (why === undefined && handled === undefined)
       done(why)
     })
   }

@@ -18,6 +18,8 @@ import type { GroupName } from './group-protocol.ts'
 export interface GroupPlace {
   /** All changes before it are confirmed. It may also be `sinceFirst` or `sinceGap`. */
   readonly position: string
+  /** Set while the group has no consumers: see `HandledChanges`. */
+  readonly handled?: readonly string[] | undefined
   /** Whether consumers may have received changes after the position. */
   readonly mayRepeat: boolean
   /** Rises with each reset. Among concurrent records the highest counts, so no host can undo a reset. */

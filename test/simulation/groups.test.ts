@@ -44,7 +44,12 @@ function clusterWithGroup(seed: number, hosts = 3) {
       for (let more = pull(); more.length > 0; more = pull()) found.push(...more)
       return [...new Set(found)].sort()
     }
-    return { send, pull, drain, leave: (leavesAfter = wholeReply) => send(host, { leavesAfter }) }
+    /** The first reply may have only the position. */
+    const next = (): string[] => {
+      const first = pull()
+      return first.length > 0 ? first : pull()
+    }
+    return { send, pull, next, drain, leave: (leavesAfter = wholeReply) => send(host, { leavesAfter }) }
   }
   const put = (...keys: string[]): void => {
     for (const key of keys) client.put('h1', keyOfText('b', key), 'x')
@@ -93,6 +98,34 @@ t.test('groups: a consumer leaves partway through a reply → another gets the r
   t.same([given.length, other.pull()], [3, []])
   one.leave(1)
   t.same(other.pull(), given.slice(1))
+})
+
+t.test('groups: each consumer handles a part of a backlog, at another host → each change comes once', async t => {
+  const { consumer, put } = clusterWithGroup(9)
+  const keys = [...'abcdefghijkl']
+  put(...keys)
+  const handled = keys.map((_, at) => {
+    const job = consumer(`h${(at % 2) + 2}`)
+    const key = job.next()[0]
+    job.leave(1)
+    return key
+  })
+  t.same(handled.sort(), keys)
+})
+
+t.test('groups: a part of a backlog is confirmed → it comes again only if it has changed, or after a gap', async t => {
+  for (const crashes of [false, true]) {
+    const { cluster, consumer, put, restartAll } = clusterWithGroup(10, 1)
+    const job = consumer('h1')
+    const keys = [...'abcdefghijkl']
+    put(...keys)
+    restartAll(host => cluster.stop(host))
+    const [changed, unchanged] = job.next()
+    job.leave(2)
+    put(changed!)
+    restartAll(host => (crashes ? cluster.kill(host, false) : cluster.stop(host)))
+    t.same(consumer('h1').drain(), crashes ? ['(current)', '(gap)', ...keys, 'old'] : keys.filter(key => key !== unchanged))
+  }
 })
 
 t.test('groups: a reply is lost, and its consumer comes back from another host → that confirms nothing', async t => {
