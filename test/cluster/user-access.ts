@@ -13,6 +13,7 @@ import { natsTls } from '../../bus/nats-tls.ts'
 import { connectCluster } from '../../cli/connection/nats-cluster.ts'
 import type { Host } from '../../deploy/host.ts'
 import { usersFileIn } from '../../deploy/security/users-file.ts'
+import { stateFile } from '../../storage/state-files.ts'
 import { run, TestTerminal } from '../cli/test-terminal.ts'
 import { temporaryDirectory, until } from './cluster-rig.ts'
 import { askTls } from './secured-rig.ts'
@@ -148,7 +149,7 @@ export async function removalWithoutRoom(t: Test, { hosts, ca, token }: Place, d
   const stolen = (JSON.parse(added.body) as UserChanged).token!
   const connection = await login(t, host.nats, ca, 'thief', stolen)
   // A folder in the place of a temporary file fails like a full disk, on any system.
-  const obstacles = [`${data}/users.json.new`, `${data}/nats/nats-server.conf.new`]
+  const obstacles = [`${stateFile(data, 'users')}.new`, `${data}/nats/nats-server.conf.new`]
   for (const path of obstacles) mkdirSync(path)
 
   const removed = await askTls(`${users}/thief`, { ca, token, method: 'DELETE' })
