@@ -49,6 +49,8 @@ interface Run {
 
 /** How often a group with members reads its record, and stores its position if that has moved. */
 const syncMs = 1_000
+/** How often a group beyond the limit, which lives in memory, looks for room for its record. */
+const roomCheckMs = 30_000
 /** After this long without a request, the members may have been served by another host. */
 const idleMs = memberMsMax / 2
 /** Replies are numbered from a random start below this, so that a number from another host confirms nothing here. */
@@ -240,12 +242,15 @@ export class GroupFeed {
       if (this.hasEnded) return
       if (isFault(all)) return done(all)
       const excess = records.excess(all)
-      if (excess !== undefined) return done(excess)
-      // Its consumers may come from another datacenter, whose position means nothing here.
+      // The group may have been served before: in another datacenter, or here without room for its record.
       const isInOtherDatacenter = all.some(other => other.dc !== records.dc && groupIdOf(other) === groupIdOf(this.#name))
-      const hasGap = isInOtherDatacenter && !this.#run.isAnchored && [...this.#pulls.values()].every(({ since }) => since === '')
+      const hasNoPlace = !this.#run.isAnchored && [...this.#pulls.values()].every(({ since }) => since === '')
+      const hasGap = hasNoPlace && (isInOtherDatacenter || excess !== undefined)
       if (hasGap) this.#begin(sinceGap, true)
-      this.#save(found, hasGap ? sinceGap : position, Math.floor(feeds.wallMs()), done)
+      if (excess === undefined) return this.#save(found, hasGap ? sinceGap : position, Math.floor(feeds.wallMs()), done)
+      this.#run.isAnchored = true
+      if (this.#syncAtMs !== 0) this.#syncAtMs = feeds.now() + roomCheckMs
+      done(excess)
     })
   }
 

@@ -102,7 +102,7 @@ t.test('groups: a consumer leaves partway through a reply → another gets the r
 
 t.test('groups: each consumer handles a part of a backlog, at another host → each change comes once', async t => {
   const { consumer, put } = clusterWithGroup(9)
-  const keys = [...'abcdefghijkl']
+  const keys = 'abcdefghijkl'.split('')
   put(...keys)
   const handled = keys.map((_, at) => {
     const job = consumer(`h${(at % 2) + 2}`)
@@ -117,7 +117,7 @@ t.test('groups: a part of a backlog is confirmed → it comes again only if it h
   for (const crashes of [false, true]) {
     const { cluster, consumer, put, restartAll } = clusterWithGroup(10, 1)
     const job = consumer('h1')
-    const keys = [...'abcdefghijkl']
+    const keys = 'abcdefghijkl'.split('')
     put(...keys)
     restartAll(host => cluster.stop(host))
     const [changed, unchanged] = job.next()
@@ -177,13 +177,21 @@ t.test('groups: lag, reset and removal → they work at any host, and a reset re
   t.same(consumer('h1').drain(), [])
 })
 
-t.test('groups: restored up to the limit → they begin with a gap, and a further one is refused', async t => {
-  const { askAll, consumer } = clusterWithGroup(8, 1)
+t.test('groups: restored up to the limit → they begin with a gap, and so does a further one, until there is room', async t => {
+  const { ask, askAll, cluster, consumer, list, put, restartAll } = clusterWithGroup(8, 1)
   const groups = ['g', ...Array.from({ length: limits.groupsMax - 1 }, (_, at) => `r${at}`)]
   askAll(
     'h1',
     groups.map(group => ({ kind: 'restore-group', ...name, group }))
   )
   t.same([consumer('h1').drain(), consumer('h1', 'r0').drain()], [[], ['(current)', '(gap)', 'old']])
-  t.match(consumer('h1', 'further').send('h1'), { fault: { code: 'overloaded', limit: limits.groupsMax } })
+  t.same(consumer('h1', 'further').drain(), ['(current)', '(gap)', 'old'])
+  put('a')
+  restartAll(host => cluster.kill(host, false))
+  const further = consumer('h1', 'further')
+  t.same(further.drain(), ['(current)', '(gap)', 'a', 'old'])
+  t.equal(list().length, limits.groupsMax)
+  ask('h1', { kind: 'remove-group', ...name, group: 'r1' })
+  further.leave()
+  t.ok(list().some(({ group }) => group === 'further'))
 })
