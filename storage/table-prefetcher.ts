@@ -43,7 +43,7 @@ const scanBatchesMax = 256
 /** Scans are prefetched for this long after a page fault. */
 const scansColdMs = 2_000
 /** Counting faults costs more than a seek, so scans do it at most this often. */
-const faultsCheckMs = 1
+const faultsCheckMs = 4
 /** Node's thread pool also writes the logs and the table, so prefetches leave two of its threads alone. */
 const poolThreads = (Number(process.env['UV_THREADPOOL_SIZE']) || 4) - 2
 /** How much of the file is read in order for each page that a scan had to wait for, and in which pieces. */
@@ -149,7 +149,12 @@ export class TablePrefetcher implements Prefetcher {
   }
 
   fetchRanges(partitions: readonly number[], range: KeyRange, pairsMax: number, fetched: () => void): void {
-    void this.#track(this.#fetchRanges(partitions, range, pairsMax)).then(fetched)
+    const faults = this.#faults()
+    void this.#track(this.#fetchRanges(partitions, range, pairsMax)).then(() => {
+      // Any thread of the process may have caused the earlier fault, and a prefetch costs ten times as much as the read.
+      if (this.#faults() === faults) this.#rangesColdUntilMs = 0
+      fetched()
+    })
   }
 
   /** A scan has read a page, and will probably continue after its last key. */

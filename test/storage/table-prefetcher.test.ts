@@ -106,9 +106,11 @@ t.test('prefetch of ranges, in reverse: one key in each leaf below the end, in e
   }
 })
 
-t.test('ranges: faults of unknown age → not cold; faults while they are read → cold', async t => {
+t.test('ranges: faults of unknown age → not cold; faults while they are read → cold, until a prefetch meets none', async t => {
   const { disk, prefetcher } = rig()
   t.notOk(prefetcher.areRangesCold())
   while (!prefetcher.areRangesCold() && disk.faults < 1e7) disk.faults++
   t.ok(disk.faults < 1e7)
+  await new Promise<void>(done => prefetcher.fetchRanges([], { after: 'a' as Key, end: 'b' as Key, isReverse: false }, 1, done))
+  t.notOk(prefetcher.areRangesCold())
 })
