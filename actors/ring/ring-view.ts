@@ -126,7 +126,9 @@ function countOfOwners(owners: readonly (readonly number[])[]): number {
 
 /** The present owners of a partition in one datacenter, in order of preference. @param n see `propertiesOf` */
 export function ownersOf({ hosts, owners }: Pick<RingView, 'hosts' | 'owners'>, partition: number, n: number): HostView[] {
-  return preferenceOf(owners, partition, n).flatMap(index => hosts[index] ?? [])
+  return preferenceOf(owners, partition, n)
+    .map(index => hosts[index])
+    .filter(host => host !== undefined)
 }
 
 /** Whether it makes sense to ask the host now. This is only a hint: requests have deadlines anyway. */

@@ -14,7 +14,7 @@ export interface ClearQuery {
   readonly bucket: string
   /** The keys' prefix; `drop` for all keys and the properties. */
   readonly prefix: Uint8Array | 'drop'
-  /** If set, only one step is made: the first for '', otherwise the one after the reply that had this cursor. */
+  /** If set, only one step that deletes is made: the first for '', otherwise the one after the reply that had this cursor. */
   readonly cursor: string | undefined
   /** Called before each step. If it returns false, the work stops. */
   readonly isAwaited?: (() => boolean) | undefined
@@ -28,6 +28,8 @@ export interface ClearShown {
   readonly cursor: string | null
 }
 
+/** Within this time, a request with a cursor also begins the next pass. That only finds keys, so a late request does no harm. */
+const furtherStepsMs = 100
 const cursorCharactersMax = 64 * 1024
 const abandoned = fault('unavailable', 'the connection was closed, so keys may be left: try again', { outcome: 'indeterminate' })
 
@@ -57,6 +59,7 @@ export class ClearAdmin {
     const keys = keyOf(bucket, isDrop ? new Uint8Array(0) : prefix)
     const about = `${isDrop ? 'drop' : 'clear'} ${keyBase64Of(keys)}`
     let progress = cursor === undefined || cursor === '' ? noProgress : progressOf(cursor, about)
+    const untilMs = this.#core.now() + furtherStepsMs
     for (;;) {
       if (progress.failures > 0) await this.#core.pause(clearPauseMs)
       // The threads refuse a step whose terms are outdated.
@@ -72,10 +75,14 @@ export class ClearAdmin {
         this.#forgetSizes()
         return { bucket, deleted: progress.deleted, cursor: null }
       }
-      if (cursor !== undefined) break
+      if (cursor !== undefined && (isDrop || !isBetweenPasses(progress) || this.#core.now() > untilMs)) break
     }
     return { bucket, deleted: progress.deleted, cursor: Buffer.from(JSON.stringify([about, progress])).toString('base64url') }
   }
+}
+
+function isBetweenPasses({ tickets }: ClearProgress): boolean {
+  return Object.keys(tickets).length === 0
 }
 
 function faultOf(error: unknown): Fault {

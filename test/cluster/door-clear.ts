@@ -38,7 +38,8 @@ export async function clearing(t: Test, rig: DoorRig): Promise<void> {
   })
 
   await t.test('clear: no prefix, or a cursor of other work → refused, and nothing is deleted', async t => {
-    const { cursor } = await admin('clear', { bucket: 'cleared', prefix: 'zz', cursor: '' })
+    const { cursor } = await admin('clear', { bucket: 'cleared', prefix: 'a;', cursor: '' })
+    t.type(cursor, 'string')
     for (const query of ['', '?prefx=a', '?prefix=a&prefix=b', `?prefix=a&cursor=${cursor}`, '?prefix=!&encoding=base64url'])
       t.equal((await http(0, 'DELETE', `/api/v1/buckets/cleared/keys${query}`)).status, 400, query)
     t.match(await admin('clear', { bucket: 'cleared' }), { code: 'bad_request' })
