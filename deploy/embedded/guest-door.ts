@@ -73,7 +73,7 @@ export class GuestDoor {
     while (this.#isTaking && !this.#parts.isServing()) await pause(systemClock, servingPollMs)
     if (!this.#isTaking) return
     await withSocketPath(data, async finalPath => {
-      // A server that closes unlinks its path. If the directory was deleted and opened anew, that is another holder's socket.
+      // A server that closes unlinks its path. If the directory was deleted and reopened, that is another holder's socket.
       const path = join(dirname(finalPath), 'new')
       rmSync(path, { force: true })
       // Without `exclusive`, a worker of node:cluster asks its primary to listen.

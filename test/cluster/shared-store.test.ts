@@ -205,7 +205,7 @@ t.test(
   }
 )
 
-t.test('shared store: deleted and opened anew before its old holder closes → the new holder keeps its socket', async t => {
+t.test('shared store: deleted and reopened before its old holder closes → the new holder keeps its socket', async t => {
   const data = join(temporaryDirectory(t), 'store')
   const old = await open(t, data)
   rmSync(data, { recursive: true, maxRetries: 5 })
