@@ -172,6 +172,7 @@ function resourcesOf(
     joins: host.join.length > 0 || host.gatewayJoin.length > 0,
     foundsDatacenter: host.join.length === 0,
     asksFirst: host.newcomers === 'wait',
+    healAfterMs: host.healAfterMs,
     defaults: bucketDefaultsOf(host),
     clusterFile: clusterFileIn(host.data),
     run,

@@ -65,6 +65,8 @@ export const limits = Object.freeze({
   weightMax: 1000,
   /** Ring changes in one plan. */
   planChangesMax: 32,
+  /** Longest wait before the cluster heals, and longest postponement: 30 days. */
+  healAfterMsMax: 2_592_000_000,
   /** Range for the rate at which a host fetches data while a plan runs. */
   planBytesPerSecondMin: 1024,
   planBytesPerSecondMax: 1024 * 1024 * 1024 * 1024,

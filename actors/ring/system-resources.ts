@@ -21,6 +21,8 @@ export interface SystemResources {
    * false.
    */
   readonly asksFirst?: boolean
+  /** How long a host must be down before the cluster goes on without it. Default 0: never. */
+  readonly healAfterMs?: number
   /**
    * Whether the configuration names no host of this datacenter. This host then founds the datacenter's ring, unless the cluster
    * already has one there.

@@ -173,6 +173,13 @@ export const hostSettingsSchema = Type.Object(
       description:
         'What a new host does: join the ring at once, or wait until a plan that includes it is committed (`carillon join`, `carillon replace`). A new host waits if its own setting or that of any host in the cluster is `wait`. A host that lost its disk takes its own place again in either case.'
     }),
+    healAfterMs: Type.Integer({
+      default: 0,
+      minimum: 0,
+      maximum: limits.healAfterMsMax,
+      description:
+        'A host that has been down for this many milliseconds is replaced by a newcomer, or its partitions are copied to the other hosts; 0: never. A lower value restores all replicas sooner, but moves data after a mere reboot. If hosts differ, the highest value applies, and 0 on any host turns healing off.'
+    }),
     dc: Type.String({ default: 'dc1', ...placeName('Datacenter of the host.') }),
     zone: Type.String({
       default: 'zone1',
