@@ -18,8 +18,9 @@ export interface WireRange {
  * take any id, and requests travel in lists. 10: set, touch, clear and locks. 11: partitions move as they are stored.
  * 12: hosts can be declared dead, a restore learns what was purged and can mirror, and buckets have eras.
  * 13: groups keep their positions, threads list ranges of keys, and clients choose an inbox prefix.
+ * 14: hosts join together, and the cluster heals itself.
  */
-export const wireRange: WireRange = Object.freeze({ least: 1, most: 13 })
+export const wireRange: WireRange = Object.freeze({ least: 1, most: 14 })
 
 /** First version in which a cluster can plan changes and compare data that was taken over. */
 export const wireOfPlans = 2
@@ -71,6 +72,9 @@ export const wireOfRecovery = 12
 
 /** First version in which groups keep their positions, threads list ranges of keys, and hosts reply to any inbox prefix. */
 export const wireOfGroupsAndRanges = 13
+
+/** First version in which several hosts join in one change of the ring, and the cluster heals itself. */
+export const wireOfJointJoinsAndHealing = 14
 
 const rangeSuffix = /[+.]wire\.([0-9]{1,6})-([0-9]{1,6})$/
 const defaultRange: WireRange = Object.freeze({ least: 1, most: 1 })
