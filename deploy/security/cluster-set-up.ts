@@ -127,6 +127,8 @@ cluster: ${cluster}
 bind: ${JSON.stringify(isIP(address) === 0 ? '0.0.0.0' : address)}
 advertise: ${JSON.stringify(address)}
 ${place.join('')}${others.length === 0 ? '' : `${joins}\nfoundingHosts: ${others.length + 1}\n`}data: data
+# A host that is down for 30 minutes is replaced, or its partitions are copied to the others.
+healAfterMs: 1800000
 tokenFile: token
 clusterSecretFile: cluster-secret
 tls:

@@ -7,7 +7,7 @@ metadata:
 spec:
   serviceName: carillon
   # No replicas: applying this file would reset the number that `kubectl scale` or the autoscaler has set.
-  # Start all pods at once, so that none waits for another after all were lost.
+  # Start all pods at once, so that new ones join together, and none waits for another after all were lost.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   # ../update.sh replaces the pods. A rolling update would take the next pod even while another one is down.
@@ -95,6 +95,8 @@ spec:
               value: carillon-0.carillon.$(POD_NAMESPACE).svc:7620,carillon-1.carillon.$(POD_NAMESPACE).svc:7620,carillon-2.carillon.$(POD_NAMESPACE).svc:7620
             # Initial size of the set. Until this many hosts have joined for the first time, a write needs a quorum of them.
             - { name: CARILLON_FOUNDING_HOSTS, value: "3" }
+            # A host that is down for 30 minutes is replaced, or its partitions are copied to the others.
+            - { name: CARILLON_HEAL_AFTER_MS, value: "1800000" }
             - { name: CARILLON_BIND, value: 0.0.0.0 }
             - { name: CARILLON_CONFIG, value: /run/carillon/settings/carillon.yaml }
             - { name: CARILLON_DATA, value: /var/lib/carillon/host }
