@@ -173,16 +173,17 @@ export class DevCluster {
     await Promise.all(names.map(name => endProcess(this.#processes.get(name))))
   }
 
-  /** Handles a request of a host's autoscaler. A host that leaves ends by itself; new hosts are started here, one at a time. */
+  /** Handles a request of a host's autoscaler. A host that leaves ends by itself; new hosts are started here. */
   #scale({ hosts }: ScaleRequest): void {
-    if (this.#isStopping || hosts <= this.#hosts.length) return
-    const place = this.#places.find(each => !this.#hosts.includes(each))
-    if (place === undefined) return this.#options.say(`${hosts} hosts are wanted; there are places for ${this.#places.length}`)
-    if (hasLeft(place)) renameSync(place.data, freeName(`${place.data}.left`))
-    this.#options.say(`${place.name} is started, since ${hosts} hosts are wanted`)
-    this.#hosts = [...this.#hosts, place]
-    this.#unwanted.delete(place.name)
-    this.#launch(place)
+    while (!this.#isStopping && this.#hosts.length < hosts) {
+      const place = this.#places.find(each => !this.#hosts.includes(each))
+      if (place === undefined) return this.#options.say(`${hosts} hosts are wanted; there are places for ${this.#places.length}`)
+      if (hasLeft(place)) renameSync(place.data, freeName(`${place.data}.left`))
+      this.#options.say(`${place.name} is started, since ${hosts} hosts are wanted`)
+      this.#hosts = [...this.#hosts, place]
+      this.#unwanted.delete(place.name)
+      this.#launch(place)
+    }
   }
 
   #launch(host: DevHost): void {

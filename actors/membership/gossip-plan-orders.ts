@@ -86,7 +86,7 @@ function carryOut(
     if (spoken < wireOfPlans) return tooOldForPlans(spoken)
     return order.what === 'stage'
       ? stage(state, self, plan, order.change, context)
-      : submit(state, self, plan, order.change, context)
+      : submit(state, self, plan, order.changes, context)
   }
   if (plan === undefined)
     return fault('not_found', 'nothing is staged: stage a change first with carillon join, leave, replace or weight')
@@ -194,25 +194,29 @@ function isOpen(state: GossipState, change: StagedChange): boolean {
   return progress !== 'done' && progress !== 'void'
 }
 
-/** Stages and commits a change in one step, so that an operator cannot add to it in between. */
+/** Stages and commits changes in one step, so that an operator cannot add to them in between. */
 function submit(
   state: GossipState,
   self: Member,
   plan: Plan | undefined,
-  wanted: WantedChange,
+  wanted: readonly WantedChange[],
   context: GossipContext
 ): Fault | undefined {
   if (plan !== undefined) return fault('bad_request', 'a plan already exists: wait for it to complete')
   if (self.standing !== 'up')
     return fault('bad_request', `${self.name} is ${self.standing} and cannot keep a plan: wait until it is up`)
-  const change = changeOf(state, wanted)
-  if ('code' in change) return change
-  const why = whyNotPlanned([change], settingOf(state))
+  const changes: StagedChange[] = []
+  for (const each of wanted) {
+    const change = changeOf(state, each)
+    if ('code' in change) return change
+    changes.push(change)
+  }
+  const why = whyNotPlanned(changes, settingOf(state))
   if (why !== undefined) return why
   const id = ticketOf(ringRowsOf(state))
-  const submitted: Plan = { id, isCommitted: true, isPaused: false, bytesPerSecond: 0, changes: [change], by: 'autoscaler' }
+  const submitted: Plan = { id, isCommitted: true, isPaused: false, bytesPerSecond: 0, changes, by: 'autoscaler' }
   setSelf(state, { ...self, plan: submitted }, context)
-  context.log.info({ plan: id, change: wanted }, 'committed a plan by the autoscaler')
+  context.log.info({ plan: id, changes: wanted }, 'committed a plan by the autoscaler')
   return undefined
 }
 

@@ -279,8 +279,8 @@ export type WantedChange =
 export type PlanOrder =
   | { readonly what: 'tell' | 'commit' | 'pause' | 'resume' | 'abort' }
   | { readonly what: 'stage'; readonly change: WantedChange }
-  /** From the autoscaler on the same host: creates and commits a plan with this one change, unless there is a plan already. */
-  | { readonly what: 'submit'; readonly change: WantedChange }
+  /** From the autoscaler on the same host: creates and commits a plan with these changes, unless there is a plan already. */
+  | { readonly what: 'submit'; readonly changes: readonly WantedChange[] }
   /** Pace for each host; 0: no limit. */
   | { readonly what: 'throttle'; readonly bytesPerSecond: number }
 

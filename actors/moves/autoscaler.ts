@@ -17,7 +17,7 @@ import type { HostMessage, HostReply } from '../membership/host-protocol.ts'
 import { selfIn, workerBehaviour, type WorkerContext, type WorkerState } from '../repair/worker.ts'
 import { highestN } from '../ring/bucket-table.ts'
 import { type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
-import type { ScaleSettings } from './autoscaler-protocol.ts'
+import type { ScaleOrder, ScaleSettings } from './autoscaler-protocol.ts'
 
 type PlanStatus = Extract<PlanReply, { kind: 'plan-told' }>
 
@@ -88,7 +88,7 @@ const firstCorrelation = 5
 const orderMs = 30_000
 
 /**
- * Worker for `scale/CLUSTER`, on the one host that leads. It checks how busy all hosts are, then requests another host or lets
+ * Worker for `scale/CLUSTER`, on the one host that leads. It checks how busy all hosts are, then requests more hosts or lets
  * one leave. The decision itself is pure (`model/autoscale/autoscale.ts`). It changes the ring by submitting plans, but never
  * while an operator's plan exists. A host first leaves the ring, and is stopped only after that.
  */
@@ -223,18 +223,24 @@ function judge(state: ScaleState, context: ScaleContext): void {
   carryOut(state, decision, view, context)
 }
 
-function carryOut(state: ScaleState, { step, why, host }: Decision, view: RingView, context: ScaleContext): void {
+function carryOut(state: ScaleState, { step, why, hosts, memory }: Decision, view: RingView, context: ScaleContext): void {
+  if (step === 'hold') return
   const present = view.hosts.length
   const { job } = state.args
-  if (step === 'grow') {
-    state.steps.grow.add()
-    context.log.info({ job, present }, `requesting another host: ${why}`)
-    return order(view, why, '', orderCorrelation, context)
-  }
-  if (host === undefined || step === 'hold') return
   state.steps[step].add()
-  context.log.info({ job, host, present }, `submitting a plan for ${host} to ${step === 'join' ? 'join' : 'leave'}: ${why}`)
-  sendOrder({ what: 'submit', change: { kind: step === 'join' ? 'join' : 'leave', host } }, submitCorrelation, context)
+  if (step === 'grow') {
+    const wanted = memory.wanted?.hosts ?? 0
+    assert(wanted > present, 'the autoscaler grows a cluster by at least one host')
+    context.log.info(
+      { job, present },
+      `requesting ${wanted - present === 1 ? 'another host' : `${wanted - present} more hosts`}: ${why}`
+    )
+    return order(view, { hosts: wanted, why, left: '' }, orderCorrelation, context)
+  }
+  const kind = step === 'join' ? 'join' : 'leave'
+  const names = hosts.join(', ')
+  context.log.info({ job, host: names, present }, `submitting a plan for ${names} to ${kind}: ${why}`)
+  sendOrder({ what: 'submit', changes: hosts.map(host => ({ kind, host })) }, submitCorrelation, context)
 }
 
 /** Learns from a completed plan whether to try again. */
@@ -244,7 +250,7 @@ function followPlan(state: ScaleState, { ended }: WatchedPlan, context: ScaleCon
   const { fate, plan } = ended
   const about = { job, plan: plan.id, host: plan.host }
   if (fate === 'completed') return context.log.info(about, "the autoscaler's plan has completed")
-  const step = plan.change.kind === 'join' ? 'join' : 'shrink'
+  const step = plan.changes[0]?.kind === 'join' ? 'join' : 'shrink'
   if (fate === 'aborted') {
     state.memory = vetoed(state.settings, state.memory, step, context.now())
     const minutes = Math.round(state.settings.vetoMs / 60_000)
@@ -275,7 +281,7 @@ function stopDepartedHost(state: ScaleState, view: RingView, context: ScaleConte
   // If this host is cut off, it may not know that the other has joined again.
   if (selfIn(state, context) === undefined || !view.hosts.every(isReachable)) return
   state.stopping = { name, correlation: ++state.correlation, untilMs: context.now() + orderMs }
-  order(view, `${name} has left`, name, state.correlation, context)
+  order(view, { hosts: view.hosts.length, why: `${name} has left`, left: name }, state.correlation, context)
 }
 
 /** A failure causes no cooldown, so that a host that cannot be stopped does not keep the cluster from growing. */
@@ -292,13 +298,15 @@ function endStop(state: ScaleState, failure: string | undefined, context: ScaleC
   departed.set(name, failure)
 }
 
-/** @param left the host to stop; '' asks for one more */
-function order(view: RingView, why: string, left: string, correlation: number, context: ScaleContext): void {
+function order(
+  view: RingView,
+  wish: Pick<ScaleOrder, 'hosts' | 'why' | 'left'>,
+  correlation: number,
+  context: ScaleContext
+): void {
   const members = view.hosts.map(({ name }) => name)
-  assert(!members.includes(left), 'the autoscaler stops no member')
-  const present = members.length
-  const hosts = left === '' ? present + 1 : present
-  const message = { hosts, present, members, why, left, cluster: context.resources.clusterName }
+  assert(!members.includes(wish.left), 'the autoscaler stops no member')
+  const message = { present: members.length, members, cluster: context.resources.clusterName, ...wish }
   context.send(
     inspectorOf(context.host),
     { kind: 'scale', order: message, replyTo: context.replyRef<HostReply>(correlation) },
@@ -337,7 +345,7 @@ function planWatch({ metrics }: ScaleContext): PlanWatch {
 }
 
 /**
- * The autoscaler changes the ring only in this way: with a plan of one change. Operators can see, pause and abort it like their
+ * The autoscaler changes the ring only in this way: with a plan. Operators can see, pause and abort it like their
  * own. The plan is kept by the autoscaler's host. It is refused if there is another plan, or if too few hosts would remain.
  * @param correlation id of the reply, `plan-told` or `refused`
  */

@@ -59,7 +59,7 @@ export const autoscaleSettings = {
     minimum: 500,
     maximum: 600_000,
     description:
-      'Milliseconds between two checks by the autoscaler. It adds a host after 3 checks in a row that call for one, and removes one after 12.'
+      'Milliseconds between two checks by the autoscaler. It adds hosts after 3 checks in a row that call for more, and removes one after 12.'
   }),
   autoscaleCooldownMs: Type.Integer({
     key: 'autoscale.cooldownMs',

@@ -72,7 +72,7 @@ export function kubernetesActuator(options: () => KubernetesOptions): Actuator {
  * @returns undefined if nothing is left to do
  * @throws {Error} no number of replicas carries out the order
  */
-function replicasFor({ hosts, members, left }: ScaleOrder, set: string, replicas: number): number | undefined {
+function replicasFor({ hosts, present, members, left }: ScaleOrder, set: string, replicas: number): number | undefined {
   const ordinalOf = (name: string): number => Number(/(?<=-)\d{1,9}$/.exec(name)?.[0] ?? -1)
   const isPod = (name: string): boolean => name === `${set}-${ordinalOf(name)}`
   // Hosts may have other names than their pods. But if some have their pods' names, the others run elsewhere.
@@ -80,7 +80,7 @@ function replicasFor({ hosts, members, left }: ScaleOrder, set: string, replicas
   const needed = Math.max(-1, ...ordinals) + 1
   const rejoin = (pod: string): string => `delete the claim data-${pod} and then the pod, so that it joins as a new host`
   if (left === '') {
-    const wanted = members.some(isPod) ? needed + 1 : hosts
+    const wanted = members.some(isPod) ? needed + hosts - present : hosts
     if (wanted > replicas) return wanted
     const pod = `${set}-${wanted - 1}`
     throw new Error(`the pod ${pod} was requested already, but has not joined: if it has left before, ${rejoin(pod)}`)

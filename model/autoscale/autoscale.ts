@@ -1,3 +1,5 @@
+import { requestCost } from '../capacity/request-cost.ts'
+import { limits } from '../limits.ts'
 import type { HostLoad } from './load.ts'
 
 /** Highest intended load of a host. 0: no target. */
@@ -53,19 +55,26 @@ export interface ObservedHost {
   readonly load: HostLoad | undefined
 }
 
+/** A requested change that has not happened yet: the number of hosts expected, and the deadline. */
+interface Wanted {
+  readonly hosts: number
+  readonly untilMs: number
+  /** Set once some of the hosts have started: the time at which they join without the others. */
+  readonly joinAtMs?: number
+}
+
 /** State kept from one observation to the next. */
 export interface AutoscaleMemory {
   readonly growing: number
   readonly shrinking: number
   /** No action is taken before this time. */
   readonly restUntilMs: number
-  /** A requested change that has not happened yet: the number of hosts expected, and the deadline. */
-  readonly wanted: { readonly hosts: number; readonly untilMs: number } | undefined
+  readonly wanted: Wanted | undefined
   /** An operator has aborted a plan of the autoscaler. It submits no join, or no leave, before these times. */
   readonly vetoed: { readonly joinUntilMs: number; readonly leaveUntilMs: number }
 }
 
-/** `join`: let a waiting host join. `grow`: request a new host from the system that starts them. */
+/** `join`: let waiting hosts join. `grow`: request new hosts from the system that starts them. */
 export type Step = 'hold' | 'grow' | 'join' | 'shrink'
 
 export interface Decision {
@@ -74,8 +83,8 @@ export interface Decision {
   readonly why: string
   /** Use of the most loaded resource relative to its target; 1 is exactly the target. Undefined if unknown. */
   readonly pressure: number | undefined
-  /** The host to join or remove. */
-  readonly host: string | undefined
+  /** The hosts to join, or the one to remove. */
+  readonly hosts: readonly string[]
   readonly memory: AutoscaleMemory
 }
 
@@ -83,6 +92,9 @@ export interface Decision {
 export function firstMemory(settings: AutoscaleSettings, atMs: number): AutoscaleMemory {
   return { growing: 0, shrinking: 0, restUntilMs: atMs + settings.cooldownMs, wanted: undefined, vetoed: noVeto }
 }
+
+/** How long requested hosts that have started wait for the others. Higher: relief comes later. Lower: records may move twice. */
+const gatherMs = 30_000
 
 const noVeto = Object.freeze({ joinUntilMs: 0, leaveUntilMs: 0 })
 
@@ -103,7 +115,7 @@ export function vetoed(
 }
 
 /**
- * Decides whether to add a host, remove one, or do neither.
+ * Decides whether to add hosts, remove one, or do neither.
  *
  * The cluster grows after `growLooks` consecutive observations with some resource above its target. It shrinks if, with one host
  * fewer, every resource would have stayed below `shrinkBelow` of its target for `shrinkLooks` observations. So a constant load
@@ -116,29 +128,28 @@ export function vetoed(
 export function decide(settings: AutoscaleSettings, before: AutoscaleMemory, seen: Observation): Decision {
   const { atMs } = seen
   const hosts = seen.hosts.filter(({ isWaiting }) => isWaiting !== true)
-  const waiting = firstOf(seen.hosts.filter(({ isWaiting }) => isWaiting === true))
+  const waiting = ordered(seen.hosts.filter(({ isWaiting }) => isWaiting === true))
   const least = Math.max(settings.hostsMin, seen.needed)
   const most = Math.max(settings.hostsMax, least)
   const reset = { ...before, growing: 0, shrinking: 0 }
-  const hold = (why: string, memory: AutoscaleMemory, pressure?: number): Decision => ({
-    step: 'hold',
-    why,
-    pressure,
-    host: undefined,
-    memory
+  const done = (hostsThen: number): AutoscaleMemory => ({
+    ...reset,
+    restUntilMs: atMs + settings.cooldownMs,
+    wanted: { hosts: hostsThen, untilMs: atMs + settings.waitMs }
   })
   const unsettled = unsettledOf(seen)
   // Something is in progress; the pause starts when it ends.
   if (unsettled !== undefined)
     return hold(unsettled, { ...reset, restUntilMs: Math.max(before.restUntilMs, atMs + settings.cooldownMs) })
   const { wanted, vetoed } = before
-  const joined = (why: string, name: string, pressure?: number): Decision => {
-    const wantedThen = { hosts: hosts.length + 1, untilMs: atMs + settings.waitMs }
-    const memory = { ...reset, restUntilMs: atMs + settings.cooldownMs, wanted: wantedThen }
-    return { step: 'join', why, pressure, host: name, memory }
+  if (wanted !== undefined && hosts.length < wanted.hosts && waiting.length > 0 && atMs >= vetoed.joinUntilMs) {
+    const started = waiting.slice(0, wanted.hosts - hosts.length)
+    const why = `${wanted.hosts} hosts are wanted, and ${started.join(', ')} ${started.length === 1 ? 'has' : 'have'} started`
+    const { joinAtMs = atMs + gatherMs } = wanted
+    if (hosts.length + started.length < wanted.hosts && atMs < joinAtMs)
+      return hold(why, { ...reset, wanted: { ...wanted, joinAtMs } })
+    return { step: 'join', why, pressure: undefined, hosts: started, memory: done(wanted.hosts) }
   }
-  if (wanted !== undefined && hosts.length < wanted.hosts && waiting !== undefined && atMs >= vetoed.joinUntilMs)
-    return joined(`${wanted.hosts} hosts are wanted, and ${waiting} has started`, waiting)
   if (wanted !== undefined && hosts.length !== wanted.hosts) {
     if (atMs < wanted.untilMs) return hold(`waiting for ${wanted.hosts} hosts, there are ${hosts.length}`, reset)
     return hold(`${wanted.hosts} hosts did not start in time`, {
@@ -151,38 +162,45 @@ export function decide(settings: AutoscaleSettings, before: AutoscaleMemory, see
   const loads = hosts.flatMap(({ load }) => (load === undefined ? [] : [load]))
   if (loads.length < hosts.length)
     return hold(`${hosts.length - loads.length} hosts have not reported their load`, { ...known, growing: 0, shrinking: 0 })
-  const { pressure, resource } = pressureOf(settings.targets, loads)
+  const { pressure, resource } = highestOf(usesOf(settings.targets, loads, hosts.length))
   const text = `${resource} at ${Math.round(pressure * 100)} % of its target on ${hosts.length} hosts`
   const isTooFew = hosts.length < least
   const isTooMany = hosts.length > most
-  const wouldBe = (pressure * hosts.length) / Math.max(1, hosts.length - 1)
+  const wouldBe = highestOf(usesOf(settings.targets, loads, Math.max(1, hosts.length - 1))).pressure
   const memory: AutoscaleMemory = {
     ...known,
     growing: isTooFew || (pressure > 1 && !isTooMany) ? before.growing + 1 : 0,
     shrinking: isTooMany || (wouldBe < settings.shrinkBelow && !isTooFew) ? before.shrinking + 1 : 0
   }
   if (atMs < before.restUntilMs) return hold(`pausing after the last change; ${text}`, memory, pressure)
-  const done = (hostsThen: number): AutoscaleMemory => ({
-    ...known,
-    growing: 0,
-    shrinking: 0,
-    restUntilMs: atMs + settings.cooldownMs,
-    wanted: { hosts: hostsThen, untilMs: atMs + settings.waitMs }
-  })
   if (memory.growing >= settings.growLooks) {
     if (hosts.length >= most) return hold(`${text}, but there are already ${most} hosts, the maximum`, memory, pressure)
     const why = isTooFew ? `there are ${hosts.length} hosts, below the minimum of ${least}` : text
     if (atMs < vetoed.joinUntilMs) return hold(`an operator has aborted a join; ${text}`, memory, pressure)
-    if (waiting !== undefined) return joined(why, waiting, pressure)
-    return { step: 'grow', why, pressure, host: undefined, memory: done(hosts.length + 1) }
+    const count = grownSize(settings.targets, loads, least, most)
+    const joining = waiting.slice(0, count - hosts.length)
+    if (joining.length > 0) return { step: 'join', why, pressure, hosts: joining, memory: done(hosts.length + joining.length) }
+    return { step: 'grow', why, pressure, hosts: [], memory: done(count) }
   }
   if (memory.shrinking >= settings.shrinkLooks && hosts.length > least) {
     const why = isTooMany ? `there are ${hosts.length} hosts, above the maximum of ${most}` : text
     if (atMs < vetoed.leaveUntilMs) return hold(`an operator has aborted a leave; ${text}`, memory, pressure)
-    if (waiting !== undefined) return hold(`${waiting} is waiting to join, so no host leaves; ${text}`, memory, pressure)
-    return { step: 'shrink', why, pressure, host: lastOf(hosts), memory: done(hosts.length - 1) }
+    if (waiting.length > 0) return hold(`${waiting[0]} is waiting to join, so no host leaves; ${text}`, memory, pressure)
+    return { step: 'shrink', why, pressure, hosts: ordered(hosts).slice(-1), memory: done(hosts.length - 1) }
   }
   return hold(text, memory, pressure)
+}
+
+function hold(why: string, memory: AutoscaleMemory, pressure?: number): Decision {
+  return { step: 'hold', why, pressure, hosts: [], memory }
+}
+
+/** The fewest hosts that would meet the targets. A step adds at least one, and at most doubles the cluster for its load. */
+function grownSize(targets: AutoscaleTargets, loads: readonly HostLoad[], least: number, most: number): number {
+  const isShort = (count: number): boolean => usesOf(targets, loads, count).some(use => !use.isSymptom && use.pressure > 1)
+  let count = Math.max(least, loads.length + 1)
+  while (count < Math.min(most, 2 * loads.length) && isShort(count)) count++
+  return Math.min(count, loads.length + limits.planChangesMax)
 }
 
 function unsettledOf({ hosts, isMoving, plan }: Observation): string | undefined {
@@ -193,23 +211,36 @@ function unsettledOf({ hosts, isMoving, plan }: Observation): string | undefined
   return isMoving ? 'the ring is changing' : undefined
 }
 
+/** The use of one resource, relative to its target. */
+interface Use {
+  readonly resource: string
+  readonly pressure: number
+  /** It shows that hosts are missing, but not how many. */
+  readonly isSymptom?: boolean
+}
+
 /**
- * The resource that is highest relative to its target. CPU and request rate are averaged over the hosts; for p99 and disk, the
- * worst host counts. Refused messages count as above any target.
+ * The use of each resource if `count` hosts shared the load. CPU and request rate are averaged over the hosts; for p99 and disk,
+ * the worst host counts. Refused messages count as above any target.
  */
-function pressureOf(targets: AutoscaleTargets, loads: readonly HostLoad[]): { pressure: number; resource: string } {
+function usesOf(targets: AutoscaleTargets, loads: readonly HostLoad[], count: number): readonly Use[] {
   const mean = (figure: 'cpu' | 'requestsPerSecond' | 'refusedPerSecond'): number =>
     loads.reduce((sum, load) => sum + load[figure], 0) / loads.length
   const most = (figure: 'p99Ms' | 'disk'): number => Math.max(...loads.map(load => load[figure]))
   const share = (value: number, target: number): number => (target > 0 ? value / target : 0)
-  const uses = [
-    { resource: 'CPU', pressure: share(mean('cpu'), targets.cpu) },
-    { resource: 'request rate', pressure: share(mean('requestsPerSecond'), targets.requestsPerSecond) },
+  const spread = loads.length / count
+  const work = spread * (requestCost(count) / requestCost(loads.length))
+  return [
+    { resource: 'CPU', pressure: share(mean('cpu'), targets.cpu) * work },
+    { resource: 'request rate', pressure: share(mean('requestsPerSecond'), targets.requestsPerSecond) * spread },
     // Clients wait for the slowest host.
-    { resource: 'p99', pressure: share(most('p99Ms'), targets.p99Ms) },
-    { resource: 'disk', pressure: share(most('disk'), targets.disk) },
-    { resource: 'refused requests', pressure: mean('refusedPerSecond') > 0 ? refusalPressure : 0 }
+    { resource: 'p99', pressure: share(most('p99Ms'), targets.p99Ms) * work, isSymptom: true },
+    { resource: 'disk', pressure: share(most('disk'), targets.disk) * spread },
+    { resource: 'refused requests', pressure: mean('refusedPerSecond') > 0 ? refusalPressure : 0, isSymptom: true }
   ]
+}
+
+function highestOf(uses: readonly Use[]): Use {
   return uses.reduce((top, use) => (use.pressure > top.pressure ? use : top), { resource: 'CPU', pressure: 0 })
 }
 
@@ -221,10 +252,6 @@ const refusalPressure = 1.5
  */
 export function lastOf(hosts: readonly Pick<ObservedHost, 'name'>[]): string | undefined {
   return ordered(hosts).at(-1)
-}
-
-function firstOf(hosts: readonly ObservedHost[]): string | undefined {
-  return ordered(hosts)[0]
 }
 
 function ordered(hosts: readonly Pick<ObservedHost, 'name'>[]): string[] {

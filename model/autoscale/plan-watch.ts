@@ -2,11 +2,11 @@ import type { Member } from '../membership.ts'
 import { planIn, progressOf } from '../plan.ts'
 import type { StagedChange } from '../staged-plan.ts'
 
-/** A plan that the autoscaler has submitted. It has a single change. */
+/** A plan that the autoscaler has submitted: joins, or one leave. */
 export interface Submitted {
   readonly id: number
-  readonly change: StagedChange
-  /** The host's name when the plan was submitted, by which it can be found after it has left. */
+  readonly changes: readonly StagedChange[]
+  /** The names of its hosts, for the log. */
   readonly host: string
 }
 
@@ -17,8 +17,8 @@ export type PlanSeen =
   | { readonly kind: 'operators'; readonly text: string; readonly id: number }
 
 /**
- * Outcome of an autoscaler's plan that no longer exists. `open`: its change continues or is being reverted. `void`: the host that
- * should have joined is gone.
+ * Outcome of an autoscaler's plan that no longer exists. `open`: a change continues or is being reverted. `void`: all hosts that
+ * should have joined are gone.
  */
 export type Fate = 'open' | 'completed' | 'aborted' | 'void'
 
@@ -37,22 +37,16 @@ export function planSeen(members: readonly Member[], waitsFor: readonly string[]
     const text = `an operator's plan of ${count} ${count === 1 ? 'change' : 'changes'} is ${stands} on ${keeper.name}`
     return { kind: 'operators', text, id: plan.id }
   }
-  const host = members.find(({ uid }) => uid === change.uid)?.name ?? ''
-  const what = change.kind === 'join' ? `${host} joins` : `${host} leaves`
+  const host = plan.changes.map(each => members.find(({ uid }) => uid === each.uid)?.name ?? '').join(', ')
+  const what = `${host} ${change.kind}${plan.changes.length === 1 ? 's' : ''}`
   const waits = waitsFor.length === 0 ? '' : ` (${waitsFor[0]})`
-  return { kind: 'own', text: `its plan is ${stands}: ${what}${waits}`, plan: { id: plan.id, change, host } }
+  return { kind: 'own', text: `its plan is ${stands}: ${what}${waits}`, plan: { id: plan.id, changes: plan.changes, host } }
 }
 
 /** @param members without the plan */
-export function fateOf({ change }: Submitted, members: readonly Member[]): Fate {
-  switch (progressOf(change, members)) {
-    case 'waiting':
-      return 'aborted'
-    case 'moving':
-      return 'open'
-    case 'void':
-      return 'void'
-    default:
-      return 'completed'
-  }
+export function fateOf({ changes }: Submitted, members: readonly Member[]): Fate {
+  const progress = changes.map(change => progressOf(change, members))
+  if (progress.includes('moving')) return 'open'
+  if (progress.includes('waiting')) return 'aborted'
+  return progress.every(each => each === 'void') ? 'void' : 'completed'
 }

@@ -109,9 +109,6 @@ export const capacityConstants = Object.freeze({
   getUs: constant(105, 'µs', 'CPU of a get, the same, R=2', 'docs/performance.md'),
   putMessagesPerBatch: constant(7.6, '', 'bus messages in a NATS message on 3 hosts, puts', batchMetrics),
   getMessagesPerBatch: constant(9.2, '', 'the same, gets', batchMetrics),
-  batchUs: constant(54, 'µs', 'one NATS message more: 30 of hosts, 24 of nats-servers', 'carillon bench on 3 and on 6 hosts'),
-  routedUs: constant(8, 'µs', 'more for one that goes by a route', 'decision 11'),
-  nearHosts: constant(8, '', 'near connections of a thread, which take no route', 'decision 11'),
   putByteUs: constant(
     0.017,
     'µs/B',

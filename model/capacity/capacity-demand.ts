@@ -1,5 +1,6 @@
 import { capacityConstants as known } from './capacity-constants.ts'
 import type { CapacityPlan } from './capacity-plan.ts'
+import { requestCost } from './request-cost.ts'
 import { type TablePages, tablePages } from './table-pages.ts'
 
 /** Resources that the fullest host of a cluster needs at a given size. */
@@ -54,7 +55,8 @@ export function demandOf(plan: CapacityPlan, hosts: number): Demand {
   const batchPairs = writes * share * known.segmentSeconds.value
   const segmentBytes = Math.min(known.segmentBytes.value, (batchPairs * entryBytes) / threads)
   const pages = tablePages(pairs, keyBytes, recordBytes, plan.keyOrder, partitions * share, batchPairs)
-  const [putUs, getUs] = [putTime(plan, hosts), getTime(plan, hosts)]
+  const cost = requestCost(hosts, threads)
+  const [putUs, getUs] = [putTime(plan, cost), getTime(plan, cost)]
   // While some hosts are down, the others take over their requests. The fullest host gets more than the average.
   const requestShare = Math.min(1, known.loadFactor.value / Math.max(1, hosts - plan.failures))
   return {
@@ -110,30 +112,15 @@ function diskOf({ used, waiting }: TablePages, segmentBytes: number): Demand['di
 const putMessages = (n: number): number => 2 + 2 * (n - 1)
 const getMessages = (n: number, r: number): number => 2 + 2 * (r - 1) + 2 * known.askAllShare.value * (n - r)
 
-function putTime({ n, valueBytes }: CapacityPlan, hosts: number): number {
-  const messagesMeasured = putMessages(measured.replicas)
-  const messages = putMessages(n)
+/** The measured time grows with the number of bus messages. @param cost see `requestCost` */
+function putTime({ n, valueBytes }: CapacityPlan, cost: number): number {
   const value = Math.max(0, valueBytes - valueBytesMeasured) * n * known.putByteUs.value
-  return timeOf(known.putUs.value, known.putMessagesPerBatch.value, messagesMeasured, messages, hosts) + value
+  return (known.putUs.value * cost * putMessages(n)) / putMessages(measured.replicas) + value
 }
 
-function getTime({ n, r, valueBytes }: CapacityPlan, hosts: number): number {
-  const messagesMeasured = getMessages(measured.replicas, measured.reads)
-  const messages = getMessages(n, r)
+function getTime({ n, r, valueBytes }: CapacityPlan, cost: number): number {
   const value = Math.max(0, valueBytes - valueBytesMeasured) * r * known.getByteUs.value
-  return timeOf(known.getUs.value, known.getMessagesPerBatch.value, messagesMeasured, messages, hosts) + value
-}
-
-/**
- * Scales a measured CPU time to another cluster. The cost of NATS messages is computed for the new number of batches. The rest
- * grows with the number of bus messages.
- */
-function timeOf(us: number, perBatch: number, messagesMeasured: number, messages: number, hosts: number): number {
-  const batchesMeasured = messagesMeasured / perBatch
-  const rest = Math.max(0, us - batchesMeasured * known.batchUs.value)
-  const routed = Math.max(0, 1 - known.nearHosts.value / Math.max(1, hosts - 1))
-  const batches = batchesOf(perBatch, messages, hosts)
-  return (rest * messages) / messagesMeasured + batches * (known.batchUs.value + routed * known.routedUs.value)
+  return (known.getUs.value * cost * getMessages(n, r)) / getMessages(measured.replicas, measured.reads) + value
 }
 
 /**

@@ -2,6 +2,7 @@ import { limits } from '../limits.ts'
 import { capacityConstants as known } from './capacity-constants.ts'
 import { type Demand, demandOf, totalOf } from './capacity-demand.ts'
 import { type CapacityPlan, checkedCapacityPlan } from './capacity-plan.ts'
+import { measuredCosts } from './request-cost.ts'
 
 export const capacityResources = ['cpu', 'memory', 'disk', 'network'] as const
 export type CapacityResource = (typeof capacityResources)[number]
@@ -67,6 +68,10 @@ function mostUsed(use: Readonly<Record<CapacityResource, ResourceUse>>): Capacit
   return capacityResources.reduce((most, one) => (share(one) > share(most) ? one : most))
 }
 
+function costsText(kind: keyof typeof measuredCosts): string {
+  return measuredCosts[kind].map(([size, cost]) => `${cost} at ${size}`).join(', ')
+}
+
 /** The formulae with their constants filled in, as shown by the command and in the documentation. */
 export const capacityFormulae: readonly (readonly [name: string, formula: string])[] = Object.freeze([
   ['growth', '(1 + growth per year) ^ years, of keys and rates'],
@@ -99,10 +104,14 @@ export const capacityFormulae: readonly (readonly [name: string, formula: string
     `2 × ${known.segmentSeconds.value} s of writes × (key + record + ${known.memoryEntryBytes.value} B), at most ${known.memoryTableBytesMax.value / 2 ** 20} MiB a data thread`
   ],
   [
-    'CPU of a put',
-    `${known.putUs.value} µs on 3 hosts; with more, fewer messages share a NATS message: ${known.batchUs.value} µs each; a byte of value beyond 100: ${known.putByteUs.value} µs on each replica`
+    'cost of size',
+    `for hosts (${costsText('hosts')}) × for data threads (${costsText('threads')}); at other sizes, each doubling adds as much as between the nearest two`
   ],
-  ['CPU of a get', `${known.getUs.value} µs on 3 hosts, the same; a byte ${known.getByteUs.value} µs for each of R`],
+  [
+    'CPU of a put',
+    `${known.putUs.value} µs × cost of size; a byte of value beyond 100: ${known.putByteUs.value} µs on each replica`
+  ],
+  ['CPU of a get', `${known.getUs.value} µs × cost of size; a byte ${known.getByteUs.value} µs for each of R`],
   ['bus messages', `put 2 + 2 (n − 1), get 2 + 2 (r − 1) + ${2 * known.askAllShare.value} (n − r)`],
   ['cores', `(puts a second × µs + gets a second × µs) × ${known.loadFactor.value} ÷ (hosts − failures)`],
   ['network', 'bytes of puts and gets, by the same share, one way'],

@@ -120,6 +120,12 @@ t.test(
   }
 )
 
+t.test('kubernetes: three more hosts, and a gap among the pods → three pods above the highest, in one write', async t => {
+  const { api, actuator } = await rig(t)
+  await actuator.scale({ ...order(6), present: 3, members: ['carillon-0', 'carillon-1', 'carillon-3'] })
+  t.same([api.scale.spec.replicas, api.calls.length], [7, 2])
+})
+
 t.test('kubernetes: a concurrent change, a wrong token, an unknown set or no server → the reason is reported', async t => {
   const concurrent = await rig(t)
   concurrent.api.concurrentChanges = 6

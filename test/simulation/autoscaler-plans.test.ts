@@ -202,7 +202,7 @@ t.test('autoscaler: a waiting host is not needed → it keeps waiting, and no ot
 
 t.test('plan: submitted while another exists, or leaving too few hosts → refused, and nothing changes', async t => {
   const rig = new PlansRig(18, 4)
-  const submit = (host: string) => rig.order('h1', { what: 'submit', change: { kind: 'leave', host } })
+  const submit = (host: string) => rig.order('h1', { what: 'submit', changes: [{ kind: 'leave', host }] })
   t.match(submit('h9'), /there is no host "h9"/)
   t.equal(rig.stage('h2', { kind: 'leave', host: 'h3' }), '')
   t.match(submit('h4'), /a plan already exists/)
@@ -226,7 +226,7 @@ t.test(
       rig.cluster.network.cut('h2', name)
       rig.cluster.network.cut(name, 'h2')
     }
-    t.equal(rig.order('h1', { what: 'submit', change: { kind: 'leave', host: 'h4' } }), '')
+    t.equal(rig.order('h1', { what: 'submit', changes: [{ kind: 'leave', host: 'h4' }] }), '')
     t.equal(rig.stage('h2', { kind: 'weight', host: 'h3', weight: 2 }), '')
     rig.cluster.network.heal()
     rig.run(10_000)

@@ -57,7 +57,10 @@ export class AutoscalerRig {
     this.orders.push({ atMs, by, order })
     if (order.left !== '' || this.isOutOfMachines) return
     const { simulation } = this.cluster
-    simulation.at(this.cluster.clock.now() + 500, () => this.start(this.cluster.add({ asksFirst: this.doNewcomersWait }).name))
+    for (let more = 0; more < order.hosts - order.present; more++)
+      simulation.at(this.cluster.clock.now() + 500 + more * 3_000, () =>
+        this.start(this.cluster.add({ asksFirst: this.doNewcomersWait }).name)
+      )
   }
 
   /** Runs until `holds` returns true, for `seconds` at most. @returns whether it did */

@@ -1,50 +1,58 @@
 import t from 'tap'
 import type { BucketReply, GossipMessage } from '../../actors/membership/gossip-protocol.ts'
 import { refTo, addressOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
+import { planIn } from '../../model/plan.ts'
 import type { Behaviour } from '../../runtime/actor.ts'
 import { AutoscalerRig, settings } from './autoscaler-rig.ts'
 import { rootTree } from './root-tree.ts'
 
-t.test(
-  'autoscaler: load rises, then falls → hosts join one at a time up to hostsMax, then leave one at a time down to N',
-  async t => {
-    const rig = new AutoscalerRig(1, 3)
-    rig.cluster.clock.advance(40_000)
-    t.same(rig.orders, [], 'three idle hosts stay')
-    rig.load = 2.8
-    t.ok(
-      rig.until(() => rig.up === 5, 300),
-      `${rig.up} hosts are up`
-    )
-    rig.cluster.clock.advance(60_000)
-    t.equal(rig.up, 5, 'and stay up')
-    rig.load = 9
-    rig.cluster.clock.advance(60_000)
-    t.equal(rig.up, 5, 'hostsMax is reached')
-    rig.load = 0.5
-    t.ok(
-      rig.until(() => rig.up === 3, 900),
-      `${rig.up} hosts are left`
-    )
-    rig.cluster.clock.advance(120_000)
-    t.equal(rig.up, 3)
-    t.same(
-      rig.cluster.machines.filter(({ hasLeft }) => hasLeft).map(({ name }) => name),
-      ['h4', 'h5'],
-      'the last to join leave first'
-    )
-    t.same(
-      rig.orders.map(({ order }) => [order.hosts, order.left]),
-      [
-        [4, ''],
-        [5, ''],
-        [4, 'h5'],
-        [3, 'h4']
-      ]
-    )
-    t.same(rig.cluster.crashes, [])
-  }
-)
+t.test('autoscaler: load rises, then falls → two hosts are requested at once, then leave one at a time down to N', async t => {
+  const rig = new AutoscalerRig(1, 3)
+  rig.cluster.clock.advance(40_000)
+  t.same(rig.orders, [], 'three idle hosts stay')
+  rig.load = 2.8
+  t.ok(
+    rig.until(() => rig.up === 5, 300),
+    `${rig.up} hosts are up`
+  )
+  rig.cluster.clock.advance(60_000)
+  t.equal(rig.up, 5, 'and stay up')
+  rig.load = 9
+  rig.cluster.clock.advance(60_000)
+  t.equal(rig.up, 5, 'hostsMax is reached')
+  rig.load = 0.5
+  t.ok(
+    rig.until(() => rig.up === 3, 900),
+    `${rig.up} hosts are left`
+  )
+  rig.cluster.clock.advance(120_000)
+  t.equal(rig.up, 3)
+  t.same(
+    rig.cluster.machines.filter(({ hasLeft }) => hasLeft).map(({ name }) => name),
+    ['h4', 'h5'],
+    'the last to join leave first'
+  )
+  t.same(
+    rig.orders.map(({ order }) => [order.hosts, order.left]),
+    [
+      [5, ''],
+      [4, 'h5'],
+      [3, 'h4']
+    ]
+  )
+  t.same(rig.cluster.crashes, [])
+})
+
+t.test('autoscaler: two requested hosts start some checks apart, and wait → one plan lets both join', async t => {
+  const rig = new AutoscalerRig(5, 3)
+  rig.doNewcomersWait = true
+  rig.load = 2.8
+  const members = () => rig.cluster.machine('h1').saved?.members ?? []
+  rig.cluster.simulation.runUntil(() => planIn(members()) !== undefined, 60_000, 20)
+  t.match(planIn(members())?.plan, { by: 'autoscaler', changes: [{ kind: 'join' }, { kind: 'join' }] })
+  t.ok(rig.until(() => members().filter(({ state }) => state === 'up').length === 5, 60))
+  t.equal(rig.orders.length, 1)
+})
 
 t.test('autoscaler: its host is killed → another host takes over, and acts only once all hosts are up', async t => {
   const rig = new AutoscalerRig(2, 4)

@@ -9,6 +9,7 @@ import {
   type Observation
 } from '../../../model/autoscale/autoscale.ts'
 import { type HostLoad, loadBetween, type LoadSample, quantile } from '../../../model/autoscale/load.ts'
+import { requestCost } from '../../../model/capacity/request-cost.ts'
 import fc from '../../properties.ts'
 
 const idle: HostLoad = { requestsPerSecond: 0, refusedPerSecond: 0, cpu: 0, p99Ms: 0, disk: 0 }
@@ -85,8 +86,8 @@ t.test(
   async () => {
     fc.assert(
       fc.property(anySettings, anyMemory, anyObservation, (given, memory, seen) => {
-        const { step, host, memory: then } = decide(given, memory, seen)
-        if (step === 'hold') return host === undefined
+        const { step, hosts: named, memory: then } = decide(given, memory, seen)
+        if (step === 'hold') return named.length === 0
         const { needed } = seen
         const hosts = seen.hosts.filter(one => !one.isWaiting)
         const waiting = seen.hosts.filter(one => one.isWaiting)
@@ -99,13 +100,15 @@ t.test(
         const arrived = memory.wanted === undefined || memory.wanted.hosts === hosts.length || isRequested
         const { joinUntilMs, leaveUntilMs } = memory.vetoed
         if (seen.atMs < (step === 'shrink' ? leaveUntilMs : joinUntilMs)) return false
-        const count = hosts.length + (step === 'shrink' ? -1 : 1)
+        const count = then.wanted!.hosts
+        const isStep = step === 'shrink' ? count === hosts.length - 1 : count >= hosts.length + Math.max(1, named.length)
+        const areAmong = (list: typeof hosts) => named.length > 0 && named.every(host => list.some(({ name }) => name === host))
         const most = Math.max(given.hostsMax, least, isRequested ? memory.wanted.hosts : 0)
         const isWithin =
           step === 'shrink'
-            ? count >= least && waiting.length === 0 && hosts.some(({ name }) => name === host)
-            : count <= most && (step === 'join' ? waiting.some(({ name }) => name === host) : waiting.length === 0)
-        return isCalm && arrived && isWithin && then.wanted?.hosts === count && then.restUntilMs >= seen.atMs + given.cooldownMs
+            ? count >= least && waiting.length === 0 && areAmong(hosts)
+            : count <= most && (step === 'join' ? areAmong(waiting) : waiting.length === 0)
+        return isCalm && arrived && isWithin && isStep && then.restUntilMs >= seen.atMs + given.cooldownMs
       }),
       { numRuns: 2_000 }
     )
@@ -124,12 +127,12 @@ function run(
   const counts: number[] = []
   const decisions: Decision[] = []
   for (let look = 1; look <= looks; look++) {
-    const cpu = loadAt(look) / count
+    const cpu = (loadAt(look) * requestCost(count)) / count
     const names = Array.from({ length: count }, (_, at) => ({ name: `host-${at}`, isUp: true, load: { ...idle, cpu } }))
     const decision = decide(given, memory, { atMs: look * lookMs, hosts: names, needed: 3, isMoving: false })
     memory = decision.memory
     decisions.push(decision)
-    if (decision.step === 'grow') count++
+    if (decision.step === 'grow') count = memory.wanted!.hosts
     if (decision.step === 'shrink') count--
     counts.push(count)
   }
@@ -144,7 +147,7 @@ t.test(
         const { decisions, counts } = run(settings, hosts, () => total, 400)
         const steps = new Set(decisions.filter(({ step }) => step !== 'hold').map(({ step }) => step))
         const last = counts.at(-1)!
-        const isEnough = total / last <= 0.6 || last === settings.hostsMax
+        const isEnough = (total * requestCost(last)) / last <= 0.6001 || last === settings.hostsMax
         return steps.size <= 1 && isEnough && last >= 3 && last <= settings.hostsMax
       }),
       { numRuns: 200 }
@@ -153,11 +156,15 @@ t.test(
 )
 
 t.test(
-  'autoscaler: a short spike → no change; a lasting one → one more host per cooldown, and they leave afterwards',
+  'autoscaler: a short spike → no change; a lasting one → the hosts that it needs in one step, and they leave afterwards',
   async t => {
     t.ok(run(settings, 3, look => (look === 20 || look === 21 ? 9 : 0.9), 100).counts.every(count => count === 3))
-    const { counts, decisions } = run(settings, 3, look => (look > 20 && look < 200 ? 3 : 0.9), 500)
+    const { counts, decisions } = run(settings, 3, look => (look > 20 && look < 200 ? 2.99 / requestCost(5) : 0.9), 500)
     t.equal(Math.max(...counts), 5, 'a load of 3 cores at a target of 0.6')
+    t.equal(
+      counts.find(count => count > 3),
+      5
+    )
     t.equal(counts.at(-1), 3)
     const at = decisions.flatMap(({ step }, look) => (step === 'hold' ? [] : [look * lookMs]))
     t.ok(at.every((ms, index) => index === 0 || ms - at[index - 1]! >= settings.cooldownMs))
@@ -180,15 +187,53 @@ t.test('autoscaler: a single resource above its target → it grows and names th
 })
 
 t.test('autoscaler: a requested host never starts → it waits, gives up, and may ask again after the cooldown', async t => {
-  const hosts = ['a', 'b', 'c'].map(name => ({ name, isUp: true, load: { ...idle, cpu: 0.9 } }))
+  const hosts = ['a', 'b', 'c'].map(name => ({ name, isUp: true, load: { ...idle, cpu: 1.15 } }))
   const look = (memory: AutoscaleMemory, atMs: number) => decide(settings, memory, { atMs, hosts, needed: 3, isMoving: false })
   const asked = look({ ...ready, growing: 2 }, 1_000)
-  t.same(asked.memory.wanted, { hosts: 4, untilMs: 301_000 })
-  t.match(look(asked.memory, 100_000).why, /waiting for 4 hosts, there are 3/)
+  t.same(asked.memory.wanted, { hosts: 6, untilMs: 301_000 })
+  t.match(look(asked.memory, 100_000).why, /waiting for 6 hosts, there are 3/)
   const late = look(asked.memory, 301_000)
-  t.match(late.why, /4 hosts did not start in time/)
+  t.match(late.why, /6 hosts did not start in time/)
   t.equal(look({ ...late.memory, growing: 5 }, 302_000).step, 'hold')
   t.equal(look({ ...late.memory, growing: 5 }, 340_000).step, 'grow')
+})
+
+function observed(count: number, load: Partial<HostLoad>, waiting = 0, atMs = 1): Observation {
+  const hosts = Array.from({ length: count + waiting }, (_, at) => ({
+    name: `h${at + 1}`,
+    isUp: at < count,
+    isWaiting: at >= count,
+    load: { ...idle, ...load }
+  }))
+  return { atMs, hosts, needed: 3, isMoving: false }
+}
+
+t.test(
+  'autoscaler: the size of a step → CPU counts with the cost of the new size, disk without, and p99 adds one host',
+  async t => {
+    const wanted = (count: number, load: Partial<HostLoad>) =>
+      decide(settings, { ...ready, growing: 9, shrinking: 9 }, observed(count, load)).memory.wanted?.hosts
+    const fillsFive = (0.6 * 5) / 3 / requestCost(5)
+    t.same(
+      [0.99, 1.01, 9].map(times => wanted(3, { cpu: fillsFive * times })),
+      [5, 6, 6],
+      'at most twice as many'
+    )
+    t.equal(wanted(3, { disk: 0.93 }), 4)
+    t.equal(wanted(3, { p99Ms: 5_000 }), 4)
+    const fitsThree = 0.7 * 0.6 * (3 / 4) * requestCost(4)
+    t.same(
+      [0.99, 1.01].map(times => wanted(4, { cpu: fitsThree * times })),
+      [3, undefined]
+    )
+  }
+)
+
+t.test('autoscaler: two of three requested hosts start → they wait a while for the third, then join without it', async t => {
+  const first = decide(settings, { ...ready, wanted: { hosts: 6, untilMs: 300_000 } }, observed(3, {}, 2))
+  t.equal(first.step, 'hold')
+  t.same(decide(settings, first.memory, observed(3, {}, 4, 5_000)).hosts, ['h4', 'h5', 'h6'])
+  t.same(decide(settings, first.memory, observed(3, {}, 2, 60_000)).hosts, ['h4', 'h5'])
 })
 
 t.test('autoscaler: it shrinks → the host with the highest number leaves', async t => {

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { capacityOf, type CapacityEstimate, estimateCapacity } from '../../../model/capacity/capacity.ts'
 import { capacityDefaults, type CapacityPlan } from '../../../model/capacity/capacity-plan.ts'
+import { measuredCosts, requestCost } from '../../../model/capacity/request-cost.ts'
 import { limits } from '../../../model/limits.ts'
 import fc from '../../properties.ts'
 
@@ -122,4 +123,17 @@ t.test('capacity: too much data for any cluster → undefined; an invalid plan �
   t.throws(() => estimateCapacity({ ...plan, keys: 0 }), /keys is 0: use a whole number from 1/)
   t.throws(() => estimateCapacity({ ...plan, years: Number.NaN }), /years is NaN/)
   t.throws(() => capacityOf(plan, 2), /hosts is 2/)
+})
+
+t.test('capacity: more hosts or threads → a request costs what was measured, and each further host adds capacity', async t => {
+  const putUs = (hosts: number, threads: number) =>
+    capacityOf({ ...plan, valueBytes: 100, hostCpu: threads + 1 }, hosts).host.putUs
+  const costOf = (hosts: number, threads: number) => (putUs(hosts, threads) / putUs(3, 1)).toFixed(3)
+  for (const [hosts, cost] of measuredCosts.hosts) t.equal(costOf(hosts, 1), cost.toFixed(3))
+  for (const [threads, cost] of measuredCosts.threads) t.equal(costOf(3, threads), cost.toFixed(3))
+  const sizes = Array.from({ length: limits.hostsMax }, (_, at) => at + 1)
+  t.same(
+    sizes.filter(hosts => !((hosts + 1) / requestCost(hosts + 1) > hosts / requestCost(hosts))),
+    []
+  )
 })
