@@ -173,6 +173,7 @@ function resourcesOf(
     foundsDatacenter: host.join.length === 0,
     asksFirst: host.newcomers === 'wait',
     healAfterMs: host.healAfterMs,
+    diskHighWater: host.storageHighWater,
     defaults: bucketDefaultsOf(host),
     clusterFile: clusterFileIn(host.data),
     run,

@@ -13,15 +13,36 @@ export type Standing = (typeof standings)[number]
 
 /**
  * What an operator has ordered for a dead host. `replace`: a plan replaces it. `remove`: it is removed if enough hosts remain.
- * `force`: it is removed in any case.
+ * `force`: it is removed in any case. `heal`: no operator has ordered anything, and the cluster takes it out by itself.
  */
-export const deathOrders = Object.freeze(['replace', 'remove', 'force'] as const)
+export const deathOrders = Object.freeze(['replace', 'remove', 'force', 'heal'] as const)
 
 /** An operator's word that a member is gone for good. It is void once that member has a higher incarnation. */
 export interface Death {
   readonly uid: number
   readonly incarnation: number
   readonly order: (typeof deathOrders)[number]
+}
+
+/** An operator's order not to heal for `ms`. It replaces those with a lower id. */
+export interface Postponement {
+  readonly id: number
+  readonly ms: number
+}
+
+export interface DiskUse {
+  readonly dataBytes: number
+  /** What still fits below the high-water mark. */
+  readonly roomBytes: number
+}
+
+/** What a host contributes to the decision to heal. */
+export interface HealingTerms {
+  /** Its setting `healAfterMs`. */
+  readonly afterMs: number
+  readonly postponement?: Postponement | undefined
+  /** Measured only while a member is down. */
+  readonly disk?: DiskUse | undefined
 }
 
 /** What gossip spreads about one host. Plain values only. */
@@ -70,6 +91,9 @@ export interface Member {
   readonly planned?: number | undefined
   /** Staged or running changes of the ring that this host keeps for the cluster. */
   readonly plan?: Plan | undefined
+  readonly healing?: HealingTerms | undefined
+  /** The host was taken out by healing, not by an operator. Once it is gone, it may join again with an empty store. */
+  readonly isHealed?: boolean | undefined
   /** Value of the heartbeat counter when the host last changed this row. The counter rises with each gossip round. */
   readonly heartbeat: number
   /** Number of data threads: partition p lives on thread `data-(p mod threads)`. */
@@ -204,9 +228,15 @@ export function changeWords(member: Partial<Member>): readonly unknown[] {
     const { replaces, nextWeight, isWaiting, place, asksFirst, planned, plan } = member
     const words = [replaces ?? 0, nextWeight ?? 0, isWaiting === true, place ?? '', asksFirst === true, planned ?? 0]
     const dead = member.dead?.map(({ uid, incarnation, order }) => [uid, incarnation, order]) ?? []
-    return [ticket ?? 0, removing ?? 0, ...words, plan === undefined ? null : planText(plan), ...dead]
+    return [ticket ?? 0, removing ?? 0, ...words, plan === undefined ? null : planText(plan), ...dead, ...healingWords(member)]
   }
   return ticket === undefined && removing === undefined ? [] : [ticket ?? 0, removing ?? 0]
+}
+
+function healingWords({ healing, isHealed = false }: Partial<Member>): readonly unknown[] {
+  if (healing === undefined && !isHealed) return []
+  const { afterMs, postponement, disk } = healing ?? {}
+  return [isHealed, afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes]
 }
 
 /** Whether a row has any of the fields that were added with plans, or later. */
@@ -220,7 +250,9 @@ export function saysMore(member: Partial<Member>): boolean {
     asksFirst === true ||
     planned !== undefined ||
     plan !== undefined ||
-    member.dead !== undefined
+    member.dead !== undefined ||
+    member.healing !== undefined ||
+    member.isHealed === true
   )
 }
 

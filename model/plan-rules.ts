@@ -65,6 +65,8 @@ function whyNot(change: StagedChange, members: readonly Member[]): Fault | undef
       return whyNotJoin(member)
     case 'leave':
       return whyNotLeave(member, members)
+    case 'remove':
+      return bad(`a removal cannot be staged: run carillon remove ${member.name}`)
     case 'weight':
       return whyNotWeigh(member, change.weight, members)
     default:

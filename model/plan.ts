@@ -14,7 +14,8 @@ export interface KeptPlan {
 export type Progress = 'waiting' | 'moving' | 'ending' | 'done' | 'void'
 
 /**
- * The plan in effect. Hosts may have started several without knowing of each other. An operator's plan precedes the autoscaler's,
+ * The plan in effect. Hosts may have started several without knowing of each other. The latest plan that heals comes first,
+ * since the others wait for the host that is down. An operator's plan precedes the autoscaler's,
  * then a committed one precedes a staged one, then the earliest wins.
  */
 export function planIn(members: readonly Member[]): KeptPlan | undefined {
@@ -28,6 +29,8 @@ export function planIn(members: readonly Member[]): KeptPlan | undefined {
 }
 
 function comesBefore(a: KeptPlan, b: KeptPlan): boolean {
+  const urgency = ({ plan }: KeptPlan): number => (plan.by === 'healing' ? plan.id : 0)
+  if (urgency(a) !== urgency(b)) return urgency(a) > urgency(b)
   const isAutomatic = ({ plan }: KeptPlan): number => Number(plan.by !== undefined)
   const isCommitted = ({ plan }: KeptPlan): number => Number(plan.isCommitted)
   return (
@@ -53,12 +56,12 @@ export function turnIn(kept: KeptPlan, members: readonly Member[]): StagedChange
 }
 
 /** Whether a committed plan is complete. */
-export function isCompleted({ isCommitted, changes }: Plan, members: readonly Member[]): boolean {
-  return isCommitted && changes.every(change => ['done', 'void'].includes(progressOf(change, members)))
+export function isCompleted(plan: Plan, members: readonly Member[]): boolean {
+  return plan.isCommitted && plan.changes.every(change => ['done', 'void'].includes(progressOf(change, members, plan)))
 }
 
-/** The state of a change, derived from the membership rows. */
-export function progressOf(change: StagedChange, members: readonly Member[]): Progress {
+/** The state of a change, derived from the membership rows. @param plan matters only if it heals */
+export function progressOf(change: StagedChange, members: readonly Member[], plan?: Plan): Progress {
   const member = members.find(({ uid }) => uid === change.uid)
   const isThere = member !== undefined && !isGone(member.state)
   switch (change.kind) {
@@ -68,21 +71,33 @@ export function progressOf(change: StagedChange, members: readonly Member[]): Pr
     case 'leave':
       if (!isThere) return 'done'
       return member.standing === 'drained' ? 'ending' : member.standing === 'leaving' ? 'moving' : 'waiting'
+    case 'remove':
+      if (!isThere) return 'done'
+      return members.some(({ removing, state }) => removing === change.uid && !isGone(state)) ? 'moving' : 'void'
     case 'weight':
       if (!isThere || member.standing === 'leaving' || member.standing === 'drained') return 'void'
       if (member.nextWeight !== undefined) return member.nextWeight === change.weight ? 'moving' : 'waiting'
       return member.weight === change.weight ? 'done' : 'waiting'
     default:
-      return isThere ? replacement(change.replaced, member, members) : 'void'
+      return isThere ? replacement(change.replaced, member, members, plan?.by === 'healing') : 'void'
   }
 }
 
-function replacement(replaced: number, member: Member, members: readonly Member[]): Progress {
+function replacement(replaced: number, member: Member, members: readonly Member[], heals: boolean): Progress {
   const old = members.find(({ uid }) => uid === replaced)
   const isOut = old === undefined || isGone(old.state)
   if (member.standing !== 'joining') return isOut ? 'done' : member.replaces === replaced ? 'ending' : 'void'
   if (isOut || old.standing !== 'up' || displacedOf(members).has(replaced)) return 'void'
+  if (heals && member.removing !== replaced) return old.state === 'down' ? 'waiting' : 'void'
   return member.replaces === replaced ? 'moving' : 'waiting'
+}
+
+/** Whether a plan that heals takes this member out, and no operator has declared it dead. */
+export function isBeingHealed(uid: number, members: readonly Member[]): boolean {
+  const present = members.filter(({ state }) => !isGone(state))
+  const orders = present.flatMap(({ dead = [] }) => dead.filter(death => death.uid === uid))
+  if (orders.length > 0) return orders.every(({ order }) => order === 'heal')
+  return present.some(({ plan }) => plan?.by === 'healing' && plan.changes.some(change => namedIn(change).at(-1) === uid))
 }
 
 /** All hosts that a change names. */
@@ -101,6 +116,7 @@ export function afterChange(change: StagedChange, members: readonly Member[]): r
     if (member.uid !== change.uid) return member
     switch (change.kind) {
       case 'leave':
+      case 'remove':
         return []
       case 'weight':
         return { ...member, weight: change.weight, nextWeight: undefined }

@@ -53,7 +53,7 @@ export function changesOf(members: readonly Member[]): readonly Change[] {
   for (const by of members) {
     if (isGone(by.state) || dead.has(by.uid)) continue
     const ticket = by.ticket ?? by.incarnation
-    const change = { subject: by, by, ticket, turn: ticket, rank: 1 }
+    const change = { subject: by, by, ticket, turn: ticket, rank: isHealing(by) ? -1 : 1 }
     if (by.standing === 'joining' && by.isWaiting !== true && by.replaces === undefined)
       changes.push({ ...change, kind: 'join', rank: replacesAnother(by, members) ? 0 : 1 })
     if (by.standing === 'leaving' && !displaced.has(by.uid)) changes.push({ ...change, kind: 'leave' })
@@ -72,6 +72,11 @@ export function changesOf(members: readonly Member[]): readonly Change[] {
     for (const { subject, ticket } of changes) if (subject === change.subject) change.turn = Math.min(change.turn, ticket)
   }
   return changes.sort((a, b) => a.rank - b.rank || a.turn - b.turn || a.subject.uid - b.subject.uid || a.by.uid - b.by.uid)
+}
+
+/** Whether the host takes another out without an operator. That goes before all other changes, since the other may return. */
+export function isHealing({ dead, removing }: Member): boolean {
+  return dead?.some(({ uid, order }) => uid === removing && order === 'heal') === true
 }
 
 function announcesChange({ standing, nextWeight, removing }: Member): boolean {

@@ -5,6 +5,8 @@ export type StagedChange =
   /** A waiting host joins. */
   | { readonly kind: 'join'; readonly uid: number }
   | { readonly kind: 'leave'; readonly uid: number }
+  /** The keeper removes a host that is down. Only healing plans this. */
+  | { readonly kind: 'remove'; readonly uid: number }
   | { readonly kind: 'weight'; readonly uid: number; readonly weight: number }
   /**
    * `uid`, which is waiting or joining, replaces `replaced`. `isDead`: that host was down when the change was staged. If it is
@@ -28,7 +30,7 @@ export interface Plan {
   /** In the order in which they run. */
   readonly changes: readonly StagedChange[]
   /** Author of the plan; absent: an operator. */
-  readonly by?: 'autoscaler'
+  readonly by?: 'autoscaler' | 'healing'
 }
 
 /** Text form of a plan, for hashes and on the wire. The same plan gives the same text on every host. */
@@ -59,14 +61,14 @@ export function planOfText(text: string): Plan | undefined {
   const changes = rows.map(changeOf)
   if (changes.some(change => change === undefined)) return undefined
   const plan = { id, isCommitted, isPaused, bytesPerSecond, changes: changes as StagedChange[] }
-  return by === 'autoscaler' ? { ...plan, by } : plan
+  return by === 'autoscaler' || by === 'healing' ? { ...plan, by } : plan
 }
 
 function changeOf(row: unknown): StagedChange | undefined {
   if (!Array.isArray(row)) return undefined
   const [kind, uid, operand, isDead] = row as unknown[]
   if (!isCount(uid)) return undefined
-  if (kind === 'join' || kind === 'leave') return { kind, uid }
+  if (kind === 'join' || kind === 'leave' || kind === 'remove') return { kind, uid }
   if (kind === 'weight' && typeof operand === 'number' && isWeight(operand)) return { kind, uid, weight: operand }
   if (kind === 'replace' && isCount(operand) && typeof isDead === 'boolean') return { kind, uid, replaced: operand, isDead }
   return undefined

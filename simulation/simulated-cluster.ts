@@ -59,6 +59,8 @@ export interface SimulationOptions {
   readonly uidFirst?: number
   /** Omitted: the cluster is not scaled. New hosts are started by an actor `HOST.main.host` of the simulation. */
   readonly autoscale?: ScaleSettings
+  /** Default 0: the cluster does not heal. */
+  readonly healAfterMs?: number
 }
 
 export interface StoreWrite {
@@ -99,6 +101,8 @@ export interface Machine {
   readonly asksFirst: boolean
   /** Release and wire versions that its host announces when it starts; default: those of this build. */
   version?: string | undefined
+  /** Its host's setting; default: that of the cluster. */
+  healAfterMs?: number
 }
 
 export interface MachineOptions {
@@ -260,12 +264,17 @@ export class SimulatedCluster {
     this.start(name)
   }
 
-  /** Whether its host has left or was removed. Such a host is not restarted. */
+  /** Whether its host has left or was removed. Such a host is not restarted, unless healing took it out. */
   isGone(name: string): boolean {
     const machine = this.machine(name)
     const { hasLeft } = machine
     const uid = this.#lastUidOf(machine)
-    return hasLeft || this.machines.some(({ saved }) => saved?.members.some(member => member.uid === uid && isGone(member.state)))
+    return (
+      hasLeft ||
+      this.machines.some(({ saved }) =>
+        saved?.members.some(member => member.uid === uid && isGone(member.state) && !member.isHealed)
+      )
+    )
   }
 
   /** Machines whose hosts belong to the cluster. */
@@ -392,7 +401,9 @@ export class SimulatedCluster {
       },
       run: this.#runPortOf(machine),
       epochs: this.#processes.get(machine)!.identity,
-      left: () => {
+      healAfterMs: machine.healAfterMs ?? this.#options.healAfterMs ?? 0,
+      left: isHealed => {
+        if (isHealed) return this.#joinAgain(machine)
         if (machine.hasLeft) return
         machine.hasLeft = true
         this.simulation.at(this.clock.now(), () => {
@@ -405,6 +416,17 @@ export class SimulatedCluster {
       ...(this.#options.autoscale === undefined ? {} : { autoscale: this.#options.autoscale })
     })
     this.host(machine.name).thread('system', { resources, tree: systemTree(this.#behaviours()) })
+  }
+
+  /** A host that healing took out starts over with an empty disk. */
+  #joinAgain(machine: Machine): void {
+    const process = this.#processes.get(machine)
+    this.simulation.at(this.clock.now(), () => {
+      if (this.#processes.get(machine) !== process) return
+      this.kill(machine.name, false)
+      this.wipe(machine.name)
+      this.start(machine.name)
+    })
   }
 
   #behaviours(): WorkBehaviours {

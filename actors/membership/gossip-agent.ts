@@ -12,6 +12,7 @@ import { takeArrival } from './gossip-changes.ts'
 import { clocksOf, observeClock } from './gossip-clocks.ts'
 import { isWelcome, knockAtDoor, settleNames, takeHello, takeUnwelcome, takeWelcome } from './gossip-door.ts'
 import { drain, sayFarewell, takeHints } from './gossip-drain.ts'
+import { healingRound, observeHealing, takeDisk } from './gossip-healing.ts'
 import { takeLeave, takeRemove, takeRemoveDatacenter } from './gossip-orders.ts'
 import { takePlanOrder } from './gossip-plan-orders.ts'
 import {
@@ -74,6 +75,7 @@ export const gossipAgent: Behaviour<GossipState, GossipMessage, undefined, Syste
       () => Object.values(state.table).filter(({ resize }) => resize !== undefined).length
     )
     observeClock(state, context)
+    observeHealing(state, context)
     beginRun(state, known, context)
     round(state, context)
     publish(state, context)
@@ -165,6 +167,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     logged: new Set(),
     absences: new Map(),
     isClockApart: false,
+    healing: { countedMs: context.now(), downMs: new Map(), postponement: { id: 0, passedMs: 0 }, nextDiskMs: 0 },
     figures: figuresOf(context)
   }
 }
@@ -245,8 +248,8 @@ function firstMembers(known: ClusterState | undefined, context: GossipContext): 
  */
 function keptFieldsOf(before: Member | undefined): Partial<Member> {
   if (before === undefined) return {}
-  const { weight, ticket, removing, dead, replaces, nextWeight, isWaiting, place, planned, plan } = before
-  const kept = { weight, ticket, removing, dead, replaces, nextWeight, isWaiting, place, planned, plan }
+  const { weight, ticket, removing, dead, replaces, nextWeight, isWaiting, place, planned, plan, healing, isHealed } = before
+  const kept = { weight, ticket, removing, dead, replaces, nextWeight, isWaiting, place, planned, plan, healing, isHealed }
   return Object.fromEntries(Object.entries(kept).filter(([, value]) => value !== undefined))
 }
 
@@ -288,6 +291,8 @@ function handle(state: GossipState, message: GossipMessage, context: GossipConte
       return context.send(message.replyTo, { kind: 'clocks', clocks: clocksOf(state, context) })
     case 'describe-reach':
       return context.send(message.replyTo, { kind: 'reach', members: reachedMembers(state, message.isWhole, context) })
+    case 'host-machine':
+      return takeDisk(state, message.machine.disk, context)
     case 'hints-listed':
       return takeHints(state, message, context)
     case 'gossip-hello':
@@ -371,6 +376,7 @@ function round(state: GossipState, context: GossipContext): void {
     // In the first round the bus may not reach anyone yet, and probes would raise false suspicions.
     if (context.now() > state.startedMs) probeRound(state, state.heartbeat, context)
     settleNames(state, context)
+    healingRound(state, context)
     drain(state, context)
     sayFarewell(state, context)
     forgetReturns(state, context)

@@ -2,7 +2,7 @@ import { assert } from '../../model/assertion.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { isOwner, remainingWithout } from '../../model/lost-hosts.ts'
 import { isDoubted, isGone, type Member, ringMembers, withStanding, displacedOf } from '../../model/membership.ts'
-import { planIn } from '../../model/plan.ts'
+import { isBeingHealed, planIn } from '../../model/plan.ts'
 import {
   arrivalOf,
   atTurn,
@@ -131,6 +131,8 @@ export function takeBack(state: GossipState, context: GossipContext): void {
   const isGoneForAll = (subject === undefined || isGone(subject.state)) && haveAllSeen(members, membershipEpoch(members))
   const isAlive = subject !== undefined && !isGone(subject.state) && subject.state !== 'down'
   if (!isGoneForAll && !isAlive) return
+  // It is too late for a host whose place this one has taken. It stays fenced until it uses the new ring.
+  if (isAlive && displacedOf(members).has(subject.uid) && subject.seen !== membershipEpoch(members)) return
   if (isAlive)
     context.log.warn(
       { member: subject.name, uid: subject.uid },
@@ -392,7 +394,8 @@ function yieldPlace(state: GossipState, context: GossipContext): void {
   reopen(state, context)
   if (!haveAllSeen(members, membershipEpoch(members))) return
   const { nextWeight: _, ...rest } = withoutPlan(self)
-  setSelf(state, withStanding(renewed(rest), 'drained'), context)
+  const isHealed = isBeingHealed(self.uid, members)
+  setSelf(state, withStanding(renewed(isHealed ? { ...rest, isHealed } : rest), 'drained'), context)
   context.log.info(
     { uid: self.uid },
     'another host has replaced this one, which is now handing over the data that it keeps for others'

@@ -53,7 +53,7 @@ export function proceedWithDeaths(state: GossipState, context: GossipContext): v
     return member.incarnation === death.incarnation ? death : { ...death, incarnation: member.incarnation }
   })
   if (self.dead.some((death, at) => death !== dead[at])) setSelf(state, withDeaths(self, dead), context)
-  const next = dead.find(({ order }) => order !== 'replace')
+  const next = dead.find(({ order }) => order === 'remove' || order === 'force')
   if (next !== undefined && isFreeToRemove(self)) beginRemoval(state, state.members.get(next.uid)!, context)
 }
 

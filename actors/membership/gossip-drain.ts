@@ -79,5 +79,5 @@ export function sayFarewell(state: GossipState, context: GossipContext): void {
 
 function end(state: GossipState, context: GossipContext): void {
   save(state, context)
-  context.resources.left?.()
+  context.resources.left?.(selfOf(state, context).isHealed === true)
 }

@@ -80,6 +80,8 @@ export function takeRemove(state: GossipState, message: Gossip<'remove'>, contex
   const responsible = responsibleHostFor(members, self, subject)
   if (responsible !== undefined && responsible !== self) return passOn(message, responsible, context)
   if (order === 'give-up' && responsible === self) {
+    if (deathIn(self, subject.uid)?.order === 'heal')
+      return refuse(replyTo, fault('bad_request', `${name} is taken out by healing: run carillon abort to cancel that`), context)
     const row = withoutDeaths(self, ({ uid }) => uid === subject.uid)
     setSelf(state, self.removing === subject.uid ? withoutRemoval(row) : row, context)
   } else if (order === 'begin') {

@@ -10,6 +10,7 @@ import type { Plan, StagedChange } from '../../model/staged-plan.ts'
 import { wireOfPlans, wireSpoken } from '../../model/wire-version.ts'
 import { hostsNeeded, whyNotLeave } from './gossip-changes.ts'
 import { declareDead } from './gossip-dead.ts'
+import { healingStatusOf, postponeAfterAbort, postponeHealing } from './gossip-healing.ts'
 import { waitFor, waitsOfChange } from './gossip-orders.ts'
 import { dropPlan } from './gossip-plan.ts'
 import { type Gossip, gossipAgentOf, type PlanOrder, type PlanReply, type WantedChange } from './gossip-protocol.ts'
@@ -32,7 +33,9 @@ export function takePlanOrder(state: GossipState, message: Gossip<'plan'>, conte
   if (order.what !== 'tell') {
     // The autoscaler's plan is kept here or refused. It is never forwarded to a host that may not know of it.
     const isSubmitted = order.what === 'submit'
-    const keeper = isSubmitted ? self : (kept?.keeper ?? keeperToBe(state, self, message, context))
+    // Any host can postpone healing. The keeper of its plan is preferred, so that the reply shows the plan as aborted.
+    const isForAny = order.what === 'postpone' && (kept?.plan.by !== 'healing' || isDoubted(kept.keeper.state))
+    const keeper = isSubmitted || isForAny ? self : (kept?.keeper ?? keeperToBe(state, self, message, context))
     if (keeper !== self) {
       if (keeper.state === 'down') return refuse(keeperIsDown(state, keeper))
       // Two hosts that each consider the other the keeper would forward the request for ever.
@@ -81,6 +84,7 @@ function carryOut(
   order: PlanOrder,
   context: GossipContext
 ): Fault | undefined {
+  if (order.what === 'postpone') return postponeHealing(state, order.ms, context)
   if (order.what === 'stage' || order.what === 'submit') {
     const spoken = wireSpoken(state.members.members.filter(member => !isGone(member.state)).map(({ version }) => version)) ?? 1
     if (spoken < wireOfPlans) return tooOldForPlans(spoken)
@@ -132,6 +136,7 @@ function carryOut(
     default:
       context.log.info({ plan: plan.id, isCommitted: plan.isCommitted }, 'aborted a plan')
       dropPlan(state, self, context)
+      if (plan.by === 'healing') postponeAfterAbort(state, context)
       return undefined
   }
 }
@@ -154,7 +159,7 @@ function stage(
   context: GossipContext
 ): Fault | undefined {
   if (plan?.isCommitted === true) {
-    const whose = plan.by === undefined ? 'a plan' : `a plan by the ${plan.by}`
+    const whose = plan.by === undefined ? 'a plan' : plan.by === 'healing' ? 'a plan that heals' : `a plan by the ${plan.by}`
     const detail = `${whose} is in progress, kept by ${self.name}: wait for it to complete (carillon commit --wait), or abort it`
     return fault('bad_request', detail)
   }
@@ -262,12 +267,14 @@ function unknownHostFault(state: GossipState, name: string): Fault {
 function replyWithPlan(state: GossipState, replyTo: Ref<PlanReply>, context: GossipContext): void {
   const members = ringRowsOf(state)
   if (state.cluster === undefined) return
+  const healing = healingStatusOf(state, context)
   context.send(replyTo, {
     kind: 'plan-told',
     cluster: state.cluster,
     hostsNeeded: hostsNeeded(state),
     members,
-    waitsFor: waitsFor(state)
+    waitsFor: waitsFor(state),
+    ...(healing && { healing })
   })
 }
 
@@ -285,7 +292,7 @@ function waitsFor(state: GossipState): readonly string[] {
     const why = turn.kind === 'leave' ? whyNotLeave(state, member)?.detail : undefined
     return [why ?? `${member.name} is about to start`]
   }
-  const own = changesOf(members).find(({ by }) => by === member)
+  const own = changesOf(members).find(({ subject }) => subject === member)
   return own === undefined ? [] : waitsOfChange(state, own.subject, own)
 }
 

@@ -17,7 +17,7 @@ export function proceedWithPlan(state: GossipState, context: GossipContext): voi
   const members = ringRowsOf(state)
   const self = selfOf(state, context)
   const kept = planIn(members)
-  if (kept === undefined || kept.plan.isPaused || self.planned === kept.plan.id) return
+  if (kept === undefined || kept.plan.by === 'healing' || kept.plan.isPaused || self.planned === kept.plan.id) return
   const turn = turnIn(kept, members)
   if (turn?.uid !== self.uid || progressOf(turn, members) !== 'waiting') return
   const row = startedRow(state, self, turn)
@@ -31,7 +31,8 @@ function dropObsoletePlan(state: GossipState, context: GossipContext): void {
   if (self.plan === undefined) return
   const { plan } = self
   const members = ringRowsOf(state)
-  const first = planIn(members)
+  // Other plans only wait for one that heals.
+  const first = planIn(plan.by === 'healing' ? members : members.filter(member => member.plan?.by !== 'healing'))
   // Two operators used different hosts that had not heard of each other, or an operator overrides the autoscaler.
   const isBehind = first !== undefined && first.plan !== plan && (!plan.isCommitted || plan.by !== undefined)
   if (isBehind)

@@ -2,6 +2,7 @@ import { addressOf, type Ref, refTo, type ThreadAddress, threadAddressOf } from 
 import type { BucketProperties } from '../../model/bucket-properties.ts'
 import type { ClockOffset } from '../../model/clock-offset.ts'
 import type { HostRun, RunHistory } from '../../model/host-run.ts'
+import type { MachineFacts } from '../../model/machine-facts.ts'
 import type { Brief } from '../../model/member-list.ts'
 import type { HostState, Member } from '../../model/membership.ts'
 import type { Promised } from '../../model/ring-change.ts'
@@ -209,6 +210,8 @@ export type GossipMessage =
   /** Asks how far the hosts' wall clocks are apart. The reply is `clocks`. */
   | { readonly kind: 'describe-clocks'; readonly replyTo: Ref<ClocksReply> }
   | DescribeReach
+  /** From the inspector of this host, while a member is down. */
+  | { readonly kind: 'host-machine'; readonly machine: MachineFacts }
   /** From the data threads of this host while it is drained: the hints that they still have. */
   | HintsListed
   /** From the transfer agent: everything that this host will own in the future ring has arrived. For `epoch` see `arrivalOf`. */
@@ -283,6 +286,20 @@ export type PlanOrder =
   | { readonly what: 'submit'; readonly changes: readonly WantedChange[] }
   /** Pace for each host; 0: no limit. */
   | { readonly what: 'throttle'; readonly bytesPerSecond: number }
+  /** No healing for this long; 0 ends a postponement. */
+  | { readonly what: 'postpone'; readonly ms: number }
+
+/** What the cluster does about a host that is down, as one host sees it. */
+export interface HealingStatus {
+  readonly stands: 'waiting' | 'postponed' | 'blocked' | 'under way'
+  /** Absent if healing is postponed while no host is down. */
+  readonly host?: string
+  /** Time until the cluster acts; absent if it will not. */
+  readonly leftMs?: number
+  readonly postponedMs: number
+  /** A sentence without the times. */
+  readonly text: string
+}
 
 /** Replies to `plan`. */
 export type PlanReply =
@@ -298,6 +315,7 @@ export type PlanReply =
       readonly members: readonly Member[]
       /** What the current change is waiting for, in sentences. */
       readonly waitsFor: readonly string[]
+      readonly healing?: HealingStatus
     }
   | Refused
 

@@ -2,6 +2,7 @@ import { assert } from '../../model/assertion.ts'
 import type { Brief } from '../../model/member-list.ts'
 import { memberOf } from '../../model/member-list.ts'
 import { compareMembers, isDoubted, isGone, type Member, withStanding, withState } from '../../model/membership.ts'
+import { isBeingHealed } from '../../model/plan.ts'
 import { Suspicion, suspicionTimes } from '../../model/suspicion.ts'
 import {
   type GossipContext,
@@ -37,6 +38,7 @@ export function setRow(
     if (known === undefined) state.order.add(member.uid, context.random())
     if (member.state === 'down') state.down.add(member.uid)
     else state.down.delete(member.uid)
+    if (known?.incarnation !== member.incarnation) state.healing.downMs.delete(member.uid)
     noteReturn(state, known, member, context)
     noteSuspicion(state, member, accuser, context)
   }
@@ -68,7 +70,8 @@ export function setSelf(state: GossipState, self: Member, context: GossipContext
 /** Takes another host out of the cluster for good. */
 export function removeRow(state: GossipState, member: Member, context: GossipContext): void {
   assert(member.state === 'down' && member.uid !== state.uid, 'only another host that is down is removed')
-  setRow(state, withState(member, 'removed'), undefined, context)
+  const isHealed = isBeingHealed(member.uid, state.members.members)
+  setRow(state, withState(isHealed ? { ...member, isHealed } : member, 'removed'), undefined, context)
 }
 
 /** Logs one line for each event in another host's life, whether this host has seen it or heard of it. */
@@ -173,6 +176,9 @@ export function suspicionOver(state: GossipState, uid: number, incarnation: numb
 /** @returns false if the complete row is needed to interpret the brief */
 export function takeBrief(state: GossipState, brief: Brief, source: Source, context: GossipContext): boolean {
   if (brief.uid === context.resources.self.uid) {
+    // Only the complete row says whether this host was taken out by healing.
+    const mayBeHealed = brief.state === 'removed' && brief.about !== state.members.row(brief.uid)?.about
+    if (mayBeHealed) return isGone(selfOf(state, context).state)
     takeSelf(state, memberOf(brief, selfOf(state, context)), context)
     return true
   }
@@ -245,6 +251,10 @@ function takeClaim(
 function takeSelf(state: GossipState, claimed: Member, context: GossipContext): void {
   const self = selfOf(state, context)
   if (isGone(self.state)) return
+  if (isGone(claimed.state) && claimed.isHealed === true) {
+    context.log.warn({ uid: self.uid }, 'this host was away for too long, and the cluster has gone on without it')
+    return setRow(state, withState({ ...self, isHealed: true }, claimed.state), undefined, context)
+  }
   if (isGone(claimed.state)) {
     const what = claimed.state === 'left' ? 'has left the cluster' : 'was removed from the cluster'
     context.log.error({ uid: self.uid }, `this host ${what}: empty its data directory to let it join again`)

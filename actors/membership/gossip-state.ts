@@ -23,6 +23,7 @@ import {
   type Gist,
   gossipAgentOf,
   type GossipMessage,
+  type HealingStatus,
   type RunClaim,
   type SwimMessage
 } from './gossip-protocol.ts'
@@ -173,7 +174,20 @@ export interface GossipState {
   readonly absences: Map<number, { readonly isPlanned: boolean; readonly incarnation: number }>
   /** Whether this host's wall clock was too far from the others at the last check. */
   isClockApart: boolean
+  readonly healing: HealingCount
   readonly figures: GossipFigures
+}
+
+/** The times that healing goes by: see `gossip-healing.ts`. */
+export interface HealingCount {
+  /** When the last round was counted. */
+  countedMs: number
+  /** For how long each member has been down without a break, by uid. */
+  downMs: Map<number, number>
+  postponement: { readonly id: number; readonly passedMs: number }
+  nextDiskMs: number
+  /** As of the last round. */
+  status?: HealingStatus | undefined
 }
 
 /** Removals of bucket properties, by how long this host has known them. */

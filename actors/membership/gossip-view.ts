@@ -4,6 +4,7 @@ import { beingRemoved, membershipEpoch } from '../../model/ring-change.ts'
 import { freeSeat, seatsOverlap } from '../../model/seat.ts'
 import { isStalled, movingIn, proceedWithChange, paceOf } from './gossip-changes.ts'
 import { buryDatacenter } from './gossip-datacenter.ts'
+import { proceedWithHealing } from './gossip-healing.ts'
 import { proceedWithPlan } from './gossip-plan.ts'
 import type { SeenMember, ClusterShape, ClusterState } from './gossip-protocol.ts'
 import { setSelf } from './gossip-rows.ts'
@@ -18,6 +19,7 @@ export function publish(state: GossipState, context: GossipContext): void {
   if (cluster === undefined || !state.isSettled) return
   keepSeatApart(state, context)
   buryDatacenter(state, context)
+  proceedWithHealing(state, context)
   proceedWithPlan(state, context)
   proceedWithChange(state, context)
   if (state.isRingStale) state.epoch = membershipEpoch(ringRowsOf(state))

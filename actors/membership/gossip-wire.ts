@@ -2,7 +2,16 @@ import type { Ref } from '../../bus/bus.ts'
 import type { MessageCodec, Reader, Writer } from '../../bus/codec.ts'
 import { hexWord } from '../../model/hex-word.ts'
 import type { Brief } from '../../model/member-list.ts'
-import { type Death, deathOrders, type HostState, hostStates, type Member, saysMore, standings } from '../../model/membership.ts'
+import {
+  type Death,
+  deathOrders,
+  type HealingTerms,
+  type HostState,
+  hostStates,
+  type Member,
+  saysMore,
+  standings
+} from '../../model/membership.ts'
 import { planOfText, planText } from '../../model/staged-plan.ts'
 import type { Beat, Gist, Gossip, RowDigest, SwimMessage } from './gossip-protocol.ts'
 
@@ -15,6 +24,9 @@ const hasSeen = 32
 const hasArrived = 64
 const flagWaiting = 1
 const flagAsksFirst = 2
+const flagHealed = 4
+const hasPostponement = 1
+const hasDisk = 2
 const isEpoch = /^[0-9a-f]{8}$/
 /** Minimum sizes of a brief, a beat and a row. A message that claims more of them than would fit is invalid. */
 const briefBytesMin = 11
@@ -119,14 +131,19 @@ function writeMember(member: Member, writer: Writer): void {
     writer.u32(member.removing ?? 0)
   }
   if (saysMore(member)) writeChange(member, writer)
-  if (member.dead !== undefined) writeList(member.dead, writer, writeDeath)
+  if (member.dead !== undefined || member.healing !== undefined) writeList(member.dead ?? [], writer, writeDeath)
+  if (member.healing !== undefined) writeHealing(member.healing, writer)
   writer.patchVarint3(start, writer.position - start - 3)
 }
 
 /** Fields that were added with plans. */
 function writeChange(member: Member, writer: Writer): void {
   const { replaces, nextWeight, isWaiting, place, asksFirst, planned, plan } = member
-  writer.u8((isWaiting === true ? flagWaiting : 0) | (asksFirst === true ? flagAsksFirst : 0))
+  writer.u8(
+    (isWaiting === true ? flagWaiting : 0) |
+      (asksFirst === true ? flagAsksFirst : 0) |
+      (member.isHealed === true ? flagHealed : 0)
+  )
   writer.u32(replaces ?? 0)
   writer.f64(nextWeight ?? 0)
   writer.varint(planned ?? 0)
@@ -146,6 +163,7 @@ function readChange(reader: Reader): Partial<Member> {
   return {
     ...((flags & flagWaiting) === 0 ? {} : { isWaiting: true }),
     ...((flags & flagAsksFirst) === 0 ? {} : { asksFirst: true }),
+    ...((flags & flagHealed) === 0 ? {} : { isHealed: true }),
     ...(replaces === 0 ? {} : { replaces }),
     ...(nextWeight > 0 ? { nextWeight } : {}),
     ...(planned === 0 ? {} : { planned }),
@@ -164,6 +182,21 @@ function readDeath(reader: Reader): Death {
   const uid = reader.u32()
   const incarnation = reader.varint()
   return { uid, incarnation, order: deathOrders[reader.u8()] ?? reader.fail('unknown order for a dead host') }
+}
+
+function writeHealing({ afterMs, postponement, disk }: HealingTerms, writer: Writer): void {
+  writer.u8((postponement === undefined ? 0 : hasPostponement) | (disk === undefined ? 0 : hasDisk))
+  for (const figure of [afterMs, postponement?.id, postponement?.ms, disk?.dataBytes, disk?.roomBytes])
+    if (figure !== undefined) writer.varint(figure)
+}
+
+function readHealing(reader: Reader): HealingTerms {
+  const flags = reader.u8()
+  return {
+    afterMs: reader.varint(),
+    ...((flags & hasPostponement) === 0 ? {} : { postponement: { id: reader.varint(), ms: reader.varint() } }),
+    ...((flags & hasDisk) === 0 ? {} : { disk: { dataBytes: reader.varint(), roomBytes: reader.varint() } })
+  }
 }
 
 function readMember(reader: Reader): Member {
@@ -187,6 +220,7 @@ function readMember(reader: Reader): Member {
   const removing = hasChange ? reader.u32() : 0
   const more = reader.position < end ? readChange(reader) : {}
   const dead = reader.position < end ? readList(reader, deathBytesMin, readDeath) : []
+  const healing = reader.position < end ? { healing: readHealing(reader) } : {}
   if (reader.position > end) reader.fail('a row exceeds its length')
   reader.raw(end - reader.position)
   const row = { name, uid, ...condition, dc, zone, weight, threads, http, nats, route, version, pid }
@@ -196,6 +230,7 @@ function readMember(reader: Reader): Member {
     ...(ticket === 0 ? {} : { ticket }),
     ...(removing === 0 ? {} : { removing }),
     ...(dead.length === 0 ? {} : { dead }),
+    ...healing,
     ...more
   }
 }

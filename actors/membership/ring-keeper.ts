@@ -1,6 +1,7 @@
 import type { Ref } from '../../bus/bus.ts'
 import { goneDatacenters, membersIn, otherDatacenters } from '../../model/datacenter.ts'
 import { hexWord } from '../../model/hex-word.ts'
+import { fencedOf } from '../../model/lost-hosts.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership.ts'
 import { atTurn, changesOf, membershipEpoch } from '../../model/ring-change.ts'
 import { ringOf } from '../../model/ring.ts'
@@ -105,6 +106,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   state.others = otherNames.map(name => datacenterViewOf(state, name, membersIn(message.members, name), shape))
   const gone = members === message.members ? [] : goneDatacenters(message.members)
   const lost = members.filter(member => member.state === 'removed').length
+  const fenced = fencedOf(message.members, epoch)
   state.owned = owned
   const view = {
     cluster: context.resources.clusterName,
@@ -126,6 +128,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),
     ...(state.others.length === 0 ? {} : { others: state.others }),
     ...(gone.length === 0 ? {} : { gone }),
+    ...(fenced.length === 0 ? {} : { fenced }),
     ...(lost === 0 ? {} : { lost })
   }
   publish(state, view, context)

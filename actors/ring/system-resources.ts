@@ -23,6 +23,8 @@ export interface SystemResources {
   readonly asksFirst?: boolean
   /** How long a host must be down before the cluster goes on without it. Default 0: never. */
   readonly healAfterMs?: number
+  /** The setting `storage.highWater`; undefined if there is no disk to measure, as in a simulation. */
+  readonly diskHighWater?: number
   /**
    * Whether the configuration names no host of this datacenter. This host then founds the datacenter's ring, unless the cluster
    * already has one there.
@@ -36,7 +38,7 @@ export interface SystemResources {
   /** undefined: the cluster has no users, as in a simulation. */
   readonly users?: UsersFile
   /** Called when this host was removed, or has left the cluster and the others know it. The process may then exit. */
-  readonly left?: () => void
+  readonly left?: (isHealed: boolean) => void
   readonly gossip: GossipSettings
   /** Default `exchangeDefaults`. */
   readonly exchange?: ExchangeSettings

@@ -4,6 +4,7 @@ import { digestOf } from '../../model/siblings-codec.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { vnodeNameOf } from '../ring/ring-view.ts'
+import { isFenced } from './fence.ts'
 import type { CompareList, ListReply, ReplicateList } from './list-protocol.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeMessage, VnodeReply } from './vnode-protocol.ts'
@@ -46,6 +47,7 @@ export const listServer: Behaviour<State, ListServerMessage, undefined, StoreRes
   start: () => ({ lists: new IdTable(), vnodes: [], nextList: 1, isTicking: false }),
 
   receive(state, message, context) {
+    if (isFenced(message, context)) return
     switch (message.kind) {
       case 'compare-list':
         return compare(message, context)

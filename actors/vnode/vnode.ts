@@ -10,6 +10,7 @@ import type { Behaviour } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import { Acknowledgement, refuse, stored } from './acknowledgement.ts'
 import type { NoteRepair, RepairMessage } from './damage-protocol.ts'
+import { isFenced } from './fence.ts'
 import type { FloorMessage, RestoreMessage } from './floor-protocol.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import type { TreeMessage } from './merkle-protocol.ts'
@@ -108,6 +109,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
   },
 
   receive(state, message, context) {
+    if (isFenced(message, context)) return
     if (state.strays.isClearing) state.strays.heard(message)
     if (waitsForDisk(state, message, context)) return
     try {

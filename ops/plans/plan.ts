@@ -33,7 +33,7 @@ export interface PlanBrief {
   /** The host that holds the plan. */
   readonly keeper: string
   /** What staged or submitted the plan. */
-  readonly by: 'operator' | 'autoscaler'
+  readonly by: 'operator' | 'autoscaler' | 'healing'
   readonly state: 'staged' | 'under way' | 'paused'
   /** Limit for each host in bytes per second; 0: no limit. */
   readonly throttle: number

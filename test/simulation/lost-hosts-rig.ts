@@ -1,5 +1,5 @@
 import type { Test } from 'tap'
-import type { ChangeOrder, PlanOrder, WantedChange } from '../../actors/membership/gossip-protocol.ts'
+import type { ChangeOrder, HealingStatus, PlanOrder, WantedChange } from '../../actors/membership/gossip-protocol.ts'
 import { handoffAgent } from '../../actors/repair/handoff-agent.ts'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { isGone, type Member } from '../../model/membership.ts'
@@ -19,9 +19,9 @@ export class LostHostsRig {
   readonly client: SimulatedClient
   readonly #operator: Operator
 
-  constructor(seed: number, hosts: number, { hasVotes = true, isRepairing = false, datacenters = 1 } = {}) {
+  constructor(seed: number, hosts: number, { hasVotes = true, isRepairing = false, datacenters = 1, healAfterMs = 0 } = {}) {
     const work = isRepairing ? { isRepairing } : { workBehaviours: { handoff: handoffAgent } }
-    const { cluster, client } = servingCluster({ seed, hosts, datacenters, partitions, threads: 1, ...work })
+    const { cluster, client } = servingCluster({ seed, hosts, datacenters, partitions, threads: 1, healAfterMs, ...work })
     this.cluster = cluster
     this.client = client
     this.#operator = new Operator(cluster)
@@ -64,6 +64,11 @@ export class LostHostsRig {
   plan(host: string, order: PlanOrder): string {
     const reply = this.#operator.ask(host, replyTo => ({ kind: 'plan', order, replyTo }))
     return reply?.kind === 'refused' ? reply.fault.detail : reply?.kind === 'plan-told' ? reply.waitsFor.join('; ') : 'no answer'
+  }
+
+  healing(host: string): HealingStatus | undefined {
+    const reply = this.#operator.ask(host, replyTo => ({ kind: 'plan', order: { what: 'tell' }, replyTo }))
+    return reply?.kind === 'plan-told' ? reply.healing : undefined
   }
 
   /** Commits a plan that takes a few seconds for each change, and returns while the first one runs. */

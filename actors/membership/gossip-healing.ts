@@ -1,0 +1,208 @@
+import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
+import { assert } from '../../model/assertion.ts'
+import { type Fault, fault } from '../../model/fault.ts'
+import { countedIn, healAfterMsOf, type HealingVerdict, judgeHealing, postponementIn } from '../../model/healing.ts'
+import { keptFreeBytes } from '../../model/high-water.ts'
+import { isOwner, removalCommandOf } from '../../model/lost-hosts.ts'
+import type { DiskFacts } from '../../model/machine-facts.ts'
+import { type HealingTerms, isGone, type Member } from '../../model/membership.ts'
+import { planIn, progressOf } from '../../model/plan.ts'
+import { isHealing, ticketOf } from '../../model/ring-change.ts'
+import type { Plan } from '../../model/staged-plan.ts'
+import { wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
+import { replicaCountsIn } from '../ring/bucket-table.ts'
+import { hostsNeeded, waiting, withoutPlan, withoutRemoval } from './gossip-changes.ts'
+import { dropPlan } from './gossip-plan.ts'
+import type { HealingStatus } from './gossip-protocol.ts'
+import { removeRow, setSelf } from './gossip-rows.ts'
+import { type GossipContext, type GossipState, ringRowsOf, selfOf, speaks } from './gossip-state.ts'
+import type { HostMessage, HostReply } from './host-protocol.ts'
+
+/* Counts for how long members are down, and carries out what `judgeHealing` decides. See docs/decisions/0055-healing.md. */
+
+/** A round counts for at most this many periods. If it took longer, this host was paused, and has observed nothing. */
+const roundPeriodsMax = 10
+/** Time between two measurements of the disk, while a member is down. */
+const diskPeriodMs = 60_000
+/** An abort postpones healing for this long, or for `healAfterMs` if that is longer. */
+const abortedMsMin = 3_600_000
+
+export function observeHealing({ healing }: GossipState, { metrics }: GossipContext): void {
+  metrics.observe('healing_due_seconds', 'Time until the cluster goes on without a host that is down; -1 if it will not', () => {
+    const leftMs = healing.status?.leftMs
+    return leftMs === undefined ? -1 : leftMs / 1_000
+  })
+  metrics.observe('healing_blocked', '1 while a host is down, and the cluster cannot heal by itself', () =>
+    Number(healing.status?.stands === 'blocked')
+  )
+}
+
+/** Called in each round. */
+export function healingRound(state: GossipState, context: GossipContext): void {
+  const { healing } = state
+  const passedMs = Math.min(context.now() - healing.countedMs, roundPeriodsMax * context.resources.gossip.periodMs)
+  healing.countedMs = context.now()
+  if (!state.isSettled || isGone(selfOf(state, context).state)) return
+  announceSetting(state, context)
+  const counted = state.down.size === 0 || !isOnAnywhere(state) ? [] : countedIn(ringRowsOf(state))
+  healing.downMs = new Map(counted.map(({ uid }) => [uid, (healing.downMs.get(uid) ?? -passedMs) + passedMs]))
+  countPostponement(state, passedMs, context)
+  if (counted.length > 0) measureDisk(state, context)
+  else healing.nextDiskMs = 0
+  const verdict = verdictOf(state, context)
+  const status = healingStatusOf(state, context, verdict)
+  if (status !== undefined && status.text !== healing.status?.text)
+    context.log.warn({ member: status.host, leftMs: status.leftMs }, status.text)
+  healing.status = status
+  if (verdict?.stands === 'waiting' && verdict.leftMs === 0 && verdict.keeper.uid === state.uid) heal(state, verdict, context)
+}
+
+function isOnAnywhere({ members }: GossipState): boolean {
+  return members.members.some(({ healing }) => healing !== undefined)
+}
+
+function announceSetting(state: GossipState, context: GossipContext): void {
+  const { healing, ...rest } = selfOf(state, context)
+  const afterMs = context.resources.healAfterMs ?? 0
+  // A member has gone back to an earlier release.
+  if (healing !== undefined && !speaks(state, wireOfJointJoinsAndHealing)) setSelf(state, rest, context)
+  else if (afterMs !== (healing?.afterMs ?? 0)) announce(state, { afterMs }, context)
+}
+
+/** Earlier releases would drop the terms from the row, and so never agree on its digest. */
+function announce(state: GossipState, terms: Partial<HealingTerms>, context: GossipContext): void {
+  if (!speaks(state, wireOfJointJoinsAndHealing)) return
+  const self = selfOf(state, context)
+  setSelf(state, { ...self, healing: { afterMs: 0, ...self.healing, ...terms } }, context)
+}
+
+function postponedMsOf(state: GossipState): number {
+  const latest = postponementIn(ringRowsOf(state))
+  const { id, passedMs } = state.healing.postponement
+  return latest === undefined ? 0 : Math.max(0, latest.ms - (latest.id === id ? passedMs : 0))
+}
+
+/** Each host counts from when it hears of a postponement. The first to reach its end says so, for hosts that restart. */
+function countPostponement(state: GossipState, passedMs: number, context: GossipContext): void {
+  const latest = isOnAnywhere(state) ? postponementIn(ringRowsOf(state)) : undefined
+  if (latest === undefined || latest.ms === 0) return
+  const { id } = latest
+  const before = state.healing.postponement
+  state.healing.postponement = { id, passedMs: before.id === id ? before.passedMs + passedMs : 0 }
+  if (postponedMsOf(state) === 0) announce(state, { postponement: { id: id + 1, ms: 0 } }, context)
+}
+
+/** Holds healing back for `ms` from now, and so aborts its plan; 0 ends a postponement. @returns why that is refused */
+export function postponeHealing(state: GossipState, ms: number, context: GossipContext): Fault | undefined {
+  if (!speaks(state, wireOfJointJoinsAndHealing))
+    return fault('bad_request', 'the cluster does not heal while a host runs an earlier release: upgrade all hosts first')
+  const id = (postponementIn(ringRowsOf(state))?.id ?? 0) + 1
+  announce(state, { postponement: { id, ms } }, context)
+  context.log.info({ ms }, ms === 0 ? 'healing is no longer postponed' : 'healing is postponed')
+  return undefined
+}
+
+/** Keeps an aborted plan from coming straight back. */
+export function postponeAfterAbort(state: GossipState, context: GossipContext): void {
+  postponeHealing(state, Math.max(abortedMsMin, healAfterMsOf(ringRowsOf(state))), context)
+}
+
+function measureDisk(state: GossipState, context: GossipContext): void {
+  if (context.resources.diskHighWater === undefined || context.now() < state.healing.nextDiskMs) return
+  state.healing.nextDiskMs = context.now() + diskPeriodMs
+  const inspector = refTo<HostMessage>(addressOf(threadAddressOf(context.host, 'main'), 'host'))
+  context.send(inspector, { kind: 'describe-machine', replyTo: context.replyRef<HostReply>(state.nextSequence++) }, diskPeriodMs)
+}
+
+export function takeDisk(state: GossipState, disk: DiskFacts, context: GossipContext): void {
+  const { bytes, used_bytes: used, data_bytes: files = 0, data_free_bytes: reusable = 0 } = disk
+  if (bytes === 0 || isGone(selfOf(state, context).state)) return
+  const room = bytes - used + reusable - keptFreeBytes(context.resources.diskHighWater ?? 0, bytes)
+  announce(state, { disk: { dataBytes: Math.max(0, files - reusable), roomBytes: Math.max(0, Math.floor(room)) } }, context)
+}
+
+function verdictOf(state: GossipState, { resources }: GossipContext): HealingVerdict | undefined {
+  const { cluster, table, promised, healing } = state
+  if (state.down.size === 0 || cluster === undefined) return undefined
+  if (!resources.healAfterMs && !isOnAnywhere(state)) return undefined
+  const members = ringRowsOf(state)
+  if (!speaks(state, wireOfJointJoinsAndHealing)) {
+    const subject = members.find(member => member.state === 'down')
+    return subject && { stands: 'blocked', subject, why: 'a member has a release that cannot heal' }
+  }
+  const replicaCounts = replicaCountsIn(table, cluster.replicas)
+  return judgeHealing({ members, downMs: healing.downMs, postponedMs: postponedMsOf(state), replicaCounts, promised })
+}
+
+/** What operators are told. @returns undefined if there is nothing to heal, and no postponement */
+export function healingStatusOf(
+  state: GossipState,
+  context: GossipContext,
+  verdict = verdictOf(state, context)
+): HealingStatus | undefined {
+  const postponedMs = isOnAnywhere(state) ? Math.ceil(postponedMsOf(state)) : 0
+  if (verdict === undefined)
+    return postponedMs === 0 ? undefined : { stands: 'postponed', postponedMs, text: 'healing is postponed' }
+  const { name: host } = verdict.subject
+  if (verdict.stands === 'blocked') {
+    const command = removalCommandOf(host, ringRowsOf(state), hostsNeeded(state))
+    const text = `${host} is down, and the cluster does not heal: ${verdict.why}. Start it, replace it, or run ${command}`
+    return { stands: 'blocked', host, postponedMs, text }
+  }
+  const { change } = verdict
+  const fate = change.kind === 'replace' ? `replaced by ${state.members.get(change.uid)?.name}` : 'removed'
+  if (verdict.stands === 'under way')
+    return { stands: 'under way', host, postponedMs, leftMs: 0, text: `${host} is down, and is being ${fate}` }
+  const stands = postponedMs > 0 ? 'postponed' : 'waiting'
+  return { stands, host, postponedMs, leftMs: Math.ceil(verdict.leftMs), text: `${host} is down, and will be ${fate}` }
+}
+
+function heal(state: GossipState, { subject, change }: HealingVerdict & { stands: 'waiting' }, context: GossipContext): void {
+  const members = ringRowsOf(state)
+  context.metrics.counter('healing_started_total', 'Times that this host began to take out a member that stayed down').add()
+  if (!isOwner(subject, members)) return removeRow(state, { ...subject, isHealed: true }, context)
+  const id = Math.max(ticketOf(members), ...members.map(({ plan, planned = 0 }) => Math.max(plan?.id ?? 0, planned) + 1))
+  const plan: Plan = { id, isCommitted: true, isPaused: false, bytesPerSecond: 0, changes: [change], by: 'healing' }
+  const self = { ...selfOf(state, context), plan }
+  setSelf(state, change.kind === 'remove' ? takingOut(self, subject, plan, members) : self, context)
+}
+
+/** One row both declares the death and announces the change, so that no other change can end without the subject. */
+function takingOut(self: Member, { uid, incarnation, state }: Member, { id }: Plan, members: readonly Member[]): Member {
+  assert(state === 'down', 'healing takes out only a host that is down')
+  const dead = [...(self.dead?.filter(death => death.uid !== uid) ?? []), { uid, incarnation, order: 'heal' as const }]
+  return { ...self, dead, removing: uid, ticket: ticketOf(members), arrived: '', planned: id }
+}
+
+/** This host's part in a plan that heals. Runs before `proceedWithPlan`, which drops the plan once it is done or void. */
+export function proceedWithHealing(state: GossipState, context: GossipContext): void {
+  const before = selfOf(state, context)
+  if (isGone(before.state) || !isOnAnywhere(state)) return
+  const isPostponed = postponedMsOf(state) > 0
+  if (isPostponed && before.plan?.by === 'healing') dropPlan(state, before, context)
+  const self = selfOf(state, context)
+  const members = ringRowsOf(state)
+  const first = planIn(members)?.plan
+  const plan = first?.by === 'healing' && !isPostponed ? first : undefined
+  if (isHealing(self)) return withdrawIfObsolete(state, self, plan, context)
+  const change = plan?.changes[0]
+  if (plan?.isPaused !== false || change?.kind !== 'replace' || change.uid !== self.uid) return
+  if (progressOf(change, members, plan) !== 'waiting') return
+  const { isWaiting: _, ...row } = takingOut(self, state.members.get(change.replaced)!, plan, members)
+  setSelf(state, { ...row, replaces: change.replaced }, context)
+}
+
+/** Takes the change back if its plan is gone or its subject has returned, unless the ring has already changed. */
+function withdrawIfObsolete(state: GossipState, self: Member, plan: Plan | undefined, context: GossipContext): void {
+  const members = ringRowsOf(state)
+  const subject = members.find(({ uid }) => uid === self.removing)
+  if (subject === undefined || !isOwner(subject, members)) return
+  const isBack = subject.state !== 'down'
+  if (!isBack && plan !== undefined && plan.id === self.planned) return
+  context.log.info({ member: subject.name }, `healing is withdrawn: ${isBack ? 'the host is back' : 'its plan was aborted'}`)
+  if (self.standing !== 'joining') return setSelf(state, withoutPlan(withoutRemoval(self)), context)
+  // The newcomer does what it would do if it arrived now.
+  const { isWaiting: _, ...joining } = waiting(self)
+  const mustWait = members.some(member => member.asksFirst === true && !isGone(member.state))
+  setSelf(state, mustWait ? waiting(self) : { ...joining, ticket: ticketOf(members) }, context)
+}
