@@ -2,12 +2,14 @@ import xxhash from 'xxhash-wasm'
 
 type Hash = (bytes: Uint8Array, seed: number) => number
 
-/** XXH32 in WebAssembly. Loaded by the first long input, so that threads that never hash one do not pay for it. */
+/** XXH32 in WebAssembly. It is loaded late, so that threads that hash little do not pay for it. */
 let quick: Hash | undefined
 let isSettled = false
+/** Bytes of long inputs that are still hashed without it. */
+let bytesBeforeLoad = 256 * 1024
 
 /** Above this many bytes, copying the input into WebAssembly pays off. */
-const wasmBytesMin = 1024
+const wasmBytesMin = 96
 
 /**
  * Loads the WebAssembly version now. Without it hashes are the same, but slower for long inputs.
@@ -42,8 +44,9 @@ const prime5 = 0x165667b1 | 0
 export function hash32(bytes: Uint8Array, seed: number, start = 0, end = bytes.length): number {
   const length = end - start
   if (length >= wasmBytesMin) {
-    if (quick !== undefined) return quick(bytes.subarray(start, end), seed >>> 0)
-    if (!isSettled) void loadQuickHash()
+    if (quick !== undefined) return quick(length === bytes.byteLength ? bytes : bytes.subarray(start, end), seed >>> 0)
+    bytesBeforeLoad -= length
+    if (!isSettled && bytesBeforeLoad < 0) void loadQuickHash()
   }
   let at = start
   let hash: number
