@@ -64,13 +64,15 @@ export function writeVarint(bytes: Uint8Array, offset: number, value: number): n
 
 /** @throws {MalformedBytes} if it is truncated, not in its shortest form, or above 2^53 - 1 */
 export function readVarint(cursor: Cursor): number {
-  const { bytes } = cursor
-  const start = cursor.at
-  const first = bytes[start]
-  if (first !== undefined && first < 0x80) {
-    cursor.at = start + 1
-    return first
-  }
+  const first = cursor.bytes[cursor.at]
+  if (first === undefined || first >= 0x80) return readLongVarint(cursor)
+  cursor.at++
+  return first
+}
+
+/** A function of its own, so that V8 can inline the common case. */
+function readLongVarint(cursor: Cursor): number {
+  const { bytes, at: start } = cursor
   let value = 0
   let scale = 1
   for (let at = start; at < start + 8; at++) {

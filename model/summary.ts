@@ -110,7 +110,8 @@ export class Summary {
    */
   change(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined): boolean {
     const name = bucketOf(key)
-    const bucket = this.buckets.get(name) ?? new BucketSummary()
+    const known = this.buckets.get(name)
+    const bucket = known ?? new BucketSummary()
     try {
       if (before !== undefined) bucket.count(key, before, -1)
       if (before !== undefined && bucket.isNegative) return false
@@ -119,8 +120,8 @@ export class Summary {
       if (error instanceof MalformedBytes || error instanceof MalformedValue) return false
       throw error
     }
-    if (bucket.records > 0) this.buckets.set(name, bucket)
-    else this.buckets.delete(name)
+    if (bucket.records <= 0) this.buckets.delete(name)
+    else if (known === undefined) this.buckets.set(name, bucket)
     return true
   }
 

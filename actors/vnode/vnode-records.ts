@@ -65,7 +65,7 @@ export class VnodeRecords {
       origin === 'minted' ? shared.changes.isOpen : origin !== 'upkeep' && shared.changes.isNews(before, after, context)
     const listed = isNews ? new ListedWrite(done) : undefined
     if (!store.write(this.#partition, key, after, durability, listed ?? done)) return false
-    this.#tree.changed(key, before, after)
+    this.#tree.changed(key, before, after, outline.context)
     if (outline.hasTombstone) this.#noteTombstones(key, after)
     if (outline.expiresMs !== 0) this.#noteExpiry(key, after, outline, context)
     if (listed !== undefined) listed.change = listChange(commit, outline, context)

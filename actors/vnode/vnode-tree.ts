@@ -1,4 +1,5 @@
 import type { Ref } from '../../bus/bus.ts'
+import type { CausalContext } from '../../model/causal-context.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, systemKeysEnd } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -114,13 +115,13 @@ export class VnodeTree {
     this.#recentKeys = recentKeys
   }
 
-  /** A record has been replaced. `VnodeRecords` calls this in the turn of the write. */
-  changed(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
+  /** A record has been replaced. `VnodeRecords` calls this in the turn of the write. @param seen the context of `after` */
+  changed(key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined, seen?: CausalContext): void {
     if (before === after || key <= systemKeysEnd) return
     this.#recentKeys.add(this.#partition, key)
-    if (this.#scan !== undefined && key <= this.#scan.position) this.#put(this.#scan.trees, key, before, after)
+    if (this.#scan !== undefined && key <= this.#scan.position) this.#put(this.#scan.trees, key, before, after, seen)
     if (this.#trees === undefined) return
-    this.#put(this.#trees, key, before, after)
+    this.#put(this.#trees, key, before, after, seen)
     const snapshot = this.#snapshot
     if (snapshot === undefined || snapshot.before.has(key) || this.#lookup.nOf(key) !== snapshot.root.n) return
     if (snapshot.before.size < snapshotKeysMax) snapshot.before.set(key, withoutValues(before))
@@ -297,7 +298,7 @@ export class VnodeTree {
     if (summary !== undefined && ![...this.#treesOf(summary)].every(isRight)) recount(this.#partition, context)
   }
 
-  #put(trees: Trees, key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
+  #put(trees: Trees, key: Key, before: Uint8Array | undefined, after: Uint8Array | undefined, seen?: CausalContext): void {
     const tree = trees.get(this.#lookup.nOf(key))!
     if (after === undefined) {
       if (before !== undefined) tree.remove(key, digestOf(before))
@@ -305,7 +306,7 @@ export class VnodeTree {
     }
     if (before === undefined) tree.add(key, digestOf(after))
     else tree.replace(key, digestOf(before), digestOf(after))
-    const { vector, cloud } = contextOfBytes(after)
+    const { vector, cloud } = seen ?? contextOfBytes(after)
     tree.see(vector)
     if (cloud.length > 0) tree.see(cloud)
   }
