@@ -1,9 +1,8 @@
 import { crc32 } from 'node:zlib'
 import { MalformedFrame, Reader, Writer } from '../../bus/codec.ts'
 import { fault } from '../../model/fault.ts'
-import { type Key, systemKeysEnd } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
-import type { RecordStore, StorePage } from '../../storage/record-store.ts'
+import type { Key } from '../../model/key.ts'
+import type { RecordStore } from '../../storage/record-store.ts'
 
 /** A record as a store holds it, after its checksum was verified and without encryption. */
 export interface FramedPair {
@@ -33,11 +32,6 @@ export function rootOf(store: RecordStore, partition: number): PartitionRoot | u
 
 export function hasRoot(store: RecordStore, partition: number, root: PartitionRoot): boolean {
   return rootOf(store, partition)?.join() === root.join()
-}
-
-/** The users' records after `after` that fill one frame. */
-export function scanFrame(store: RecordStore, partition: number, after: Key | undefined): StorePage {
-  return store.scan(partition, after ?? systemKeysEnd, limits.framePairsMax, undefined, limits.frameBytes)
 }
 
 /**

@@ -7,7 +7,8 @@ import { limits } from '../../model/limits.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import type { VnodeContext } from './store-resources.ts'
 import { mergedBytes } from './merged-bytes.ts'
-import { damagedFrame, decodeFrame, type FramedPair, hasRoot, rootOf, scanFrame } from './record-frame.ts'
+import { damagedFrame, decodeFrame, type FramedPair, hasRoot, rootOf } from './record-frame.ts'
+import { scanSlice } from './sliced-scan.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import { refuse, SettledWrites } from './acknowledgement.ts'
 import {
@@ -24,6 +25,7 @@ import {
 import type { VnodeRecords } from './vnode-records.ts'
 
 type Take = Extract<IntakeMessage, { kind: 'take' }>
+type PullStep = Extract<IntakeMessage, { kind: 'pull-again' }>
 
 interface Compared {
   /** `upTo` is the last key to compare; undefined: all that are left. */
@@ -43,6 +45,12 @@ const ownKeysMax = 2 * limits.framePairsMax
 /** How often to check whether the store has room for the next page, and how long at most, so that a transfer never starves. */
 const roomCheckMs = 10
 const roomWaitMsMax = 2_000
+/**
+ * If the partition may be here already, its first pages are short, and each compares the roots. Equal roots end the transfer. A
+ * single write in flight makes them differ, so there are several attempts before both vnodes read all their records.
+ */
+const shortPagesMax = 6
+const shortPagePairs = 16
 
 /**
  * Takes a partition over from an owner, page by page in key order. A record is decoded only if its key is already here, or
@@ -60,6 +68,8 @@ export class VnodeIntake {
   #correlation = 0
   /** Whether many keys of the last page were here already. If not, it is not worth telling the owner which are. */
   #hasMany = false
+  /** Requests since the one for the first page. */
+  #pages = 0
 
   constructor(partition: number, records: VnodeRecords, floors: VnodeFloors) {
     this.#partition = partition
@@ -69,23 +79,36 @@ export class VnodeIntake {
 
   receive(message: IntakeMessage, context: VnodeContext): void {
     if (message.kind === 'take') this.#take(message, context)
-    else if (message.kind === 'pull-page') this.#ask((this.#order = message), 0, context)
-    else if (message.kind === 'pull-again') this.#ask(message.order, message.waitedMs, context)
+    else if (message.kind === 'pull-page') this.#pull(message, context)
+    else if (message.kind === 'pull-again') this.#ask(message, context)
     else this.#answered(message, context)
   }
 
+  #pull(order: PullMessage, context: VnodeContext): void {
+    this.#order = order
+    this.#correlation++
+    this.#pages = order.after === undefined ? 0 : this.#pages + 1
+    if (order.after === undefined)
+      this.#hasMany = context.resources.store.scan(this.#partition, systemKeysEnd, 1).pairs.length > 0
+    this.#ask({ kind: 'pull-again', order, waitedMs: 0 }, context)
+  }
+
   /** Pages travel from vnode to vnode, over the link between their threads. */
-  #ask(order: PullMessage, waitedMs: number, context: VnodeContext): void {
+  #ask(step: PullStep, context: VnodeContext): void {
+    const { order, waitedMs } = step
     if (order !== this.#order) return
     const { store } = context.resources
-    const replyTo = context.replyRef<VnodeReply>(++this.#correlation)
     if (!store.makeRoom() && waitedMs < roomWaitMsMax)
-      return void context.after(roomCheckMs, { kind: 'pull-again', order, waitedMs: waitedMs + roomCheckMs })
+      return void context.after(roomCheckMs, { ...step, waitedMs: waitedMs + roomCheckMs })
     const { after, source, isWhole } = order
-    const own = !isWhole && (after === undefined || this.#hasMany) ? scanFrame(store, this.#partition, after).pairs : []
-    const root = after === undefined && own.length > 0 ? rootOf(store, this.#partition) : undefined
+    const isShort = this.#hasMany && this.#pages < shortPagesMax
+    const pairsMax = isShort ? shortPagePairs : limits.framePairsMax
+    const slice = { partition: this.#partition, after: after ?? systemKeysEnd, pairsMax, bytesMax: limits.frameBytes }
+    const own = this.#hasMany && !isWhole ? scanSlice(slice, 'transfer', step, context)?.pairs : []
+    if (own === undefined) return
+    const root = isShort && own.length > 0 ? rootOf(store, this.#partition) : undefined
     const framed = { known: own.map(({ record }) => digestOf(record)), root }
-    const pairsMax = limits.framePairsMax
+    const replyTo = context.replyRef<VnodeReply>(this.#correlation)
     context.send(source, { kind: 'scan', after, pairsMax, keysOnly: false, framed, work: 'transfer', replyTo }, pullMs)
   }
 

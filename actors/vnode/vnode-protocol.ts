@@ -272,7 +272,7 @@ export interface HintInspected {
 export interface FrameWanted {
   /** Digests of its next records. */
   readonly known: readonly number[]
-  /** For the first page: the root of all its records. */
+  /** For the first pages: the root of all its records. */
   readonly root?: PartitionRoot | undefined
 }
 
@@ -312,7 +312,7 @@ export interface PulledPage {
 /** Messages for taking a partition over, handled by the vnode. */
 export type IntakeMessage =
   | PullMessage
-  /** Timer of the vnode: the store may have room for the page now. */
+  /** Timer of the vnode: the store may have room for the page now, or the budget allows a scan for it. */
   | { readonly kind: 'pull-again'; readonly order: PullMessage; readonly waitedMs: number }
   /** The owner's reply to `scan`. */
   | Page

@@ -60,12 +60,8 @@ function sendFrame({ partition, repair, floors }: Scanned, message: Scan, wanted
   if (wanted.root !== undefined && work !== undefined && context.postpone(work, message)) return
   if (wanted.root !== undefined && hasRoot(context.resources.store, partition, wanted.root))
     return context.send(message.replyTo, { kind: 'page', pairs: [], sameRoot: wanted.root, next: undefined, floors: floors.kept })
-  const page = scanSlice(
-    { partition, after, pairsMax: limits.framePairsMax, bytesMax: limits.frameBytes },
-    work,
-    message,
-    context
-  )
+  const pairsMax = Math.min(message.pairsMax, limits.framePairsMax)
+  const page = scanSlice({ partition, after, pairsMax, bytesMax: limits.frameBytes }, work, message, context)
   if (page === undefined) return
   const { pairs, corrupt, next } = page
   repair.foundAll(corrupt, context)

@@ -1,6 +1,7 @@
 // test: seconds 90
 import t from 'tap'
 import { decodeFrame, encodeFrame } from '../../actors/vnode/record-frame.ts'
+import type { VnodeMessage } from '../../actors/vnode/vnode-protocol.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import type { Machine, SimulatedCluster } from '../../simulation/simulated-cluster.ts'
@@ -136,6 +137,32 @@ t.test(
     t.same(crashesOf(cluster), [])
   }
 )
+
+t.test('join: after a restart, roots differ twice as with writes in flight → complete partitions are not read again', async t => {
+  const { cluster, newcomer } = joiningCluster(97)
+  const attempts = new Map<string, number>()
+  let [compared, lateRoots] = [0, 0]
+  let isCopied = false
+  cluster.simulation.watch(({ to, message, isArrival }) => {
+    const sent = message as VnodeMessage
+    if (isArrival) return
+    if (sent.kind === 'roots' && to.address.startsWith(`${newcomer.name}.`)) isCopied = true
+    if (sent.kind === 'take' && sent.sameRoot !== undefined && sent.after !== undefined) lateRoots++
+    if (sent.kind !== 'scan' || sent.framed === undefined) return
+    compared += sent.framed.known.length
+    if (sent.framed.root === undefined) return
+    attempts.set(to.address, (attempts.get(to.address) ?? 0) + 1)
+    if (attempts.get(to.address)! <= 2) Object.assign(sent.framed, { root: [0, 0, 0] })
+  })
+  for (const { name } of cluster.machines) cluster.start(name)
+  t.ok(cluster.simulation.runUntil(() => isCopied, 60_000, 1))
+  cluster.kill(newcomer.name, true)
+  cluster.start(newcomer.name)
+  t.ok(cluster.simulation.runUntil(() => standingOf(newcomer) === 'up', 120_000, 100))
+  t.ok(lateRoots > 0)
+  t.ok(compared < contentsOf(newcomer).size / 10, `${compared} records were compared`)
+  t.same(crashesOf(cluster), [])
+})
 
 t.test('join: the sources ignore the wish for frames, as earlier releases do → their pages are stored', async t => {
   const { cluster, newcomer } = joiningCluster(89)
