@@ -4,7 +4,7 @@ import { limits } from '../model/limits.ts'
 import type { ActorDescription, Behaviour, ChildSpec, SupervisorSpec } from './actor.ts'
 import type { ActorCell } from './actor-cell.ts'
 import { type Asker, Asks, askTimeoutMsDefault, type Question, type Reply } from './ask.ts'
-import { Budget } from './budget.ts'
+import { Budget, type Demand } from './budget.ts'
 import type { EndReason, Parent } from './child.ts'
 import type { Clock } from './clock.ts'
 import { type CrashReport, errorOf, errorText } from './crash.ts'
@@ -48,6 +48,8 @@ export interface ActorSystemOptions<R> {
   readonly gatherFrom?: number
   /** After a turn of fewer messages, the next one begins without waiting for further input. Default: never. */
   readonly hurryBelow?: number
+  /** Lets background work give way to requests that wait for the CPU or the disk. Default: only while the thread is busy. */
+  readonly demand?: Demand
   /** The root supervisor gave up, and all actors have ended. The thread must be replaced. */
   onGiveUp?(error: Error): void
   onCrash?(report: CrashReport): void
@@ -101,7 +103,7 @@ export class ActorSystem<R = unknown> implements Receiver, SupervisorHost, Paren
     this.#gateways = options.gateways ?? new Map()
     this.#bus = options.bus
     this.#queue = new RunQueue(this.clock, () => this.#flush(), options.gatherFrom, options.hurryBelow)
-    this.#budget = new Budget(this.clock, this.#queue, this.metrics)
+    this.#budget = new Budget(this.clock, this.#queue, this.metrics, options.demand)
     this.timers = new Timers(
       this.clock,
       () => this.#queue.wake(),

@@ -3,7 +3,7 @@ import type { Counter, Metrics } from './metrics.ts'
 import type { RunQueue } from './run-queue.ts'
 import type { Timer } from './timers.ts'
 
-/** The least part of a thread's time that background work gets while the thread is busy with requests. */
+/** The least part of a thread's time that background work gets while the thread is busy, or serves requests. */
 const shareMinIfBusy = 1 / 8
 /** The least and the most otherwise. A slice that has to wait for the CPU is charged for that too, so it gets less than this. */
 const shareMin = 1 / 3
@@ -16,6 +16,8 @@ const shareFactor = 0.75
 const busyMax = 0.75
 /** If timers are later than this on average, other threads or processes are waiting for the CPU too. */
 const lateMsMax = 5
+/** The same while the thread serves requests. Each of them waits that long several times, at each thread on its way. */
+const lateMsMaxIfServing = 2
 /** How much unused time can be saved up. */
 const creditMsMax = 4
 /** The least that a slice costs. On virtual time every slice costs this, so endless work lets time pass. */
@@ -25,8 +27,17 @@ const turnMs = 0.5
 /** The most that a slice costs, so that one that was held up, as in a paused process, does not stop all work for long. */
 const sliceMsMax = 50
 
-/** Why the share was reduced: the thread is busy with other messages, or it has to wait for the CPU. */
-export type Pressure = 'requests' | 'cpu'
+/** Why the share was reduced: the thread is busy with other messages, it waits for the CPU, or requests wait for the disk. */
+export type Pressure = 'requests' | 'cpu' | 'disk'
+
+/** What a thread knows about its requests. Slices also cause work elsewhere, so requests can wait although the thread is idle. */
+export interface Demand {
+  /** Number of requests so far. */
+  requests(): number
+  isDiskSlow(): boolean
+}
+
+const noDemand: Demand = { requests: () => 0, isDiskSlow: () => false }
 
 /** One kind of work. */
 interface Work {
@@ -47,6 +58,7 @@ export class Budget {
   readonly #clock: Clock
   readonly #queue: RunQueue
   readonly #metrics: Metrics
+  readonly #demand: Demand
   readonly #works = new Map<string, Work>()
   #share = shareMin
   /** Of the last window. */
@@ -55,15 +67,16 @@ export class Budget {
   #creditedAtMs = 0
   /** `usedMs` of the kind that ran last, before its slice. */
   #fairMs = 0
-  #window = { startMs: 0, idleMs: 0, usedMs: 0, lateMs: 0, rests: 0 }
+  #window = { startMs: 0, idleMs: 0, requests: 0, usedMs: 0, lateMs: 0, rests: 0 }
   #state: 'idle' | 'working' | 'closed' = 'idle'
   #rest: Cancellable | undefined = undefined
   readonly #step = (): void => this.#runSlice()
 
-  constructor(clock: Clock, queue: RunQueue, metrics: Metrics) {
+  constructor(clock: Clock, queue: RunQueue, metrics: Metrics, demand = noDemand) {
     this.#clock = clock
     this.#queue = queue
     this.#metrics = metrics
+    this.#demand = demand
   }
 
   /** Queues a timer whose delay has passed. */
@@ -150,11 +163,15 @@ export class Budget {
     const { startMs, usedMs, lateMs, rests } = this.#window
     const idleMs = this.#clock.idleMs?.() ?? nowMs
     const isBusy = idleMs - this.#window.idleMs < (nowMs - startMs - usedMs) * (1 - busyMax)
-    const pressure = isBusy ? 'requests' : lateMs > rests * lateMsMax ? 'cpu' : undefined
+    const requests = this.#demand.requests()
+    // A window is longer if there was no work. The rare probes of an idle host must not add up in it.
+    const isServing = requests - this.#window.requests >= Math.floor((nowMs - startMs) / windowMs)
+    const isLate = lateMs > rests * (isServing ? lateMsMaxIfServing : lateMsMax)
+    const pressure = isBusy ? 'requests' : isLate ? 'cpu' : isServing && this.#demand.isDiskSlow() ? 'disk' : undefined
     // A share that was not used up shrinks too, since only rests show whether timers are late.
     const share = pressure === undefined && rests > 0 ? this.#share + shareStep : this.#share * shareFactor
-    this.#share = Math.max(isBusy ? shareMinIfBusy : shareMin, Math.min(shareMax, share))
+    this.#share = Math.max(isBusy || isServing ? shareMinIfBusy : shareMin, Math.min(shareMax, share))
     this.#pressure = pressure
-    this.#window = { startMs: nowMs, idleMs, usedMs: 0, lateMs: 0, rests: 0 }
+    this.#window = { startMs: nowMs, idleMs, requests, usedMs: 0, lateMs: 0, rests: 0 }
   }
 }

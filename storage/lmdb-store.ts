@@ -65,6 +65,8 @@ export interface LmdbStoreOptions {
   readonly sealAfterMs?: number
   readonly lazyFlushMs?: number
   readonly files?: FileOperations
+  /** See `FlushWatch`. Default: never. */
+  readonly isDiskSlow?: () => boolean
   /** Default: records are not encrypted. The table writer must know the same keys. */
   readonly frames?: RecordFrames | undefined
 }
@@ -161,6 +163,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
       directory: options.directory,
       threads: options.threads ?? 1,
       isEnabled: this.#keepsViews,
+      isDiskSlow: options.isDiskSlow,
       table: () => this.#table,
       isInMemory: (partition, key) => this.#memory.get(partition, key) !== undefined || cache?.has(partition, key) === true
     })
@@ -301,7 +304,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     const older = this.#readRange(tableRange(partition, after, end, isReverse))
     const page = mergedPage(older, isReverse ? newer.reverse() : newer, partition, isReverse, pairsMax, bytesMax, this.#frames)
     this.#corruptRecords += page.corrupt.length
-    if (page.next !== undefined && !isReverse) this.prefetcher.scanned(partition, page.next, page.pairs.length)
+    if (page.next !== undefined && !isReverse) this.prefetcher.scanned(partition, page.next, page.pairs.length, pairsMax)
     return page
   }
 

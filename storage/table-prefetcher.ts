@@ -2,6 +2,7 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { totalmem } from 'node:os'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
+import { setTimeout as wait } from 'node:timers/promises'
 import type { KeyRange } from '../model/key-range.ts'
 import { type Key, keyBefore } from '../model/key.ts'
 import { endOfPairs, tableRange } from './fence.ts'
@@ -16,6 +17,8 @@ export interface PrefetcherParts {
   readonly threads: number
   /** False if the table is mapped in pieces: a prefetch would map them, and then drop them. */
   readonly isEnabled: boolean
+  /** Whether writes wait for the disk. */
+  readonly isDiskSlow?: (() => boolean) | undefined
   readonly table: () => Table
   readonly isInMemory: (partition: number, key: Key) => boolean
   /** Number of times that the process has waited for a mapped page. */
@@ -49,6 +52,8 @@ const poolThreads = (Number(process.env['UV_THREADPOOL_SIZE']) || 4) - 2
 /** How much of the file is read in order for each page that a scan had to wait for, and in which pieces. */
 const sweepBytesPerFault = 512 * 1024
 const sweepPieceBytes = 256 * 1024
+/** Pause after each piece while writes wait for the disk. */
+const sweepPauseMs = 8
 
 /**
  * Reads pages of the table on Node's thread pool, so that the data thread then finds them in the page cache. Node cannot ask the
@@ -63,7 +68,7 @@ export class TablePrefetcher implements Prefetcher {
   readonly #scans: Batch[] = []
   readonly #inFlight = new Set<Promise<unknown>>()
   /** For each partition, the page after the one that was scanned last. */
-  readonly #ahead = new Map<number, { readonly after: Key; readonly pairs: number; readonly fetched: Promise<void> }>()
+  readonly #ahead = new Map<number, { readonly after: Key; readonly pairsMax: number; readonly fetched: Promise<void> }>()
   #busyLanes = 0
   #scanLanes = 0
   #left = 0
@@ -140,7 +145,7 @@ export class TablePrefetcher implements Prefetcher {
   fetchScan(partition: number, after: Key | undefined, pairsMax: number, fetched: () => void): void {
     const ahead = this.#ahead.get(partition)
     this.#ahead.delete(partition)
-    const isAhead = ahead !== undefined && ahead.after === after && 2 * ahead.pairs >= pairsMax
+    const isAhead = ahead !== undefined && ahead.after === after && 2 * ahead.pairsMax >= pairsMax
     void (isAhead ? ahead.fetched : this.#fetchPage(partition, after, pairsMax)).then(fetched)
   }
 
@@ -157,10 +162,13 @@ export class TablePrefetcher implements Prefetcher {
     })
   }
 
-  /** A scan has read a page, and will probably continue after its last key. */
-  scanned(partition: number, after: Key, pairs: number): void {
+  /**
+   * A scan has read a page, and will probably continue after its last key.
+   * @param pairsMax what it asked for; a page with fewer pairs has reached its limit of bytes, and the next probably will too
+   */
+  scanned(partition: number, after: Key, pairs: number, pairsMax = pairs): void {
     if (pairs >= scanKeysMax && this.areScansCold())
-      this.#ahead.set(partition, { after, pairs, fetched: this.#fetchPage(partition, after, pairs) })
+      this.#ahead.set(partition, { after, pairsMax, fetched: this.#fetchPage(partition, after, pairs) })
   }
 
   async #fetchPage(partition: number, after: Key | undefined, pairsMax: number): Promise<void> {
@@ -253,10 +261,11 @@ export class TablePrefetcher implements Prefetcher {
     this.#isSweeping = true
     const piece = Buffer.allocUnsafeSlow(sweepPieceBytes)
     await this.#withFile(async file => {
-      for (let read = 0; read < bytes && !this.#isClosed; read += sweepPieceBytes) {
+      for (let read = 0; read < Math.min(bytes, lastPage * pageBytes) && !this.#isClosed; read += sweepPieceBytes) {
         // Each data thread starts at a place of its own.
         this.#sweptTo = ((this.#sweptTo ?? Math.floor(Math.random() * pieces)) + 1) % pieces
         await file.read(piece, 0, sweepPieceBytes, this.#sweptTo * sweepPieceBytes)
+        if (this.#parts.isDiskSlow?.() === true) await wait(sweepPauseMs)
       }
     }).finally(() => (this.#isSweeping = false))
   }

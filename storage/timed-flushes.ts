@@ -37,3 +37,27 @@ export function timedFlushes(files: FileOperations, now: () => number, onFlushed
     }
   }
 }
+
+/** A flush that takes longer has probably waited behind other reads or writes. */
+const flushMsMax = 10
+/** The disk is then considered slow for a multiple of that time, up to a limit. */
+const slowFactor = 4
+const slowMsMax = 1_000
+
+/** Tells from the flushes of a commit log whether bulk work should leave the disk to requests. */
+export class FlushWatch {
+  readonly #now: () => number
+  #slowUntilMs = Number.NEGATIVE_INFINITY
+
+  /** @param now monotonic milliseconds */
+  constructor(now: () => number) {
+    this.#now = now
+  }
+
+  flushed(tookMs: number): void {
+    if (tookMs > flushMsMax)
+      this.#slowUntilMs = Math.max(this.#slowUntilMs, this.#now() + Math.min(slowMsMax, tookMs * slowFactor))
+  }
+
+  readonly isDiskSlow = (): boolean => this.#now() < this.#slowUntilMs
+}

@@ -29,6 +29,8 @@ export class ReplicaReader {
   readonly #hints: HintLedger
   readonly #ring: ServedRing
   readonly #reads: number[] = []
+  /** Reads of all partitions. Vnodes add the writes that are not marked as background work. */
+  requests = 0
 
   constructor(store: RecordStore, hints: HintLedger, ring: ServedRing) {
     this.#store = store
@@ -53,6 +55,7 @@ export class ReplicaReader {
   }
 
   count(partition: number): void {
+    this.requests++
     this.#reads[partition] = this.readsOf(partition) + 1
   }
 

@@ -115,9 +115,11 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
     try {
       switch (message.kind) {
         case 'write':
+          state.reader.requests++
           return mint(state, message, context)
         case 'replicate':
-          if (message.work !== undefined && context.postpone(message.work, message)) return
+          if (message.work === undefined) state.reader.requests++
+          else if (context.postpone(message.work, message)) return
           return replicate(state, message, context)
         case 'read':
           return answer(state, message, context)

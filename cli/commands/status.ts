@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { bytesText, printable, counted } from '../../api/wording.ts'
-import type { Background } from '../../model/history/host-totals.ts'
+import { type Background, causeText } from '../../model/history/host-totals.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import type { ClusterHealth } from '../../ops/cluster/cluster-health.ts'
@@ -23,8 +23,8 @@ of it that carillon compact returns to the disk.
 partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Each host has clock_offset_ms (positive:
 ahead of the others) and clock_error_ms; if it answers, also uptime_seconds, data_bytes and data_free_bytes.
 
-background lists the hosts that did background work in the last seconds: [{host, work: {KIND: N}, held_back: {requests, cpu}}].
-N is a part of one thread's time, 1 for all of it.`
+background lists the hosts that did background work in the last seconds: [{host, work: {KIND: N}, held_back: {CAUSE: N}}].
+N is a part of one thread's time, 1 for all of it. CAUSE is requests, cpu or disk.`
 
 const sizeCell = (bytes: number | undefined): string => (bytes === undefined ? '-' : bytesText(bytes))
 const statusColumns: readonly Column[] = [
@@ -195,7 +195,7 @@ async function backgroundOf(cluster: Cluster, work: WorkShown | undefined, timeo
 function backgroundText({ host, work, held_back: held }: HostBackground): string[] {
   const notable = (rates: Background['work']) => Object.entries(rates).filter(([, rate]) => rate >= 0.01)
   const kinds = notable(work).map(([kind, rate]) => `${kind} ${Math.round(100 * rate)} %`)
-  const causes = notable(held).map(([cause]) => (cause === 'cpu' ? 'a lack of CPU' : cause))
+  const causes = notable(held).map(([cause]) => causeText(cause))
   const why = causes.length === 0 ? '' : `; held back by ${causes.join(' and ')}`
   return kinds.length === 0 ? [] : [printable(`${host}: ${kinds.join(', ')} of a thread${why}`)]
 }

@@ -1,4 +1,4 @@
-import type { Background } from '../../model/history/host-totals.ts'
+import { type Background, causeText } from '../../model/history/host-totals.ts'
 import type { WorkShown } from '../../ops/repair/work.ts'
 import { counted, grouped, oneLine } from './text.ts'
 
@@ -67,6 +67,6 @@ export function backgroundSentence({ work, held_back: held }: Background): strin
   const notable = (rates: Background['work']) => Object.entries(rates).filter(([, rate]) => rate >= 0.01)
   const kinds = notable(work).map(([kind, rate]) => `${oneLine(kind, 40)} ${Math.round(100 * rate)} %`)
   if (kinds.length === 0) return 'No kind of background work takes 1 % of a thread now.'
-  const causes = notable(held).map(([cause]) => (cause === 'cpu' ? 'a lack of CPU' : 'requests'))
+  const causes = notable(held).map(([cause]) => causeText(cause))
   return `Share of a thread now: ${kinds.join(', ')}${causes.length === 0 ? '' : `; held back by ${causes.join(' and ')}`}.`
 }

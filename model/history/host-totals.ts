@@ -30,8 +30,13 @@ export interface HostTotals {
 export interface Background {
   /** Time spent, by kind of work. */
   readonly work: Readonly<Record<string, number>>
-  /** Time waited with a reduced share, by cause: `requests` or `cpu`. */
+  /** Time waited with a reduced share, by cause: `requests`, `cpu` or `disk`. */
   readonly held_back: Readonly<Record<string, number>>
+}
+
+/** A cause of `held_back`, in words that follow 'held back by'. */
+export function causeText(cause: string): string {
+  return cause === 'cpu' ? 'a lack of CPU' : cause === 'disk' ? 'a slow disk' : 'requests'
 }
 
 /** A histogram: upper bounds in seconds, and one more count than bounds. */

@@ -39,7 +39,7 @@ export const historyOperations = {
       ),
       disk_refuses_writes: flag('true: above its high-water mark; otherwise not set'),
       background: object(
-        { work: object(undefined, 'By kind of work'), held_back: object(undefined, 'By cause: requests or cpu') },
+        { work: object(undefined, 'By kind of work'), held_back: object(undefined, 'By cause: requests, cpu or disk') },
         'With live: time of background work, and time that it was held back, in seconds per second on all threads'
       )
     }),

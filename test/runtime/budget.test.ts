@@ -30,7 +30,9 @@ type Job = { kind: 'slice'; work: string; ms: number } | { kind: 'request'; sent
 function busyThread(slicesMs: Record<string, number>) {
   const clock = new SharedClock()
   const metrics = new MetricRegistry()
-  const system = new ActorSystem({ clock, metrics })
+  const disk = { isSlow: false }
+  let requests = 0
+  const system = new ActorSystem({ clock, metrics, demand: { requests: () => requests, isDiskSlow: () => disk.isSlow } })
   let spent: Record<string, number> = {}
   let waitMs = 0
   const worker = system.spawn<null, Job>('worker', {
@@ -40,8 +42,10 @@ function busyThread(slicesMs: Record<string, number>) {
       return null
     },
     receive(_, job, context) {
-      if (job.kind === 'request') waitMs = Math.max(waitMs, clock.now() - job.sentMs)
-      else {
+      if (job.kind === 'request') {
+        requests++
+        waitMs = Math.max(waitMs, clock.now() - job.sentMs)
+      } else {
         spent[job.work] = (spent[job.work] ?? 0) + job.ms / 2_000
         context.background(job.work, job)
       }
@@ -65,7 +69,7 @@ function busyThread(slicesMs: Record<string, number>) {
       .snapshot()
       .find(({ name }) => name === 'background_held_seconds_total')
       ?.series.map(({ labels }) => labels.by)
-  return { clock, run, heldBy }
+  return { clock, disk, run, heldBy }
 }
 
 const isNear = (value: number | undefined, expected: number): boolean => Math.abs((value ?? 0) - expected) < expected / 5
@@ -96,6 +100,20 @@ t.test('budget: an idle thread whose timers are late → 1/3 of the thread, held
   t.same(heldBy(), ['cpu'])
   t.end()
 })
+
+for (const cause of ['cpu', 'disk']) {
+  t.test(`budget: a short wait for the ${cause} → 1/8 of the thread while there are requests, else over half`, t => {
+    const { clock, disk, run, heldBy } = busyThread({ transfer: 1 })
+    if (cause === 'cpu') clock.lateMs = 3
+    else disk.isSlow = true
+    t.ok(run().spent.transfer! > 1 / 2)
+    t.equal(heldBy(), undefined)
+    t.ok(isNear(run(0.125).spent.transfer, 1 / 8))
+    t.same(heldBy(), [cause])
+    t.ok(run().spent.transfer! > 1 / 2)
+    t.end()
+  })
+}
 
 t.test('budget: more requests than the thread can serve → background work goes on', t => {
   t.ok(busyThread({ scrub: 1 }).run(2.5).spent.scrub! > 0.005)

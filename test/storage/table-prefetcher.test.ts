@@ -74,13 +74,15 @@ t.test('prefetch of a scan: one key in each leaf of the page, and little beyond 
   t.ok(places.at(-1)! >= 1_500 - pairsOfLeaf && places.at(-1)! < 1_800)
 })
 
-t.test('prefetch of a scan: the page was fetched ahead → it is not fetched again', async t => {
-  const { disk, prefetcher } = rig()
-  prefetcher.scanned(2, keys[499]!, 100)
-  await new Promise<void>(done => prefetcher.fetchScan(2, keys[499], 100, done))
-  await prefetcher.close()
-  t.ok(disk.fetched.length > 1)
-  t.equal(new Set(disk.fetched).size, disk.fetched.length)
+t.test('prefetch of a scan: the page was fetched ahead → it is not fetched again, even if its bytes end it early', async t => {
+  for (const pairsMax of [100, 1_000]) {
+    const { disk, prefetcher } = rig()
+    prefetcher.scanned(2, keys[499]!, 100, pairsMax)
+    await new Promise<void>(done => prefetcher.fetchScan(2, keys[499], pairsMax, done))
+    await prefetcher.close()
+    t.ok(disk.fetched.length > 1)
+    t.equal(new Set(disk.fetched).size, disk.fetched.length)
+  }
 })
 
 t.test('leaf keys: one for each leaf, and they end with the partition', async t => {

@@ -2,7 +2,7 @@ import { constants, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { directFlag, diskOperations, type FileOperations } from '../../storage/file-operations.ts'
-import { timedFlushes } from '../../storage/timed-flushes.ts'
+import { FlushWatch, timedFlushes } from '../../storage/timed-flushes.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 
 t.test('flushes: a plain write, an fdatasync, a durable write → the last two are timed, and all are carried out', async t => {
@@ -40,4 +40,17 @@ t.test('flushes: a plain write, an fdatasync, a durable write → the last two a
   t.same(took, directFlag === 0 ? [3] : [3, 3])
   for (const fd of [plain, direct]) await run(done => files.close(fd, done))
   t.equal(readFileSync(path, 'utf8'), 'abc')
+})
+
+t.test('flush watch: a slow flush, then a quick one → the disk is slow for four times as long, and at most a second', async t => {
+  let nowMs = 0
+  const watch = new FlushWatch(() => nowMs)
+  const slowMsAfter = (tookMs: number): number => {
+    const startMs = nowMs
+    watch.flushed(tookMs)
+    watch.flushed(1)
+    while (watch.isDiskSlow()) nowMs++
+    return nowMs - startMs
+  }
+  t.same([5, 30, 9_000].map(slowMsAfter), [0, 120, 1_000])
 })
