@@ -6,6 +6,7 @@ import { displacedOf, isGone, ringMembers } from '../../model/membership.ts'
 import { atTurn, changesOf, membershipEpoch } from '../../model/ring-change.ts'
 import { ringOf } from '../../model/ring.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
+import { blockedJoinText } from '../ring/blocked-join.ts'
 import { type BucketTable, defaultsIn } from '../ring/bucket-table.ts'
 import type { ClusterShape, SeenMember } from './gossip-protocol.ts'
 import { type RingKeeperMessage, ringLeaseMs } from './ring-keeper-protocol.ts'
@@ -201,10 +202,19 @@ function hostViewOf(member: SeenMember): HostView {
 
 /** A subscriber that misses the news gets it when it renews its subscription. */
 function publish(state: KeeperState, view: RingView, context: KeeperContext): void {
+  warnIfBlocked(state.view, view, context)
   state.view = view
   const news: RingNews = { kind: 'ring', view, table: state.table }
   dropExpired(state, context.now())
   for (const { to } of state.subscriptions.values()) context.signal(to, news)
+}
+
+function warnIfBlocked(before: RingView | undefined, now: RingView, { resources, log }: KeeperContext): void {
+  const [earlier, text] = [before, now].map(view => {
+    const self = view?.hosts.find(({ uid }) => uid === resources.self.uid)
+    return view && self && blockedJoinText(view, self)
+  })
+  if (text !== undefined && text !== earlier) log.warn({}, text)
 }
 
 function dropExpired({ subscriptions }: KeeperState, nowMs: number): void {

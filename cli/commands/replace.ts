@@ -12,6 +12,7 @@ export function define(command: Command, terminal: Terminal): void {
     )
     .argument('OLD', 'host to be replaced')
     .argument('NEW', 'host that takes its place')
+    .option('--commit', 'carry it out at once, together with any changes that are staged')
   addAdminOptions(command).action((replaces: string, host: string, flags: AdminFlags) =>
     withCluster(terminal, flags, cluster => stageChange(terminal, flags, cluster, { change: 'replace', host, replaces }))
   )

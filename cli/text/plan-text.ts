@@ -27,12 +27,13 @@ export async function briefPlan(cluster: Cluster, timeoutMs: number): Promise<Pl
 /** Stages a change, and prints the plan that includes it. @param change as `POST /api/v1/plan` takes it */
 export async function stageChange(
   terminal: Terminal,
-  flags: AdminFlags,
+  flags: AdminFlags & { readonly commit?: boolean },
   cluster: Cluster,
   change: AdminRequest<'plan.stage'>
 ): Promise<void> {
   const { plan } = await askAdmin(cluster, 'plan.stage', change, planTimeoutMs(flags.timeout), 'plan')
-  await printPlan(terminal, flags, cluster, plan)
+  const committed = flags.commit === true ? await orderPlan(cluster, 'commit', {}, flags.timeout) : null
+  await printPlan(terminal, flags, cluster, plan && committed ? { ...plan, state: committed.state } : plan)
 }
 
 function planTimeoutMs(timeoutMs: number): number {

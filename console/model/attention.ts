@@ -129,6 +129,14 @@ function concernOf({ code, host, detail }: HealthReason, cluster: ClusterShown, 
         cause: `${sentenceCase(detail.split(': ')[0] ?? detail)}.`,
         next: 'Synchronise it with NTP.'
       }
+    case 'join_blocked':
+      return {
+        level: 'warn',
+        title: `${host} cannot join`,
+        since,
+        cause: detail,
+        next: 'Start the host that is down, or run this command.'
+      }
     case 'host_moving':
       if (detail.includes('waiting for a plan'))
         return {

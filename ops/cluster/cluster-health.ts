@@ -1,3 +1,4 @@
+import { blockedJoinText } from '../../actors/ring/blocked-join.ts'
 import { type HostView, isReachable, type RingView } from '../../actors/ring/ring-view.ts'
 import { type ClockShown, clockApartText } from './clock-offsets.ts'
 import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
@@ -16,6 +17,8 @@ export type HealthCode =
   | 'clock_apart'
   /** A host is joining or leaving the ring. */
   | 'host_moving'
+  /** A host cannot join while another is down. */
+  | 'join_blocked'
 
 export interface HealthReason {
   readonly code: HealthCode
@@ -51,7 +54,8 @@ export function clusterHealthOf(
     ...hosts.flatMap(host => awayReasons(host)),
     ...hosts.flatMap(host => unreadyReasons(host, unready)),
     ...hosts.flatMap(({ name, uid }) => clockReasons(name, clocks.get(uid))),
-    ...hosts.flatMap(host => movingReasons(host))
+    ...hosts.flatMap(host => movingReasons(host)),
+    ...view.hosts.flatMap(host => blockedReasons(view, host))
   ]
   return { healthy: reasons.length === 0, reasons }
 }
@@ -94,4 +98,9 @@ function movingReasons({ name, state, isWaiting }: HostView): HealthReason[] {
   if (state !== 'joining') return []
   const detail = isWaiting === true ? `${name} is waiting for a plan that lets it join` : `${name} is still joining`
   return [{ code: 'host_moving', host: name, detail }]
+}
+
+function blockedReasons(view: RingView, host: HostView): HealthReason[] {
+  const detail = blockedJoinText(view, host)
+  return detail === undefined ? [] : [{ code: 'join_blocked', host: host.name, detail }]
 }

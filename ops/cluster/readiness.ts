@@ -1,4 +1,5 @@
 import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
+import { blockedJoinText } from '../../actors/ring/blocked-join.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { ProbeFault } from './host-probe.ts'
 import { foundingText, partitionsBelowQuorum } from './ring-quorum.ts'
@@ -38,6 +39,9 @@ function ownMissing({ hosts }: RingView, host: string, probed: Probed | undefine
 function ringMissing(view: RingView, host: string): string[] {
   const isWaiting = view.hosts.some(({ name, isWaiting }) => name === host && isWaiting === true)
   const missing = isWaiting ? [`${host} is waiting for a plan that lets it join`] : []
+  const self = view.hosts.find(({ name }) => name === host)
+  const blocked = self && blockedJoinText(view, self)
+  if (blocked !== undefined) missing.push(blocked)
   const below = partitionsBelowQuorum(view)
   const founding = below.length === 0 ? undefined : foundingText(view)
   if (founding !== undefined) missing.push(founding)

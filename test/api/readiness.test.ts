@@ -83,3 +83,17 @@ t.test('readiness over HTTP: joining → 503 from /readyz and /healthz?ready; wi
   t.same(await statuses(), [503, 200])
   t.equal((await ask('GET', '/healthz')).statusCode, 200)
 })
+
+t.test('readiness: a newcomer, and a host that is down → the command that fits, unless that host holds nothing up', async t => {
+  const said = (b: Partial<HostView>, more: Partial<RingView> = {}, c: Partial<HostView> = {}) =>
+    readinessOf(
+      { ...ringWith({ a: { state: 'joining', zone: 'near' }, b: { state: 'down', zone: 'near', ...b }, c }), ...more },
+      'a'
+    ).missing.find(text => text.includes('cannot join'))
+  t.match(said({}), /^a cannot join while b is down.*: carillon replace b a --commit$/)
+  t.match(said({}, { pace: { isPaused: false, bytesPerSecond: 0 } }), /: carillon abort && carillon replace b a --commit$/)
+  t.match(said({ zone: 'far' }), /carillon doctor$/)
+  t.match(said({}, {}, { state: 'down' }), /b, c are down: run carillon doctor$/)
+  for (const b of [{ isRemoving: true }, { isReplaced: true }, { standing: 'joining' }, { state: 'suspect' }] as const)
+    t.equal(said(b), undefined)
+})
