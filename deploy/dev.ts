@@ -254,7 +254,7 @@ function hasLeft({ name, data }: DevHost): boolean {
     clusterFileIn(data)
       .load()
       ?.members.filter(member => member.name === name) ?? []
-  return rows.some(({ state }) => state === 'left') && rows.every(({ state }) => isGone(state))
+  return rows.some(({ state, isHealed }) => state === 'left' && isHealed !== true) && rows.every(({ state }) => isGone(state))
 }
 
 /** Whether the host was a member when it was stopped, and has not left. */

@@ -23,10 +23,12 @@ import { logToErrors } from './configuration/log-output.ts'
 import { claimForProgram, departureOf, peersOf, relocationOf, unspokenOf } from './disk/cluster-file.ts'
 import { dataFailure } from './disk/data-room.ts'
 import { checkRoom, type Spelling } from './disk/host-room.ts'
+import { setAsideIfHealed } from './disk/set-aside.ts'
 import { saveSettings } from './embedded/last-settings.ts'
 import { HostStartError, isPlain, startErrorOf, under } from './host-start-error.ts'
 import { checkBusServers } from './nats/bus-servers.ts'
 import { namesakeOf } from './nats/host-routes.ts'
+import { ReturningHost } from './returning-host.ts'
 import { type Host, RunningHost } from './running-host.ts'
 import { secretsOf, withSecrets } from './security/host-secrets.ts'
 import { hostTlsOf } from './security/host-tls.ts'
@@ -60,7 +62,13 @@ export async function startHost(options: HostOptions = {}): Promise<Host> {
     workingDirectory: process.cwd(),
     given: seeds === undefined ? given : { ...given, join: seeds }
   })
-  return await runHost(settings, log === undefined ? logToErrors(settings) : logInto(log, settings), 'name')
+  return await runMember(settings, log === undefined ? logToErrors(settings) : logInto(log, settings), 'name')
+}
+
+/** Like `runHost`, but the host joins again if healing takes it out of its cluster. */
+export async function runMember(given: HostSettings, output?: Log, spelling?: Spelling): Promise<ReturningHost> {
+  const start = (): Promise<RunningHost> => runHost(given, output, spelling)
+  return new ReturningHost(await start(), given.data, start)
 }
 
 /**
@@ -114,11 +122,13 @@ async function run(
     const origin = (): string => String(statSync(table, { bigint: true, throwIfNoEntry: false })?.birthtimeNs)
     await under('data_refused', async () => {
       const last = identityIn(settings.data)
+      const isEmbedded = exchange !== undefined
+      if (!isEmbedded && last?.name === settings.name && last.cluster === settings.cluster)
+        await setAsideIfHealed(settings.data, log)
       checkGeneration(settings.data, last?.generation)
       if (last?.clean === false && last.origin !== origin()) await checkCopiedTable(settings.data)
       // An existing member of a cluster keeps its files' names, so that it can go back to the release before.
       // So does a store that a command opens, since its program may still use that release.
-      const isEmbedded = exchange !== undefined
       if (last === undefined ? isEmbedded || isInProgram : isEmbedded && isInProgram) renameStateFiles(settings.data)
     })
     const identity = await under('data_refused', () =>

@@ -64,7 +64,7 @@ export interface Host extends AsyncDisposable {
   /**
    * The cluster's data, for the embedding program. The client connects to this host's own nats-server with the host's
    * credentials, and asks this host first for the keys that it owns. Each call returns the same store until it is closed; `stop`
-   * closes it.
+   * closes it. So does a host that joins again after healing took it out: call this again then.
    * @throws {Unavailable} the host has ended
    */
   store(): Promise<Store>

@@ -197,7 +197,9 @@ function clusterId(context: GossipContext): string {
  * ask to be let in like any new host.
  */
 function belongsTo(known: ClusterState, { resources: { self } }: GossipContext): boolean {
-  return known.members.every(member => isGone(member.state) || member.name === self.name) || known.members.some(isThis)
+  const present = known.members.filter(member => !isGone(member.state))
+  // A host that was taken out was not alone, even if it knows none of the others.
+  return (present.length > 0 && present.every(member => member.name === self.name)) || known.members.some(isThis)
   function isThis(member: Member): boolean {
     return member.uid === self.uid
   }

@@ -98,7 +98,7 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
   const before = holders.find(holder => holder.standing !== 'joining')
   const { table, cluster } = state
   // A host that lost its disk need not wait: its place is reserved, or it was let in before.
-  const wasLetIn = holders.some(holder => holder.isWaiting !== true)
+  const wasLetIn = holders.some(holder => holder.isWaiting !== true) || isBackAfterHealing(member, rest)
   const waits = !wasLetIn && (member.asksFirst === true || others.some(each => each.asksFirst === true && !isGone(each.state)))
   context.signal(gossipAgentOf(member.name), {
     kind: 'gossip-welcome',
@@ -112,6 +112,12 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
     waits,
     table
   })
+}
+
+/** Whether the last host with this name and address had been let in, and lost its place only through healing. */
+function isBackAfterHealing({ name, route }: Member, others: readonly Member[]): boolean {
+  const [last] = others.filter(other => other.name === name).sort((a, b) => b.incarnation - a.incarnation)
+  return last?.isHealed === true && last.isWaiting !== true && last.route === route
 }
 
 /** Refuses a host whose wire version is incompatible. */

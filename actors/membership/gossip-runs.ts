@@ -190,6 +190,7 @@ export function judgeRun(state: GossipState, hello: Hello, context: GossipContex
   if (isGoneHere && namesakes.length === 0) return answer('gone', { members: [row] })
   const known = state.run.known.get(member.uid)
   if (claim.isHeld && known?.id !== theirs.id && namesakes.some(each => isHeard(state, each, context))) return answer('alive')
+  if (isGoneHere && row.isHealed === true) return answer('gone', { members: [row] })
   if (isGoneHere || (known !== undefined && lacksRun(claim.history, known))) {
     state.figures.refused('old-directory').add()
     return answer('outdated', { later: isGoneHere ? undefined : known, members: [selfOf(state, context)] })

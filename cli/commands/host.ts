@@ -11,7 +11,7 @@ import { watchLauncher } from '../../deploy/machine/launcher-watch.ts'
 
 export const notes = `
 SIGINT and SIGTERM stop the host gracefully, with exit status 0. SIGHUP reloads its certificate. Exit status 3 means that it has
-left the cluster or was removed: do not start it again with this directory.`
+left the cluster or was removed by an operator: do not start it again with this directory.`
 
 /** Runs until SIGINT or SIGTERM, then stops cleanly with exit status 0. */
 export function define(command: Command, terminal: Terminal): void {
@@ -21,11 +21,11 @@ export function define(command: Command, terminal: Terminal): void {
   addHostOptions(command).action(async (flags: HostFlags) => {
     const configuration = configurationOf(flags)
     const { settings } = configuration
-    const { HostStartError, renamingOf, runHost } = await hostModule()
+    const { HostStartError, renamingOf, runMember } = await hostModule()
     const renaming = renamingOf(configuration)
     if (renaming !== undefined) throw startFailure(settings.name, new HostStartError('data_refused', renaming))
     await interruptible(terminal, async signal => {
-      const host = await runHost(settings).catch(error => {
+      const host = await runMember(settings).catch(error => {
         // Errors that the environment does not explain are bugs in Carillon. They keep their stack.
         throw error instanceof HostStartError ? startFailure(settings.name, error) : error
       })

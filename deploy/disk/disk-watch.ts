@@ -6,6 +6,7 @@ import type { Metrics } from '../../runtime/metrics.ts'
 import { systemClock } from '../../runtime/system-clock.ts'
 import type { HostSettings } from '../configuration/configuration-schema.ts'
 import type { HostTable } from './host-table.ts'
+import { watchSetAside } from './set-aside.ts'
 import type { HostThreads } from '../host-threads.ts'
 import { logOf } from '../../ops/log/log-parts.ts'
 import { diskOf } from '../scale/load-sample.ts'
@@ -92,6 +93,7 @@ export async function watchDisk(
   log: Log,
   metrics: Metrics
 ): Promise<DiskWatch> {
+  const giveWay = watchSetAside(data, logOf(log, 'storage'))
   const watch = new DiskWatch({
     highWater: storageHighWater,
     clock: systemClock,
@@ -99,7 +101,9 @@ export async function watchDisk(
     metrics,
     measure: () => {
       const { bytes, used } = diskOf(data)
-      return { bytes, freeBytes: bytes - used + table.space.reclaimableBytes }
+      const freeBytes = bytes - used + table.space.reclaimableBytes
+      if (bytes > 0) void giveWay(freeBytes - keptFreeBytes(storageHighWater, bytes))
+      return { bytes, freeBytes }
     },
     tell: fullShare => threads.tellRoom(fullShare)
   })

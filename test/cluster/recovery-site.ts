@@ -96,6 +96,17 @@ export class RecoverySite {
     await this.untilDown(...hosts)
   }
 
+  /** Freezes a host with its nats-server. Once the others consider it down, `meanwhile` runs. */
+  async whileFrozen(host: number, meanwhile: () => Promise<void>): Promise<void> {
+    const child = this.#hosts.get(host)!
+    process.kill(-child.pid!, 'SIGSTOP')
+    this.#hosts.delete(host)
+    await this.untilDown(host)
+    await meanwhile()
+    this.#hosts.set(host, child)
+    process.kill(-child.pid!, 'SIGCONT')
+  }
+
   async stop(host: number): Promise<void> {
     await endProcess(this.#hosts.get(host))
     this.#hosts.delete(host)

@@ -1,0 +1,101 @@
+import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { ClusterState } from '../../actors/membership/gossip-protocol.ts'
+import { assert } from '../../model/assertion.ts'
+import { isGone, type Member } from '../../model/membership.ts'
+import type { Log } from '../../runtime/log.ts'
+import { flushFolder, replaceFile } from '../../storage/durable-file.ts'
+import { type IdentityFile, identityIn } from '../../storage/host-identity.ts'
+import { stateFile } from '../../storage/state-files.ts'
+import { bytesIn } from '../../storage/table-map.ts'
+import { logDirectory, tableDirectory } from '../../storage/table.ts'
+import { clusterFileIn } from './cluster-file.ts'
+
+/*
+ * The data of a host that healing took out is outdated, so the host joins again without it. It may have writes that reached no
+ * other host, and is therefore kept in `set-aside/UID`, as a store of its own. That is inside the data directory, which may be a
+ * mount point.
+ *
+ * The identity stays, and gets a new uid once the start finds the store empty. Until then, each start repeats the steps here, so a
+ * crash between them does no harm. The list of members stays too: it names the hosts to join, and keeps a founder from founding.
+ */
+
+const folderOf = (data: string): string => join(data, 'set-aside')
+
+interface HealedHost {
+  readonly identity: IdentityFile
+  readonly known: ClusterState
+  readonly row: Member
+}
+
+/** What the directory knows of its host, if healing has taken that out of the cluster. */
+export function healedHostIn(data: string): HealedHost | undefined {
+  const identity = identityIn(data)
+  const known = clusterFileIn(data).load()
+  if (identity === undefined || known === undefined) return undefined
+  const row = known.members.find(({ uid }) => uid === identity.uid)
+  return row?.isHealed === true && isGone(row.state) ? { identity, known, row } : undefined
+}
+
+/** Empties the store if healing has taken its host out. The caller must hold the directory's lock. Idempotent. */
+export async function setAsideIfHealed(data: string, log: Log): Promise<void> {
+  const healed = healedHostIn(data)
+  if (healed === undefined) return
+  const { identity, known, row } = healed
+  const copy = join(folderOf(data), String(row.uid))
+  for (const earlier of copiesIn(data)) if (earlier !== copy) await rm(earlier, { recursive: true })
+  mkdirSync(copy, { recursive: true })
+  if (identityIn(copy) === undefined) {
+    clusterFileIn(copy).save({ cluster: known.cluster, members: [loneRowOf(row)], table: known.table })
+    replaceFile(stateFile(copy, 'identity'), `${JSON.stringify(identity)}\n`)
+  }
+  for (const folder of [folderOf(data), data]) await flushFolder(folder)
+  const files = (['record-keys', 'users', 'runs'] as const).map(name => (directory: string) => stateFile(directory, name))
+  for (const pathIn of [...files, logDirectory, tableDirectory])
+    if (existsSync(pathIn(data))) renameSync(pathIn(data), pathIn(copy))
+  await flushFolder(copy)
+  // Bucket properties may have been deleted as well. Saving also makes the moves durable.
+  clusterFileIn(data).save({ cluster: known.cluster, members: known.members, table: {} })
+  assert(copiesIn(data).length === 1 && !existsSync(tableDirectory(data)), 'a host returns with no records, and one copy aside')
+  log.warn(
+    { formerly: row.uid, folder: copy, bytes: bytesOf([copy]) },
+    'the cluster has healed without this host, which joins again as a new, empty member: its old data is set aside, and may be deleted'
+  )
+}
+
+/** The row of the same host as the only member of a cluster. */
+function loneRowOf(row: Member): Member {
+  const { name, uid, incarnation, dc, zone, weight, heartbeat, threads, http, nats, route, version, pid } = row
+  const kept = { name, uid, incarnation, dc, zone, weight, heartbeat, threads, http, nats, route, version, pid }
+  return { state: 'up', standing: 'up', seen: '', arrived: '', ...kept }
+}
+
+/**
+ * Makes the data that was set aside give way to the host's own. It is deleted once it takes more room than clients have left.
+ * @returns a function to call with the bytes that clients may still fill
+ */
+export function watchSetAside(data: string, log: Log): (roomBytes: number) => Promise<void> {
+  const folder = folderOf(data)
+  let bytes = bytesOf(copiesIn(data))
+  return async roomBytes => {
+    if (bytes === 0 || bytes <= roomBytes) return
+    const fields = { folder, bytes }
+    bytes = 0
+    if (!existsSync(folder)) return
+    await rm(folder, { recursive: true, force: true }).then(
+      () => log.warn(fields, 'the data that was set aside is deleted, since the disk is short of room'),
+      (error: Error) =>
+        log.error({ error: error.message, ...fields }, 'the data that was set aside cannot be deleted: delete it by hand')
+    )
+  }
+}
+
+function copiesIn(data: string): string[] {
+  const folder = folderOf(data)
+  return existsSync(folder) ? readdirSync(folder).map(name => join(folder, name)) : []
+}
+
+function bytesOf(copies: readonly string[]): number {
+  return bytesIn(copies.flatMap(copy => [tableDirectory(copy), logDirectory(copy)]))
+}

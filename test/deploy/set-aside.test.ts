@@ -1,0 +1,64 @@
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
+import { setAsideIfHealed, watchSetAside } from '../../deploy/disk/set-aside.ts'
+import type { Member } from '../../model/membership.ts'
+import { silentLog } from '../../runtime/log.ts'
+import { memoryMembership } from '../../simulation/memory-host.ts'
+import { openIdentity } from '../../storage/host-identity.ts'
+import { temporaryDirectory } from '../cluster/cluster-rig.ts'
+
+const healed = { state: 'removed', isHealed: true } as const
+const files = ['record-keys.json', 'users.json', 'runs.json', 'log/1.log', 'table/data.mdb']
+
+/** Fills the directory as a host with this uid would. Each file holds the uid. */
+function live(data: string, uid: number, end: Partial<Member>): void {
+  openIdentity(data, { cluster: 'c', name: 'a', randomUint32: () => uid, wallMs: () => 0, storeIsEmpty: true })
+  for (const folder of ['log', 'table']) mkdirSync(join(data, folder))
+  for (const file of files) writeFileSync(join(data, file), String(uid))
+  const { self } = memoryMembership({ name: 'a', uid, dc: 'dc1', threads: 1, version: '' }, 8)
+  const table = { carts: { version: 1, writer: 'a', properties: { n: 2 } } }
+  clusterFileIn(data).save({ cluster: { id: 'c', partitions: 8, replicas: 3 }, members: [{ ...self, ...end }], table })
+}
+
+t.test('set-aside: a start fails at any of its moves → the next one completes the copy, and leaves the store empty', async t => {
+  for (const file of files) {
+    const data = temporaryDirectory(t)
+    const copy = join(data, 'set-aside', '7')
+    live(data, 7, healed)
+    const obstacle = join(copy, file.split('/')[0]!)
+    mkdirSync(join(obstacle, 'full'), { recursive: true })
+    await t.rejects(setAsideIfHealed(data, silentLog))
+    rmSync(obstacle, { recursive: true })
+    for (let start = 0; start < 2; start++) await setAsideIfHealed(data, silentLog)
+    t.equal(files.map(each => readFileSync(join(copy, each), 'utf8')).join(''), '77777')
+    t.same(readdirSync(data).sort(), ['cluster.json', 'identity.json', 'set-aside'])
+    t.same(
+      [data, copy].map(each => Object.keys(clusterFileIn(each).load()!.table)),
+      [[], ['carts']]
+    )
+  }
+})
+
+t.test('set-aside: a host is healed away twice → one copy stays, until it takes more room than is left', async t => {
+  const data = temporaryDirectory(t)
+  for (const uid of [7, 8]) {
+    live(data, uid, healed)
+    await setAsideIfHealed(data, silentLog)
+  }
+  const giveWay = watchSetAside(data, silentLog)
+  await giveWay(2)
+  t.same(readdirSync(join(data, 'set-aside')), ['8'])
+  await giveWay(1)
+  t.notOk(existsSync(join(data, 'set-aside')))
+})
+
+t.test('set-aside: a host is up, has left, or was removed by an operator → its directory stays as it is', async t => {
+  for (const state of ['up', 'left', 'removed'] as const) {
+    const data = temporaryDirectory(t)
+    live(data, 7, { state })
+    await setAsideIfHealed(data, silentLog)
+    t.ok(files.every(file => existsSync(join(data, file))))
+  }
+})
