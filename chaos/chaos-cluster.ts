@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { freeBasePort } from '../test/cluster/cluster-rig.ts'
-import { ChaosHost } from './chaos-host.ts'
+import { ChaosHost, type HostPlace } from './chaos-host.ts'
 import { cutPower, Disk } from './disk.ts'
 import type { Ground } from './ground.ts'
 import { clockFile, linksOf, placesOf } from './host-places.ts'
@@ -27,6 +27,8 @@ export interface ClusterOptions {
   readonly ground: Ground
   /** Whether `setClock` can change the clocks of the hosts. */
   readonly skewed: boolean
+  /** Further settings of the hosts, by flag. */
+  readonly flags: HostPlace['flags']
 }
 
 /** The hosts, with their network and disks. */
@@ -56,7 +58,7 @@ export class ChaosCluster {
 
   /** Prepares everything without starting a host. */
   static async make(options: ClusterOptions): Promise<ChaosCluster> {
-    const { hosts: count, begins = count, datacenters, directory, ground, skewed } = options
+    const { hosts: count, begins = count, datacenters, directory, ground, skewed, flags } = options
     const network = ground.network === undefined ? await Network.create(count, directory) : undefined
     const base = join(directory, 'data')
     mkdirSync(base)
@@ -67,7 +69,7 @@ export class ChaosCluster {
       for (let number = 1; number <= count; number++) disks.push(await Disk.make(base, `host-${number}`, diskMegabytes))
     }
     const basePort = network === undefined ? await freeBasePort() : 7_070
-    const places = placesOf({ count, datacenters, network, disks, basePort, directory, skewed })
+    const places = placesOf({ count, datacenters, network, disks, basePort, directory, skewed, flags })
     const hosts = places.map(place => new ChaosHost(place, linksOf(place, places, 'born')))
     return new ChaosCluster(hosts, begins, network, disks, directory)
   }

@@ -25,6 +25,8 @@ export interface HostPlace extends HostSite {
   /** 0 if there is only one datacenter. */
   readonly gatewayPort: number
   readonly logFile: string
+  /** Further settings, by flag. */
+  readonly flags: Readonly<Record<string, number>>
   readonly environment: Readonly<Record<string, string>>
   /** The command line that runs a program in the host's place. */
   command(program: string, args: readonly string[]): { program: string; args: string[] }
@@ -217,7 +219,7 @@ export class ChaosHost {
       flags: {
         bind,
         'links-port': linksPort,
-        threads: 1,
+        ...this.place.flags,
         'log-level': 'info',
         ...(gatewayPort === 0 ? {} : { dc, 'gateway-port': gatewayPort }),
         ...(gatewayJoin.length === 0 ? {} : { 'gateway-join': gatewayJoin.join(',') })

@@ -13,6 +13,8 @@ export interface PlacesOptions {
   readonly basePort: number
   readonly directory: string
   readonly skewed: boolean
+  /** Further settings of the hosts, by flag. */
+  readonly flags: HostPlace['flags']
 }
 
 /** Places of all hosts: the first `count / datacenters` are in `dc1`, and so on. */
@@ -20,7 +22,10 @@ export function placesOf(options: PlacesOptions): HostPlace[] {
   return Array.from({ length: options.count }, (_, index) => placeOf(index + 1, options))
 }
 
-function placeOf(number: number, { count, datacenters, network, disks, basePort, directory, skewed }: PlacesOptions): HostPlace {
+function placeOf(
+  number: number,
+  { count, datacenters, network, disks, basePort, directory, skewed, flags }: PlacesOptions
+): HostPlace {
   const name = `host-${number}`
   // Hosts with their own networks can all use the same ports.
   const offset = network === undefined ? number : 0
@@ -29,6 +34,7 @@ function placeOf(number: number, { count, datacenters, network, disks, basePort,
   return {
     name,
     number,
+    flags,
     dc: `dc${1 + Math.floor((number - 1) / (count / datacenters))}`,
     address,
     // Other hosts receive this address, so it must not be a name such as localhost, which differs on each host.

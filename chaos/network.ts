@@ -20,6 +20,8 @@ export interface Cut {
 
 /** Port on which every host's data thread accepts direct links. */
 export const linksPort = 7_520
+/** Matches that port and the next 15, which further data threads use. */
+const linksMask = '0xfff0'
 /** Filters of direct links come after those of whole hosts. */
 const directPriority = 100
 
@@ -121,7 +123,7 @@ export class Network {
     // Matches on the packet's id, which increases by one with each packet, so one in 2^k matches.
     const some = wanted === 'all' ? '' : `match u16 0 0x${(wanted - 1).toString(16)} at 4`
     // Either host may have opened the connection.
-    const ports = isDirect ? ['dport', 'sport'].map(end => `match ip ${end} ${linksPort} 0xffff`) : ['']
+    const ports = isDirect ? ['dport', 'sport'].map(end => `match ip ${end} ${linksPort} ${linksMask}`) : ['']
     for (const port of ports) {
       const match = `u32 match ip src ${addressOf(from)}/32 ${port} ${some} flowid ${dropClass}`
       await run('tc', 'filter', 'add', ...place, ...match.split(/ +/))

@@ -30,9 +30,12 @@ export const scenarioNames = [
   'kill-loop',
   'power-loss',
   'resize',
+  'heal',
   ...datacenterScenarios
 ] as const
 export type ScenarioName = (typeof scenarioNames)[number]
+
+const threadsMax = 8
 
 export interface ChaosOptions {
   readonly minutes: number
@@ -40,6 +43,8 @@ export interface ChaosOptions {
   readonly faults: readonly FaultKind[]
   readonly workloads: readonly WorkloadKind[]
   readonly hosts: number
+  /** Data threads of each host. */
+  readonly threads: number
   readonly datacenters: number
   /** Clients of each workload. */
   readonly clients: number
@@ -60,11 +65,12 @@ export interface ChaosOptions {
 }
 
 export const usage = `npm run chaos -- [options]
-  --minutes M      minutes during which faults are injected, or hosts join and leave (resize); default 10. For datacenter-cut: how long the link is cut; default 1
+  --minutes M      minutes during which faults are injected, or hosts join and leave (resize, heal); default 10. For datacenter-cut: how long the link is cut; default 1
   --seed S         seed for the schedule of faults and the clients' choices; default random, and printed
   --faults LIST    any of ${faultKinds.join(',')}; default all
   --workload LIST  any of ${workloadKinds.join(',')}; default all
   --hosts N        number of hosts, 3 to 9; default 5. With two datacenters: the total, an even number, default 6
+  --threads N      data threads of each host, 1 to ${threadsMax}; default 1
   --clients N      clients of each workload; default 6. With two datacenters: half of them in each
   --keys N         keys of each workload; default 300
   --pause MS       longest pause of a client between two operations: less load; default 20
@@ -92,6 +98,7 @@ export function readOptions(args: readonly string[]): ChaosOptions {
         faults: text,
         workload: text,
         hosts: text,
+        threads: text,
         clients: text,
         keys: text,
         pause: text,
@@ -126,7 +133,7 @@ export function readOptions(args: readonly string[]): ChaosOptions {
   if (scenario !== undefined && !scenarioNames.includes(scenario as ScenarioName))
     throw new UsageError(`--scenario is ${String(scenario)}: expected ${scenarioNames.join(', ')}`)
   const isDouble = datacenterScenarios.some(name => name === scenario)
-  const hosts = Math.floor(number('hosts', isDouble ? 6 : 5, scenario === 'resize' ? 5 : 3, 9))
+  const hosts = Math.floor(number('hosts', isDouble ? 6 : 5, scenario === 'resize' || scenario === 'heal' ? 5 : 3, 9))
   if (isDouble && hosts % 2 === 1) throw new UsageError(`--hosts is odd, but there are two datacenters: expected 4, 6 or 8`)
   const rounds = scenario === 'wiped' ? 100 : scenario === 'datacenter-lost' ? 2 : 5
   return {
@@ -135,6 +142,7 @@ export function readOptions(args: readonly string[]): ChaosOptions {
     faults: list('faults', faultKinds),
     workloads: list('workload', workloadKinds),
     hosts,
+    threads: Math.floor(number('threads', 1, 1, threadsMax)),
     datacenters: isDouble ? 2 : 1,
     clients: Math.floor(number('clients', 6, 1, 200)),
     keys: Math.floor(number('keys', 300, 1, 1_000_000)),

@@ -3,6 +3,7 @@ import { connect } from '../api/client/client.ts'
 import type { Store } from '../api/client/store.ts'
 import { type Random, SeededRandom } from '../runtime/random.ts'
 import { ChaosCluster } from './chaos-cluster.ts'
+import type { HostPlace } from './chaos-host.ts'
 import type { Ground } from './ground.ts'
 import { checkHints } from './hints.ts'
 import { Ledger } from './ledger.ts'
@@ -35,14 +36,32 @@ export interface StageOptions {
   readonly skewed?: boolean
   /** Number of initial hosts; omitted: all. */
   readonly begins?: number
+  /** Further settings of the hosts, by flag. */
+  readonly flags?: HostPlace['flags']
 }
 
 /** A test in steps, with its own figures. */
 export type Scenario = (stage: Stage) => Promise<void>
 
-export async function setStage({ options, ground, directory, report, skewed = false, begins }: StageOptions): Promise<Stage> {
-  const { hosts, datacenters } = options
-  const cluster = await ChaosCluster.make({ hosts, begins: begins ?? hosts, datacenters, directory, ground, skewed })
+export async function setStage({
+  options,
+  ground,
+  directory,
+  report,
+  skewed = false,
+  begins,
+  flags
+}: StageOptions): Promise<Stage> {
+  const { hosts, datacenters, threads } = options
+  const cluster = await ChaosCluster.make({
+    hosts,
+    begins: begins ?? hosts,
+    datacenters,
+    directory,
+    ground,
+    skewed,
+    flags: { threads, ...flags }
+  })
   report.onEnd(() => cluster.stop())
   report.say(`${cluster.members.length} hosts, ready after ${((await cluster.start()) / 1000).toFixed(1)} s`)
   const ledger = new Ledger(join(directory, 'ledger.ndjson'))

@@ -4,6 +4,7 @@ import { type Scenario, setStage, type StageOptions, tellEnds } from './scenario
 import { datacenterCut } from './scenarios/datacenter-cut.ts'
 import { datacenterLost } from './scenarios/datacenter-lost.ts'
 import { frozen } from './scenarios/frozen.ts'
+import { heal, healBegins, healFlags } from './scenarios/heal.ts'
 import { killLoop } from './scenarios/kill-loop.ts'
 import { oneDown } from './scenarios/one-down.ts'
 import { pairCut } from './scenarios/pair-cut.ts'
@@ -12,12 +13,10 @@ import { resize, resizeBegins } from './scenarios/resize.ts'
 import { twoDown } from './scenarios/two-down.ts'
 import { wiped } from './scenarios/wiped.ts'
 
-interface Staging {
+interface Staging extends Pick<StageOptions, 'begins' | 'flags'> {
   /** Kind of fault that the scenario requires. */
   readonly needs: FaultKind
   readonly play: Scenario
-  /** Number of initial hosts; omitted: all. */
-  readonly begins?: number
 }
 
 const scenarios: Readonly<Record<ScenarioName, Staging>> = Object.freeze({
@@ -29,16 +28,17 @@ const scenarios: Readonly<Record<ScenarioName, Staging>> = Object.freeze({
   'kill-loop': { needs: 'kill', play: killLoop },
   'power-loss': { needs: 'power', play: powerLoss },
   resize: { needs: 'kill', play: resize, begins: resizeBegins },
+  heal: { needs: 'pause', play: heal, begins: healBegins, flags: healFlags },
   'datacenter-cut': { needs: 'partition', play: datacenterCut },
   // Without disks of their own, the hosts are killed at the same moment.
   'datacenter-lost': { needs: 'kill', play: datacenterLost }
 })
 
 export async function runScenario(name: ScenarioName, given: StageOptions): Promise<void> {
-  const { needs, play, begins } = scenarios[name]
+  const { needs, play, ...setting } = scenarios[name]
   const why = obstacleOf(needs, given.ground)
   if (why !== undefined) return given.report.skip(`scenario ${name}`, why)
-  const stage = await setStage(begins === undefined ? given : { ...given, begins })
+  const stage = await setStage({ ...given, ...setting })
   await play(stage)
   tellEnds(stage)
 }

@@ -7,6 +7,7 @@ import { readOptions } from '../../chaos/options.ts'
 import { areSame, type Explained } from '../../chaos/replicas.ts'
 
 const places = placesOf({
+  flags: {},
   count: 4,
   datacenters: 2,
   network: undefined,
