@@ -1,7 +1,10 @@
 import type { ChangeOrder, ChangeReply, GossipMessage, PlanReply } from '../actors/membership/gossip-protocol.ts'
 import { refTo, addressOf, type Message, type Ref, threadAddressOf } from '../bus/bus.ts'
+import { healAfterMsOf } from '../model/healing.ts'
 import { systemKeysEnd } from '../model/key.ts'
+import { limits } from '../model/limits.ts'
 import { ringMembers } from '../model/membership.ts'
+import { isHealing } from '../model/ring-change.ts'
 import type { ActorSystem } from '../runtime/actor-system.ts'
 import type { Random } from '../runtime/random.ts'
 import { faultText, type PlannedFault } from './fault-plan.ts'
@@ -10,6 +13,8 @@ import type { Machine, MachineSnapshot, SimulatedCluster } from './simulated-clu
 
 /** How long the operator waits before it repeats an order. */
 const orderMs = 2_000
+/** Time between two checks whether healing has begun. */
+const watchMs = 20
 export const nobody: Ref<ChangeReply> = refTo(addressOf(threadAddressOf('operator', 'main'), 'nobody'))
 
 const noPlanReply = nobody as Ref<never> as Ref<PlanReply>
@@ -103,10 +108,7 @@ export class FaultInjector {
       case 'pause':
         return this.#pause(fault.host)
       case 'skew':
-        return {
-          begin: () => cluster.host(fault.host).skew(fault.offsetMs),
-          end: () => cluster.host(fault.host).skew(0)
-        }
+        return { begin: () => cluster.host(fault.host).skew(fault.offsetMs), end: () => cluster.host(fault.host).skew(0) }
       case 'disk-full':
         return this.#disk(
           fault.host,
@@ -134,6 +136,8 @@ export class FaultInjector {
         return this.#plan(fault)
       case 'replicas':
         return { begin: () => this.#changeN(fault), end() {} }
+      case 'outage':
+        return this.#outage(fault)
       case 'wipe':
         return this.#wipe(fault.host)
       case 'restore':
@@ -168,6 +172,37 @@ export class FaultInjector {
         if (left <= 0) cluster.host(host).resume()
       }
     }
+  }
+
+  /** Clients still reach a host that is cut off. */
+  #outage({ host, how, hasNewcomer, returnsMs }: Extract<PlannedFault, { kind: 'outage' }>): { begin(): void; end(): void } {
+    const cluster = this.#cluster
+    let away: { begin(): void; end(): void } | undefined
+    const end = (): void => {
+      away?.end()
+      away = undefined
+    }
+    const watch = (): void => {
+      if (away === undefined || returnsMs === undefined) return
+      const hasBegun = cluster.machines.some(({ saved }) => saved?.members.some(isHealing))
+      cluster.simulation.at(cluster.clock.now() + (hasBegun ? returnsMs : watchMs), hasBegun ? end : watch)
+    }
+    const begin = (): void => {
+      if (hasNewcomer) cluster.start(cluster.add({ dc: cluster.machine(host).dc }).name)
+      const others = cluster.machines.map(({ name }) => name).filter(name => name !== host)
+      if (how === 'dead') away = { begin: () => this.#stop(host, true), end: () => this.#start(host) }
+      else away = how === 'paused' ? this.#pause(host) : this.#cut(linksBetween([[host], others], how === 'unheard'))
+      away.begin()
+      watch()
+    }
+    return { begin, end }
+  }
+
+  /** From now on, hosts that are lost are left to the operator. */
+  postponeHealing(): void {
+    const order = { what: 'postpone', ms: limits.healAfterMsMax } as const
+    for (const { name, saved } of this.#cluster.present)
+      if (healAfterMsOf(saved?.members ?? []) > 0) this.order(name, { kind: 'plan', order, replyTo: noPlanReply })
   }
 
   #wipe(host: string): { begin(): void; end(): void } {

@@ -25,10 +25,14 @@ export const faultKinds = Object.freeze([
   'replicas',
   'wipe',
   'restore',
-  'corrupt'
+  'corrupt',
+  'outage'
 ] as const)
 
 export type FaultKind = (typeof faultKinds)[number]
+
+/** How a host is away. `unheard`: it still hears the others. */
+const outages = Object.freeze(['cut-off', 'unheard', 'paused', 'dead'] as const)
 
 /** One fault that begins at `atMs` and lasts for `lastsMs`. Plain data, so it can be printed, saved and left out. */
 export type PlannedFault = { readonly atMs: number; readonly lastsMs: number } & (
@@ -82,6 +86,16 @@ export type PlannedFault = { readonly atMs: number; readonly lastsMs: number } &
       /** Whether a new host takes its place. */
       readonly hasSuccessor?: boolean
     }
+  /** A host is away for about as long as the cluster takes to heal. All hosts of the run have this `healAfterMs`. */
+  | {
+      readonly kind: 'outage'
+      readonly host: string
+      readonly how: (typeof outages)[number]
+      readonly healAfterMs: number
+      readonly hasNewcomer: boolean
+      /** If set, the host returns this long after healing has begun, unless the fault ends first. */
+      readonly returnsMs?: number
+    }
   /** A new host replaces a running one, or a host gets another weight. The plan may be paused or aborted. */
   | { readonly kind: 'replace'; readonly host: string; readonly isPaused: boolean; readonly isAborted: boolean }
   | {
@@ -127,7 +141,8 @@ const perMinute: Readonly<Record<FaultKind, number>> = Object.freeze({
   replicas: 0,
   wipe: 0,
   restore: 0,
-  corrupt: 0
+  corrupt: 0,
+  outage: 0
 })
 
 /**
@@ -142,6 +157,10 @@ const replacementsMax = 1
 const weightsMax = 2
 const replicaChangesMax = 16
 const replicasMax = 5
+/** Share of the runs that have an outage. */
+const outageShare = 0.35
+/** During an outage, one in this many of the other faults is kept. With all of them, the cluster would hardly ever heal. */
+const besideOutage = 4
 const hourMs = 3_600_000
 
 /** Draws a plan. The same random numbers, kinds and bounds give the same plan. */
@@ -162,6 +181,7 @@ export function drawFaults(kinds: readonly FaultKind[], bounds: PlanBounds, rand
     if (kind === 'replace') count = dice.below(replacementsMax + 1)
     if (kind === 'weight') count = dice.below(weightsMax + 1)
     if (kind === 'replicas' && dice.next() < 0.5) count = 1 + dice.below(replicaChangesMax)
+    if (kind === 'outage') count = Number(dice.next() < outageShare)
     if (destructive.includes(kind)) count = kind === lost ? 1 : 0
     for (let drawn = 0; drawn < count; drawn++) faults.push(drawFault(kind, bounds, dice))
   }
@@ -236,17 +256,37 @@ function drawFault(kind: FaultKind, bounds: PlanBounds, dice: Random): PlannedFa
       return { kind, ...longer(times, untilMs, dice), host, weight, isPaused: dice.next() < 0.3, isAborted: dice.next() < 0.3 }
     }
     default:
-      return { kind, ...times, host }
+      return kind === 'outage' ? drawOutage(host, bounds, dice) : { kind, ...times, host }
+  }
+}
+
+function drawOutage(host: string, { hosts, datacenters = [hosts], fromMs, untilMs }: PlanBounds, dice: Random): PlannedFault {
+  const atMs = Math.floor(fromMs + 0.2 * dice.next() * (untilMs - fromMs))
+  return {
+    kind: 'outage',
+    atMs,
+    lastsMs: Math.floor(Math.min(untilMs - atMs, 14_000 + 10_000 * dice.next())),
+    host,
+    how: outages[dice.below(outages.length)]!,
+    healAfterMs: 500 + dice.below(2_000),
+    hasNewcomer: dice.next() < 0.4 || hosts.length <= 3 * datacenters.length,
+    ...(dice.next() < 0.5 ? { returnsMs: Math.floor(3_000 * dice.next() ** 3) } : {})
   }
 }
 
 /**
- * A single copy does not survive the loss of a disk. So a plan has either such a loss, or buckets with n = 1.
+ * A single copy does not survive the loss of a disk. So a plan has either such a loss, or buckets with n = 1. Healing gives up
+ * a disk too, so a plan with an outage has no other loss.
  * @param keepsSingleCopies which of the two it keeps if it has both
  */
 export function survivable(faults: readonly PlannedFault[], keepsSingleCopies: boolean): readonly PlannedFault[] {
   const isSingle = (fault: PlannedFault): boolean => fault.kind === 'replicas' && fault.n === 1
   const isLoss = ({ kind }: PlannedFault): boolean => destructive.includes(kind)
+  const outage = faults.find(({ kind }) => kind === 'outage')
+  if (outage !== undefined) {
+    const isKept = ({ atMs }: PlannedFault): boolean => atMs > outage.atMs + outage.lastsMs || atMs % besideOutage === 0
+    return faults.filter(fault => fault === outage || (!isLoss(fault) && isKept(fault)))
+  }
   if (!faults.some(isSingle) || !faults.some(isLoss)) return faults
   return faults.filter(fault => !(keepsSingleCopies ? isLoss(fault) : isSingle(fault)))
 }

@@ -36,7 +36,7 @@ const pollMs = 250
 const orderMs = 2_000
 
 /** Changes of the ring that only the course itself makes. */
-const ringChangeKinds: readonly FaultKind[] = ['replicas', 'join', 'leave', 'remove', 'replace', 'weight']
+const ringChangeKinds: readonly FaultKind[] = ['replicas', 'join', 'leave', 'remove', 'replace', 'weight', 'outage']
 /**
  * Restoring a disk from before a host joined would give two hosts one identity. So these faults only affect the initial hosts.
  */
