@@ -230,6 +230,12 @@ const change = grouped('Change', [
     load: () => import('./commands/throttle.ts')
   },
   {
+    name: 'postpone',
+    needs: 'admin.healing.postpone',
+    summary: 'keep the cluster from healing for some time',
+    load: () => import('./commands/postpone.ts')
+  },
+  {
     name: 'abort',
     needs: 'admin.plan.abort',
     summary: 'drop the staged changes, or undo what is not done yet',

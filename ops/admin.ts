@@ -35,7 +35,7 @@ import { type Explanation, explainKey } from './keys/explain.ts'
 import { heldLocks, type LocksShown } from './locks/locks.ts'
 import { LogAdmin } from './log/log.ts'
 import { type MovesShown, movesShown, transfersOf } from './plans/moves.ts'
-import { PlanAdmin, type PlanBrief } from './plans/plan.ts'
+import { type Outlook, PlanAdmin } from './plans/plan.ts'
 import { ProfileAdmin } from './profile/profile.ts'
 import { type ReachOfHosts, reachOfHosts } from './reach/reach.ts'
 import { beginRepair, onlyRepair, type WorkShown, workOfHosts } from './repair/work.ts'
@@ -139,11 +139,11 @@ export class Admin {
   }
 
   /** A host that has just started does not know the plan yet. The rest is shown anyway. */
-  async #plan(): Promise<PlanBrief | null> {
+  async #plan(): Promise<Outlook> {
     try {
       return await this.plans.brief()
     } catch (error) {
-      if (error instanceof StoreError) return null
+      if (error instanceof StoreError) return { plan: null }
       throw error
     }
   }

@@ -30,7 +30,7 @@ export function define(command: Command, terminal: Terminal): void {
   addAdminOptions(command).action((flags: Flags) => {
     if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')
     return withCluster(terminal, flags, async cluster => {
-      const before = flags.wait === true ? await describePlan(cluster, flags.timeout) : null
+      const before = flags.wait === true ? (await describePlan(cluster, flags.timeout)).plan : null
       const plan = await orderPlan(cluster, 'commit', {}, flags.timeout)
       if (flags.wait !== true || plan === null) return printBrief(terminal, flags, cluster, plan)
       const beganMs = terminal.clock.now()
@@ -91,7 +91,7 @@ async function undoneOf(terminal: Terminal, flags: Flags, cluster: Cluster, plan
 /** Judged by the final state of the hosts. */
 function isDone({ change, host, replaces, weight }: Change, hosts: readonly HostShown[]): boolean {
   const row = hosts.find(({ name }) => name === host)
-  if (change === 'leave') return row === undefined
+  if (change === 'leave' || change === 'remove') return row === undefined
   if (change === 'weight') return row?.weight === weight
   return row?.state === 'up' && (replaces === undefined || !hosts.some(({ name }) => name === replaces))
 }

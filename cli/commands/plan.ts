@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import type { Terminal } from '../terminal.ts'
-import { describePlan, printPlan } from '../text/plan-text.ts'
+import { describePlan, healingLines, printPlan } from '../text/plan-text.ts'
+import { jsonLine } from '../text/silent-host.ts'
 
 export const notes = '--json prints the plan as GET /api/v1/plan does, or {"plan": null}.'
 
@@ -10,6 +11,11 @@ export function define(command: Command, terminal: Terminal): void {
     'Show the staged or running plan: the data that it moves, the estimated time, and the lowest quorum margin during it.'
   )
   addAdminOptions(command).action((flags: AdminFlags) =>
-    withCluster(terminal, flags, async cluster => printPlan(terminal, flags, cluster, await describePlan(cluster, flags.timeout)))
+    withCluster(terminal, flags, async cluster => {
+const outlook = await describePlan(cluster, flags.timeout)
+if (flags.json === true) return terminal.output.write(jsonLine(cluster, outlook))
+await printPlan(terminal, flags, cluster, outlook.plan)
+for (const line of healingLines(terminal, 'healing   ', outlook.healing)) await terminal.output.write(`${line}\n`)
+})
   )
 }

@@ -10,6 +10,7 @@ import { describeCluster, describeRing, marginOf, type Margin, askAdmin } from '
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
 import { durationText } from '../quantity.ts'
 import { CommandFailure, painted, type Terminal } from '../terminal.ts'
+import { healingLines } from '../text/plan-text.ts'
 import { jsonLine } from '../text/silent-host.ts'
 import { joined, labelled } from '../text/wrapping.ts'
 import { type Column, hostTable } from './hosts.ts'
@@ -21,7 +22,8 @@ of it that carillon compact returns to the disk.
 
 --json prints {cluster, epoch, healthy, reasons: [{code, host, detail}], partitions, replicas, fewest_reachable_replicas,
 partitions_below_quorum, repair: {running, waiting_for_hosts, lost}, background, hosts}. Each host has clock_offset_ms (positive:
-ahead of the others) and clock_error_ms; if it answers, also uptime_seconds, data_bytes and data_free_bytes.
+ahead of the others) and clock_error_ms; if it answers, also uptime_seconds, data_bytes and data_free_bytes. If the cluster has
+something to heal, there is also healing: {state, host, seconds_left, seconds_postponed, detail}.
 
 background lists the hosts that did background work in the last seconds: [{host, work: {KIND: N}, held_back: {CAUSE: N}}].
 N is a part of one thread's time, 1 for all of it. CAUSE is requests, cpu or disk.`
@@ -64,6 +66,7 @@ export function define(command: Command, terminal: Terminal): void {
           fewest_reachable_replicas: margin.fewest,
           partitions_below_quorum: margin.belowQuorum,
           ...(work === undefined ? {} : { repair: repairOf(work) }),
+          ...(about.healing && { healing: about.healing }),
           background,
           hosts: about.hosts
         }
@@ -75,6 +78,7 @@ export function define(command: Command, terminal: Terminal): void {
           ...dataLines(terminal, about.hosts),
           ...clockLines(terminal, about.hosts),
           ...repair,
+          ...healingLines(terminal, 'healing     ', about.healing),
           ...background
             .flatMap(backgroundText)
             .map((text, index) => labelled(terminal.output, index === 0 ? 'background  ' : '            ', text)),

@@ -1,10 +1,12 @@
 import type { Command } from 'commander'
-import { bytesText, counted, percentOf } from '../../api/wording.ts'
+import { bytesText, counted, percentOf, printable } from '../../api/wording.ts'
 import type { AdminRequest } from '../../ops/operations.ts'
-import type { PlanBrief, PlanShown } from '../../ops/plans/plan.ts'
+import { healingText } from '../../ops/plans/healing-text.ts'
+import type { HealingShown, Outlook, PlanBrief, PlanShown } from '../../ops/plans/plan.ts'
 import type { Cluster } from '../connection/cluster.ts'
 import { askAdmin } from '../connection/cluster-shapes.ts'
 import { withCluster, type AdminFlags, addAdminOptions } from '../options.ts'
+import { durationText } from '../quantity.ts'
 import { painted, type Terminal } from '../terminal.ts'
 import { jsonLine } from './silent-host.ts'
 import { tableOf } from './table.ts'
@@ -13,10 +15,17 @@ import { labelled } from './wrapping.ts'
 /** Computing a plan's effect queries every partition that moves, so it takes longer than other requests. */
 const planTimeoutMsMin = 20_000
 
-export async function describePlan(cluster: Cluster, timeoutMs: number): Promise<PlanShown | null> {
-  const { plan } = await askAdmin(cluster, 'plan', {}, planTimeoutMs(timeoutMs), 'plan')
+export async function describePlan(cluster: Cluster, timeoutMs: number): Promise<Outlook<PlanShown>> {
+  const { plan, healing } = await askAdmin(cluster, 'plan', {}, planTimeoutMs(timeoutMs), 'plan')
   // Only a request with `brief` gets less.
-  return plan as PlanShown | null
+  return { plan: plan as PlanShown | null, ...(healing && { healing }) }
+}
+
+/** A line about healing, if there is anything to say. */
+export function healingLines({ output }: Terminal, label: string, healing: HealingShown | null | undefined): string[] {
+  if (healing === null || healing === undefined) return []
+  const advice = healing.state === 'waiting' ? '; carillon postpone TIME gives it longer' : ''
+  return [labelled(output, label, printable(`${healingText(healing, durationText)}${advice}`))]
 }
 
 /** The plan without the figures that require querying many hosts. */
@@ -75,7 +84,7 @@ export async function printBrief(
 
 function headline({ state, keeper, by, changes, throttle }: PlanBrief): string {
   const limit = throttle === 0 ? '' : `, ${bytesText(throttle)}/s at most per host`
-  return `plan of ${counted(changes.length, 'change')}, ${state}${limit}; kept by ${keeper}${by === 'autoscaler' ? ', submitted by the autoscaler' : ''}`
+  return `plan of ${counted(changes.length, 'change')}, ${state}${limit}; kept by ${keeper}${by === 'autoscaler' ? ', submitted by the autoscaler' : by === 'healing' ? ', to heal the cluster' : ''}`
 }
 
 export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: Cluster, plan: PlanShown | null): Promise<void> {

@@ -3,6 +3,7 @@ import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import type { HealthReason } from '../../ops/cluster/cluster-health.ts'
 import { mayRemove } from '../../ops/cluster/host-remedies.ts'
 import { awaySince, type HostChange, type Since } from './host-changes.ts'
+import { healingWords } from './plan-words.ts'
 import { counted } from './text.ts'
 
 export type Level = 'good' | 'warn' | 'bad'
@@ -45,6 +46,7 @@ export function healthOf(cluster: ClusterShown, changes: readonly HostChange[], 
   const concerns = [
     ...(isOutage ? [outageConcern(away, cluster, changes)] : []),
     ...single.map(reason => concernOf(reason, cluster, changes)),
+    ...healingConcerns(cluster),
     ...planConcerns(cluster),
     ...others
   ]
@@ -181,6 +183,28 @@ function awayConcern(cluster: ClusterShown, name: string | null, about: Pick<Con
     next: `Start it again, or restart it if it hangs: it catches up by itself. Only if it will never return, ${isRemovable ? 'remove it, or ' : ''}${replacing}.`,
     link: [`#/moves?change=replace&host=${encodeURIComponent(name ?? '')}`, isRemovable ? 'Replace or remove it' : 'Replace it']
   }
+}
+
+const healingTitles = {
+  waiting: 'The cluster will heal itself',
+  postponed: 'Healing is postponed',
+  blocked: 'The cluster cannot heal itself',
+  'under way': 'The cluster is healing itself'
+} as const
+
+function healingConcerns({ healing }: ClusterShown): Concern[] {
+  if (healing === undefined) return []
+  const isBlocked = healing.state === 'blocked'
+  return [
+    {
+      level: isBlocked ? 'warn' : 'good',
+      title: healingTitles[healing.state],
+      since: undefined,
+      cause: healingWords(healing),
+      next: isBlocked ? 'Deal with the cause, or with the host itself.' : 'Nothing to do, unless you want it at another time.',
+      link: ['#/moves', 'Show healing']
+    }
+  ]
 }
 
 function planConcerns({ plan }: ClusterShown): Concern[] {

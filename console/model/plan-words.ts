@@ -1,7 +1,8 @@
 import type { HostShown } from '../../ops/cluster/cluster.ts'
-import type { ChangeStaged } from '../../ops/plans/plan.ts'
+import { healingText } from '../../ops/plans/healing-text.ts'
+import type { ChangeStaged, HealingShown } from '../../ops/plans/plan.ts'
 import { fairShares } from '../../model/fair-share.ts'
-import { oneLine } from './text.ts'
+import { durationText, oneLine, visible } from './text.ts'
 
 /** Body of `POST /api/v1/plan`. */
 export interface WantedChange {
@@ -16,7 +17,13 @@ export function changeWords({ change, host, replaces, weight }: Omit<ChangeStage
   const name = oneLine(host, 64)
   if (change === 'join') return `${name} joins`
   if (change === 'leave') return `${name} leaves`
+  if (change === 'remove') return `${name} is removed`
   return change === 'weight' ? `${name} gets the weight ${weight}` : `${name} replaces ${oneLine(replaces ?? 'a host', 64)}`
+}
+
+export function healingWords(healing: HealingShown): string {
+  const text = visible(healingText(healing, seconds => durationText(1_000 * seconds)))
+  return healing.host === null ? `No host needs it, and ${text}.` : `${text}.`
 }
 
 /** Says how many host failures the quorums can survive while a plan runs. */

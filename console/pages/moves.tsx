@@ -1,7 +1,8 @@
 import { listed } from '../../api/wording.ts'
 import type { ClusterShown, HostShown } from '../../ops/cluster/cluster.ts'
 import { costOfRemoval, mayRemove } from '../../ops/cluster/host-remedies.ts'
-import type { PlanShown } from '../../ops/plans/plan.ts'
+import type { HealingShown, PlanShown } from '../../ops/plans/plan.ts'
+import { healingWords } from '../model/plan-words.ts'
 import { mayOperate } from '../model/rights.ts'
 import { counted, oneLine } from '../model/text.ts'
 import { Card, Empty } from '../parts/card.tsx'
@@ -55,10 +56,35 @@ export function MovesPage({ route: { query } }: { readonly route: Route }) {
           />
         )}
       </Card>
+      {cluster.value.healing !== undefined && <Healing healing={cluster.value.healing} />}
       <DeadHosts cluster={cluster.value} />
       <JoinPreview cluster={cluster.value} />
       <RepairView />
     </>
+  )
+}
+
+function Healing({ healing }: { readonly healing: HealingShown }) {
+  const isPostponed = healing.seconds_postponed > 0
+  return (
+    <Card title="Healing">
+      <p>{healingWords(healing)}</p>
+      <div class="buttons">
+        <ConfirmButton
+          label={isPostponed ? 'End the postponement' : 'Postpone for 4 hours'}
+          act={async () => {
+            await post(`api/v1/healing/postpone?for=${isPostponed ? '0s' : '4h'}`)
+            refresh(clusterPath)
+          }}
+        >
+          <p>
+            {isPostponed
+              ? 'If a host has been down for long enough, the cluster goes on without it at once.'
+              : 'The cluster takes no host out for four hours. Keys of a host that is down have one copy fewer meanwhile.'}
+          </p>
+        </ConfirmButton>
+      </div>
+    </Card>
   )
 }
 

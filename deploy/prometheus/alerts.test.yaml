@@ -31,6 +31,21 @@ tests:
         eval_time: 85m
         exp_samples: []
 
+  - name: healing that is far off, near, and blocked
+    interval: 1m
+    input_series:
+      - { series: 'carillon_healing_due_seconds{job="carillon",instance="a"}', values: 1800-60x20 -1x30 }
+      - { series: 'carillon_healing_due_seconds{job="carillon",instance="b"}', values: -1x51 }
+      - { series: 'carillon_healing_blocked{job="carillon",instance="a"}', values: 0x20 1x30 }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 10m, exp_samples: [] }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 19m
+        exp_samples: [{ labels: '{alertname="CarillonHealingSoon"}', value: 1 }]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{ labels: '{alertname="CarillonHealingBlocked"}', value: 1 }]
+
   - name: a host that is gone, one that is not ready, and keys without a quorum
     interval: 1m
     input_series:

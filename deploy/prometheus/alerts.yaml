@@ -34,6 +34,22 @@ groups:
           summary: A host is down, and {{ $value }} partitions lose their quorum if another one fails
           do: Start the host that `carillon status` names. If it is gone for good, replace it.
 
+      - alert: CarillonHealingSoon
+        expr: min by (job) (carillon_healing_due_seconds >= 0) < 900
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster is about to go on without a host that is down
+          do: If the host will return soon, run `carillon postpone`. Otherwise start a newcomer in its zone.
+
+      - alert: CarillonHealingBlocked
+        expr: max by (job) (carillon_healing_blocked) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A host is down, and the cluster cannot heal by itself
+          do: See `carillon status` for the reason.
+
       - alert: CarillonOverloaded
         expr: sum by (instance) (rate(carillon_requests_refused_total{code="overloaded"}[5m])) > 1
         for: 10m

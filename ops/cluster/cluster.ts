@@ -6,7 +6,7 @@ import type { StoreCore } from '../../api/client/store-core.ts'
 import type { DataBytes } from '../../model/machine-facts.ts'
 import { releaseOf, type WireRange, wireRangeOf, wireSpoken } from '../../model/wire-version.ts'
 import { answered, askHost } from '../host-questions.ts'
-import type { PlanBrief } from '../plans/plan.ts'
+import type { Outlook } from '../plans/plan.ts'
 import { type ClockShown, unknownClock } from './clock-offsets.ts'
 import { type ClusterHealth, clusterHealthOf } from './cluster-health.ts'
 import { partitionsBelowQuorum } from './ring-quorum.ts'
@@ -39,7 +39,7 @@ export interface HostShown extends ClockShown {
   readonly uptime_seconds?: number
 }
 
-export interface ClusterShown {
+export interface ClusterShown extends Outlook {
   readonly cluster: string
   readonly cluster_id: string
   readonly epoch: string
@@ -49,8 +49,6 @@ export interface ClusterShown {
   readonly hosts: readonly HostShown[]
   /** Hosts that a datacenter must keep: the highest n of any bucket. Earlier releases leave it out. */
   readonly hosts_needed?: number
-  /** Staged changes; null if there are none. */
-  readonly plan: PlanBrief | null
   /** Whether the cluster is healthy, and the reasons if not. */
   readonly health: ClusterHealth
 }
@@ -85,7 +83,7 @@ export function ringShown(view: RingView): RingShown {
 export async function clusterShown(
   core: StoreCore,
   { cluster, view, table }: RingKeeperReply,
-  plan: PlanBrief | null,
+  outlook: Outlook,
   clocks: ReadonlyMap<number, ClockShown>,
   timeoutMs: number
 ): Promise<ClusterShown> {
@@ -118,7 +116,7 @@ export async function clusterShown(
       ...(clocks.get(uid) ?? unknownClock)
     })),
     hosts_needed: highestN(table, view.replicas),
-    plan,
+    ...outlook,
     health: clusterHealthOf(view, unreadyOf(view, readiness), clocks)
   }
 }

@@ -3,7 +3,7 @@ import { limits } from '../../model/limits.ts'
 import { configuredLevel, type LogLevel, logLevels } from '../../model/log/log-level.ts'
 import { type LogPart, logParts } from '../../model/log/log-part.ts'
 import type { LogLevelsChange, PartLevel, WrittenLevel } from '../../model/log/part-levels.ts'
-import { ageOf } from '../age-text.ts'
+import { durationMsOf } from '../age-text.ts'
 import { badRequest } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { oneOf } from '../../api/request-options.ts'
@@ -58,8 +58,8 @@ export function levelsChangeOf(levels: unknown, duration: string | undefined): L
 }
 
 function durationOf(text: string): number {
-  const forMs = /^[0-9]+[smhd]$/.test(text) ? ageOf('for', text, 0) : Number.NaN
-  if (typeof forMs === 'number' && forMs > 0 && forMs <= limits.logLevelMsMax) return forMs
+  const forMs = durationMsOf(text)
+  if (forMs > 0 && forMs <= limits.logLevelMsMax) return forMs
   throw badRequest(`"for" is ${JSON.stringify(text.slice(0, 64))}: expected a duration of at most 7 days, such as 10m or 2h`)
 }
 

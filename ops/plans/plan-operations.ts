@@ -5,6 +5,7 @@ import { operation, type Route, route } from '../operation.ts'
 import { type Parameter, parameter } from '../parameter.ts'
 import { textOf } from '../request-members.ts'
 import { json, schema } from '../schema.ts'
+import type { Outlook, PlanBrief, PlanShown } from './plan.ts'
 
 const { any, text, texts, whole, number, choice } = schema
 
@@ -75,15 +76,15 @@ export const planOperations = {
     right: 'reader',
     effect: 'reads',
     parameters: { brief: parameter.flag() },
-    handle: async (admin, { brief }) => ({ plan: await (brief ? admin.plans.brief() : admin.plans.shown()) }),
+    handle: (admin, { brief }): Promise<Outlook<PlanBrief | PlanShown>> => (brief ? admin.plans.brief() : admin.plans.shown()),
     routes: [
       route({
         route: 'GET /api/v1/plan',
         notes:
-          'A `quorum_margin` below 0 means that some keys are unavailable for a time. Bytes are estimated unless `bytes_are_exact`.',
+          'A `quorum_margin` below 0 means that some keys are unavailable for a time. Bytes are estimated unless `bytes_are_exact`. If the cluster has something to heal, or healing is postponed, the reply also has `healing`.',
         reply: planReply(),
         errors,
-        handle: async admin => ({ plan: await admin.plans.shown() })
+        handle: admin => admin.plans.shown()
       })
     ]
   }),
@@ -133,6 +134,16 @@ export const planOperations = {
     reply: planReply(),
     errors,
     handle: async (admin, { bytes_per_second: limit }) => ({ plan: await admin.plans.throttle(limit) })
+  }),
+  'healing.postpone': operation({
+    summary: 'Keep the cluster from healing for some time, and abort a plan that heals',
+    route: 'POST /api/v1/healing/postpone',
+    right: 'operator',
+    effect: 'changes',
+    parameters: { for: parameter.requiredText('A time such as 30m or 2h, up to 30d; 0s ends a postponement') },
+    reply: json('State of healing, or null', { healing: any() }),
+    errors: [400],
+    handle: async (admin, values) => ({ healing: await admin.plans.postpone(values.for) })
   }),
   leave: hostChange('leave', 'leave', 'Make a host leave', {
     begin: 'Make a host leave: others take over its data, then its process ends',

@@ -1,4 +1,4 @@
-import type { GossipMessage, PlanOrder, PlanReply, WantedChange } from '../../actors/membership/gossip-protocol.ts'
+import type { GossipMessage, HealingStatus, PlanOrder, PlanReply, WantedChange } from '../../actors/membership/gossip-protocol.ts'
 import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import { refTo, addressOf, threadAddressOf } from '../../bus/bus.ts'
@@ -10,6 +10,7 @@ import { planIn, type Progress, progressOf, turnsOf } from '../../model/plan.ts'
 import { type Gain, type Preview, previewOf } from '../../model/plan-preview.ts'
 import type { StagedChange } from '../../model/staged-plan.ts'
 import { isWhole } from '../../model/value-checks.ts'
+import { durationMsOf } from '../age-text.ts'
 import { type PartitionSize, sizesOf } from '../buckets/partition-sizes.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
@@ -42,6 +43,24 @@ export interface PlanBrief {
   readonly waits_for: readonly string[]
   /** What the replacement of dead hosts may lose; absent if other hosts have every write that a quorum has acknowledged. */
   readonly warning?: string
+}
+
+/** What the cluster does by itself about a host that is down. */
+export interface HealingShown {
+  readonly state: HealingStatus['stands']
+  /** null if healing is postponed while no host is down. */
+  readonly host: string | null
+  /** Time until the cluster acts; null if it will not. */
+  readonly seconds_left: number | null
+  readonly seconds_postponed: number
+  /** What it will do, or why it will not. */
+  readonly detail: string
+}
+
+/** `plan` is null if none is staged or running. `healing` is absent if there is nothing to heal, and no postponement. */
+export interface Outlook<P extends PlanBrief = PlanBrief> {
+  readonly plan: P | null
+  readonly healing?: HealingShown
 }
 
 export interface StepShown {
@@ -107,14 +126,23 @@ export class PlanAdmin {
     this.#setting = setting
   }
 
-  /** @returns null if no plan is staged or running */
-  async brief(): Promise<PlanBrief | null> {
-    return briefOf(await this.#order({ what: 'tell' }))
+  async brief(): Promise<Outlook> {
+    const reply = await this.#order({ what: 'tell' })
+    return { plan: briefOf(reply), ...healingOf(reply) }
   }
 
   /** The plan with its computed effect. */
-  async shown(): Promise<PlanShown | null> {
-    return this.#shown(await this.#order({ what: 'tell' }))
+  async shown(): Promise<Outlook<PlanShown>> {
+    const reply = await this.#order({ what: 'tell' })
+    return { plan: await this.#shown(reply), ...healingOf(reply) }
+  }
+
+  /** @param time as a user sent it, such as `2h` */
+  async postpone(time: string): Promise<HealingShown | null> {
+    const ms = durationMsOf(time)
+    if (!(ms <= limits.healAfterMsMax))
+      throw badRequest(`"for" is ${JSON.stringify(time.slice(0, 64))}: expected a time from 0s to 30d, such as 30m or 2h`)
+    return healingOf(await this.#order({ what: 'postpone', ms })).healing ?? null
   }
 
   /** @param given a change as a user sent it @returns the plan including the change, as `shown` */
@@ -153,6 +181,13 @@ export class PlanAdmin {
     ])
     return { ...brief, ...figuresOf(reply, preview, sizes, transfers, brief.throttle) }
   }
+}
+
+function healingOf({ healing }: PlanState): Pick<Outlook, 'healing'> {
+  if (healing === undefined) return {}
+  const { stands, host = null, leftMs, postponedMs, text } = healing
+  const left = leftMs === undefined ? null : Math.ceil(leftMs / 1_000)
+  return { healing: { state: stands, host, seconds_left: left, seconds_postponed: Math.ceil(postponedMs / 1_000), detail: text } }
 }
 
 function briefOf({ members, waitsFor, cluster }: PlanState): PlanBrief | null {

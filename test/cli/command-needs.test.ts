@@ -49,6 +49,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   commit: [],
   pause: [],
   resume: [],
+  postpone: ['1h'],
   throttle: ['1M'],
   abort: [],
   remove: ['b'],

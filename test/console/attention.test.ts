@@ -80,3 +80,10 @@ t.test('a zone is away → one concern, which names the zone and since when, ins
   ])
   t.equal(concerns.length, 1)
 })
+
+t.test('concerns: the cluster is about to heal → what it will do, and when', async t => {
+  const detail = 'host-2 is down, and will be removed'
+  const healing = { state: 'waiting', host: 'host-2', seconds_left: 600, seconds_postponed: 0, detail } as const
+  const { concerns } = healthOf({ ...clusterOf(['up', 'down'], []), healing }, [])
+  t.match(concerns, [{ title: 'The cluster will heal itself', cause: /will be removed in 10/ }])
+})

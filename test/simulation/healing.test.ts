@@ -109,6 +109,27 @@ for (const hasNewcomer of [false, true])
     }
   )
 
+t.test('healing: the newcomer takes the place unseen, and the host returns → nothing is decided by the old ring alone', async t => {
+  const rig = new Rig(14, 3, { healAfterMs: 3_000 })
+  const newcomer = rig.newcomer()
+  rig.cluster.kill('h1', false)
+  rig.untilHealing()
+  rig.until(() => ['h2', 'h3'].every(name => rig.cluster.machine(name).saved?.promised !== undefined), 0.25)
+  rig.cutOff(newcomer, true)
+  rig.until(() => rig.members(newcomer).some(({ name, standing }) => name === newcomer && standing === 'up'))
+  rig.lose(newcomer)
+  rig.cluster.start('h1')
+  rig.run(20_000)
+  t.match(rig.healing('h2'), { stands: 'blocked', text: /h4 may have completed/ })
+  rig.cluster.kill('h3', false)
+  t.same(rig.unwritable('h1', 'old'), keys, 'h1 and h2 are no quorum of the new ring')
+  rig.cluster.network.heal()
+  for (const name of ['h3', newcomer]) rig.cluster.start(name)
+  const { uid } = rig.cluster.machine('h1')
+  rig.until(() => rig.cluster.machine('h1').uid !== uid)
+  rig.expectService(t, ['h1', 'h2', 'h3', 'h4'])
+})
+
 t.test('healing: 2 of 5 hosts are down → nothing moves, and the time begins once one is back', async t => {
   const rig = new Rig(6, 5)
   rig.lose('h4', 'h5')

@@ -55,6 +55,15 @@ const member = fc.record(
     replaces: fc.integer({ min: 1 }),
     nextWeight: fc.double({ min: 0.01, max: 1000, noNaN: true }),
     isWaiting: fc.constant(true),
+    isHealed: fc.constant(true),
+    healing: fc.record(
+      {
+        afterMs: fc.nat(),
+        postponement: fc.record({ id: fc.nat(), ms: fc.nat() }),
+        disk: fc.record({ dataBytes: fc.maxSafeNat(), roomBytes: fc.maxSafeNat() })
+      },
+      { requiredKeys: ['afterMs'] }
+    ),
     asksFirst: fc.constant(true),
     planned: fc.integer({ min: 1 }),
     place: fc.string({ minLength: 1, maxLength: 20, unit: 'grapheme' }),

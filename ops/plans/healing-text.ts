@@ -1,0 +1,9 @@
+import type { HealingShown } from './plan.ts'
+
+/** What the cluster will do and when, or why it will not. @param durationText words for a number of seconds */
+export function healingText(healing: HealingShown, durationText: (seconds: number) => string): string {
+  const { state, host, detail, seconds_left: left, seconds_postponed: postponed } = healing
+  if (host === null) return `${detail} for ${durationText(postponed)}`
+  if (left === null || state === 'under way') return detail
+  return `${detail} in ${durationText(left)}${state === 'postponed' ? ' (postponed)' : ''}`
+}

@@ -1,0 +1,84 @@
+import t from 'tap'
+import { type HealingFacts, judgeHealing } from '../../model/healing.ts'
+import { fencedOf } from '../../model/lost-hosts.ts'
+import type { Member } from '../../model/membership.ts'
+import { changesOf, membershipEpoch } from '../../model/ring-change.ts'
+import { newHost } from './members.ts'
+
+type Row = Partial<Member>
+
+const down: Row = { state: 'down' }
+const newcomer: Row = { state: 'joining', standing: 'joining', isWaiting: true }
+const disk = (roomBytes: number): Row => ({ healing: { afterMs: 100, disk: { dataBytes: 600, roomBytes } } })
+const inZones = (zones: string): Row[] => zones.split('').map((zone, at) => ({ zone, ...(at === 0 && down) }))
+const hostsOf = (rows: readonly Row[]): Member[] =>
+  rows.map((row, at) => newHost(`h${at + 1}`, at + 1, { healing: { afterMs: 100 }, ...row }))
+
+/** h1 has been down for 40 ms. */
+function judged(rows: readonly Row[], more: Partial<HealingFacts> = {}): string | undefined {
+  const hosts = hostsOf(rows)
+  const members = hosts.map(host => ({ ...host, seen: membershipEpoch(hosts) }))
+  const facts = { members, downMs: new Map([[1, 40]]), postponedMs: 0, replicaCounts: [3], promised: undefined }
+  const verdict = judgeHealing({ ...facts, ...more })
+  if (verdict?.stands !== 'waiting') return verdict?.stands === 'blocked' ? verdict.why : verdict?.stands
+  return `${verdict.keeper.name}: ${verdict.change.kind} h${verdict.change.uid} in ${verdict.leftMs}`
+}
+
+t.test('healing: settings differ, or it is postponed → the longest wait applies', async t => {
+  t.equal(judged([down, {}, {}, {}]), 'h2: remove h1 in 60')
+  t.equal(judged([down, {}, {}, { healing: { afterMs: 900 } }]), 'h2: remove h1 in 860')
+  t.equal(judged([down, {}, {}, {}], { postponedMs: 500 }), 'h2: remove h1 in 500')
+  t.equal(judged([down, {}, {}, {}].map(row => ({ ...row, healing: undefined }))), undefined)
+})
+
+t.test('healing: the hosts that are away may have the only copy → blocked', async t => {
+  t.match(judged([down, {}, {}, {}, newcomer], { replicaCounts: [3, 1] }), 'n = 1')
+  t.match(judged([down, {}, newcomer], { replicaCounts: [2] }), 'no majority')
+  t.match(judged([down, { ...down, standing: 'drained' }, {}, {}, {}]), '2 hosts are down')
+  t.match(judged([down, { state: 'suspect' }, {}, {}, {}]), 'waiting to hear from h2')
+  t.equal(judged([down, {}, {}], { replicaCounts: [2] }), 'h2: remove h1 in 60')
+})
+
+t.test('healing: the last host of a zone → only by a newcomer of that zone, unless n zones remain', async t => {
+  t.equal(judged([...inZones('abc'), { ...newcomer, zone: 'b' }, { ...newcomer, zone: 'a' }]), 'h2: replace h5 in 60')
+  t.match(judged([...inZones('abbcc'), { ...newcomer, zone: 'b' }]), 'whole zone is away')
+  t.equal(judged(inZones('abcd')), 'h2: remove h1 in 60')
+})
+
+t.test('healing: disks → each host that gains data needs room for it', async t => {
+  t.equal(judged([down, disk(301), disk(301), disk(301)]), 'h2: remove h1 in 60')
+  t.match(judged([down, disk(301), disk(299), disk(301)]), 'too little room on h3,')
+  t.match(judged(inZones('aabbcc').map(row => ({ ...row, ...disk(800) }))), 'too little room on h2,')
+  t.match(judged([down, disk(0), disk(0), { ...newcomer, ...disk(800) }]), 'no newcomer with enough room')
+  t.equal(judged([down, disk(0), disk(0), { ...newcomer, ...disk(1_000) }]), 'h2: replace h4 in 60')
+})
+
+t.test('healing: the host may have ended its own change unseen → blocked, except for a leave', async t => {
+  const promised = { subject: 1, ticket: 1, announced: [[1, 1] as const] }
+  for (const row of [{ nextWeight: 2 }, { standing: 'joining' as const }]) {
+    t.match(judged([{ ...down, ...row }, {}, {}, {}], { promised }), 'may have completed')
+    t.equal(judged([{ ...down, ...row }, {}, {}, {}]), 'h2: remove h1 in 60')
+  }
+  t.equal(judged([{ ...down, standing: 'leaving' }, {}, {}, {}], { promised }), 'h2: remove h1 in 60')
+})
+
+t.test('healing: an operator or a successor deals with the host → left to them', async t => {
+  const changes = [{ kind: 'replace', uid: 4, replaced: 1, isDead: true }] as const
+  const plan = { id: 2, isCommitted: false, isPaused: false, bytesPerSecond: 0, changes }
+  t.match(judged([down, { plan }, {}, newcomer]), 'staged its replacement')
+  t.equal(judged([down, { removing: 1 }, {}, {}]), undefined)
+  t.equal(judged([down, {}, {}, { ...newcomer, name: 'h1', incarnation: 2, isWaiting: undefined }]), undefined)
+})
+
+t.test('healing: a join was announced earlier → the removal still goes first', async t => {
+  const remover: Row = { removing: 1, ticket: 9, dead: [{ uid: 1, incarnation: 1, order: 'heal' }] }
+  t.equal(changesOf(hostsOf([down, remover, {}, { ...newcomer, isWaiting: undefined, ticket: 2 }]))[0]?.kind, 'remove')
+})
+
+t.test('fence: a host is removed or being removed → fenced, until it uses the same ring or joins again', async t => {
+  t.same(fencedOf(hostsOf([down, {}]), 'new'), [])
+  t.same(fencedOf(hostsOf([{ seen: 'old' }, { removing: 1 }]), 'new'), ['h1'])
+  t.same(fencedOf(hostsOf([{ seen: 'new' }, { removing: 1 }]), 'new'), [])
+  t.same(fencedOf(hostsOf([{ state: 'removed' }, {}]), 'new'), ['h1'])
+  t.same(fencedOf(hostsOf([{ state: 'removed' }, { ...newcomer, name: 'h1' }]), 'new'), [])
+})
