@@ -65,7 +65,7 @@ export function judgeHealing(facts: HealingFacts): HealingVerdict | undefined {
     .map((subject): HealingVerdict => {
       const change = whyNotNow(subject, facts) ?? changeFor(subject, facts)
       if (typeof change === 'string') return { stands: 'blocked', subject, why: change }
-      const keeper = runningOwnersOf(members).find(isFreeToKeep)
+      const keeper = runningOwnersOf(members).find(owner => isFreeToKeep(owner, members))
       if (keeper === undefined) return { stands: 'blocked', subject, why: 'all other hosts are busy with changes of the ring' }
       const leftMs = Math.max(postponedMs, afterMs - (downMs.get(subject.uid) ?? 0), 0)
       return { stands: 'waiting', subject, change, keeper, leftMs }
@@ -86,8 +86,9 @@ function runningOwnersOf(members: readonly Member[]): readonly Member[] {
   return members.filter(member => member.state !== 'down' && isOwner(member, members))
 }
 
-/** A row has room for one plan and one change. */
-function isFreeToKeep({ standing, plan, removing, nextWeight }: Member): boolean {
+/** A row has room for one plan and one change. A host that was taken for dead lacks the promises that the others have made. */
+function isFreeToKeep({ uid, standing, plan, removing, nextWeight }: Member, members: readonly Member[]): boolean {
+  if (members.some(other => other.removing === uid && !isGone(other.state))) return false
   return standing === 'up' && (plan ?? removing ?? nextWeight) === undefined
 }
 
@@ -150,7 +151,7 @@ function changeFor(subject: Member, { members, replicaCounts }: HealingFacts): S
   if (newcomer !== undefined) return { kind: 'replace', uid: newcomer.uid, replaced: uid, isDead: true }
   const lack =
     subject.standing === 'up'
-      ? `zone ${zone} has no newcomer${newcomers.length === 0 ? '' : ' with enough room on its disk'}`
+      ? `zone ${zone} has no newcomer${newcomers.length === 0 ? '' : ' that reports enough room'}`
       : 'no newcomer can replace a host that is leaving'
   if (others.length < needed) return `${others.length} hosts are too few for ${needed} replicas, and ${lack}`
   if (neighbours.length === 0 && zones < needed) return `its whole zone is away, and ${lack}`
@@ -158,8 +159,9 @@ function changeFor(subject: Member, { members, replicaCounts }: HealingFacts): S
   return full.length > 0 ? `there is too little room on ${namesOf(full)}, and ${lack}` : { kind: 'remove', uid }
 }
 
+/** A host that has not measured its disk yet has room for nothing. */
 function hasRoom(disk: DiskUse | undefined, bytes: number): boolean {
-  return disk === undefined || disk.roomBytes > roomFactor * bytes
+  return disk === undefined ? bytes === 0 : disk.roomBytes > roomFactor * bytes
 }
 
 /** The hosts that can take the subject's place. One that has begun to do so is the only choice. */

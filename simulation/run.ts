@@ -127,7 +127,9 @@ class Run {
     this.#steady = new SteadyTimes(scenario.faults, weather.loss + (weather.rerouting ?? 0) > 0 ? scenario.untilMs : 0)
     this.#check = new ReadCheck(this.#history, () => this.#cluster.clock.now())
     this.#storeCheck = new StoreCheck(this.#check)
-    this.#cluster = this.#clusterOf(scenario, { healAfterMs: scenario.faults.find(fault => fault.kind === 'outage')?.healAfterMs ?? 0 })
+    this.#cluster = this.#clusterOf(scenario, {
+      healAfterMs: scenario.faults.find(fault => fault.kind === 'outage')?.healAfterMs ?? 0
+    })
     if (scenario.hasBursts === true) this.#cluster.clock.turnMsOf = name => (/^h\d/.test(name) ? hostTurnMs : clientTurnMs)
     this.#consistent = new ConsistentCrew(this.#cluster)
     this.#expiry = new ExpiryCrew(this.#cluster, this.#check)

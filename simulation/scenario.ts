@@ -142,7 +142,8 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     (_, index) => workloads[(first + index) % workloads.length]!
   )
   const drawnCourse = options.course === undefined ? undefined : drawCourse(options, bounds, dice.fork('course'))
-  const faults = drawnCourse?.faults ?? survivable(drawFaults(options.faults, bounds, dice.fork('faults')), dice.fork('copies').next() < 0.6)
+  const faults =
+    drawnCourse?.faults ?? survivable(drawFaults(options.faults, bounds, dice.fork('faults')), dice.fork('copies').next() < 0.6)
   const heals = faults.some(({ kind }) => kind === 'outage') && workloads.length === workloadNames.length
   return {
     seed,
@@ -165,7 +166,9 @@ export function drawScenario(options: ScenarioOptions): Scenario {
     ...(seed % feedingShare === 0 ? { hasFeeds: true } : {}),
     ...(seed % settingShare === 1 && workloads.length === workloadNames.length ? { hasSets: true } : {}),
     ...(seed % expiringShare === 2 ? { hasExpiry: true } : {}),
-    ...((options.hasLocks ?? (heals || (seed % lockingShare === 3 && workloads.length === workloadNames.length))) ? { hasLocks: true } : {}),
+    ...((options.hasLocks ?? (heals || (seed % lockingShare === 3 && workloads.length === workloadNames.length)))
+      ? { hasLocks: true }
+      : {}),
     ...(seed % clearingShare === 1 && workloads.length === workloadNames.length ? { hasClears: true } : {}),
     ...(drawnClients.includes('large') ? drawSizes(dice.fork('large')) : {}),
     faults,

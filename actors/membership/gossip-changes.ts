@@ -55,6 +55,8 @@ export function movingIn(state: GossipState): Change | undefined {
  * it needs this host's promise and a refutation begins the next. So requests go by the present ring alone.
  */
 export function isStalled(state: GossipState, moving: Change): boolean {
+  // A change that takes this host for dead can end without its promise.
+  if (moving.by.removing === state.uid) return false
   const members = ringRowsOf(state)
   const isPromised = state.promised !== undefined && promisedChange(members, state.promised) !== undefined
   return isDoubted(moving.subject.state) && !isPromised && hasAttempts(moving, members)

@@ -24,6 +24,8 @@ import type { HostMessage, HostReply } from './host-protocol.ts'
 const roundPeriodsMax = 10
 /** Time between two measurements of the disk, while a member is down. */
 const diskPeriodMs = 60_000
+/** A measurement without a reply is repeated after this time. */
+const diskRetryMs = 2_000
 /** An abort postpones healing for this long, or for `healAfterMs` if that is longer. */
 const abortedMsMin = 3_600_000
 
@@ -109,14 +111,15 @@ export function postponeAfterAbort(state: GossipState, context: GossipContext): 
 
 function measureDisk(state: GossipState, context: GossipContext): void {
   if (context.resources.diskHighWater === undefined || context.now() < state.healing.nextDiskMs) return
-  state.healing.nextDiskMs = context.now() + diskPeriodMs
+  state.healing.nextDiskMs = context.now() + diskRetryMs
   const inspector = refTo<HostMessage>(addressOf(threadAddressOf(context.host, 'main'), 'host'))
-  context.send(inspector, { kind: 'describe-machine', replyTo: context.replyRef<HostReply>(state.nextSequence++) }, diskPeriodMs)
+  context.send(inspector, { kind: 'describe-machine', replyTo: context.replyRef<HostReply>(state.nextSequence++) }, diskRetryMs)
 }
 
 export function takeDisk(state: GossipState, disk: DiskFacts, context: GossipContext): void {
   const { bytes, used_bytes: used, data_bytes: files = 0, data_free_bytes: reusable = 0 } = disk
   if (bytes === 0 || isGone(selfOf(state, context).state)) return
+  state.healing.nextDiskMs = context.now() + diskPeriodMs
   const room = bytes - used + reusable - keptFreeBytes(context.resources.diskHighWater ?? 0, bytes)
   announce(state, { disk: { dataBytes: Math.max(0, files - reusable), roomBytes: Math.max(0, Math.floor(room)) } }, context)
 }

@@ -12,10 +12,10 @@ export function define(command: Command, terminal: Terminal): void {
   )
   addAdminOptions(command).action((flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {
-const outlook = await describePlan(cluster, flags.timeout)
-if (flags.json === true) return terminal.output.write(jsonLine(cluster, outlook))
-await printPlan(terminal, flags, cluster, outlook.plan)
-for (const line of healingLines(terminal, 'healing   ', outlook.healing)) await terminal.output.write(`${line}\n`)
-})
+      const outlook = await describePlan(cluster, flags.timeout)
+      if (flags.json === true) return terminal.output.write(jsonLine(cluster, outlook))
+      await printPlan(terminal, flags, cluster, outlook.plan)
+      for (const line of healingLines(terminal, 'healing   ', outlook.healing)) await terminal.output.write(`${line}\n`)
+    })
   )
 }

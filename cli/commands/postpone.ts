@@ -11,7 +11,9 @@ It applies to the datacenter of the host that answers, and replaces an earlier p
 
 export function define(command: Command, terminal: Terminal): void {
   command
-    .description('Keep the cluster from replacing or removing hosts by itself for some time. If it has begun, that plan is aborted.')
+    .description(
+      'Keep the cluster from replacing or removing hosts by itself for some time. If it has begun, that plan is aborted.'
+    )
     .argument('TIME', 'such as 90s, 30m, 2h or 7d, up to 30 days; 0s ends a postponement')
   addAdminOptions(command).action((time: string, flags: AdminFlags) =>
     withCluster(terminal, flags, async cluster => {

@@ -71,7 +71,11 @@ export function PlanView({ plan, cluster, moves }: PlanProps) {
     <>
       <p>
         <strong>{{ staged: 'Staged: nothing has moved yet.', 'under way': 'Running.', paused: 'Paused.' }[state]}</strong>{' '}
-        {by === 'autoscaler' ? 'The autoscaler made this plan. ' : by === 'healing' ? 'The cluster made this plan to heal itself. ' : ''}
+        {by === 'autoscaler'
+          ? 'The autoscaler made this plan. '
+          : by === 'healing'
+            ? 'The cluster made this plan to heal itself. '
+            : ''}
         <span class={margin < 0 ? 'failure' : ''}>{marginWords(margin)}</span>
       </p>
       {waits.length > 0 && <p class="muted">Waiting: {visible(waits.toSorted().slice(0, waitsShown).join('; '))}.</p>}
