@@ -262,6 +262,8 @@ export const limits = Object.freeze({
   bucketRemovalsMax: 1_024,
   /** Rows of members in one message, about 120 bytes each. */
   gossipRowsMax: 256,
+  /** Newcomers that one joining host takes into its group. One that is dropped and comes back counts again. */
+  companionsMax: 31,
   /** Probes that one host has in flight, including those for other hosts and for suspects. */
   gossipProbesMax: 1_024,
   /** Longest CPU profile of a thread. A host records one at a time. */

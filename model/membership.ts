@@ -45,6 +45,12 @@ export interface HealingTerms {
   readonly disk?: DiskUse | undefined
 }
 
+/** One of several hosts that join together, with the seat for which their ring is prepared. */
+export interface Joiner {
+  readonly uid: number
+  readonly seat?: number
+}
+
 /** What gossip spreads about one host. Plain values only. */
 export interface Member {
   readonly name: string
@@ -79,6 +85,11 @@ export interface Member {
    * gone.
    */
   readonly replaces?: number | undefined
+  /**
+   * The hosts that join together, including this one, ascending by uid. While they join, only their leader lists them. Afterwards
+   * each keeps the list for life, as proof that all of them have joined.
+   */
+  readonly joinsWith?: readonly Joiner[] | undefined
   /** The weight that takes effect once the ring has moved. */
   readonly nextWeight?: number | undefined
   /** The host has started but waits to be told to join. Until then it owns nothing. */
@@ -228,7 +239,16 @@ export function changeWords(member: Partial<Member>): readonly unknown[] {
     const { replaces, nextWeight, isWaiting, place, asksFirst, planned, plan } = member
     const words = [replaces ?? 0, nextWeight ?? 0, isWaiting === true, place ?? '', asksFirst === true, planned ?? 0]
     const dead = member.dead?.map(({ uid, incarnation, order }) => [uid, incarnation, order]) ?? []
-    return [ticket ?? 0, removing ?? 0, ...words, plan === undefined ? null : planText(plan), ...dead, ...healingWords(member)]
+    const group = member.joinsWith?.map(({ uid, seat }) => [uid, seat ?? null]) ?? []
+    return [
+      ticket ?? 0,
+      removing ?? 0,
+      ...words,
+      plan === undefined ? null : planText(plan),
+      ...dead,
+      ...group,
+      ...healingWords(member)
+    ]
   }
   return ticket === undefined && removing === undefined ? [] : [ticket ?? 0, removing ?? 0]
 }
@@ -250,6 +270,7 @@ export function saysMore(member: Partial<Member>): boolean {
     asksFirst === true ||
     planned !== undefined ||
     plan !== undefined ||
+    member.joinsWith !== undefined ||
     member.dead !== undefined ||
     member.healing !== undefined ||
     member.isHealed === true

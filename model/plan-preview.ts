@@ -1,5 +1,5 @@
 import { displacedOf, isDoubted, isGone, type Member } from './membership.ts'
-import { afterChange, type KeptPlan, progressOf, turnsOf } from './plan.ts'
+import { afterChange, type KeptPlan, turnsLeft } from './plan.ts'
 import { quorumOf } from './quorum.ts'
 import { atTurn } from './ring-change.ts'
 import { type Ring, ringOf } from './ring.ts'
@@ -14,6 +14,8 @@ export interface Gain {
 /** The effect of one change of a plan. */
 export interface Step {
   readonly change: StagedChange
+  /** Steps with the same turn run together. */
+  readonly turn: number
   readonly gains: readonly Gain[]
   /** Reachable owners beyond a quorum while the change runs, for the partition that has the fewest. Below 0: no quorum. */
   readonly margin: number
@@ -44,22 +46,25 @@ export interface PreviewOptions {
 
 /** Previews the remaining changes of a plan from the membership rows alone, so that all hosts with the same rows agree. */
 export function previewOf(kept: KeptPlan, members: readonly Member[], options: PreviewOptions): Preview {
-  const left = turnsOf(kept).filter(change => ['waiting', 'moving'].includes(progressOf(change, members)))
   const reachableHosts = reachable(members)
   let rows = atTurn(members, undefined)
   const before = ringOf(rows, options)
   let ring = before
   let least = marginOf(before, reachableHosts)
   const steps: Step[] = []
-  for (const change of left) {
-    const next = afterChange(change, withNewcomer(change, rows, members))
+  for (const [turn, changes] of turnsLeft(kept, members).entries()) {
+    const next = changes.reduce((each, change) => afterChange(change, withNewcomer(change, each, members)), rows)
     const after = ringOf(next, options)
     const margin = Math.min(
       marginOf(ring, reachableHosts),
       marginOf(after, reachableHosts),
-      marginOf(ring, reachableHosts, departingHostOf(change, members))
+      marginOf(ring, reachableHosts, departingHostOf(changes[0]!, members))
     )
-    steps.push({ change, gains: gainsOf(ring, after), margin })
+    // Of hosts that join together, each has its own gains. The first also has those of the other members.
+    const names = changes.map(change => members.find(({ uid }) => uid === change.uid)?.name)
+    const gains = gainsOf(ring, after)
+    for (const [at, change] of changes.entries())
+      steps.push({ change, turn, gains: gains.filter(({ host }) => Math.max(0, names.indexOf(host)) === at), margin })
     least = Math.min(least, margin)
     rows = next
     ring = after

@@ -1,4 +1,5 @@
 import { displacedOf, isGone, type Member } from './membership.ts'
+import { joinsTogether } from './ring-change.ts'
 import type { Plan, StagedChange } from './staged-plan.ts'
 
 /** A plan with the host that keeps it. */
@@ -46,13 +47,21 @@ export function turnsOf({ keeper, plan }: KeptPlan): readonly StagedChange[] {
   return [...plan.changes.filter(change => !endsKeeper(change)), ...plan.changes.filter(endsKeeper)]
 }
 
-/** The change whose turn it is, started or not; undefined if all are completed or the plan is not committed. */
-export function turnIn(kept: KeptPlan, members: readonly Member[]): StagedChange | undefined {
-  if (!kept.plan.isCommitted) return undefined
-  return turnsOf(kept).find(change => {
-    const progress = progressOf(change, members)
-    return progress === 'waiting' || progress === 'moving'
-  })
+/** The remaining changes, in lists that each make one change of the ring. Only consecutive joins share a list. */
+export function turnsLeft(kept: KeptPlan, members: readonly Member[]): readonly (readonly StagedChange[])[] {
+  const turns: StagedChange[][] = []
+  for (const change of turnsOf(kept)) {
+    if (!['waiting', 'moving'].includes(progressOf(change, members))) continue
+    const last = turns.at(-1)
+    if (change.kind === 'join' && last?.[0]?.kind === 'join' && joinsTogether(members)) last.push(change)
+    else turns.push([change])
+  }
+  return turns
+}
+
+/** The changes whose turn it is, started or not; none if all are completed or the plan is not committed. */
+export function turnsIn(kept: KeptPlan, members: readonly Member[]): readonly StagedChange[] {
+  return kept.plan.isCommitted ? (turnsLeft(kept, members)[0] ?? []) : []
 }
 
 /** Whether a committed plan is complete. */

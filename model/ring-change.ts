@@ -1,7 +1,8 @@
 import { hash32, mix32 } from './hash.ts'
 import { hexWord } from './hex-word.ts'
-import { displacedOf, isGone, type Member, placeOf, ringMembers, successorOf } from './membership.ts'
-import { wireOfAttempts, wireOfRecovery, wireSpoken } from './wire-version.ts'
+import { asListed, companionsOf, hasOwnName, isListed } from './joint-join.ts'
+import { displacedOf, isDoubted, isGone, type Member, placeOf, ringMembers, successorOf } from './membership.ts'
+import { wireOfAll, wireOfAttempts, wireOfJointJoinsAndHealing, wireOfRecovery } from './wire-version.ts'
 
 /**
  * A change of one host's place on the ring. It is announced and ended in the row of the host that carries it out. So no other
@@ -17,6 +18,8 @@ export interface Change {
   readonly ticket: number
   /** For a `replace`: the host whose place the subject takes. */
   readonly replaced?: Member
+  /** For a `join` of several hosts: the newcomers that join with the subject. */
+  readonly companions?: readonly Member[]
 }
 
 /**
@@ -55,7 +58,12 @@ export function changesOf(members: readonly Member[]): readonly Change[] {
     const ticket = by.ticket ?? by.incarnation
     const change = { subject: by, by, ticket, turn: ticket, rank: isHealing(by) ? -1 : 1 }
     if (by.standing === 'joining' && by.isWaiting !== true && by.replaces === undefined)
-      changes.push({ ...change, kind: 'join', rank: replacesAnother(by, members) ? 0 : 1 })
+      changes.push({
+        ...change,
+        kind: 'join',
+        rank: replacesAnother(by, members) ? 0 : 1,
+        ...(by.joinsWith && { companions: companionsOf(by, members) })
+      })
     if (by.standing === 'leaving' && !displaced.has(by.uid)) changes.push({ ...change, kind: 'leave' })
     // A host that has been declared dead does not complete its own change of weight, so nothing waits for it.
     if (by.standing === 'up' && by.nextWeight !== undefined && !condemned.has(by.uid) && !displaced.has(by.uid))
@@ -107,13 +115,15 @@ function replacedBy(by: Member, members: readonly Member[]): Member | undefined 
  * removed until it has joined or is gone. So all hosts of one epoch agree on which host leaves, even if some are unreachable.
  * @param promised what this host has promised; that change continues even if another now comes before it
  * @param bindsJoins whether the hosts have to agree on which host joins from the start. Consistent buckets need this, or two majorities of
- * owners might not overlap. Then a joining host that stops responding holds up the others until it is back or removed
+ * owners might not overlap. Then a joining host that stops responding holds up the others until it is back or removed,
+ * unless the epoch says which host joins
  */
 export function movingNow(members: readonly Member[], promised?: Promised, bindsJoins = false): Change | undefined {
   const changes = changesOf(members)
   const kept = promised === undefined ? undefined : promisedChange(members, promised)
   if (kept !== undefined) return kept
-  if (bindsJoins) return changes.find(({ kind, subject }) => kind !== 'join' || !hasLaterSelf(subject, members))
+  if (bindsJoins && changes.length > 0 && !joinsTogether(members))
+    return changes.find(({ kind, subject }) => kind !== 'join' || !hasLaterSelf(subject, members))
   let isHeldUp = false
   for (const change of changes) {
     if (change.kind !== 'join' ? !isHeldUp : change.subject.state === 'joining') return change
@@ -178,6 +188,8 @@ export function atTurn<M extends Member>(members: readonly M[], moving: Change |
   const displaced = displacedOf(members)
   return members.flatMap(member => {
     if (member.standing === 'drained' || displaced.has(member.uid)) return []
+    if (moving?.companions !== undefined && member.standing === 'joining' && isListed(member, moving.by.joinsWith))
+      return asListed(member, moving.by.joinsWith!)
     const isSubject = member.uid === moving?.subject.uid
     if (member.standing === 'joining') return isSubject && member.isWaiting !== true ? asNewcomer(member, moving) : []
     const isGoing = isSubject ? moving.kind === 'leave' || moving.kind === 'remove' : member.uid === moving?.replaced?.uid
@@ -231,6 +243,11 @@ export function arrivalOf(epoch: string, subject: number): string {
   return hexWord(mix32(Number.parseInt(epoch, 16), subject))
 }
 
+/** In a join of several hosts, the value that a host reports when it has its data, but has not promised anything yet. */
+export function copiedOf(arrival: string): string {
+  return arrivalOf(arrival, 0)
+}
+
 /** The ticket for a new change of the ring. It is higher than that of any member, so that earlier requests come first. */
 export function ticketOf(members: readonly Member[]): number {
   return members.reduce((highest, { incarnation, ticket = 0 }) => Math.max(highest, incarnation, ticket), 0) + 1
@@ -238,10 +255,12 @@ export function ticketOf(members: readonly Member[]): number {
 
 /**
  * A hash of everything that the ring depends on: names, identities, weights, zones, datacenters, seats, standings and the tickets
- * of pending changes. Heartbeats and suspicions are left out, but a joining host that refutes a suspicion begins a new epoch.
+ * of pending changes. Heartbeats and suspicions are left out, but a joining host that refutes a suspicion begins a new epoch. So
+ * does the suspicion itself if another host could join instead.
  * @returns 8 hex digits; equal on all hosts that have equal views
  */
-export function membershipEpoch(members: readonly Member[]): string {
+export function membershipEpoch(all: readonly Member[]): string {
+  const members = withoutQueued(all)
   const rows = [...ringMembers(members, 'present'), ...ringMembers(members, 'future')].map(
     ({ name, uid, weight, zone, dc, seat, standing, place }) =>
       JSON.stringify([name, uid, weight, zone, dc, seat, standing, ...(place === undefined ? [] : [place])])
@@ -262,23 +281,49 @@ export function membershipEpoch(members: readonly Member[]): string {
         ])
       )
   // A dead host is no source, so its death and its return both start the copying over.
-  const dead = [...declaredDead(members)].sort((a, b) => a - b).map(uid => `dead ${uid}`)
+  const dead = [...declaredDead(all)].sort((a, b) => a - b).map(uid => `dead ${uid}`)
   return hash32(new TextEncoder().encode([...rows, ...turns, ...dead, ...attemptsOf(changes, members)].join('\n')), 0)
     .toString(16)
     .padStart(8, '0')
 }
 
 /**
+ * Leaves out the newcomers that wait behind a group, so that they do not make it start over. One that has reported an arrival
+ * stays, because a host may have promised its join.
+ */
+function withoutQueued(members: readonly Member[]): readonly Member[] {
+  const moving = movingNow(members)
+  if (moving?.companions === undefined) return members
+  const changes = changesOf(members)
+  const queued = changes
+    .slice(changes.findIndex(({ by }) => by === moving.by))
+    .flatMap(({ kind, by }) => (kind === 'join' && !isListed(by, moving.by.joinsWith) ? by : []))
+    .filter(each => each.arrived === '' && hasOwnName(each, members))
+  return members.filter(member => !queued.includes(member))
+}
+
+/**
  * The attempts of joining hosts. Hosts that suspect a joining host write without it. Once it refutes that, its copy may lack
- * such writes, so the refutation begins a new epoch, for which everything is copied and compared again.
+ * such writes, so the refutation begins a new epoch, in which everything is compared again.
  */
 function attemptsOf(changes: readonly Change[], members: readonly Member[]): readonly string[] {
-  return changes.filter(change => hasAttempts(change, members)).map(({ by }) => `${by.uid} ${by.incarnation}`)
+  const isContested = changes.length > 1 && joinsTogether(members)
+  return changes
+    .filter(change => hasAttempts(change, members))
+    .map(({ by }) => `${by.uid} ${by.incarnation}${isContested && isDoubted(by.state) ? ' silent' : ''}`)
 }
 
 /** Whether the change brings in a new host, and starts over whenever that host refutes a suspicion. */
 export function hasAttempts({ kind }: Change, members: readonly Member[]): boolean {
   if (kind !== 'join' && kind !== 'replace') return false
-  const versions = members.flatMap(({ state, version }) => (isGone(state) ? [] : version))
-  return (wireSpoken(versions) ?? 0) >= (kind === 'join' ? wireOfAttempts : wireOfRecovery)
+  return wireOf(members) >= (kind === 'join' ? wireOfAttempts : wireOfRecovery)
+}
+
+/** Whether all members support joins of several hosts in one change. */
+export function joinsTogether(members: readonly Member[]): boolean {
+  return wireOf(members) >= wireOfJointJoinsAndHealing
+}
+
+function wireOf(members: readonly Member[]): number {
+  return wireOfAll(members.filter(({ state }) => !isGone(state)))
 }

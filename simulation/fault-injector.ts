@@ -124,7 +124,7 @@ export class FaultInjector {
       case 'thread':
         return { begin: () => cluster.restartThread(fault.host, fault.thread), end() {} }
       case 'join':
-        return { begin: () => cluster.start(cluster.add().name), end() {} }
+        return this.#join(fault)
       case 'leave': {
         const order = (order: ChangeOrder) => this.order(fault.host, { kind: 'leave', order, replyTo: nobody })
         return { begin: () => order('begin'), end: () => fault.isTakenBack && order('give-up') }
@@ -259,6 +259,28 @@ export class FaultInjector {
   ): { begin(): void; end(): void } {
     const { disk } = this.#cluster.machine(host)
     return { begin: () => begin(disk), end: () => end(disk) }
+  }
+
+  #join({ atMs, lastsMs, othersMs = [], mishap }: Extract<PlannedFault, { kind: 'join' }>): { begin(): void; end(): void } {
+    const cluster = this.#cluster
+    const names: string[] = []
+    const launch = (): void => {
+      names.push(cluster.add().name)
+      cluster.start(names.at(-1)!)
+      if (mishap === undefined || names.length <= othersMs.length) return
+      const fromMs = cluster.clock.now() + mishap.afterMs
+      const times = { atMs: fromMs, lastsMs: Math.max(0, atMs + lastsMs - fromMs) }
+      const host = names[this.#chance.below(names.length)]!
+      const groups: string[][] = [[], []]
+      for (const { name } of cluster.machines) groups[this.#chance.below(2)]!.push(name)
+      const { kind } = mishap
+      this.schedule([kind === 'power' ? { kind, host, ...times } : { kind, groups, isOneWay: false, ...times }], this.#buckets)
+    }
+    const begin = (): void => {
+      launch()
+      for (const delayMs of othersMs) cluster.simulation.at(atMs + delayMs, launch)
+    }
+    return { begin, end() {} }
   }
 
   #stop(host: string, losesPower: boolean): void {

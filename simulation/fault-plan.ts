@@ -75,8 +75,13 @@ export type PlannedFault = { readonly atMs: number; readonly lastsMs: number } &
   | { readonly kind: 'corrupt'; readonly host: string; readonly records: number }
   /** A host is told to change the n of a bucket. `bucket` picks one of those in use: 0 ≤ bucket < 1. */
   | { readonly kind: 'replicas'; readonly host: string; readonly bucket: number; readonly n: number }
-  /** A new host joins. */
-  | { readonly kind: 'join' }
+  /** A new host joins, and one more after each of the delays in `othersMs`. */
+  | {
+      readonly kind: 'join'
+      readonly othersMs?: readonly number[]
+      /** This long after the last has started, one of them loses power, or the network splits, until the fault ends. */
+      readonly mishap?: { readonly kind: 'power' | 'partition'; readonly afterMs: number }
+    }
   /** A host is told to leave. `isTakenBack`: the departure is cancelled when the fault ends. */
   | { readonly kind: 'leave'; readonly host: string; readonly isTakenBack: boolean }
   /** A machine fails, and the others are told to remove its host. If that takes too long, it is restarted instead. */
@@ -183,9 +188,20 @@ export function drawFaults(kinds: readonly FaultKind[], bounds: PlanBounds, rand
     if (kind === 'replicas' && dice.next() < 0.5) count = 1 + dice.below(replicaChangesMax)
     if (kind === 'outage') count = Number(dice.next() < outageShare)
     if (destructive.includes(kind)) count = kind === lost ? 1 : 0
-    for (let drawn = 0; drawn < count; drawn++) faults.push(drawFault(kind, bounds, dice))
+    for (let drawn = 0; drawn < count; drawn++)
+      faults.push(kind === 'join' && drawn === 0 ? drawJointJoin(kinds, bounds, dice) : drawFault(kind, bounds, dice))
   }
   return faults.sort((a, b) => a.atMs - b.atMs)
+}
+
+/** A join takes a fraction of a second, so most delays are shorter than that. */
+function drawJointJoin(kinds: readonly FaultKind[], bounds: PlanBounds, dice: Random): PlannedFault {
+  const { atMs, lastsMs } = drawFault('join', bounds, dice)
+  const delay = (): number => Math.floor(Math.min(1_000, lastsMs / 2) * dice.next() ** 2)
+  const othersMs = Array.from({ length: 1 + dice.below(2) }, delay)
+  const kind = (['power', 'partition'] as const)[dice.below(3)]
+  const afterMs = delay()
+  return { kind: 'join', atMs, lastsMs, othersMs, ...(kind && kinds.includes(kind) && { mishap: { kind, afterMs } }) }
 }
 
 function drawFault(kind: FaultKind, bounds: PlanBounds, dice: Random): PlannedFault {

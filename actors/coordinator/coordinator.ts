@@ -9,6 +9,7 @@ import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol
 import type { WorkMessage } from '../repair/work-protocol.ts'
 import { defaultsIn, resizesOf } from '../ring/bucket-table.ts'
 import { RingIndex } from '../ring/ring-index.ts'
+import { hasAllData, votingOf } from '../vnode/replica-reader.ts'
 import { isOutdated } from '../ring/ring-news.ts'
 import { dataThreadOf, hostNamed, type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
@@ -254,8 +255,8 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   // left or was removed serves none either: writes under the next ring do not reach it.
   const served = context.resources.shared.ring
   served.epoch = view.epoch
-  served.voting = `${view.epoch}/${view.moving}`
-  served.hasAllData = self !== undefined && self.state !== 'joining' && self.standing !== 'drained'
+  served.voting = votingOf(view)
+  served.hasAllData = self !== undefined && hasAllData(view, self)
   if (view.isUnconfirmed !== true) context.resources.shared.changes.confirm(context.now())
   if (before?.partitions !== view.partitions) startVnodes(state, view, context)
   const resizes = resizesOf(state.buckets)

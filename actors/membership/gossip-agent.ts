@@ -159,6 +159,7 @@ function emptyState(known: ClusterState | undefined, context: GossipContext): Go
     promised: known?.promised,
     ownArrival: '',
     ledTicket: -1,
+    gathering: { taken: 0 },
     closing: '',
     drain: { unheard: new Set(), hints: 0, epoch: '', untilMs: 0 },
     farewells: new Set(),
@@ -250,8 +251,23 @@ function firstMembers(known: ClusterState | undefined, context: GossipContext): 
  */
 function keptFieldsOf(before: Member | undefined): Partial<Member> {
   if (before === undefined) return {}
-  const { weight, ticket, removing, dead, replaces, nextWeight, isWaiting, place, planned, plan, healing, isHealed } = before
-  const kept = { weight, ticket, removing, dead, replaces, nextWeight, isWaiting, place, planned, plan, healing, isHealed }
+  const { weight, ticket, removing, dead, replaces, joinsWith, nextWeight, isWaiting, place, planned, plan, healing, isHealed } =
+    before
+  const kept = {
+    weight,
+    ticket,
+    removing,
+    dead,
+    replaces,
+    joinsWith,
+    nextWeight,
+    isWaiting,
+    place,
+    planned,
+    plan,
+    healing,
+    isHealed
+  }
   return Object.fromEntries(Object.entries(kept).filter(([, value]) => value !== undefined))
 }
 

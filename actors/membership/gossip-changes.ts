@@ -1,5 +1,6 @@
 import { assert } from '../../model/assertion.ts'
 import { type Fault, fault } from '../../model/fault.ts'
+import { isListed } from '../../model/joint-join.ts'
 import { isOwner, remainingWithout } from '../../model/lost-hosts.ts'
 import { isDoubted, isGone, type Member, ringMembers, withStanding, displacedOf } from '../../model/membership.ts'
 import { isBeingHealed, planIn } from '../../model/plan.ts'
@@ -9,6 +10,7 @@ import {
   beingRemoved,
   type Change,
   changesOf,
+  copiedOf,
   declaredDead,
   hasAttempts,
   hasLostDisk,
@@ -24,7 +26,8 @@ import { hasVotes, highestN } from '../ring/bucket-table.ts'
 import type { TransferPace } from '../ring/ring-view.ts'
 import { foundingChange, isToBeRefilled, isUnfounded } from './gossip-datacenter.ts'
 import { deathIn, proceedWithDeaths, withoutDeaths } from './gossip-dead.ts'
-import { removeRow, setSelf } from './gossip-rows.ts'
+import { gatherCompanions } from './gossip-joins.ts'
+import { admitGroup, removeRow, setSelf } from './gossip-rows.ts'
 import {
   type GossipContext,
   type GossipState,
@@ -42,6 +45,7 @@ import {
  * - A change ends only at its turn, at the host that announced it, and when each owner that is not lost has arrived for this epoch.
  * - A host that has promised a change writes to both rings. A host that writes without a silent newcomer never promises that attempt.
  * - Only a host that is down loses its place without its own word, and no change leaves the ring without a host.
+ * - Hosts that join together enter the ring in one step (`admitGroup`).
  * - A host that is gone never returns (`setRow`).
  */
 
@@ -59,7 +63,9 @@ export function isStalled(state: GossipState, moving: Change): boolean {
   if (moving.by.removing === state.uid) return false
   const members = ringRowsOf(state)
   const isPromised = state.promised !== undefined && promisedChange(members, state.promised) !== undefined
-  return isDoubted(moving.subject.state) && !isPromised && hasAttempts(moving, members)
+  const lacksCompanion =
+    moving.companions !== undefined && moving.by.joinsWith!.some(({ uid }) => state.members.get(uid)?.state !== 'joining')
+  return (isDoubted(moving.subject.state) || lacksCompanion) && !isPromised && hasAttempts(moving, members)
 }
 
 /**
@@ -73,7 +79,7 @@ export function takeArrival(state: GossipState, arrival: string, context: Gossip
   // The report is about an earlier change; one for the current members will follow.
   if (moving === undefined || arrival !== arrivalOf(membershipEpoch(members), moving.subject.uid)) return
   if (!mayPromise(state, moving)) return
-  if (moving.replaced?.uid === context.resources.self.uid || isAheadOfJoiner(moving, arrival, context)) {
+  if (moving.replaced?.uid === state.uid || moving.companions !== undefined || isAheadOfJoiner(moving, arrival, context)) {
     // Other hosts must arrive first, see `closeForSuccessor` and `followJoiner`.
     if (state.ownArrival !== arrival) publishSoon(state, context)
     state.ownArrival = arrival
@@ -95,13 +101,20 @@ function isAheadOfJoiner({ subject }: Change, arrival: string, context: GossipCo
 
 /**
  * Announces this host's arrival once the joining host has announced its own. A promise thus binds only for the last moment of a
- * join, and a host that dies while it copies holds nothing up.
+ * join, and a host that dies while it copies holds nothing up. The leader of a group in turn waits until all have copied.
  */
 export function followJoiner(state: GossipState, moving: Change | undefined, context: GossipContext): void {
-  if (moving?.subject.standing !== 'joining' || state.ownArrival !== moving.subject.arrived) return
+  if (moving?.subject.standing !== 'joining' || state.ownArrival === '') return
   if (moving.replaced?.uid === state.uid || !mayPromise(state, moving)) return
-  const arrival = arrivalOf(membershipEpoch(ringRowsOf(state)), moving.subject.uid)
-  if (state.ownArrival === arrival) promise(state, moving, arrival, context)
+  const members = ringRowsOf(state)
+  const arrival = arrivalOf(membershipEpoch(members), moving.subject.uid)
+  if (state.ownArrival !== arrival) return
+  if (moving.subject.arrived === arrival) return promise(state, moving, arrival, context)
+  if (moving.companions === undefined) return
+  const self = selfOf(state, context)
+  report(state, moving, copiedOf(arrival), context)
+  const isDue = moving.by === self && paceOf(state, moving)?.isPaused !== true
+  if (isDue && copying(moving, members).every(member => member === self)) promise(state, moving, arrival, context)
 }
 
 function promisesJoins(state: GossipState): boolean {
@@ -117,8 +130,14 @@ export function promise(state: GossipState, moving: Change, arrival: string, con
     state.promised = promised
     save(state, context)
   }
+  report(state, moving, arrival, context)
+}
+
+/** A newcomer that waits behind a group reports nothing, so that it stays out of the epoch. */
+function report(state: GossipState, { by, companions }: Change, arrived: string, context: GossipContext): void {
   const self = selfOf(state, context)
-  if (self.arrived !== arrival) setSelf(state, { ...self, arrived: arrival }, context)
+  const isQueued = companions !== undefined && self.standing === 'joining' && !isListed(self, by.joinsWith)
+  if (!isQueued && self.arrived !== arrived) setSelf(state, { ...self, arrived }, context)
 }
 
 /**
@@ -183,7 +202,7 @@ function comesBeforeRemoval(own: Change, members: readonly Member[]): boolean {
  * holds the change up, because it may be gaining data. Exceptions are hosts that an operator has declared dead, and hosts whose
  * place and name another has taken. A leave waits until those are out of the ring, since its host takes its copies with it.
  */
-export function unready({ kind, subject, by }: Change, members: readonly Member[]): readonly Member[] {
+export function unready({ kind, subject, by, companions = [] }: Change, members: readonly Member[]): readonly Member[] {
   const wanted = arrivalOf(membershipEpoch(members), subject.uid)
   const removed = beingRemoved(members)
   const isExempt = (member: Member): boolean =>
@@ -191,9 +210,15 @@ export function unready({ kind, subject, by }: Change, members: readonly Member[
     isGone(member.state) ||
     member.standing === 'drained' ||
     (removed.has(member.uid) && kind !== 'leave') ||
-    (member.standing === 'joining' && member !== by) ||
+    (member.standing === 'joining' && member !== by && !companions.includes(member)) ||
     (kind === 'join' && member.name === by.name && member !== by && member.state === 'down')
   return members.filter(member => !isExempt(member) && member.arrived !== wanted)
+}
+
+/** Those of the `unready` hosts that have not reported their data either. */
+export function copying(change: Change, members: readonly Member[]): readonly Member[] {
+  const copied = copiedOf(arrivalOf(membershipEpoch(members), change.subject.uid))
+  return unready(change, members).filter(({ arrived }) => arrived !== copied)
 }
 
 /** Whether all hosts that coordinate writes use the ring of this epoch. */
@@ -222,6 +247,7 @@ export function giveUp(state: GossipState, self: Member, { kind, subject }: Chan
 
 /** A joining host takes its place on the ring, and the earlier host with its name is removed. */
 export function takePlace(state: GossipState, self: Member, context: GossipContext): void {
+  if (self.joinsWith !== undefined) return admitGroup(state, self.joinsWith, context)
   const before = ringRowsOf(state).filter(member => member.name === self.name && member !== self && !isGone(member.state))
   if (before.some(member => member.state !== 'down')) return
   setSelf(state, withStanding(renewed(withoutPlan(self)), 'up'), context)
@@ -311,6 +337,7 @@ export function proceedWithChange(state: GossipState, context: GossipContext): v
   yieldPlace(state, context)
   endReplacement(state, context)
   takeTurn(state, context)
+  gatherCompanions(state, movingIn(state), context)
   followJoiner(state, movingIn(state), context)
   const members = ringRowsOf(state)
   const self = selfOf(state, context)

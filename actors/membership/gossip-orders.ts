@@ -7,6 +7,7 @@ import { planIn } from '../../model/plan.ts'
 import { beingRemoved, type Change, changesOf, membershipEpoch, ticketOf } from '../../model/ring-change.ts'
 import {
   hostsNeeded,
+  copying,
   movingIn,
   renewed,
   unready,
@@ -161,6 +162,10 @@ function whyNotDead(subject: Member, members: readonly Member[]): Fault | undefi
 /** A host that is free for a removal takes it without a confirmation, if enough hosts remain. Its reply warns of a loss. */
 function whyNotRemove(state: GossipState, self: Member, subject: Member, acceptsLoss: boolean): Fault | undefined {
   const { name, standing } = subject
+  const promised = state.promised === undefined ? undefined : movingIn(state)
+  // The group may already be on the ring, and the subject an owner.
+  if (promised?.companions?.includes(subject) === true)
+    return fault('bad_request', `${name} is completing its join with ${promised.by.name}: wait for that host, or remove it first`)
   if (standing === 'joining' || standing === 'drained' || self.replaces === subject.uid) return undefined
   const few = isOwner(subject, ringRowsOf(state)) ? tooFew(state, subject) : undefined
   if (few === undefined && isFreeToRemove(self)) return undefined
@@ -201,8 +206,12 @@ function replyWithStatus(state: GossipState, uid: number, replyTo: Ref<ChangeRep
 export function waitsOfChange(state: GossipState, member: Member, own: Change | undefined): readonly string[] {
   const members = ringRowsOf(state)
   if (own !== undefined) {
-    if (movingIn(state)?.subject.uid !== own.subject.uid) return waitsOfTurn(state)
-    const awaited = new Set([...unready(own, members), ...missedIn(members).filter(member => member === own.by)])
+    const moving = movingIn(state)
+    if (moving?.companions?.includes(own.subject) === true) return waitsOfChange(state, moving.subject, moving)
+    if (moving?.subject.uid !== own.subject.uid) return waitsOfTurn(state)
+    // Once all have their data, only their promises are missing.
+    const late = copying(own, members).length > 0 ? copying(own, members) : unready(own, members)
+    const awaited = new Set([...late, ...missedIn(members).filter(member => member === own.by)])
     return [...awaited].map(each => waitFor(state, each, 'does not have its new data yet'))
   }
   if (member.standing !== 'drained' || isGone(member.state)) return []

@@ -3,7 +3,7 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { removalCommandOf } from '../../model/lost-hosts.ts'
 import { isDoubted, isGone, type Member } from '../../model/membership.ts'
-import { planIn, progressOf, turnIn } from '../../model/plan.ts'
+import { planIn, progressOf, turnsIn } from '../../model/plan.ts'
 import { type PlanSetting, whyNotPlanned } from '../../model/plan-rules.ts'
 import { beingRemoved, changesOf, ticketOf } from '../../model/ring-change.ts'
 import type { Plan, StagedChange } from '../../model/staged-plan.ts'
@@ -283,8 +283,12 @@ function waitsFor(state: GossipState): readonly string[] {
   const kept = planIn(members)
   if (kept === undefined || !kept.plan.isCommitted) return []
   if (kept.plan.isPaused) return ['the plan is paused: run carillon resume']
-  const turn = turnIn(kept, members)
-  if (turn === undefined) return waitsOfEnding(state, kept.plan)
+  const turns = turnsIn(kept, members)
+  return turns.length === 0 ? waitsOfEnding(state, kept.plan) : [...new Set(turns.flatMap(turn => waitsOfStaged(state, turn)))]
+}
+
+function waitsOfStaged(state: GossipState, turn: StagedChange): readonly string[] {
+  const members = ringRowsOf(state)
   const member = state.members.get(turn.uid)
   if (member === undefined) return []
   if (progressOf(turn, members) === 'waiting') {

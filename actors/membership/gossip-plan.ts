@@ -1,5 +1,5 @@
 import { isGone, type Member, withStanding } from '../../model/membership.ts'
-import { isCompleted, planIn, progressOf, turnIn } from '../../model/plan.ts'
+import { isCompleted, planIn, progressOf, turnsIn } from '../../model/plan.ts'
 import { ticketOf } from '../../model/ring-change.ts'
 import type { StagedChange } from '../../model/staged-plan.ts'
 import { renewed, withoutPlan, withoutRemoval, waiting, whyNotLeave } from './gossip-changes.ts'
@@ -18,8 +18,8 @@ export function proceedWithPlan(state: GossipState, context: GossipContext): voi
   const self = selfOf(state, context)
   const kept = planIn(members)
   if (kept === undefined || kept.plan.by === 'healing' || kept.plan.isPaused || self.planned === kept.plan.id) return
-  const turn = turnIn(kept, members)
-  if (turn?.uid !== self.uid || progressOf(turn, members) !== 'waiting') return
+  const turn = turnsIn(kept, members).find(({ uid }) => uid === self.uid)
+  if (turn === undefined || progressOf(turn, members) !== 'waiting') return
   const row = startedRow(state, self, turn)
   if (row === undefined) return
   setSelf(state, { ...row, ticket: ticketOf(members), arrived: '', planned: kept.plan.id }, context)

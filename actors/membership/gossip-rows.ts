@@ -1,7 +1,8 @@
 import { assert } from '../../model/assertion.ts'
+import { asJoined, isListed, isNewcomer, joinedGroupOf } from '../../model/joint-join.ts'
 import type { Brief } from '../../model/member-list.ts'
 import { memberOf } from '../../model/member-list.ts'
-import { compareMembers, isDoubted, isGone, type Member, withStanding, withState } from '../../model/membership.ts'
+import { compareMembers, isDoubted, isGone, type Joiner, type Member, withStanding, withState } from '../../model/membership.ts'
 import { isBeingHealed } from '../../model/plan.ts'
 import { Suspicion, suspicionTimes } from '../../model/suspicion.ts'
 import {
@@ -49,13 +50,13 @@ export function setRow(
     known.standing !== member.standing ||
     // The epoch includes the attempts of joining hosts, and a new incarnation ends a declared death.
     known.incarnation !== member.incarnation ||
+    // It also depends on their suspicions and arrivals. A restart must not make a suspected one look as if it had all writes.
+    (member.standing === 'joining' && (known.state !== member.state || (known.arrived === '') !== (member.arrived === ''))) ||
     wasThere !== isThere ||
     before?.about !== state.members.row(member.uid)?.about
   )
     state.isRingStale = true
-  // Writes go on without a suspected joining host, so a restart must not make it look as if it had them all.
-  const isJoinerSuspected = member.standing === 'joining' && known?.state !== member.state
-  if (state.isRingStale || isJoinerSuspected) state.isFileStale = true
+  if (state.isRingStale) state.isFileStale = true
   state.news.add(member.uid)
   publishSoon(state, context)
   spreadSoon(state, context)
@@ -65,6 +66,18 @@ export function setRow(
 export function setSelf(state: GossipState, self: Member, context: GossipContext): void {
   state.heartbeat++
   setRow(state, { ...self, heartbeat: state.heartbeat }, undefined, context)
+}
+
+/** Puts all hosts of a group on the ring in one step, whether or not they know of it yet. */
+export function admitGroup(state: GossipState, group: readonly Joiner[], context: GossipContext): void {
+  for (const { uid } of group) {
+    const member = state.members.get(uid)
+    if (member === undefined || !isNewcomer(member)) continue
+    if (uid === state.uid) {
+      setSelf(state, asJoined(member, group), context)
+      context.log.info({ uid, hosts: group.length }, 'this host has taken its place on the ring')
+    } else setRow(state, asJoined(member, group), undefined, context)
+  }
 }
 
 /** Takes another host out of the cluster for good. */
@@ -179,7 +192,10 @@ export function takeBrief(state: GossipState, brief: Brief, source: Source, cont
     // Only the complete row says whether this host was taken out by healing.
     const mayBeHealed = brief.state === 'removed' && brief.about !== state.members.row(brief.uid)?.about
     if (mayBeHealed) return isGone(selfOf(state, context).state)
-    takeSelf(state, memberOf(brief, selfOf(state, context)), context)
+    const self = selfOf(state, context)
+    // If this host has joined with a group, the complete row says with which.
+    if (isNewcomer(self) && brief.state === 'up') return false
+    takeSelf(state, memberOf(brief, self), context)
     return true
   }
   const known = state.members.row(brief.uid)
@@ -197,7 +213,11 @@ export function takeRow(
   source: Source,
   context: GossipContext
 ): void {
+  // Even an outdated row proves that its group has joined, and no later row of a host that has not heard of it takes that back.
+  admitGroup(state, joinedGroupOf(member) ?? [], context)
   if (member.uid === context.resources.self.uid) return takeSelf(state, member, context)
+  const joined = isNewcomer(member) ? state.members.members.map(joinedGroupOf).find(group => isListed(member, group)) : undefined
+  if (joined !== undefined) return takeRow(state, asJoined(member, joined), undefined, accuser, source, context)
   const known = state.members.get(member.uid)
   const isClaim = isDoubted(member.state)
   if (known === undefined || !isClaim || isGone(known.state)) {

@@ -153,13 +153,12 @@ export interface GossipState {
   epoch: string
   /** The ring to which this host has promised to write. Saved to disk before any other host hears of it. */
   promised: Promised | undefined
-  /**
-   * While another host takes this one's place: the arrival to announce once the data threads have stopped serving reads;
-   * otherwise ''.
-   */
+  /** The latest arrival that this host held back, because other hosts had to announce theirs first; '' if none. */
   ownArrival: string
   /** Ticket of this host's own change when its turn came; 0 if no change has had its turn; −1 if it has to start over. */
   ledTicket: number
+  /** While this host leads a join: how many companions it has taken in, and until when it takes more. */
+  gathering: { taken: number; untilMs?: number }
   /** While this host gives up its place: the epoch under which its threads stop serving reads; otherwise ''. */
   closing: string
   drain: Drain

@@ -1,4 +1,5 @@
 import { membersIn } from '../../model/datacenter.ts'
+import { lacksJoinedRows } from '../../model/joint-join.ts'
 import { type HostState, isGone, type Member, successorOf, ringMembers } from '../../model/membership.ts'
 import { beingRemoved, membershipEpoch } from '../../model/ring-change.ts'
 import { freeSeat, seatsOverlap } from '../../model/seat.ts'
@@ -16,7 +17,7 @@ export function publish(state: GossipState, context: GossipContext): void {
   state.isPublishing = false
   closeFounding(state)
   const { cluster } = state
-  if (cluster === undefined || !state.isSettled) return
+  if (cluster === undefined || !state.isSettled || lacksJoinedRows(ringRowsOf(state))) return
   keepSeatApart(state, context)
   buryDatacenter(state, context)
   proceedWithHealing(state, context)

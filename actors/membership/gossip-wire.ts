@@ -8,6 +8,7 @@ import {
   type HealingTerms,
   type HostState,
   hostStates,
+  type Joiner,
   type Member,
   saysMore,
   standings
@@ -34,6 +35,7 @@ const beatBytesMin = 6
 const digestBytes = 8
 const rowBytesMin = 30
 const deathBytesMin = 6
+const joinerBytesMin = 5
 const noReplyTo = undefined as unknown as Ref<SwimMessage>
 
 type Condition = Pick<Member, 'incarnation' | 'state' | 'standing' | 'heartbeat' | 'seen' | 'arrived'>
@@ -131,7 +133,9 @@ function writeMember(member: Member, writer: Writer): void {
     writer.u32(member.removing ?? 0)
   }
   if (saysMore(member)) writeChange(member, writer)
-  if (member.dead !== undefined || member.healing !== undefined) writeList(member.dead ?? [], writer, writeDeath)
+  const hasTail = member.joinsWith !== undefined || member.healing !== undefined
+  if (member.dead !== undefined || hasTail) writeList(member.dead ?? [], writer, writeDeath)
+  if (hasTail) writeList(member.joinsWith ?? [], writer, writeJoiner)
   if (member.healing !== undefined) writeHealing(member.healing, writer)
   writer.patchVarint3(start, writer.position - start - 3)
 }
@@ -199,6 +203,17 @@ function readHealing(reader: Reader): HealingTerms {
   }
 }
 
+function writeJoiner({ uid, seat }: Joiner, writer: Writer): void {
+  writer.u32(uid)
+  writer.varint(seat === undefined ? 0 : seat + 1)
+}
+
+function readJoiner(reader: Reader): Joiner {
+  const uid = reader.u32()
+  const seat = reader.varint()
+  return seat === 0 ? { uid } : { uid, seat: seat - 1 }
+}
+
 function readMember(reader: Reader): Member {
   const length = reader.varint()
   const end = reader.position + length
@@ -220,6 +235,7 @@ function readMember(reader: Reader): Member {
   const removing = hasChange ? reader.u32() : 0
   const more = reader.position < end ? readChange(reader) : {}
   const dead = reader.position < end ? readList(reader, deathBytesMin, readDeath) : []
+  const joinsWith = reader.position < end ? readList(reader, joinerBytesMin, readJoiner) : []
   const healing = reader.position < end ? { healing: readHealing(reader) } : {}
   if (reader.position > end) reader.fail('a row exceeds its length')
   reader.raw(end - reader.position)
@@ -231,6 +247,7 @@ function readMember(reader: Reader): Member {
     ...(removing === 0 ? {} : { removing }),
     ...(dead.length === 0 ? {} : { dead }),
     ...healing,
+    ...(joinsWith.length === 0 ? {} : { joinsWith }),
     ...more
   }
 }

@@ -86,10 +86,8 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   const { cluster, moving, closing, pace, isStalled = false } = message
   const { dc } = context.resources.self
   const members = membersIn(message.members, dc)
-  const takingPart = atTurn(
-    members,
-    changesOf(members).find(({ subject }) => subject.uid === moving)
-  )
+  const change = changesOf(members).find(({ subject }) => subject.uid === moving)
+  const takingPart = atTurn(members, change)
   // The host that founds the ring of its datacenter has to know where to fetch its data.
   if (ringMembers(takingPart).length === 0 && moving !== context.resources.self.uid) return
   const hosts = members.filter(member => !isGone(member.state)).sort(byName)
@@ -124,6 +122,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     owners: isSame && state.view !== undefined ? state.view.owners : ringAt('present'),
     future: isSame && state.view !== undefined ? state.view.future : moving === 0 ? [] : ringAt(isStalled ? 'present' : 'future'),
     moving,
+    ...(change?.companions && { companions: change.companions.map(({ uid }) => uid) }),
     ...(pace === undefined ? {} : { pace }),
     ...(message.isUnconfirmed && { isUnconfirmed: message.isUnconfirmed }),
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),

@@ -10,9 +10,9 @@ import type { Metrics } from '../../runtime/metrics.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { followRing, type RenewRing } from '../membership/ring-keeper-protocol.ts'
 import { type BucketTable, propertiesOf } from '../ring/bucket-table.ts'
-import { gainsOf, hasSources, isLost, isLostSource } from '../ring/gained-partitions.ts'
+import { basisOfCopies, gainsOf, hasSources, isCovered, isLost, isLostSource } from '../ring/gained-partitions.ts'
 import type { RingNews } from '../ring/ring-news.ts'
-import { hostNamed, hostsOfAll, type HostView, isReachable, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
+import { hostNamed, hostsOfAll, type HostView, isMoving, isReachable, type RingView, vnodeAddressOf } from '../ring/ring-view.ts'
 import type { SystemResources } from '../ring/system-resources.ts'
 import {
   type PullMessage,
@@ -83,8 +83,12 @@ interface TransferState {
   isChecking: boolean
   nextRun: number
   pairs: number
-  /** Partitions that were fetched from at least one source. */
-  readonly copied: Set<number>
+  /** Partitions that were fetched from at least one source, with the uids of the sources whose floors came along. */
+  readonly copied: Map<number, readonly number[]>
+  /** See `basisOfCopies`. Copies outlast a change of the future ring, unless this was unset in between. */
+  basis: string | undefined
+  /** Whether a partition needs no further copy for the ring of `arrival`, which may be older than `view`. */
+  isCovered: (partition: number) => boolean
   hasArrived: boolean
   readonly budget: TransferBudget
   /** Whether a timer is set for when the budget allows the next page. */
@@ -121,7 +125,9 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
       isChecking: false,
       nextRun: 1,
       pairs: 0,
-      copied: new Set(),
+      copied: new Map(),
+      basis: undefined,
+      isCovered: () => false,
       hasArrived: false,
       budget: new TransferBudget(),
       isHeld: false,
@@ -136,6 +142,7 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
         state.table = message.table
         state.resolvers = resolversIn(message.table, context)
         state.budget.allow(message.view.pace)
+        if (state.basis !== basisOfCopies(message.view, message.table)) state.basis = undefined
         plan(state, context)
         if (state.isChecking) runChecks(state, context)
         return read(state, context)
@@ -183,9 +190,9 @@ export const transferAgent: Behaviour<TransferState, TransferMessage, undefined,
   })
 }
 
-/** Starts over if the future ring has changed. */
+/** Plans again if the future ring has changed. Every source is compared again, also for partitions whose copies are kept. */
 function plan(state: TransferState, context: TransferContext): void {
-  const { view } = state
+  const { view, table } = state
   const self = view?.hosts.findIndex(host => host.name === context.host) ?? -1
   if (view === undefined || self < 0 || view.moving === 0) return
   // Wait until every host writes to the future ring too. Otherwise a write could miss both the copy and the future owners. There
@@ -197,17 +204,29 @@ function plan(state: TransferState, context: TransferContext): void {
   if (state.arrival === arrival && !isStuck) return
   state.arrival = arrival
   state.hasArrived = false
-  state.pairs = 0
-  state.copied.clear()
+  const keepsCopies = state.basis !== undefined
+  state.basis = basisOfCopies(view, state.table)
+  if (!keepsCopies) {
+    state.pairs = 0
+    state.copied.clear()
+    state.budget.begin(context.now())
+  }
   state.smallPages = 0
-  for (const run of state.active.values()) rest(run, context)
-  state.active.clear()
   state.isChecking = false
   state.checks.drop(context)
-  state.budget.begin(context.now())
   const runs = gainsOf(view, state.table, self).map(({ partition, source }) => runOf(partition, source))
-  state.waiting = inTurns(runs)
-  state.sources = new Set(state.waiting.map(run => run.source))
+  for (const run of state.active.values()) {
+    if (keepsCopies && runs.some(({ partition }) => partition === run.partition)) continue
+    rest(run, context)
+    state.active.delete(run.id)
+  }
+  // If more hosts join, this one first loses the partitions in whose lists it comes last. So those are copied last.
+  const placeOf = ({ partition }: Run): number => view.future[partition]?.indexOf(self) ?? 0
+  runs.sort((a, b) => placeOf(b) - placeOf(a))
+  state.sources = new Set(runs.map(run => run.source))
+  state.isCovered = partition =>
+    state.basis !== undefined && isCovered(view, table, self, partition, state.copied.get(partition) ?? [])
+  state.waiting = inTurns(runs).filter(run => !state.isCovered(run.partition))
   proceed(state, context)
 }
 
@@ -229,7 +248,7 @@ function widthOf({ smallPages }: TransferState): number {
 /** Excludes hosts that own nothing: those that wait to join later, are drained, or are dead and being replaced or removed. */
 function takesPart(host: HostView, view: RingView): boolean {
   if (isLost(host) || host.standing === 'drained') return false
-  return host.standing !== 'joining' || (host.uid === view.moving && isReachable(host))
+  return host.standing !== 'joining' || (isMoving(view, host) && isReachable(host))
 }
 
 function proceed(state: TransferState, context: TransferContext): void {
@@ -385,7 +404,7 @@ function replied(state: TransferState, run: Run, reply: VnodeReply, context: Tra
 function progressOf({ arrival, waiting, active, checks, pairs, copied, budget, hasArrived }: TransferState): TransferStatus {
   const runs = hasArrived ? 0 : waiting.length + active.size + checks.left
   const { bytes, measuredBytesPerSecond: bytesPerSecond } = budget
-  return { kind: 'transfer', arrival, runs, pairs, bytes, bytesPerSecond, copied: [...copied] }
+  return { kind: 'transfer', arrival, runs, pairs, bytes, bytesPerSecond, copied: [...copied.keys()] }
 }
 
 /** Starts the run over with the first page. */
@@ -413,7 +432,9 @@ function taken(state: TransferState, run: Run, upTo: Key | undefined, context: T
   }
   rest(run, context)
   state.active.delete(run.id)
-  state.copied.add(run.partition)
+  const { partition, source, isWithoutFloors } = run
+  state.copied.set(partition, [...(state.copied.get(partition) ?? []), ...(isWithoutFloors ? [] : [source])])
+  if (state.isCovered(partition)) state.waiting = state.waiting.filter(other => other.partition !== partition)
   proceed(state, context)
 }
 

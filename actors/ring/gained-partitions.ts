@@ -1,7 +1,7 @@
 import { quorumOf } from '../../model/quorum.ts'
-import { wireOfAll, wireOfRecovery } from '../../model/wire-version.ts'
-import { type BucketTable, replicaCountsIn } from './bucket-table.ts'
-import { hostsOfAll, type HostView, isReachable, preferenceOf, type RingView } from './ring-view.ts'
+import { wireOfAll, wireOfJointJoinsAndHealing, wireOfRecovery } from '../../model/wire-version.ts'
+import { type BucketTable, keyClassesOf, replicaCountsIn } from './bucket-table.ts'
+import { hostsOfAll, type HostView, isReachable, ownersOf, preferenceOf, type RingView } from './ring-view.ts'
 
 /**
  * The hosts from which `gainer` takes the partition over in the current ring change. These are the owners that it displaces,
@@ -67,6 +67,31 @@ export function gainsOf(view: RingView, table: BucketTable, self: number): Gain[
     for (const source of sources) gains.push({ partition, source })
   }
   return gains
+}
+
+/**
+ * Names the present ring, for as long as one copy of a partition is enough, and comparisons bring the rest. That holds while a host
+ * is joining, since no floor rises and no stray is erased then. It does not hold if any host has lost its data.
+ * @returns undefined if each source has to be copied
+ */
+export function basisOfCopies(view: RingView, table: BucketTable): string | undefined {
+  const { hosts, owners, replicas } = view
+  const isJoining = hosts.some(({ standing, isWaiting }) => standing === 'joining' && isWaiting !== true)
+  if (!isJoining || hosts.some(isLost) || wireOfAll(hosts) < wireOfJointJoinsAndHealing) return undefined
+  return JSON.stringify([keyClassesOf(table, replicas), owners.map(list => list.map(index => hosts[index]?.uid))])
+}
+
+/** Whether the hosts from which a partition was copied own it for each n for which `self` gains it. @param copied their uids */
+export function isCovered(
+  view: RingView,
+  table: BucketTable,
+  self: number,
+  partition: number,
+  copied: readonly number[]
+): boolean {
+  return [...replicaCountsIn(table, view.replicas)].every(
+    n => sourcesIn(view, partition, self, n).length === 0 || ownersOf(view, partition, n).some(({ uid }) => copied.includes(uid))
+  )
 }
 
 /** Uids of the sources. If no host of this datacenter has data yet, these are owners in another datacenter. */

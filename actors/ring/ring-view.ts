@@ -61,6 +61,8 @@ export interface RingView {
   readonly future: readonly (readonly number[])[]
   /** Uid of the host that is joining, leaving or being removed; 0 if there is none. */
   readonly moving: number
+  /** Uids of the hosts that join together with that one; not set if there are none. */
+  readonly companions?: readonly number[]
   /** Set while a plan is carried out: how fast each host may fetch partitions. */
   readonly pace?: TransferPace | undefined
   /** Set until all members have confirmed that this host's directory is not an old copy: see `DotClock.resume`. */
@@ -131,6 +133,11 @@ export function ownersOf({ hosts, owners }: Pick<RingView, 'hosts' | 'owners'>, 
   return preferenceOf(owners, partition, n)
     .map(index => hosts[index])
     .filter(host => host !== undefined)
+}
+
+/** Whether the current ring change is about this host. */
+export function isMoving({ moving, companions }: RingView, { uid }: HostView): boolean {
+  return uid === moving || companions?.includes(uid) === true
 }
 
 /** Whether it makes sense to ask the host now. This is only a hint: requests have deadlines anyway. */

@@ -1,16 +1,16 @@
 import type { Key } from '../../model/key.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
+import { arrivalOf } from '../../model/ring-change.ts'
+import { wireOfAll, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
 import type { RecordStore } from '../../storage/record-store.ts'
 import type { RingNews } from '../ring/ring-news.ts'
+import { type HostView, isMoving, type RingView } from '../ring/ring-view.ts'
 import type { HintLedger } from './hint-ledger.ts'
 
 /** The ring that this thread serves. Its coordinator updates it; vnodes read it. */
 export interface ServedRing {
   epoch: string
-  /**
-   * Identifies the owners whose votes count for consistent buckets: the epoch, and the host that is joining or leaving, if any.
-   * Hosts with the same value have the same owners.
-   */
+  /** Identifies the owners whose votes count for consistent buckets. Hosts with the same value have the same present owners. */
   voting: string
   /** The changes of n that are in progress: see `resizesOf`. */
   resizes: string
@@ -18,6 +18,17 @@ export interface ServedRing {
   hasAllData: boolean
   /** The whole ring and the bucket table; undefined until they are known. */
   news?: RingNews | undefined
+}
+
+/** Only one change can end in an epoch. With hosts of earlier releases, the epoch does not say which. */
+export function votingOf({ epoch, moving, hosts }: RingView): string {
+  return `${epoch}/${wireOfAll(hosts) >= wireOfJointJoinsAndHealing ? 0 : moving}`
+}
+
+/** Other hosts may hear that a group has joined before its own hosts do. So these serve reads once they have promised the join. */
+export function hasAllData(view: RingView, self: HostView): boolean {
+  if (self.state !== 'joining') return self.standing !== 'drained'
+  return view.companions !== undefined && isMoving(view, self) && self.arrived === arrivalOf(view.epoch, view.moving)
 }
 
 /**

@@ -25,7 +25,7 @@ interrupt the command, the hosts continue.`
 
 /** With `--wait`, exits with status 1 if a change did not complete. */
 export function define(command: Command, terminal: Terminal): void {
-  command.description('Carry out the staged changes one by one, in the order in which they were staged.')
+  command.description('Carry out the staged changes in the order in which they were staged. Consecutive joins run together.')
   addWaitOptions(command, 'wait until the plan is complete, and report what it waits for', withinSecondsDefault)
   addAdminOptions(command).action((flags: Flags) => {
     if (flags.wait !== true) refuseUnused(command, ['--within'], 'without --wait')

@@ -142,7 +142,7 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
     <p class="buttons">
       {state === 'staged' && (
         <ConfirmButton label="Commit the plan" isPrimary act={() => sendCommand('commit')}>
-          <p>This happens, one after the other:</p>
+          <p>This happens in order, with consecutive joins together:</p>
           <ul>
             {words.map((text, index) => (
               <li key={index}>{text}</li>

@@ -109,7 +109,7 @@ export const planOperations = {
     errors,
     handle: async (admin, _, { body }) => ({ plan: await admin.plans.stage(body) })
   }),
-  'plan.commit': planOrder('commit', 'Carry out the staged changes one by one'),
+  'plan.commit': planOrder('commit', 'Carry out the staged changes in order'),
   'plan.pause': planOrder('pause', 'Pause the plan: no change begins and no data is fetched until it is resumed'),
   'plan.resume': planOrder('resume', 'Resume the paused plan'),
   'plan.abort': planOrder(

@@ -83,7 +83,7 @@ export interface PlanShown extends PlanBrief {
   }[]
   /** Preference list of each partition after the plan. Hosts of an earlier release do not report it. */
   readonly owners_after?: readonly (readonly string[])[]
-  /** Remaining steps, in order. */
+  /** Remaining steps, in order. Consecutive joins run together. */
   readonly steps: readonly StepShown[]
   readonly replicas_to_move: number
   readonly bytes_to_move: number
@@ -244,6 +244,8 @@ function figuresOf(
       quorum_margin: step.margin
     }
   })
+  const secondsByTurn: number[] = []
+  for (const [at, { turn }] of steps.entries()) secondsByTurn[turn] = Math.max(secondsByTurn[turn] ?? 0, shown[at]!.seconds)
   const total = (ring: typeof before) =>
     Math.max(
       1,
@@ -264,7 +266,7 @@ function figuresOf(
     replicas_to_move: shown.reduce((sum, { replicas }) => sum + replicas, 0),
     bytes_to_move: shown.reduce((sum, { bytes }) => sum + bytes, 0),
     bytes_are_exact: [...sizes.values()].every(({ isExact }) => isExact),
-    seconds_expected: shown.reduce((sum, { seconds }) => sum + seconds, 0),
+    seconds_expected: secondsByTurn.reduce((sum, seconds) => sum + seconds, 0),
     bytes_per_second: bytesPerSecond,
     rate: isThrottled ? 'throttle' : measured.length === 0 ? 'assumed' : 'measured',
     quorum_margin: margin,

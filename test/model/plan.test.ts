@@ -1,7 +1,7 @@
 import t from 'tap'
 import { limits } from '../../model/limits.ts'
 import { type Member, ringMembers, withState } from '../../model/membership.ts'
-import { afterChange, planIn, progressOf, turnIn, turnsOf } from '../../model/plan.ts'
+import { afterChange, planIn, progressOf, turnsIn, turnsOf } from '../../model/plan.ts'
 import { gainsOf, previewOf } from '../../model/plan-preview.ts'
 import { whyNotPlanned } from '../../model/plan-rules.ts'
 import { atTurn, changesOf, membershipEpoch, movingNow, promiseOf } from '../../model/ring-change.ts'
@@ -102,10 +102,10 @@ t.test("plan: the host that keeps it leaves → its change runs last; the member
     turnsOf(kept).map(({ uid }) => uid),
     [2, 1]
   )
-  t.equal(turnIn(kept, hosts)?.uid, 2)
-  t.equal(turnIn({ keeper, plan: { ...plan, isCommitted: false } }, hosts), undefined)
+  t.equal(turnsIn(kept, hosts)[0]?.uid, 2)
+  t.same(turnsIn({ keeper, plan: { ...plan, isCommitted: false } }, hosts), [])
   const moved = [keeper, { ...second, weight: 4 }, ...others]
-  t.equal(turnIn(kept, moved)?.uid, 1)
+  t.equal(turnsIn(kept, moved)[0]?.uid, 1)
   t.equal(progressOf({ kind: 'weight', uid: 2, weight: 4 }, [keeper, { ...second, nextWeight: 4 }]), 'moving')
   t.equal(progressOf({ kind: 'leave', uid: 1 }, [withState(keeper, 'left')]), 'done')
   t.equal(progressOf({ kind: 'join', uid: 9 }, [withState(waitingHost, 'removed')]), 'void')

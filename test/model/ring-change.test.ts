@@ -73,17 +73,19 @@ const clusters: fc.Arbitrary<readonly Member[]> = fc
     })
   )
 
-t.test('I18 changes: two views of one epoch, any hosts unreachable → they agree on which host leaves or is removed', async () => {
+t.test('I18 changes: two views of one epoch, any hosts unreachable → they agree on the change', async () => {
   const anyReachable = fc.array(fc.boolean(), { minLength: 8, maxLength: 8 })
   fc.assert(
     fc.property(clusters, anyReachable, (members, reachable) => {
       const other = members.map((member, at) =>
         isGone(member.state) ? member : reachable[at] === true ? withStanding(member, member.standing) : down(member)
       )
-      if (membershipEpoch(other) !== membershipEpoch(members)) return false
+      // Only the silence of a newcomer can change the epoch.
+      if (membershipEpoch(other) !== membershipEpoch(members))
+        return members.some(({ standing, state }, at) => standing === 'joining' && state !== other[at]!.state)
       const [here, there] = [movingNow(members), movingNow(other)]
-      const isJoin = (change: typeof here) => change === undefined || change.kind === 'join'
-      return (isJoin(here) && isJoin(there)) || (here?.kind === there?.kind && here?.subject.uid === there?.subject.uid)
+      const isLoneJoin = changesOf(members).length === 1 && (here ?? there)?.kind === 'join'
+      return isLoneJoin || (here?.kind === there?.kind && here?.subject.uid === there?.subject.uid)
     }),
     { numRuns: 2_000 }
   )
@@ -109,9 +111,10 @@ t.test('changes: a joining host is down → other hosts may join before it, but 
 })
 
 t.test(
-  'changes: joins bind the hosts, one that joins is down → all keep to it until it is back, gone or has a new disk',
+  'changes: joins bind hosts of wire 13, one that joins is down → all keep to it until it is back, gone or has a new disk',
   async t => {
-    const silent = down(joining(3, 5))
+    t.equal(movingNow([host(1), down(joining(3, 5)), joining(4, 6)], undefined, true)?.subject.uid, 4, 'not with later hosts')
+    const silent = down(joining(3, 5, { version: '0.1.0+wire.1-13' }))
     const members = [host(1), silent, joining(4, 6)]
     const moving = movingNow(members, undefined, true)!
     t.equal(moving.subject.uid, 3)

@@ -35,7 +35,13 @@ t.test('fault plan: some kinds are left out → the other faults do not change',
       (seed, kinds) => {
         t.same(
           plan(seed, kinds),
-          plan(seed).filter(fault => kinds.includes(fault.kind))
+          plan(seed)
+            .filter(fault => kinds.includes(fault.kind))
+            .map(fault => {
+              if (fault.kind !== 'join') return fault
+              const { mishap, ...rest } = fault
+              return mishap !== undefined && kinds.includes(mishap.kind) ? fault : rest
+            })
         )
       }
     )

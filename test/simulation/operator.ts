@@ -1,6 +1,7 @@
 import type { ChangeReply, DatacenterReply, GossipMessage, PlanReply } from '../../actors/membership/gossip-protocol.ts'
 import { addressOf, type Message, type Ref, threadAddressOf } from '../../bus/bus.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import type { SeenMessage } from '../../simulation/watched-system.ts'
 
 type OperatorReply = PlanReply | ChangeReply | DatacenterReply
 export type OperatorRef = Ref<PlanReply> & Ref<ChangeReply> & Ref<DatacenterReply>
@@ -16,10 +17,13 @@ export class Operator {
   readonly #cluster: SimulatedCluster
   readonly #replies: OperatorReply[] = []
 
-  constructor(cluster: SimulatedCluster) {
+  /** @param onMessage sees every message, since a simulation has only one observer */
+  constructor(cluster: SimulatedCluster, onMessage?: (seen: SeenMessage) => void) {
     this.#cluster = cluster
     cluster.simulation.host('operator').thread('main')
-    cluster.simulation.watch(({ to, message, isArrival }) => {
+    cluster.simulation.watch(seen => {
+      const { to, message, isArrival } = seen
+      onMessage?.(seen)
       if (isArrival && to.address === operator.address) this.#replies.push(message as OperatorReply)
     })
   }

@@ -10,6 +10,7 @@ import { atTurn } from '../../model/ring-change.ts'
 import { type Ring, ringOf } from '../../model/ring.ts'
 import { type MovesShown, movesShown } from '../../ops/plans/moves.ts'
 import type { SimulatedCluster } from '../../simulation/simulated-cluster.ts'
+import type { SeenMessage } from '../../simulation/watched-system.ts'
 import { rowOf } from './exchange-cluster.ts'
 import { type SimulatedClient, servingCluster } from './serving-cluster.ts'
 import { Operator, operator } from './operator.ts'
@@ -21,13 +22,17 @@ export const keys = Array.from({ length: 40 }, (_, index) => keyOfText('b', `key
 export class PlansRig {
   readonly cluster: SimulatedCluster
   readonly client: SimulatedClient
+  /** They see every message. */
+  readonly watchers: ((seen: SeenMessage) => void)[] = []
   readonly #operator: Operator
 
   constructor(seed: number, hosts: number) {
     const { cluster, client } = servingCluster({ seed, hosts, partitions, workBehaviours: { handoff: handoffAgent } })
     this.cluster = cluster
     this.client = client
-    this.#operator = new Operator(cluster)
+    this.#operator = new Operator(cluster, seen => {
+      for (const watcher of this.watchers) watcher(seen)
+    })
     for (const key of keys) client.put('h1', key, key, undefined, { level: 'all' })
   }
 

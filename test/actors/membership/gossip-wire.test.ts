@@ -52,6 +52,7 @@ const member = fc.record(
     ticket: fc.integer({ min: 1 }),
     removing: fc.integer({ min: 1 }),
     dead: fc.array(fc.record({ uid, incarnation: fc.nat(), order: fc.constantFrom(...deathOrders) }), { minLength: 1 }),
+    joinsWith: fc.array(fc.record({ uid, seat: fc.nat(65_535) }, { requiredKeys: ['uid'] }), { minLength: 1 }),
     replaces: fc.integer({ min: 1 }),
     nextWeight: fc.double({ min: 0.01, max: 1000, noNaN: true }),
     isWaiting: fc.constant(true),
