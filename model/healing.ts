@@ -63,11 +63,11 @@ export function judgeHealing(facts: HealingFacts): HealingVerdict | undefined {
     .filter(each => each.state === 'down' && each !== current?.subject && !removed.has(each.uid))
     .filter(each => successorOf(each, running) === undefined)
     .map((subject): HealingVerdict => {
-      const change = whyNotNow(subject, facts) ?? changeFor(subject, facts)
+      const leftMs = Math.max(postponedMs, afterMs - (downMs.get(subject.uid) ?? 0), 0)
+      const change = whyNotNow(subject, facts) ?? changeFor(subject, facts, leftMs === 0)
       if (typeof change === 'string') return { stands: 'blocked', subject, why: change }
       const keeper = runningOwnersOf(members).find(owner => isFreeToKeep(owner, members))
       if (keeper === undefined) return { stands: 'blocked', subject, why: 'all other hosts are busy with changes of the ring' }
-      const leftMs = Math.max(postponedMs, afterMs - (downMs.get(subject.uid) ?? 0), 0)
       return { stands: 'waiting', subject, change, keeper, leftMs }
     })
   const waiting = verdicts.filter(verdict => verdict.stands === 'waiting')
@@ -134,7 +134,7 @@ function mayHaveEnded(subject: Member, promised: Promised, members: readonly Mem
 }
 
 /** @returns the change that takes the subject out, or why there is none */
-function changeFor(subject: Member, { members, replicaCounts }: HealingFacts): StagedChange | string {
+function changeFor(subject: Member, { members, replicaCounts }: HealingFacts, isDue: boolean): StagedChange | string {
   const { uid, name, zone } = subject
   if (!isOwner(subject, members)) return { kind: 'remove', uid }
   if (replicaCounts.includes(1)) return `a bucket has n = 1, so ${name} has the only copy of some keys`
@@ -147,7 +147,7 @@ function changeFor(subject: Member, { members, replicaCounts }: HealingFacts): S
   const weight = heirs.reduce((sum, heir) => sum + heir.weight, 0)
   const bytes = (heirs.reduce((sum, { healing }) => sum + (healing?.disk?.dataBytes ?? 0), 0) * subject.weight) / weight
   const newcomers = newcomersFor(subject, members)
-  const newcomer = newcomers.find(({ healing }) => hasRoom(healing?.disk, bytes))
+  const newcomer = newcomers.find(({ healing }) => hasRoom(healing?.disk, bytes, isDue))
   if (newcomer !== undefined) return { kind: 'replace', uid: newcomer.uid, replaced: uid, isDead: true }
   const lack =
     subject.standing === 'up'
@@ -155,13 +155,13 @@ function changeFor(subject: Member, { members, replicaCounts }: HealingFacts): S
       : 'no newcomer can replace a host that is leaving'
   if (others.length < needed) return `${others.length} hosts are too few for ${needed} replicas, and ${lack}`
   if (neighbours.length === 0 && zones < needed) return `its whole zone is away, and ${lack}`
-  const full = heirs.filter(heir => !hasRoom(heir.healing?.disk, (bytes * heir.weight) / weight))
+  const full = heirs.filter(heir => !hasRoom(heir.healing?.disk, (bytes * heir.weight) / weight, isDue))
   return full.length > 0 ? `there is too little room on ${namesOf(full)}, and ${lack}` : { kind: 'remove', uid }
 }
 
-/** A host that has not measured its disk yet has room for nothing. */
-function hasRoom(disk: DiskUse | undefined, bytes: number): boolean {
-  return disk === undefined ? bytes === 0 : disk.roomBytes > roomFactor * bytes
+/** A host has until healing is due to measure its disk. */
+function hasRoom(disk: DiskUse | undefined, bytes: number, isDue: boolean): boolean {
+  return disk === undefined ? bytes === 0 || !isDue : disk.roomBytes > roomFactor * bytes
 }
 
 /** The hosts that can take the subject's place. One that has begun to do so is the only choice. */

@@ -53,7 +53,7 @@ export function healingRound(state: GossipState, context: GossipContext): void {
   else healing.nextDiskMs = 0
   const verdict = verdictOf(state, context)
   const status = healingStatusOf(state, context, verdict)
-  if (status !== undefined && status.text !== healing.status?.text)
+  if (status?.host !== undefined && status.text !== healing.status?.text)
     context.log.warn({ member: status.host, leftMs: status.leftMs }, status.text)
   healing.status = status
   if (verdict?.stands === 'waiting' && verdict.leftMs === 0 && verdict.keeper.uid === state.uid) heal(state, verdict, context)

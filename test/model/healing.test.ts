@@ -50,7 +50,8 @@ t.test('healing: disks → each host that gains data needs room for it', async t
   t.match(judged([down, disk(301), disk(299), disk(301)]), 'too little room on h3,')
   t.match(judged(inZones('aabbcc').map(row => ({ ...row, ...disk(800) }))), 'too little room on h2,')
   t.match(judged([down, disk(0), disk(0), { ...newcomer, ...disk(800) }]), 'no newcomer that reports enough room')
-  t.match(judged([down, disk(0), disk(0), newcomer]), 'no newcomer that reports enough room')
+  t.equal(judged([down, disk(0), disk(0), newcomer]), 'h2: replace h4 in 60')
+  t.match(judged([down, disk(0), disk(0), newcomer], { downMs: new Map([[1, 100]]) }), 'no newcomer that reports enough room')
   t.equal(judged([down, disk(0), disk(0), { ...newcomer, ...disk(1_000) }]), 'h2: replace h4 in 60')
 })
 
