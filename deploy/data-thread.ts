@@ -30,7 +30,7 @@ import { CountingDotClock } from '../storage/dot-clock.ts'
 import { diskOperations } from '../storage/file-operations.ts'
 import { LmdbStore } from '../storage/lmdb-store.ts'
 import { connectTableWriter } from '../storage/table-writer-protocol.ts'
-import { timedFlushes } from '../storage/timed-flushes.ts'
+import { FlushWatch, timedFlushes } from '../storage/timed-flushes.ts'
 import { restoreChanges, saveChanges } from './disk/changes-file.ts'
 import { ThreadEncryption } from './disk/thread-encryption.ts'
 import { GuestDoor, type GuestDoorParts } from './embedded/guest-door.ts'
@@ -99,7 +99,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   spareAddressSpace()
   const { host, index, storage: port } = settings
   const metrics = new MetricRegistry()
-  const { encryption, opened, faulty, store, dots } = openStore(settings, logOf(seat.log, 'storage'), metrics)
+  const { encryption, opened, faulty, store, dots, isDiskSlow } = openStore(settings, logOf(seat.log, 'storage'), metrics)
   const traces = await threadTraces(settings, seat.log, metrics)
   const users = new ThreadUsers(settings, auditOf(seat))
   const isEmbedded = settings.busPort !== undefined
@@ -113,6 +113,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
   const system = new ActorSystem<StoreResources>({
     bus: http?.bus ?? faultyBus ?? bus,
+    demand: { requests: () => resources.shared.reader.requests, isDiskSlow },
     gateways: new Map(door && [[clientHost, door]]),
     resources,
     metrics,
@@ -290,6 +291,7 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
   const { host, index, storage: port } = settings
   const flushes = metrics.histogram('log_flush_seconds', 'Time to make a batch of the commit log durable', durationBounds)
   const now = () => systemClock.now()
+  const watch = new FlushWatch(now)
   const opened = LmdbStore.open({
     directory: host.data,
     thread: index,
@@ -299,7 +301,11 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
     hotCacheBytes: host.hotCacheBytes,
     // Replicas get the same writes, and should not all seal their segments at the same moment.
     sealAfterMs: sealAfterMs * (1 - systemRandom().next() / 5),
-    files: timedFlushes(diskOperations, now, ms => flushes.record(ms / 1000)),
+    files: timedFlushes(diskOperations, now, ms => {
+      flushes.record(ms / 1000)
+      watch.flushed(ms)
+    }),
+    isDiskSlow: watch.isDiskSlow,
     frames: encryption?.cipher
   })
   const faulty = settings.takesFaults ? new FaultyStore(opened) : undefined
@@ -309,7 +315,7 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
     renew: epochSource(settings.epochs, log),
     reserve: reached => settings.epochs.postMessage(reached)
   })
-  return { encryption, opened, faulty, store: faulty ?? opened, dots }
+  return { encryption, opened, faulty, store: faulty ?? opened, dots, isDiskSlow: watch.isDiskSlow }
 }
 
 function clientDoor(
