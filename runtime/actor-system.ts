@@ -46,7 +46,7 @@ export interface ActorSystemOptions<R> {
   readonly incarnationBase?: number
   /** After a turn of at least this many messages, output waits until new arrivals are handled. Default: never. */
   readonly gatherFrom?: number
-  /** After a turn of fewer messages, the next one begins without waiting for further input. Default: never. */
+  /** After several turns of fewer messages, the next one begins without waiting for further input. Default: never. */
   readonly hurryBelow?: number
   /** Lets background work give way to requests that wait for the CPU or the disk. Default: only while the thread is busy. */
   readonly demand?: Demand

@@ -6,6 +6,11 @@ import type { Clock } from './clock.ts'
 const messagesPerClockRead = 8
 /** Turns in a row that may begin at once. Actors that wake each other through promises would otherwise starve the event loop. */
 const hurriedTurnsMax = 16
+/**
+ * Short turns in a row after which a thread counts as quiet. One is no sign: a turn that begins at once sees the input of only one
+ * connection, so with many connections a busy thread would go on making short turns, each with its own output.
+ */
+const quietTurnsMin = 8
 
 /**
  * Schedules the actors of a thread. One turn of the thread runs each actor with mail, in order, for at most
@@ -22,6 +27,8 @@ export class RunQueue {
   readonly #hurryBelow: number
   /** How many more turns may begin at once. */
   #hurries = 0
+  /** How many more short turns it takes until the thread is quiet. */
+  #turnsToQuiet = 0
   readonly #turn = (): void => {
     this.#scheduled = false
     this.#run()
@@ -43,7 +50,7 @@ export class RunQueue {
    * @param turnEnded sends the queued messages
    * @param gatherFrom after a turn of at least this many messages, new arrivals are handled before sending. A busy thread then
    * sends fewer, larger batches. Default: never
-   * @param hurryBelow after a turn of fewer messages, the next begins without waiting for further input. Default: never
+   * @param hurryBelow after several turns of fewer messages, the next begins without waiting for further input. Default: never
    */
   constructor(clock: Clock, turnEnded: () => void, gatherFrom: number = Number.POSITIVE_INFINITY, hurryBelow = 0) {
     this.#clock = clock
@@ -81,7 +88,7 @@ export class RunQueue {
   wake(): void {
     if (this.#inTurn || this.#scheduled) return
     this.#scheduled = true
-    if (this.#hurries > 0 && this.#clock.hurry !== undefined) {
+    if (this.#turnsToQuiet === 0 && this.#hurries > 0 && this.#clock.hurry !== undefined) {
       this.#hurries -= 1
       this.#clock.hurry(this.#turn)
     } else {
@@ -140,7 +147,8 @@ export class RunQueue {
       this.#inTurn = false
       const handled = this.#ticks - ticksBefore
       const isWorkLeft = this.hasWork
-      if (isWorkLeft || handled >= this.#hurryBelow) this.#hurries = 0
+      if (isWorkLeft || handled >= this.#hurryBelow) this.#turnsToQuiet = quietTurnsMin
+      else if (this.#turnsToQuiet > 0) this.#turnsToQuiet -= 1
       if (isWorkLeft) this.wake()
       this.#sendOrGather(handled)
     }

@@ -158,7 +158,7 @@ t.test('scheduler: 100,000 actors on one thread → each handles its timer, thos
   t.equal(r.system.timers.waiting, 0)
 })
 
-t.test('scheduler: hurrying → turns begin at once after small ones, but not after a busy one, and not for ever', t => {
+t.test('scheduler: hurrying → turns begin at once after small ones, but not soon after a busy one, and not for ever', t => {
   const begun: string[] = []
   const due: (() => void)[] = []
   const schedule = (how: string) => (run: () => void) => {
@@ -173,8 +173,8 @@ t.test('scheduler: hurrying → turns begin at once after small ones, but not af
     })
     due.shift()!()
   }
-  for (const messages of [1, 3, 4, 1, 1]) turnOf(messages)
-  t.same(begun.splice(0), ['deferred', 'hurried', 'hurried', 'deferred', 'hurried'])
+  for (const messages of [1, 3, 4, ...Array<number>(9).fill(1)]) turnOf(messages)
+  t.same(begun.splice(0), ['deferred', 'hurried', 'hurried', ...Array<string>(8).fill('deferred'), 'hurried'])
   for (let turn = 0; turn < 20; turn++) turnOf(1)
   t.equal(begun.filter(how => how === 'deferred').length, 1)
   t.end()
