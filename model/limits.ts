@@ -203,6 +203,9 @@ export const limits = Object.freeze({
   admissionPatienceMsMax: 5_000,
   /** How long a coordinator stays alert after an overload. */
   admissionAlertMs: 2_000,
+  /** Under overload, a NATS door keeps as many requests in flight as it serves in this time, and at least this many. */
+  intakePeriodMs: 200,
+  intakeRequestsMin: 256,
   /** When a client may retry a request that was refused for overload. */
   overloadRetryMs: 100,
   /** Highest rate limit that a bucket or a client can be given, in requests a second. */
@@ -304,6 +307,8 @@ export const limits = Object.freeze({
   failedRequestsKept: 32,
   slowestRequestsKept: 16,
   slowestRequestsMs: 3_600_000,
+  /** Slow requests of lists that one coordinator describes in a second. */
+  slowListedPerSecond: 16,
   /** Traced requests whose replicas one coordinator follows after the reply. Above it, spans are exported with what is known. */
   tracedRequestsMax: 1_024,
   /** Spans that one thread keeps for the trace receiver, and how many it sends at once. */

@@ -30,7 +30,7 @@ import type { ListReply } from '../vnode/list-protocol.ts'
 import type { HotReads } from './tracing/hot-reads.ts'
 import type { RecentWrites } from './writes/recent-writes.ts'
 import { slotsMax } from './replica-slots.ts'
-import type { LateThreads, ReplyTimes } from './reply-times.ts'
+import type { LateThreads, ReplyTimes, WriteTimes } from './reply-times.ts'
 import type { RequestAdmission } from './admission/request-admission.ts'
 import type { SilentThreads } from './silent-threads.ts'
 import type { SlowRequests } from './tracing/slow-requests.ts'
@@ -76,6 +76,7 @@ export interface CoordinatorState {
   readonly shipments: Shipments
   /** How long reads take, which decides when a further replica is asked. */
   readonly replyTimes: ReplyTimes
+  readonly writeTimes: WriteTimes
   readonly late: LateThreads
   readonly hotReads: HotReads
   /** Keys of consistent buckets that are being decided. */

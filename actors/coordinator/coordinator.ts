@@ -25,7 +25,7 @@ import { Shipments } from './datacenters/shipments.ts'
 import { DeadlineWheel } from './deadline-wheel.ts'
 import { servePeek, servePeekList, waitsForDisk } from './reads/peek-service.ts'
 import { slotsMax } from './replica-slots.ts'
-import { LateThreads, ReplyTimes } from './reply-times.ts'
+import { LateThreads, ReplyTimes, WriteTimes } from './reply-times.ts'
 import { clearKey, erase, serve } from './request-service.ts'
 import { SilentThreads } from './silent-threads.ts'
 import { BucketRequests } from './tracing/bucket-requests.ts'
@@ -82,6 +82,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
       fullHosts: new FullHosts(),
       shipments: new Shipments(metrics, slotsMax),
       replyTimes: new ReplyTimes(context.resources.settings.hedgeMs),
+      writeTimes: new WriteTimes(),
       late: new LateThreads(),
       hotReads: new HotReads(),
       decisions: new DecisionQueue(),

@@ -35,6 +35,32 @@ export class ReplyTimes {
   get hedgeMs(): number {
     return Math.max(hedgeMsMin, this.#usualMs)
   }
+
+  /** A list waits longer. All its gets would start over and ask every owner, which a busy host cannot afford for one list in 20. */
+  get listHedgeMs(): number {
+    return Math.max(hedgeMsMin, 2 * this.#usualMs)
+  }
+}
+
+const quickStep = 1.1
+/** An owner is late only if it takes this many times as long as a quick one. */
+const lateFactor = 8
+
+/**
+ * Estimates how long the quickest quarter of replicas take to store a list. Single slow hosts do not move that. If it is long, the
+ * whole cluster is busy: a stand-in would be no quicker than an owner, and its hint would add work.
+ */
+export class WriteTimes {
+  #quickMs = 1
+
+  record(tookMs: number): void {
+    this.#quickMs = tookMs > this.#quickMs ? this.#quickMs * quickStep : Math.max(1, this.#quickMs / quickStep ** 3)
+  }
+
+  /** How long a write waits for its owners at least. Stand-ins keep half of its time. */
+  patienceMs(leftMs: number): number {
+    return Math.min(lateFactor * this.#quickMs, leftMs / 2)
+  }
 }
 
 /**

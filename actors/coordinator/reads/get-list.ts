@@ -85,7 +85,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
     const own = 1 << set.selfSlot
     const twin = isHot ? this.#twinOf(taken, record) : undefined
     const entry = { taken, asked: twin?.asked ?? own, answered: own, record, question: twin?.question ?? this.entries.length }
-    const place = this.enter(entry, taken.startedMs + state.replyTimes.hedgeMs, state, context)
+    const place = this.enter(entry, taken.startedMs + state.replyTimes.listHedgeMs, state, context)
     let wanted = (this.#asksAll ? set.present : taken.needs.needed) - 1
     if (taken.needs.needed === 1) this.#answer(place, taken.startedMs, state, context)
     if (wanted === 0) return
@@ -157,7 +157,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
 
   overdue(state: CoordinatorState, context: CoordinatorContext): void {
     if (!this.hasDeparted) {
-      state.wheel.add(this.id, context.now() + state.replyTimes.hedgeMs, context.now())
+      state.wheel.add(this.id, context.now() + state.replyTimes.listHedgeMs, context.now())
       return this.depart(state, context)
     }
     for (const { to, owed } of this.peers) if (owed !== 0) state.late.note(to, true)
@@ -187,7 +187,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
     answer(request.replyTo, gotOf(taken, record, needs.needed, acks, true, false, context), state, context)
     state.figures.get.record((nowMs - taken.startedMs) / 1000)
     const ms = nowMs - taken.begunMs
-    if (ms >= state.slow.fromMs) noteEnded(endedRequest(request, this.#withProgress(entry)), ms, state, context)
+    if (state.slow.samples(ms, nowMs)) noteEnded(endedRequest(request, this.#withProgress(entry)), ms, state, context)
   }
 
   /** These gets start over, and ask all replicas. If a get has its answer already, that only repairs them. */

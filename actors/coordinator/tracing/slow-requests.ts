@@ -17,6 +17,9 @@ export class SlowRequests {
   readonly #failed = new LatestEntries<KeptRequest>(limits.failedRequestsKept)
   #slowest: readonly KeptRequest[] = []
   #isSettled = true
+  /** The current second, and how many slow requests of lists it has had. */
+  #second = 0
+  #listed = 0
 
   /** @param fromMs threshold for slow requests; 0 keeps no requests */
   constructor(fromMs: number, metrics: Metrics) {
@@ -27,6 +30,20 @@ export class SlowRequests {
   /** Whether to keep a request that was refused with this code after `ms`. */
   wants(code: FaultCode, ms: number): boolean {
     return ms >= this.fromMs || (isTrouble(code) && this.fromMs !== Number.POSITIVE_INFINITY)
+  }
+
+  /**
+   * Whether to keep a request of a list that succeeded after `ms`. Describing one costs more than serving it, so a busy host keeps
+   * the first of each second and those that set a record. The others are only counted.
+   */
+  samples(ms: number, nowMs: number): boolean {
+    if (ms < this.fromMs) return false
+    const second = Math.floor(nowMs / 1000)
+    this.#listed = second === this.#second ? this.#listed + 1 : 1
+    this.#second = second
+    if (this.#listed <= limits.slowListedPerSecond || ms > (this.#slowest[0]?.ms ?? 0)) return true
+    this.#slow.add()
+    return false
   }
 
   /** @param ms time from the arrival of the request to the reply; at least `fromMs` unless `wants` was true */

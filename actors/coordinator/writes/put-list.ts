@@ -83,7 +83,8 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     const { request, route, startedMs, deadlineMs } = taken
     const { replicas, selfSlot } = route.set
     const entry = { taken, basis, asked: 1 << selfSlot, answered: 0, minted: undefined, storedMs: 0, operation: undefined }
-    const place = this.enter(entry, fallbackAtOf(startedMs, deadlineMs), state, context)
+    const dueMs = Math.max(fallbackAtOf(startedMs, deadlineMs), startedMs + state.writeTimes.patienceMs(deadlineMs - startedMs))
+    const place = this.enter(entry, dueMs, state, context)
     for (const { lists, isSelf, isReachable } of replicas) if (isReachable && !isSelf) this.peerFor(lists)
     const bytes = request.kind === 'put' ? request.value.length : 0
     this.#bytes += bytes
@@ -143,6 +144,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     const places = peer.owed & (reply.kind === 'list-done' ? reply.done : 1 << reply.place)
     peer.owed &= ~places
     peer.repliedMs = context.recently()
+    if (places !== 0 && peer.owed === 0) state.writeTimes.record(peer.repliedMs - this.departedMs)
     for (let rest = places; rest !== 0; rest &= rest - 1) {
       const place = firstOf(rest)
       const entry = this.entries[place]!
@@ -206,7 +208,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     const { taken, minted } = entry
     const isAnswer = (this.unanswered & (1 << place)) !== 0 && countOf(entry.answered) + 1 === taken.needs.needed
     // Only an operation can tell operators what a slow write did.
-    if (entry.operation !== undefined || (isAnswer && nowMs - taken.begunMs >= state.slow.fromMs))
+    if (entry.operation !== undefined || (isAnswer && state.slow.samples(nowMs - taken.begunMs, nowMs)))
       return this.#passOn(place, slot, { kind: 'stored', durability: this.#durability }, state, context)
     entry.answered |= 1 << slot
     if (!isAnswer) return

@@ -77,7 +77,7 @@ t.test(
 )
 
 for (const [what, happen] of Object.entries({
-  'is slow': (rig: CoordinatorRig) => rig.run(70),
+  'is slow': (rig: CoordinatorRig) => rig.run(120),
   'has no list server': (rig: CoordinatorRig) => rig.undelivered('h3', 'no-such-actor'),
   'is gone': (rig: CoordinatorRig) => rig.unreachable('h3')
 })) {
@@ -243,13 +243,38 @@ for (const hasNoLists of [false, true]) {
     rig.get()
     const late = rig.vnodeRequests[0]!.host
     const other = late === 'h2' ? 'h3' : 'h2'
-    rig.run(70)
+    rig.run(120)
     rig.answer(other, same)
-    rig.run(70)
+    rig.run(120)
     rig.answerAll(same)
     t.same(askedByGets(rig), [other])
     rig.get({ replicas: 3 })
     rig.answerAll(same)
     t.same(askedByGets(rig), ['h2', 'h3'])
   })
+}
+
+for (const [slow, hints] of [
+  [['h2', 'h3'], []],
+  [['h3'], ['h4 hint for h3']]
+] as const) {
+  t.test(
+    `lists: writes have been slow at ${slow.join(' and ')} → ${hints.length} hints after 600 ms, one after half the timeout`,
+    async t => {
+      const rig = new CoordinatorRig()
+      for (let round = 0; round < 40; round++) {
+        rig.put({}, { mode: 'set' })
+        if (slow.length === 1) rig.stores('h2')
+        rig.run(300)
+        rig.answerAll(stored)
+      }
+      const hinted = () => rig.waiting.filter(each => each.includes('hint'))
+      rig.put({ replicas: 3 })
+      rig.stores('h2')
+      rig.run(600)
+      t.same(hinted(), hints)
+      rig.run(450)
+      t.same(hinted(), ['h4 hint for h3'])
+    }
+  )
 }

@@ -150,3 +150,17 @@ t.test('slow requests: slowRequestMs is 0 → none is kept, not even one that fa
   t.match(rig.replies, [{ kind: 'refused', fault: { code: 'timeout' } }])
   t.same(rig.slow(), [])
 })
+
+t.test('slow requests: many in one second → all are answered, and only the first and a slower one are kept', async t => {
+  const rig = new CoordinatorRig()
+  const count = limits.slowListedPerSecond + 4
+  rig.put()
+  const slowest = rig.vnodeRequests.splice(0)
+  rig.puts(count)
+  rig.run(300)
+  rig.answerAll({ kind: 'stored', durability: 'flushed' })
+  t.equal(rig.slow().length, limits.slowListedPerSecond)
+  for (const request of slowest) rig.reply(request, { kind: 'stored', durability: 'flushed' })
+  t.equal(rig.slow().length, limits.slowListedPerSecond + 1)
+  t.equal(rig.replies.filter(({ kind }) => kind === 'written').length, count + 1)
+})
