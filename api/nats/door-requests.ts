@@ -7,13 +7,22 @@ import { nameInInbox, userAt } from '../../bus/user-subject.ts'
 import type { LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault, isTrouble } from '../../model/fault.ts'
 import { bucketOf, keyBytesOf, positionOf } from '../../model/key.ts'
-import { limits } from '../../model/limits.ts'
 import { pauseMsAfter, type Setback, setbackOfRefusal, setbackOfUndelivered } from '../client/retry-policy.ts'
 import { type Coordinator, isConditional } from '../client/routes.ts'
 import type { DoorOutcome } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { Incoming } from './connection.ts'
-import { faultReply, gotReply, header, type KvReply, requestIdHeader, sendReply, touchedReply, writtenReply } from './kv-reply.ts'
+import {
+  faultReply,
+  gotReply,
+  header,
+  type KvReply,
+  overloadFault,
+  requestIdHeader,
+  sendReply,
+  touchedReply,
+  writtenReply
+} from './kv-reply.ts'
 import { type KvRequest, kvRequestOf } from './kv-request.ts'
 import type { DoorContext, Pending, State } from './nats-door-state.ts'
 import { refusalOf } from './request-keys.ts'
@@ -27,17 +36,21 @@ import { noteInSession, optionsOf, sessionHeader, sessionReadOf } from './sessio
 const tickMs = 50
 /** Extra time in which the coordinator's own reply can arrive after the deadline. */
 const graceMs = 200
-export const waitedTooLong = Object.freeze(
-  fault('overloaded', 'the door is overloaded, and refused this request because it would wait too long: retry later', {
-    outcome: 'refused',
-    retryAfterMs: limits.overloadRetryMs
-  })
+export const waitedTooLong = overloadFault(
+  'the door is overloaded, and refused this request because it would wait too long: retry later'
 )
+
+/** Notes that the door has let in more than can be served. */
+export function shed(state: State, why: Fault, nowMs: number): Fault {
+  state.intake.overloaded(nowMs)
+  state.shed.add()
+  return why
+}
 
 export function serve(state: State, incoming: Incoming, context: DoorContext): void {
   const { about, headers, data, startedMs } = incoming
   const nowMs = context.recently()
-  if (!state.admission.takes(nowMs - startedMs, nowMs)) return refuse(state, incoming, waitedTooLong, context)
+  if (!state.admission.takes(nowMs - startedMs, nowMs)) return refuse(state, incoming, shed(state, waitedTooLong, nowMs), context)
   const request = kvRequestOf(state.args.cluster, about, headers, data, state.args.pairBytesMax)
   const why = 'action' in request ? begin(state, request, incoming, context) : request
   if (why !== undefined) refuse(state, incoming, why, context)
@@ -102,6 +115,7 @@ function attempt(state: State, pending: Pending, coordinator: Coordinator, leftM
   if (pending.correlation !== 0) state.pending.delete(pending.correlation)
   pending.correlation = nextCorrelation(state)
   state.pending.set(pending.correlation, pending)
+  coordinator.leaves(state.turn)
   context.send(coordinator.to as Ref<StoreRequest>, requestOf(pending, context), leftMs, pending.trace?.traceparent)
   if (!state.isTicking) context.after(tickMs, { kind: 'tick' })
   state.isTicking = true
@@ -135,6 +149,7 @@ export function missed(state: State, pending: Pending, reason: UndeliveredReason
 
 /** An attempt had no effect. @param why the reply if there is no further attempt */
 function retry(state: State, pending: Pending, setback: Setback | undefined, why: Fault, context: DoorContext): void {
+  if (why.code === 'overloaded') state.intake.overloaded(context.recently())
   // If the coordinator named a pause, the caller gets it with the refusal. Waiting here would fill an overloaded host's door.
   if (setback === undefined || setback.retryAfterMs !== undefined) return end(state, pending, why, context)
   const nowMs = context.now()
@@ -169,6 +184,7 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
     if (pending.read?.isFinal(message.fault) === false) return pauseRead(state, pending, pending.read, context)
     return retry(state, pending, setbackOfRefusal(message), message.fault, context)
   }
+  state.intake.served()
   const noted = noteInSession(state, pending, message)
   if (noted === undefined) return pauseRead(state, pending, pending.read!, context)
   if (pending.take !== undefined) {
@@ -287,8 +303,13 @@ function endpointOf({ endpoints }: State, { about }: Incoming): EndpointFigures 
   return endpoints[about?.operation ?? 'get']!
 }
 
-function pick({ routes }: State, { action }: KvRequest, nowMs: number, failed: Coordinator | undefined): Coordinator | undefined {
-  return routes?.pick(positionOf(action.key), nowMs, isConditional(action), failed)
+function pick(
+  { routes, turn }: State,
+  { action }: KvRequest,
+  nowMs: number,
+  failed: Coordinator | undefined
+): Coordinator | undefined {
+  return routes?.pick(positionOf(action.key), nowMs, isConditional(action), failed, turn)
 }
 
 function noRoute({ routes }: State): Fault {

@@ -25,6 +25,8 @@ const headerBytesMax = 64 * 1024
 /** Names the request in `carillon slow` and in logs. */
 export const requestIdHeader = 'Carillon-Request-Id'
 
+const preparedReplies = new Map<Fault, KvReply>()
+
 const notFound = fault('not_found', 'there is no value under this key')
 const { payload: notFoundBytes } = faultReply(notFound)
 const notFoundHeaders = faultHeaders(notFound)
@@ -100,8 +102,18 @@ function receiptHeader({ receipt }: Got | Written): string {
   return receipt === undefined ? '' : header('Carillon-Receipt', headerJson(receipt))
 }
 
+/** Makes a constant for a refusal that has to be cheap: its reply is encoded only once. */
+export function overloadFault(detail: string, limit?: number): Fault {
+  const terms = { outcome: 'refused', retryAfterMs: limits.overloadRetryMs } as const
+  const why = Object.freeze(fault('overloaded', detail, limit === undefined ? terms : { limit, ...terms }))
+  preparedReplies.set(why, faultReply(why))
+  return why
+}
+
 /** Follows the convention of NATS services. The payload repeats the fault as JSON, for programs. */
 export function faultReply(why: Fault): KvReply {
+  const prepared = preparedReplies.get(why)
+  if (prepared !== undefined) return prepared
   const { retryAfterMs, requestId, ...figures } = why
   const problem = { status: statusOf(why), ...figures, retry_after_ms: retryAfterMs, request_id: requestId }
   return textReply(JSON.stringify(problem), faultHeaders(why) + header('Content-Type', 'application/problem+json'))

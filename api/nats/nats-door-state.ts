@@ -6,8 +6,10 @@ import { kvOperations, kvOperationWildcard, queueGroup } from '../../bus/subject
 import type { Access } from '../../model/access/access.ts'
 import { Admission, admissionTerms } from '../../model/admission.ts'
 import type { LoadCounts } from '../../model/busiest/load-counts.ts'
+import { IntakeLimit } from '../../model/intake-limit.ts'
 import type { Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
+import type { Counter } from '../../runtime/metrics.ts'
 import type { ClientLimits } from '../client-limits.ts'
 import type { Coordinator, Routes } from '../client/routes.ts'
 import type { DoorTrace, DoorTraces } from '../door-traces.ts'
@@ -84,6 +86,11 @@ export interface State {
   readonly pulls: Map<number, { readonly reply: string; readonly untilMs: number }>
   /** Admits requests by how long they have waited at the door. */
   readonly admission: Admission
+  readonly intake: IntakeLimit
+  /** Counts the requests that the door itself refuses for overload. */
+  readonly shed: Counter
+  /** Numbers the groups of requests that are started together. Those of a group prefer the same coordinators. */
+  turn: number
   routes: Routes | undefined
   ringBytes: Uint8Array | undefined
   /** Requests received from the connection but not handled yet. */
@@ -118,6 +125,9 @@ export function stateOf(args: NatsDoorArguments, context: DoorContext): State {
     pending: new IdTable(),
     pulls: new Map(),
     admission: new Admission(admissionTerms),
+    intake: new IntakeLimit(),
+    shed: context.metrics.counter('requests_refused_total', 'Requests that were refused, by code', { code: 'overloaded' }),
+    turn: 1,
     routes: undefined,
     ringBytes: undefined,
     arrived: [],

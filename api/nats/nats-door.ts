@@ -11,9 +11,9 @@ import { untilNextMs } from '../../runtime/clock.ts'
 import { serveBatch } from './batch-requests.ts'
 import { headersOf, type Incoming } from './connection.ts'
 import { pullMissed, pullReplied, takePull } from './change-requests.ts'
-import { clientOf, lost, missed, publish, resume, refuse, replied, serve, tick, userBehind } from './door-requests.ts'
+import { clientOf, lost, missed, publish, resume, refuse, replied, serve, shed, tick, userBehind } from './door-requests.ts'
 import { Routes } from '../client/routes.ts'
-import { faultReply, header, textReply } from './kv-reply.ts'
+import { faultReply, header, overloadFault, textReply } from './kv-reply.ts'
 import { RequestQueue } from './request-queue.ts'
 import { type DoorContext, type NatsDoorArguments, type NatsDoorMessage, type State, stateOf } from './nats-door-state.ts'
 import { serviceReply, serviceVerbs } from './service.ts'
@@ -25,6 +25,13 @@ const listMax = 256
 /** The view of the ring is renewed at this interval, and more often while there is none. */
 const renewMs = 2_000
 const renewFirstMs = 100
+
+const doorIsFull = overloadFault(
+  `${requestsMax} requests are in flight at this door, which is the limit: try again in a moment`,
+  requestsMax
+)
+/** The text is short, since most replies may be this one. */
+const overIntake = overloadFault('overloaded: retry at a lower rate')
 
 /**
  * The door for all NATS clients, one on each data thread. It turns messages into requests to the coordinator of a replica,
@@ -162,23 +169,24 @@ function serveArrived(state: State, context: DoorContext): void {
     if (incoming.about?.operation === 'batch') serveBatch(state, incoming, context)
     else if (incoming.about !== undefined || !takePull(state, incoming, context)) serve(state, incoming, context)
   }
+  state.turn++
   if (state.arrived.length > 0) context.send(context.self, { kind: 'asked' })
 }
 
 /** Checked before any work on a request. @returns the reason for a refusal; undefined to continue */
-function excess(state: State, { subject, reply, data, startedMs: nowMs }: Incoming): Fault | undefined {
+function excess(state: State, { subject, about, reply, data, startedMs: nowMs }: Incoming): Fault | undefined {
   const { limits: ofClients } = state.args
   if (ofClients.isAny) {
     const request = { id: reply, bytes: data.length, deadlineMs: nowMs + limits.requestTimeoutMsMax }
     const why = ofClients.excess(userBehind(state, subject, reply), processInbox(reply), request, nowMs)
     if (why !== undefined) return why
   }
-  if (state.arrived.length + state.pending.size < requestsMax) return undefined
-  return fault('overloaded', `${requestsMax} requests are in flight at this door, which is the limit: try again in a moment`, {
-    limit: requestsMax,
-    retryAfterMs: limits.overloadRetryMs,
-    outcome: 'refused'
-  })
+  const inFlight = state.arrived.length + state.pending.size
+  if (inFlight >= requestsMax) return shed(state, doorIsFull, nowMs)
+  // Consumers of changes add little load, and would fall behind.
+  if (about === undefined || state.intake.takes(inFlight, nowMs)) return undefined
+  state.shed.add()
+  return overIntake
 }
 
 function answerRing(state: State, reply: string, context: DoorContext): void {
