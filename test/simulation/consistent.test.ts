@@ -94,7 +94,7 @@ t.test('consistent bucket: 3 hosts, one is cut off → it refuses, the others go
 })
 
 t.test('consistent bucket: owners forget their votes → the check of the histories finds it', async t => {
-  const { cluster } = servingCluster({ seed: 3, hosts: 3, partitions: 8 })
+  const { cluster } = servingCluster({ seed: 6, hosts: 3, partitions: 8 })
   const crew = new ConsistentCrew(cluster)
   const untilMs = cluster.clock.now() + 20_000
   const hosts = ['h1', 'h2', 'h3']
