@@ -10,6 +10,7 @@ import { type IdentityFile, identityIn } from '../../storage/host-identity.ts'
 import { stateFile } from '../../storage/state-files.ts'
 import { bytesIn } from '../../storage/table-map.ts'
 import { logDirectory, tableDirectory } from '../../storage/table.ts'
+import { hostSettingsSchema } from '../configuration/configuration-schema.ts'
 import { clusterFileIn } from './cluster-file.ts'
 
 /*
@@ -66,7 +67,9 @@ export async function setAsideIfHealed(data: string, log: Log): Promise<void> {
 
 /** The row of the same host as the only member of a cluster. */
 function loneRowOf(row: Member): Member {
-  const { name, uid, incarnation, dc, zone, weight, heartbeat, threads, http, nats, route, version, pid } = row
+  // Commands with `--data` open a store in the default datacenter.
+  const dc = hostSettingsSchema.properties.dc.default as string
+  const { name, uid, incarnation, zone, weight, heartbeat, threads, http, nats, route, version, pid } = row
   const kept = { name, uid, incarnation, dc, zone, weight, heartbeat, threads, http, nats, route, version, pid }
   return { state: 'up', standing: 'up', seen: '', arrived: '', ...kept }
 }

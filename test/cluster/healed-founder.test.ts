@@ -15,7 +15,7 @@ t.test(
   async t => {
     const storageKeys = randomBytes(32).toString('base64')
     const secured = (await securedFiles(t, ['127.0.0.1'])).optionsOf('127.0.0.1')
-    const common = { ...secured, storageKeys, partitions: 8, replicas: 2, healAfterMs: 1_000 }
+    const common = { ...secured, storageKeys, dc: 'west', partitions: 8, replicas: 2, healAfterMs: 1_000 }
     const [data, witness] = [temporaryDirectory(t), temporaryDirectory(t)]
     const hosts = await startHosts(t, [{ ...common, data }, { ...common, data: witness }, common])
     const untilUp = (count: number) =>
@@ -36,7 +36,9 @@ t.test(
     await Promise.all(keys.map(key => bucket.set(key, key, patient)))
     await hosts[0]!.stop()
     await untilUp(2)
-    await Promise.all(keys.slice(10).map(key => bucket.delete(key, patient)))
+    // With two replicas, deletes are refused until every thread has the new ring.
+    const deletes = () => Promise.allSettled(keys.slice(10).map(key => bucket.delete(key, patient)))
+    await until('the keys are deleted', async () => (await deletes()).every(({ status }) => status === 'fulfilled'), 60_000)
 
     const ports = { httpPort: 0, natsPort: 0, routePort: 0, monitorPort: 0 }
     hosts[0] = await startHost({ ...common, ...ports, name: 'h1', data, threads: 1, logLevel: 'error' })
