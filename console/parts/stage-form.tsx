@@ -17,7 +17,10 @@ interface FormProps {
   readonly hasPlan: boolean
 }
 
-const changes: Readonly<Record<ChangeStaged['change'], string>> = Object.freeze({
+/** Only healing makes a plan that removes a host. */
+type OfferedChange = Exclude<ChangeStaged['change'], 'remove'>
+
+const changes: Readonly<Record<OfferedChange, string>> = Object.freeze({
   join: 'A waiting host joins',
   replace: 'A waiting host replaces another',
   leave: 'A host leaves',
@@ -29,9 +32,7 @@ export function StageForm({ cluster, change: first, host: firstHost, hasPlan }: 
   const present = presentHosts(cluster)
   const waiting = present.filter(({ state }) => state === 'joining').map(({ name }) => name)
   const members = present.filter(({ state }) => state !== 'joining').map(({ name }) => name)
-  const [change, setChange] = useState<ChangeStaged['change']>(
-    Object.hasOwn(changes, first) ? (first as ChangeStaged['change']) : 'leave'
-  )
+  const [change, setChange] = useState<OfferedChange>(Object.hasOwn(changes, first) ? (first as OfferedChange) : 'leave')
   const [comer, setComer] = useState('')
   const [member, setMember] = useState(firstHost)
   const [weight, setWeight] = useState('2')
@@ -52,7 +53,7 @@ export function StageForm({ cluster, change: first, host: firstHost, hasPlan }: 
       <div class="controls">
         <label>
           {hasPlan ? 'Add a change' : 'Plan a change'}
-          <select value={change} onChange={event => setChange(event.currentTarget.value as ChangeStaged['change'])}>
+          <select value={change} onChange={event => setChange(event.currentTarget.value as OfferedChange)}>
             {Object.entries(changes).map(([name, text]) => (
               <option key={name} value={name}>
                 {text}
