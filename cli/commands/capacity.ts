@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { capacityFormulae, type CapacityEstimate, estimateCapacity } from '../../model/capacity/capacity.ts'
-import { capacityConstants } from '../../model/capacity/capacity-constants.ts'
+import { capacityConstants, unusedConstants } from '../../model/capacity/capacity-constants.ts'
 import { totalOf } from '../../model/capacity/capacity-demand.ts'
 import { capacityBounds, capacityDefaults, type CapacityPlan } from '../../model/capacity/capacity-plan.ts'
 import { keyOrders } from '../../model/capacity/table-pages.ts'
@@ -74,7 +74,7 @@ export function define(command: Command, terminal: Terminal): void {
       const estimate = estimateOf(flags)
       await terminal.output.write(
         flags.json === true
-          ? `${JSON.stringify({ ...shownAsJson(estimate), formulae: Object.fromEntries(capacityFormulae), constants: capacityConstants })}\n`
+          ? `${JSON.stringify({ ...shownAsJson(estimate), formulae: Object.fromEntries(capacityFormulae), constants: { ...capacityConstants, ...unusedConstants } })}\n`
           : await shownAsText(terminal, estimate, flags.formulae === true)
       )
     })

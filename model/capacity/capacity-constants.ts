@@ -125,3 +125,10 @@ export const capacityConstants = Object.freeze({
   loadFactor: constant(1.1, '', 'a host holds at most this multiple of its share, plus one partition', 'decision 2'),
   shareWanted: constant(30, '', 'partitions that a host should hold at least', 'decision 2')
 })
+
+/** No formula uses these, but programs may read them from `carillon capacity --json`. */
+export const unusedConstants = Object.freeze({
+  batchUs: constant(54, 'µs', 'unused: one NATS message more', 'carillon bench on 3 and on 6 hosts'),
+  routedUs: constant(8, 'µs', 'unused: more for one that goes by a route', 'decision 11'),
+  nearHosts: constant(8, '', 'unused: near connections of a thread', 'decision 11')
+})
