@@ -28,16 +28,19 @@ export class IntakeLimit {
   }
 
   takes(inFlight: number, nowMs: number): boolean {
-    if (nowMs - this.#periodStartMs >= limits.intakePeriodMs) this.#adjust(nowMs)
+    if (nowMs - this.#periodStartMs >= limits.intakePeriodMs) this.#adjust(inFlight, nowMs)
     if (inFlight < this.#limit) return true
     this.#refusedMs = nowMs
     return false
   }
 
-  #adjust(nowMs: number): void {
+  #adjust(inFlight: number, nowMs: number): void {
     const servedInPeriod = (this.#served * limits.intakePeriodMs) / (nowMs - this.#periodStartMs)
     const least = this.#isOverloaded ? limits.intakeRequestsMin : this.#limit * growth
-    this.#limit = nowMs - this.#refusedMs < limits.admissionAlertMs ? Math.max(least, servedInPeriod) : Number.POSITIVE_INFINITY
+    const calmMs = nowMs - this.#refusedMs
+    // A door that idles between bursts serves less than it could, and the refusals of each burst would keep its limit alive.
+    const idlePeriods = inFlight < limits.intakeRequestsMin / 2 ? Math.floor(calmMs / limits.intakePeriodMs) : 0
+    this.#limit = calmMs < limits.admissionAlertMs ? Math.max(least * 2 ** idlePeriods, servedInPeriod) : Number.POSITIVE_INFINITY
     this.#periodStartMs = nowMs
     this.#served = 0
     this.#isOverloaded = false

@@ -4,11 +4,11 @@ import { limits } from '../../model/limits.ts'
 
 const { intakePeriodMs, intakeRequestsMin, admissionAlertMs } = limits
 
-/** Serves this many requests in each period, one after the other. @returns the limit after each */
+/** Serves this many requests in each period, at a door that never gets empty. @returns the limit after each */
 function limitsAfter(intake: IntakeLimit, served: readonly number[]): number[] {
   return served.map((count, period) => {
     for (let left = count; left > 0; left--) intake.served()
-    let inFlight = 0
+    let inFlight = intakeRequestsMin - 1
     while (inFlight < 5_000 && intake.takes(inFlight, (period + 1) * intakePeriodMs)) inFlight++
     return inFlight
   })
@@ -39,4 +39,20 @@ t.test('intake: nothing was refused for a while → the limit is gone', async t 
   const intake = overloaded()
   t.notOk(intake.takes(1_000, intakePeriodMs))
   t.ok(intake.takes(1_000, intakePeriodMs + admissionAlertMs))
+})
+
+t.test('intake: after an overload, a burst each second that is served at once → it gets in whole', async t => {
+  const intake = overloaded()
+  const taken = [intakePeriodMs, 1_200, 2_200].map(nowMs => {
+    let inFlight = 0
+    while (inFlight < 1_000 && intake.takes(inFlight, nowMs)) inFlight++
+    for (let left = inFlight; left > 0; left--) intake.served()
+    return inFlight
+  })
+  t.same(taken, [intakeRequestsMin, 1_000, 1_000])
+})
+
+t.test('intake: the thread stalls while the door is full → the limit stays', async t => {
+  const intake = overloaded()
+  t.notOk(intake.takes(intakeRequestsMin, 1_000))
 })
