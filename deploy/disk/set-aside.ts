@@ -45,7 +45,7 @@ export async function setAsideIfHealed(data: string, log: Log): Promise<void> {
   if (healed === undefined) return
   const { identity, known, row } = healed
   const copy = join(folderOf(data), String(row.uid))
-  for (const earlier of copiesIn(data)) if (earlier !== copy) await rm(earlier, { recursive: true })
+  for (const earlier of copiesIn(data)) if (earlier !== copy) await deleteCopy(earlier)
   mkdirSync(copy, { recursive: true })
   if (identityIn(copy) === undefined) {
     clusterFileIn(copy).save({ cluster: known.cluster, members: [loneRowOf(row)], table: known.table })
@@ -80,13 +80,15 @@ function loneRowOf(row: Member): Member {
  */
 export function watchSetAside(data: string, log: Log): (roomBytes: number) => Promise<void> {
   const folder = folderOf(data)
-  let bytes = bytesOf(copiesIn(data))
+  const copies = copiesIn(data)
+  let bytes = bytesOf(copies)
   return async roomBytes => {
     if (bytes === 0 || bytes <= roomBytes) return
     const fields = { folder, bytes }
     bytes = 0
-    if (!existsSync(folder)) return
-    await rm(folder, { recursive: true, force: true }).then(
+    const left = copies.filter(copy => existsSync(copy))
+    if (left.length === 0) return
+    await Promise.all(left.map(deleteCopy)).then(
       () => log.warn(fields, 'the data that was set aside is deleted, since the disk is short of room'),
       (error: Error) =>
         log.error({ error: error.message, ...fields }, 'the data that was set aside cannot be deleted: delete it by hand')
@@ -94,9 +96,18 @@ export function watchSetAside(data: string, log: Log): (roomBytes: number) => Pr
   }
 }
 
+/** Anything else in the folder is an operator's, such as an export or a copy that was renamed. */
 function copiesIn(data: string): string[] {
   const folder = folderOf(data)
-  return existsSync(folder) ? readdirSync(folder).map(name => join(folder, name)) : []
+  return (existsSync(folder) ? readdirSync(folder) : [])
+    .filter(name => /^\d+$/.test(name))
+    .map(name => join(folder, name))
+    .filter(copy => existsSync(stateFile(copy, 'identity')))
+}
+
+/** The records go first: after a crash, a folder without its identity would stay. */
+async function deleteCopy(copy: string): Promise<void> {
+  for (const path of [tableDirectory(copy), logDirectory(copy), copy]) await rm(path, { recursive: true, force: true })
 }
 
 function bytesOf(copies: readonly string[]): number {

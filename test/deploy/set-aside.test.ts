@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
@@ -51,7 +51,7 @@ t.test('set-aside: a host is healed away twice → one copy stays, until it take
   await giveWay(2)
   t.same(readdirSync(join(data, 'set-aside')), ['8'])
   await giveWay(1)
-  t.notOk(existsSync(join(data, 'set-aside')))
+  t.same(readdirSync(join(data, 'set-aside')), [])
 })
 
 t.test('set-aside: a host is up, has left, or was removed by an operator → its directory stays as it is', async t => {
@@ -61,4 +61,18 @@ t.test('set-aside: a host is up, has left, or was removed by an operator → its
     await setAsideIfHealed(data, silentLog)
     t.ok(files.every(file => existsSync(join(data, file))))
   }
+})
+
+t.test("set-aside: the folder has an operator's files → neither the next healing nor a full disk deletes them", async t => {
+  const data = temporaryDirectory(t)
+  const folder = join(data, 'set-aside')
+  live(data, 7, healed)
+  await setAsideIfHealed(data, silentLog)
+  renameSync(join(folder, '7'), join(folder, '7.keep'))
+  mkdirSync(join(folder, '2031'))
+  writeFileSync(join(folder, 'carts.ndjson'), '{}')
+  live(data, 8, healed)
+  await setAsideIfHealed(data, silentLog)
+  await watchSetAside(data, silentLog)(0)
+  t.same(readdirSync(folder).sort(), ['2031', '7.keep', 'carts.ndjson'])
 })
