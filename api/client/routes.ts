@@ -36,6 +36,9 @@ const delayMsMax = 250
 /** After this time, a missing answer counts as lost, and no longer as a delay. */
 const waitMsMax = 2_000
 
+/** A coordinator is behind if it owes twice as many answers as another owner of the key, plus this many. */
+const backlogMin = 16
+
 /** A data thread's coordinator, and what the client remembers of it. */
 export class Coordinator {
   readonly thread: ThreadAddress
@@ -55,6 +58,8 @@ export class Coordinator {
   lastFlush = 0
   /** Number of requests in that flush. */
   #together = 0
+  /** Requests that await its answer. Only the NATS door counts them; clients measure delays instead. */
+  backlog = 0
   /**
    * Whether it accepts several questions in one message, according to its replies. A restart may bring back an earlier release.
    */
@@ -124,8 +129,8 @@ export class Coordinator {
   }
 
   /** @param slowMs see `slowMsAmong` */
-  isQuick(slowMs: number, nowMs: number): boolean {
-    return !this.isAside && this.delayMs(nowMs) <= slowMs
+  isQuick(slowMs: number, nowMs: number, backlogMax = Number.POSITIVE_INFINITY): boolean {
+    return !this.isAside && this.backlog <= backlogMax && this.delayMs(nowMs) <= slowMs
   }
 
   #usualMs(nowMs: number): number {
@@ -173,6 +178,12 @@ function slowMsAmong(owners: readonly Coordinator[], nowMs: number): number {
   let leastMs = Number.POSITIVE_INFINITY
   for (const owner of owners) if (owner.isInGoodStanding) leastMs = Math.min(leastMs, owner.delayMs(nowMs))
   return slowFactor * leastMs + slowMsMin
+}
+
+function backlogMaxAmong(owners: readonly Coordinator[]): number {
+  let least = Number.POSITIVE_INFINITY
+  for (const owner of owners) if (owner.isInGoodStanding) least = Math.min(least, owner.backlog)
+  return 2 * least + backlogMin
 }
 
 function isDown({ state }: HostView): boolean {
@@ -254,19 +265,22 @@ export class Routes {
     const count = owners.length
     let turn = 0
     let slowMs = Number.POSITIVE_INFINITY
+    let backlogMax = Number.POSITIVE_INFINITY
     if (!inOrder) {
       if (this.#preferredHost !== undefined) {
         for (const owner of owners) if (owner.host === this.#preferredHost && owner !== failed && owner.takes(nowMs)) return owner
       }
       slowMs = slowMsAmong(owners, nowMs)
+      backlogMax = backlogMaxAmong(owners)
       for (const owner of owners)
-        if (owner.hasRoom(flush) && owner !== failed && owner.isQuick(slowMs, nowMs) && owner.takes(nowMs)) return owner
+        if (owner.hasRoom(flush) && owner !== failed && owner.isQuick(slowMs, nowMs, backlogMax) && owner.takes(nowMs))
+          return owner
       this.#turn = (this.#turn + 1) & 0xffff
       turn = this.#turn
     }
     for (let step = 0; step < count; step += 1) {
       const owner = owners[(turn + step) % count]!
-      if (owner !== failed && owner.isQuick(slowMs, nowMs) && owner.takes(nowMs)) return owner
+      if (owner !== failed && owner.isQuick(slowMs, nowMs, backlogMax) && owner.takes(nowMs)) return owner
     }
     for (const owner of owners) if (owner !== failed && owner.isInGoodStanding) return owner
     for (const owner of owners) if (owner !== failed && owner.takes(nowMs)) return owner

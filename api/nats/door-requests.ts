@@ -77,7 +77,7 @@ export function begin(
     return fault('timeout', 'the request timed out before the door could handle it: retry it', { outcome: 'refused' })
   const trace = state.args.traces?.begin(request.traceparent, request.tracestate, true)
   const read = state.routes === undefined ? undefined : sessionReadOf(request, state.routes.view)
-  const pending = { correlation: 0, coordinator, retries: 0, request, incoming, deadlineMs, trace, read, take }
+  const pending = { correlation: 0, coordinator: undefined, retries: 0, request, incoming, deadlineMs, trace, read, take }
   attempt(state, pending, coordinator, leftMs, context)
   return undefined
 }
@@ -111,7 +111,7 @@ export function nextCorrelation(state: State): number {
 
 /** Each attempt gets a new number. A coordinator would treat a write with a known number as a duplicate. */
 function attempt(state: State, pending: Pending, coordinator: Coordinator, leftMs: number, context: DoorContext): void {
-  pending.coordinator = coordinator
+  waitFor(pending, coordinator)
   if (pending.correlation !== 0) state.pending.delete(pending.correlation)
   pending.correlation = nextCorrelation(state)
   state.pending.set(pending.correlation, pending)
@@ -119,6 +119,18 @@ function attempt(state: State, pending: Pending, coordinator: Coordinator, leftM
   context.send(coordinator.to as Ref<StoreRequest>, requestOf(pending, context), leftMs, pending.trace?.traceparent)
   if (!state.isTicking) context.after(tickMs, { kind: 'tick' })
   state.isTicking = true
+}
+
+/** The only place that changes whom a request waits for, so that the backlogs are right. */
+function waitFor(pending: Pending, coordinator: Coordinator | undefined): void {
+  if (pending.coordinator !== undefined) pending.coordinator.backlog--
+  if (coordinator !== undefined) coordinator.backlog++
+  pending.coordinator = coordinator
+}
+
+function forget(state: State, pending: Pending): void {
+  waitFor(pending, undefined)
+  state.pending.delete(pending.correlation)
 }
 
 /** The members are listed, since a spread takes several times as long. */
@@ -161,7 +173,7 @@ function retry(state: State, pending: Pending, setback: Setback | undefined, why
 }
 
 function pause(pending: Pending, pauseMs: number, context: DoorContext): void {
-  pending.coordinator = undefined
+  waitFor(pending, undefined)
   context.after(pauseMs, { kind: 'retry', pending: pending.correlation })
 }
 
@@ -176,8 +188,7 @@ export function resume(state: State, correlation: number, context: DoorContext, 
 }
 
 export function replied(state: State, message: StoreReply, context: DoorContext): void {
-  const { correlation } = context
-  const pending = state.pending.get(correlation)
+  const pending = state.pending.get(context.correlation)
   if (pending?.coordinator === undefined) return
   pending.coordinator.answered()
   if (message.kind === 'refused') {
@@ -188,7 +199,7 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
   const noted = noteInSession(state, pending, message)
   if (noted === undefined) return pauseRead(state, pending, pending.read!, context)
   if (pending.take !== undefined) {
-    state.pending.delete(correlation)
+    forget(state, pending)
     pending.trace?.end(outcomeOf(pending, undefined))
     return pending.take(noted, context)
   }
@@ -210,7 +221,7 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
       )
     return end(state, pending, reply, context)
   }
-  state.pending.delete(correlation)
+  forget(state, pending)
   const { trace, request, incoming } = pending
   trace?.end(outcomeOf(pending, undefined))
   const headers = reply.headers + header(requestIdHeader, trace?.id) + sessionHeader(state, request.session)
@@ -232,7 +243,7 @@ function idOf({ correlation, trace }: Pending, context: DoorContext): string {
 
 function end(state: State, pending: Pending, why: Fault, context: DoorContext): void {
   const { incoming } = pending
-  state.pending.delete(pending.correlation)
+  forget(state, pending)
   clientOf(state, incoming.reply).errors++
   pending.trace?.end(outcomeOf(pending, why))
   const isKnown = isTrouble(why.code) || pending.trace !== undefined

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { fault } from '../../model/fault.ts'
+import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { undeliveredMessage } from '../../runtime/signal.ts'
 import { natsRig } from './nats-rig.ts'
@@ -269,3 +270,26 @@ t.test(
     })
   }
 )
+
+t.test('NATS door: its host does not own the key, and one owner stops answering → that one gets few of the requests', async t => {
+  const { client, store } = await natsRig(t, { hosts: ['a', 'b', 'c', 'd'], requestTimeoutMs: 1_000 })
+  const isForeign = (key: string) => !store.view.owners[partitionOf(positionOf(keyOfText('b', key)), 16)]!.includes(0)
+  const key = Array.from({ length: 64 }, (_, index) => `k${index}`).find(isForeign)!
+  const coordinate = store.coordinate.bind(store)
+  const asked: string[] = []
+  let reached = (): void => {}
+  store.coordinate = (host, request) => {
+    asked.push(host)
+    reached()
+    return host === 'b' ? (undefined as never) : coordinate(host, request)
+  }
+  const answers: Promise<unknown>[] = []
+  while (answers.length < 120)
+    await new Promise<void>(resolve => {
+      reached = resolve
+      answers.push(client.request(`carillon.kv.get.b.${key}`).finally(resolve))
+    })
+  await Promise.all(answers)
+  const lost = asked.filter(host => host === 'b').length
+  t.ok(lost > 0 && lost < 25, `${lost} of 120`)
+})

@@ -34,6 +34,7 @@ export interface NatsRig {
 export async function natsRig(
   t: Test,
   args: {
+    readonly hosts?: readonly string[]
     readonly pairBytesMax?: number
     readonly requestTimeoutMs?: number
     readonly limits?: Allowance
@@ -54,7 +55,7 @@ export async function natsRig(
   const requests = new EndpointDoor({ connection, endpoint, cluster: 'carillon', requestPrefix: 'carillon', host: 'a' })
   const frames = { subject: 'carillon.c.a.nats.~', isInbox: () => false, isOpen: () => false, take: () => {} }
   endpoint.admit({ credentials: undefined, ...frames, requests })
-  const store = new SmallStore(['a', 'b', 'c'], 16, 3_000)
+  const store = new SmallStore(args.hosts ?? ['a', 'b', 'c'], 16, 3_000)
   const system = natsSystem(store)
   const loads = new LoadCounts(8)
   const door = natsDoorSpec({
