@@ -185,6 +185,7 @@ export class BackupRun {
 
   #terms(begun: CutBegun, parent: Manifest | undefined, signal: AbortSignal): PartTerms {
     const { bucket, isPartial, inFlightMax, bytesPerSecond, patienceMs } = this.#options
+    let hasWaited = false
     return {
       requests: this.#requests,
       directory: this.#directory,
@@ -197,6 +198,10 @@ export class BackupRun {
       bytesPerSecond: Math.max(1, bytesPerSecond / inFlightMax),
       patienceMs,
       signal,
+      waits: why => {
+        if (!hasWaited) this.#say(`waiting for up to ${patienceMs / 1_000} s: ${printable(why)}`)
+        hasWaited = true
+      },
       counted: (records, bytes) => {
         this.figures.read += records
         this.figures.readBytes += bytes

@@ -65,12 +65,16 @@ export interface PartTerms {
   readonly signal: AbortSignal
   /** Called as records arrive. */
   readonly counted: (records: number, bytes: number) => void
+  /** Called while a partition stays unreadable. */
+  readonly waits: (why: string) => void
 }
 
 /** A partition with this many segments is rewritten in full, because a restore opens all its segments at once. */
 const segmentsMax = 16
 /** How often differing owners are compared again before all of them are read. */
 const rechecksMax = 2
+/** Failures of this many attempts are not worth a note. */
+const quietAttempts = 3
 
 /**
  * Reads one partition into segments. It reads a single owner if all roots are equal and no hints are waiting; otherwise it reads
@@ -102,6 +106,7 @@ export async function backUpPart(terms: PartTerms, partition: number): Promise<P
     }
     if (terms.signal.aborted) throw new Interrupted()
     if (isLast) throw new WorkFailure(`partition ${partition} could not be read: ${why}`)
+    if (attempt > quietAttempts) terms.waits(why)
     await pauseBetween(terms.clock, attempt)
   }
 }

@@ -28,6 +28,7 @@ export function backupDirectory(t: Test): BackupDirectory {
 
 /** Runs backups and restores against simulated hosts. Virtual time continues while files are written. */
 export class BackupOperator {
+  readonly notes: string[] = []
   readonly requests: CutRequests
   /** Records that the last restore did not write, as `outcome key`. */
   readonly refusals: string[] = []
@@ -59,7 +60,7 @@ export class BackupOperator {
 
   async backUpCounted(directory: BackupDirectory, options: Partial<BackupOptions> = {}, signal?: AbortSignal) {
     const all = { isIncremental: false, isResumed: false, isPartial: false, patienceMs: 3_000, ...fast, ...options }
-    const run = new BackupRun(this.requests, directory, this.#clock, all, () => {})
+    const run = new BackupRun(this.requests, directory, this.#clock, all, line => this.notes.push(line))
     const cut = await this.during(run.run(signal ?? new AbortController().signal))
     return { cut, figures: run.figures }
   }

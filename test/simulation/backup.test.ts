@@ -141,7 +141,9 @@ t.test('B8: backup of a bucket with w=1 while a host is down → refused, becaus
   t.equal(client.put('h1', keyAt(1), 'x')?.kind, 'written')
   cluster.kill('h3', false)
   cluster.clock.advance(30_000)
-  await t.rejects(new BackupOperator(cluster).backUp(backupDirectory(t)), /h3 cannot be read, and may have the only copy/)
+  const operator = new BackupOperator(cluster)
+  await t.rejects(operator.backUp(backupDirectory(t)), /h3 cannot be read, and may have the only copy/)
+  t.equal(operator.notes.filter(note => note.startsWith('waiting for up to 3 s: h3 cannot be read')).length, 1)
 })
 
 t.test('B8: incremental backups → read only what changed, and each cut equals a full one', async t => {
