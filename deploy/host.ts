@@ -34,6 +34,9 @@ import { secretsOf, withSecrets } from './security/host-secrets.ts'
 import { hostTlsOf } from './security/host-tls.ts'
 import { version } from './version.ts'
 
+/** A shorter `healAfterMs` was probably meant as seconds or minutes. */
+const rebootMs = 60_000
+
 export type { Host } from './running-host.ts'
 export { renamingOf } from './disk/cluster-file.ts'
 export { HostStartError }
@@ -113,6 +116,11 @@ async function run(
     log.warn(
       { data: settings.data },
       'the kernel cannot lock the data directory, so another container may take it while this one is paused: install flock, and use a file system with locks'
+    )
+  if (settings.healAfterMs > 0 && settings.healAfterMs < rebootMs)
+    log.warn(
+      { healAfterMs: settings.healAfterMs },
+      'healAfterMs is less than a minute, so even a restart may take a host out of the cluster: 30 minutes are 1800000'
     )
   try {
     const namesake = settings.busServers.length > 0 ? undefined : await under('data_refused', () => namesakeOf(settings))

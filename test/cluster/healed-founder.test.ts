@@ -1,4 +1,4 @@
-// test: own process, seconds 240
+// test: soak, own process, seconds 240
 import { randomBytes } from 'node:crypto'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'

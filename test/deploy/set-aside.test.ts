@@ -3,10 +3,13 @@ import { join } from 'node:path'
 import t from 'tap'
 import { clusterFileIn } from '../../deploy/disk/cluster-file.ts'
 import { setAsideIfHealed, watchSetAside } from '../../deploy/disk/set-aside.ts'
+import { startHost } from '../../deploy/host.ts'
+import { ReturningHost } from '../../deploy/returning-host.ts'
+import type { RunningHost } from '../../deploy/running-host.ts'
 import type { Member } from '../../model/membership.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { memoryMembership } from '../../simulation/memory-host.ts'
-import { openIdentity } from '../../storage/host-identity.ts'
+import { identityIn, openIdentity } from '../../storage/host-identity.ts'
 import { temporaryDirectory } from '../cluster/cluster-rig.ts'
 
 const healed = { state: 'removed', isHealed: true } as const
@@ -75,4 +78,21 @@ t.test("set-aside: the folder has an operator's files → neither the next heali
   await setAsideIfHealed(data, silentLog)
   await watchSetAside(data, silentLog)(0)
   t.same(readdirSync(folder).sort(), ['2031', '7.keep', 'carts.ndjson'])
+})
+
+t.test('set-aside: a run ends since healing took its host out → the next one starts, empty and with a new uid', async t => {
+  const data = temporaryDirectory(t)
+  live(data, 7, healed)
+  const warnings: string[] = []
+  const log = { ...silentLog, warn: (_: unknown, text: string) => warnings.push(text) }
+  const ports = { httpPort: 0, natsPort: 0, routePort: 0, monitorPort: 0 }
+  const start = () => startHost({ ...ports, cluster: 'c', name: 'a', data, threads: 1, partitions: 8, healAfterMs: 30, log })
+  const first = { ended: Promise.resolve(undefined) } as RunningHost
+  const host = new ReturningHost(first, data, start as () => Promise<RunningHost>)
+  await first.ended
+  await host.stop()
+  t.equal(await host.ended, undefined)
+  t.equal(readFileSync(join(data, 'set-aside/7/table/data.mdb'), 'utf8'), '7')
+  t.not(identityIn(data)!.uid, 7)
+  t.match(warnings.join(), /healAfterMs is less than a minute/)
 })
