@@ -154,6 +154,13 @@ export function healingStatusOf(
   }
   const { change } = verdict
   const fate = change.kind === 'replace' ? `replaced by ${state.members.get(change.uid)?.name}` : 'removed'
+  if (verdict.stands === 'under way' && planIn(ringRowsOf(state))?.plan.isPaused === true)
+    return {
+      stands: 'blocked',
+      host,
+      postponedMs,
+      text: `${host} is down, and the plan that heals is paused: run carillon resume`
+    }
   if (verdict.stands === 'under way')
     return { stands: 'under way', host, postponedMs, leftMs: 0, text: `${host} is down, and is being ${fate}` }
   const stands = postponedMs > 0 ? 'postponed' : 'waiting'

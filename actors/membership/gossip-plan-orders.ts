@@ -92,6 +92,8 @@ function carryOut(
       ? stage(state, self, plan, order.change, context)
       : submit(state, self, plan, order.changes, context)
   }
+  if (plan === undefined && order.what !== 'commit' && healingStatusOf(state, context)?.stands === 'waiting')
+    return fault('not_found', 'healing has not begun, so there is no plan yet: hold it back with carillon postpone TIME')
   if (plan === undefined)
     return fault('not_found', 'nothing is staged: stage a change first with carillon join, leave, replace or weight')
   const keep = (changed: Partial<Plan>): undefined => {

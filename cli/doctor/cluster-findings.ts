@@ -3,6 +3,7 @@ import type { CheckupShown, HostCheckup } from '../../ops/cluster/checkup.ts'
 import { clockApartText } from '../../ops/cluster/clock-offsets.ts'
 import type { ClusterShown, HostShown, RingShown } from '../../ops/cluster/cluster.ts'
 import { costOfRemoval } from '../../ops/cluster/host-remedies.ts'
+import { healingText } from '../../ops/plans/healing-text.ts'
 import type { ReachOfHosts } from '../../ops/reach/reach.ts'
 import { reachTroubles } from '../../ops/reach/reach-words.ts'
 import { durationText } from '../quantity.ts'
@@ -100,6 +101,8 @@ function awayRemedy(about: ClusterShown, host: HostShown): string {
   const { name, zone, successor } = host
   if (successor !== undefined)
     return `this is the former identity of ${successor}, which takes its place once all other hosts run or are being removed`
+  if (about.healing?.host === name && about.healing.state !== 'blocked')
+    return `start it again, or let the cluster heal: ${healingText(about.healing, durationText)}. carillon postpone TIME gives it longer`
   const replacing = `start a new host in zone ${zone} with --newcomers wait, then run carillon replace ${name} NEW and carillon commit`
   const cost = costOfRemoval(about, host)
   const ways =

@@ -137,6 +137,6 @@ export async function printPlan(terminal: Terminal, flags: AdminFlags, cluster: 
 /** A change as text: `leave host-2`. */
 export function changeText({ change, host, replaces, is_dead, weight }: PlanBrief['changes'][number]): string {
   if (change === 'replace')
-    return `replace ${replaces} by ${host}${is_dead === true ? ' (which is down, and considered dead)' : ''}`
+    return `replace ${replaces} by ${host}${is_dead === true ? ` (${replaces} is down, and considered dead)` : ''}`
   return change === 'weight' ? `weight ${host} ${weight}` : `${change} ${host}`
 }

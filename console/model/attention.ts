@@ -39,7 +39,7 @@ export function isEmbedded(cluster: Pick<ClusterShown, 'hosts'>): boolean {
 
 /** @param others concerns from other sources, such as full disks */
 export function healthOf(cluster: ClusterShown, changes: readonly HostChange[], others: readonly Concern[] = []): Health {
-  const { reasons } = cluster.health
+  const reasons = withJoinsOnce(cluster)
   const away = reasons.filter(({ code }) => code === 'host_away')
   const isOutage = away.length > awayNamedMax
   const single = isOutage ? reasons.filter(({ code }) => code !== 'host_away') : reasons
@@ -52,6 +52,17 @@ export function healthOf(cluster: ClusterShown, changes: readonly HostChange[], 
   ]
   const level = (['bad', 'warn'] as const).find(level => concerns.some(concern => concern.level === level)) ?? 'good'
   return { level, sentence: sentenceOf(cluster, concerns.length), concerns: concerns.toSorted((a, b) => rank(a) - rank(b)) }
+}
+
+/** Hosts that join together are one reason. A host whose join is blocked has that reason alone. */
+function withJoinsOnce({ health }: ClusterShown): readonly HealthReason[] {
+  const blocked = health.reasons.filter(({ code }) => code === 'join_blocked').map(({ host }) => host)
+  const reasons = health.reasons.filter(({ code, host }) => code !== 'host_moving' || !blocked.includes(host))
+  const joins = reasons.filter(({ code, detail }) => code === 'host_moving' && detail.endsWith('still joining'))
+  if (joins.length < 2) return reasons
+  const names = joins.flatMap(({ host }) => host ?? [])
+  const detail = `${listed(names, namesShown)} are still joining`
+  return [...reasons.filter(reason => !joins.includes(reason)), { ...joins[0]!, detail }]
 }
 
 /** If more hosts than this are away, they are reported as one concern, since there may be a common cause. */
@@ -176,10 +187,18 @@ function awayConcern(cluster: ClusterShown, name: string | null, about: Pick<Con
   }
   const isRemovable = host !== undefined && mayRemove(cluster, host)
   const replacing = 'start a new host in its zone with --newcomers wait, and let that replace it'
+  const cause = 'The other hosts get no answer from it: its process has ended or hangs, or the network is cut.'
+  if (cluster.healing?.host === name && cluster.healing.state === 'under way')
+    return {
+      ...about,
+      level: 'bad',
+      cause,
+      next: 'Start it again if you can. If it returns before its data is copied, it stays.'
+    }
   return {
     ...about,
     level: 'bad',
-    cause: 'The other hosts get no answer from it: its process has ended or hangs, or the network is cut.',
+    cause,
     next: `Start it again, or restart it if it hangs: it catches up by itself. Only if it will never return, ${isRemovable ? 'remove it, or ' : ''}${replacing}.`,
     link: [`#/moves?change=replace&host=${encodeURIComponent(name ?? '')}`, isRemovable ? 'Replace or remove it' : 'Replace it']
   }

@@ -81,6 +81,7 @@ function Healing({ healing }: { readonly healing: HealingShown }) {
             {isPostponed
               ? 'If a host has been down for long enough, the cluster goes on without it at once.'
               : 'The cluster takes no host out for four hours. Keys of a host that is down have one copy fewer meanwhile.'}
+            {healing.state === 'under way' && ' The plan that heals is aborted.'}
           </p>
         </ConfirmButton>
       </div>
@@ -90,7 +91,10 @@ function Healing({ healing }: { readonly healing: HealingShown }) {
 
 /** Offers to remove hosts that are down, for when there is no new host to replace them. */
 function DeadHosts({ cluster }: { readonly cluster: ClusterShown }) {
-  const down = cluster.hosts.filter(({ state, successor }) => state === 'down' && successor === undefined)
+  const healed = cluster.healing?.state === 'under way' ? cluster.healing.host : undefined
+  const down = cluster.hosts.filter(
+    ({ name, state, successor }) => state === 'down' && successor === undefined && name !== healed
+  )
   if (down.length === 0) return null
   const needed = down.filter(host => !mayRemove(cluster, host)).map(({ name }) => oneLine(name, 64))
   return (

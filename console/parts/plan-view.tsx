@@ -169,6 +169,7 @@ function PlanButtons({ plan, words }: { readonly plan: PlanShown; readonly words
           {state === 'staged'
             ? 'The staged changes are dropped. Nothing has moved.'
             : 'Changes that are done stay. The others are dropped, and what was fetched for them is forgotten.'}
+          {plan.by === 'healing' && ' Healing is postponed by at least an hour.'}
         </p>
       </ConfirmButton>
     </p>

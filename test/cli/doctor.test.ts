@@ -251,3 +251,12 @@ t.test(
     t.match(JSON.parse(json.out), { ok: false, findings: [{ severity: 'problem', code: 'host_away', hosts: ['b'] }] })
   }
 )
+
+t.test('doctor: a host is away, and the cluster will heal → it says when, and advises no removal', async t => {
+  const facts = clusterWith({ hosts: { b: { state: 'down' } } })
+  const healing = { state: 'waiting', host: 'b', seconds_left: 600, seconds_postponed: 0, detail: 'b will be removed' } as const
+  const cluster = { ...facts, about: { ...facts.about, healing } }
+  const { remedy } = findingsOf({ nowMs, cluster, silent: [], local: undefined }).find(({ code }) => code === 'host_away')!
+  t.match(remedy, /b will be removed in 10 minutes/)
+  t.notMatch(remedy, /carillon remove/)
+})

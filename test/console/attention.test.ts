@@ -87,3 +87,16 @@ t.test('concerns: the cluster is about to heal → what it will do, and when', a
   const { concerns } = healthOf({ ...clusterOf(['up', 'down'], []), healing }, [])
   t.match(concerns, [{ title: 'The cluster will heal itself', cause: /will be removed in 10/ }])
 })
+
+t.test('concerns: hosts join → one concern for all, and none says that a blocked host moves', async t => {
+  const joins = ['a', 'b'].map((host): HealthReason => ({ code: 'host_moving', host, detail: `${host} is still joining` }))
+  const titlesOf = (reasons: HealthReason[]) => healthOf(clusterOf(['up'], reasons), []).concerns.map(({ title }) => title)
+  t.same(titlesOf(joins), ['a and b are still joining'])
+  t.same(titlesOf([joins[0]!, { code: 'join_blocked', host: 'a', detail: '' }]), ['a cannot join'])
+})
+
+t.test('concerns: healing is under way → no advice to replace the host, which would be refused', async t => {
+  const cluster = clusterOf(['up', 'down'], [{ code: 'host_away', host: 'host-2', detail: 'host-2 is down' }])
+  const healing = { state: 'under way', host: 'host-2', seconds_left: 0, seconds_postponed: 0, detail: '' } as const
+  t.notMatch(healthOf({ ...cluster, healing }, []).concerns[0]!.next, /replace/)
+})
