@@ -168,6 +168,8 @@ t.test(
     )
     t.match(actorNamed(treeOf(cluster, 'h1'), 'work'), { restarts: 0 }, 'the supervisor of the workers does not crash')
     t.match(actorNamed(treeOf(cluster, 'h1'), 'work-keeper'), { restarts: 0 })
+    // A period is drawn, and lasts up to 75 s.
+    cluster.clock.advance(20_000)
     t.ok(runsOf('h1', 'handoff/h3').filter(run => run.end === 'done').length >= 3, 'other work continues')
 
     crashesLeft = 0
