@@ -115,8 +115,8 @@ function whyNotNow(subject: Member, { members, promised }: HealingFacts): string
   const epoch = membershipEpoch(members)
   const unsteady = owners.filter(({ state, seen }) => isDoubted(state) || seen !== epoch)
   if (unsteady.length > 0) return `it is waiting to hear from ${namesOf(unsteady)}`
-  if (promised !== undefined && mayHaveEnded(subject, promised, members))
-    return `${subject.name} may have completed a change of the ring that no other host knows of`
+  const silent = promised && whoMayHaveEnded(subject, promised, members)
+  if (silent !== undefined) return `${silent.name} may have completed a change of the ring that no other host knows of`
   const plan = planIn(members)?.plan
   if (plan?.isPaused === true) return 'an operator has paused a plan'
   const isStaged =
@@ -124,13 +124,13 @@ function whyNotNow(subject: Member, { members, promised }: HealingFacts): string
   return isStaged ? 'an operator has staged its replacement, which waits for carillon commit' : undefined
 }
 
-/** Whether the promised change may have ended behind a partition. After a leave, the ring would be the same as after healing. */
-function mayHaveEnded(subject: Member, promised: Promised, members: readonly Member[]): boolean {
-  const kind = promisedChange(members, promised)?.kind
-  if (kind === undefined || kind === 'leave') return false
+/** The host that may have ended the promised change behind a partition. After a leave, the ring is the same as after healing. */
+function whoMayHaveEnded(subject: Member, promised: Promised, members: readonly Member[]): Member | undefined {
+  const change = promisedChange(members, promised)
+  if (change === undefined || change.kind === 'leave') return undefined
   // Newcomers join together, and one of them ends the change for all.
-  if (kind === 'join' && subject.standing === 'joining') return true
-  return promised.announced?.some(([uid]) => uid === subject.uid) ?? true
+  if (change.kind === 'join' && (subject.standing === 'joining' || isDoubted(change.by.state))) return change.by
+  return promised.announced?.some(([uid]) => uid === subject.uid) === false ? undefined : subject
 }
 
 /** @returns the change that takes the subject out, or why there is none */

@@ -132,7 +132,7 @@ export function movingNow(members: readonly Member[], promised?: Promised, binds
   return undefined
 }
 
-/** Whether a joining host has lost its disk and joins again under its name. */
+/** Whether a host has lost its disk and joins again under its name. */
 function hasLaterSelf({ name, uid, incarnation }: Member, members: readonly Member[]): boolean {
   return members.some(
     other =>
@@ -145,6 +145,24 @@ function hasLaterSelf({ name, uid, incarnation }: Member, members: readonly Memb
 }
 
 /**
+ * The owners and companions that a silent newcomer may have told that its join has ended. They would serve by the new ring. A host
+ * that uses this epoch has not been told.
+ */
+export function possibleWitnessesOf(joiner: Member, members: readonly Member[]): readonly Member[] {
+  const epoch = membershipEpoch(members)
+  return [...ringMembers(members), ...companionsOf(joiner, members)].filter(
+    ({ name, state, seen }) => name !== joiner.name && (isDoubted(state) || seen !== epoch)
+  )
+}
+
+/** Whether a newcomer has lost its disk, and no host is left that may know of the end of its join. */
+function isAbandoned(joiner: Member, members: readonly Member[]): boolean {
+  if (!hasLaterSelf(joiner, members)) return false
+  const removed = beingRemoved(members)
+  return possibleWitnessesOf(joiner, members).every(each => removed.has(each.uid) || hasLaterSelf(each, members))
+}
+
+/**
  * The change for which a promise still holds; undefined if none does. A change is abandoned if its host is down and a successor
  * is taking its name and place, since that host has lost its disk. If the disk comes back after all, the host starts over, as
  * after any restart.
@@ -152,7 +170,7 @@ function hasLaterSelf({ name, uid, incarnation }: Member, members: readonly Memb
 export function promisedChange(members: readonly Member[], promised: Promised): Change | undefined {
   return changesOf(members).find(
     ({ kind, subject, by, ticket }) =>
-      (kind !== 'join' || !hasLaterSelf(subject, members)) &&
+      (kind !== 'join' || !isAbandoned(subject, members)) &&
       subject.uid === promised.subject &&
       (promised.announced?.some(([uid, then]) => uid === by.uid && then === (kind === 'join' ? by.incarnation : ticket)) ??
         ticket <= promised.ticket) &&

@@ -26,7 +26,7 @@ import { hasVotes, highestN } from '../ring/bucket-table.ts'
 import type { TransferPace } from '../ring/ring-view.ts'
 import { foundingChange, isToBeRefilled, isUnfounded } from './gossip-datacenter.ts'
 import { deathIn, proceedWithDeaths, withoutDeaths } from './gossip-dead.ts'
-import { gatherCompanions } from './gossip-joins.ts'
+import { forgetGroup, gatherCompanions } from './gossip-joins.ts'
 import { admitGroup, removeRow, setSelf } from './gossip-rows.ts'
 import {
   type GossipContext,
@@ -337,6 +337,7 @@ export function proceedWithChange(state: GossipState, context: GossipContext): v
   yieldPlace(state, context)
   endReplacement(state, context)
   takeTurn(state, context)
+  forgetGroup(state, context)
   gatherCompanions(state, movingIn(state), context)
   followJoiner(state, movingIn(state), context)
   const members = ringRowsOf(state)

@@ -1,6 +1,6 @@
-import { hasOwnName, isListed } from '../../model/joint-join.ts'
+import { hasOwnName, isListed, joinedGroupOf, withoutGroup } from '../../model/joint-join.ts'
 import { limits } from '../../model/limits.ts'
-import type { Joiner, Member } from '../../model/membership.ts'
+import { isGone, type Joiner, type Member } from '../../model/membership.ts'
 import { arrivalOf, type Change, changesOf, membershipEpoch } from '../../model/ring-change.ts'
 import { wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
 import { isUnfounded } from './gossip-datacenter.ts'
@@ -22,10 +22,22 @@ export function gatherCompanions(state: GossipState, moving: Change | undefined,
   const companions = leads ? chooseCompanions(state, self, context) : []
   const group = companions.length === 0 ? undefined : [self, ...companions].map(joinerOf).sort((a, b) => a.uid - b.uid)
   if (JSON.stringify(group) === JSON.stringify(self.joinsWith)) return
-  const { joinsWith: _, ...rest } = self
+  const rest = withoutGroup(self)
   setSelf(state, { ...rest, incarnation: self.incarnation + 1, arrived: '', ...(group && { joinsWith: group }) }, context)
   context.metrics.counter('gossip_regroupings_total', 'Changes of the group of newcomers that this host leads').add()
   context.log.info({ uid: self.uid, hosts: companions.map(({ name }) => name) }, 'the hosts that join with this one have changed')
+}
+
+/**
+ * Earlier releases drop the list from a row, and so never agree on its digest. If a member has such a release, this host gives up
+ * its list as soon as no member needs the proof.
+ */
+export function forgetGroup(state: GossipState, context: GossipContext): void {
+  const self = selfOf(state, context)
+  if (joinedGroupOf(self) === undefined || speaks(state, wireOfJointJoinsAndHealing)) return
+  const members = ringRowsOf(state)
+  const epoch = membershipEpoch(members)
+  if (members.every(each => isGone(each.state) || each.seen === epoch)) setSelf(state, withoutGroup(self), context)
 }
 
 /** Drops companions that are silent or no longer want to join, and takes new ones in unless the join is about to end. */

@@ -4,7 +4,7 @@ import { type Fault, fault } from '../../model/fault.ts'
 import { isOwner, lossOf, removalCommandOf } from '../../model/lost-hosts.ts'
 import { isDoubted, isGone, type Member, successorOf, withStanding, ringMembers } from '../../model/membership.ts'
 import { planIn } from '../../model/plan.ts'
-import { beingRemoved, type Change, changesOf, membershipEpoch, ticketOf } from '../../model/ring-change.ts'
+import { beingRemoved, type Change, changesOf, membershipEpoch, possibleWitnessesOf, ticketOf } from '../../model/ring-change.ts'
 import {
   hostsNeeded,
   copying,
@@ -143,9 +143,11 @@ function responsibleHostFor(members: readonly Member[], self: Member, subject: M
 
 /** The host to carry out a new removal: one that is up, or else one that can be once the dead no longer hold it up. */
 function removerOf(members: readonly Member[], self: Member, subject: Member): Member | undefined {
-  if (subject.standing === 'joining' || subject.standing === 'drained' || self.replaces === subject.uid) return self
+  if (subject.standing === 'drained' || self.replaces === subject.uid) return self
   const running = [self, ...members].filter(({ state }) => state !== 'down' && !isGone(state))
   const owners = running.filter(member => isOwner(member, members))
+  // Only the owners know whether they have promised the subject's join.
+  if (subject.standing === 'joining') return owners.find(({ state }) => !isDoubted(state)) ?? self
   const joiner = running.find(({ standing, isWaiting }) => standing === 'joining' && isWaiting !== true)
   return owners.find(({ standing }) => standing === 'up') ?? owners[0] ?? joiner
 }
@@ -166,6 +168,13 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
   // The group may already be on the ring, and the subject an owner.
   if (promised?.companions?.includes(subject) === true)
     return fault('bad_request', `${name} is completing its join with ${promised.by.name}: wait for that host, or remove it first`)
+  const isJoinPromised = promised?.kind === 'join' && promised.by === subject
+  const witnesses = isJoinPromised ? possibleWitnessesOf(subject, ringRowsOf(state)).map(each => each.name) : []
+  if (witnesses.length > 0 && !acceptsLoss)
+    return fault(
+      'bad_request',
+      `${name} may have completed its join, and told only ${witnesses.join(', ')}: try again when they can be reached. To go on without the writes that they have accepted since, make sure that they stay off, and run carillon remove ${name} --accept-loss`
+    )
   if (standing === 'joining' || standing === 'drained' || self.replaces === subject.uid) return undefined
   const few = isOwner(subject, ringRowsOf(state)) ? tooFew(state, subject) : undefined
   if (few === undefined && isFreeToRemove(self)) return undefined

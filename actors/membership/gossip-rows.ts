@@ -1,5 +1,5 @@
 import { assert } from '../../model/assertion.ts'
-import { asJoined, isListed, isNewcomer, joinedGroupOf } from '../../model/joint-join.ts'
+import { asJoined, isListed, isNewcomer, joinedGroupOf, withoutGroup } from '../../model/joint-join.ts'
 import type { Brief } from '../../model/member-list.ts'
 import { memberOf } from '../../model/member-list.ts'
 import { compareMembers, isDoubted, isGone, type Joiner, type Member, withStanding, withState } from '../../model/membership.ts'
@@ -281,7 +281,8 @@ function takeSelf(state: GossipState, claimed: Member, context: GossipContext): 
     setRow(state, withState(self, claimed.state), undefined, context)
     return
   }
-  if (compareMembers(self, claimed) >= 0) return
+  // A row that has passed through an earlier release lacks the list, and is not newer for that.
+  if (compareMembers(withoutGroup(self), withoutGroup(claimed)) >= 0) return
   const isClaim = isDoubted(claimed.state)
   if (isClaim) {
     state.health.add(1)

@@ -1,10 +1,13 @@
 import t, { type Test } from 'tap'
+import type { Gossip } from '../../actors/membership/gossip-protocol.ts'
 import type { RingNews } from '../../actors/ring/ring-news.ts'
 import type { RingView } from '../../actors/ring/ring-view.ts'
 import type { PulledPage } from '../../actors/vnode/vnode-protocol.ts'
+import { withoutGroup } from '../../model/joint-join.ts'
 import { keyOfText, partitionOf, positionOf } from '../../model/key.ts'
 import { gainsOf, previewOf } from '../../model/plan-preview.ts'
 import type { Ring } from '../../model/ring.ts'
+import { versionWithRange, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
 import { crashesOf } from './exchange-cluster.ts'
 import { keys, partitions, PlansRig } from './plans-cluster.ts'
 
@@ -41,13 +44,28 @@ class JoinsRig extends PlansRig {
     return names
   }
 
-  /** Launches hosts, and waits until they are one group that has copied. @returns their names, the leader's first */
   group(count: number): [string, ...string[]] {
-    const names = this.launch(count)
-    const leader = () => names.find(name => this.row(name)?.joinsWith?.length === count)
+    return this.gathered(this.launch(count))
+  }
+
+  /** Waits until the hosts are one group that has copied. @returns their names, the leader's first */
+  gathered(names: readonly string[]): [string, ...string[]] {
+    const leader = () => names.find(name => this.row(name)?.joinsWith?.length === names.length)
     if (!this.until(() => leader() !== undefined && names.every(name => this.row(name)?.arrived !== '')))
       throw new Error('the newcomers form no group')
     return [leader()!, ...names.filter(name => name !== leader())]
+  }
+
+  /** Lets the join end, and splits the network before any other host hears of that. */
+  splitAtEnd(leader: string, ...sides: string[][]): void {
+    let isSplit = false
+    this.watchers.push(() => {
+      if (isSplit || this.standing(leader) !== 'up') return
+      isSplit = true
+      this.cluster.network.partition(sides)
+    })
+    this.isHeld = false
+    if (!this.until(() => isSplit)) throw new Error('the join does not end')
   }
 
   expectUp(t: Test, names: readonly string[]): void {
@@ -171,17 +189,7 @@ t.test(
   async t => {
     const rig = new JoinsRig(7)
     const [leader, near, far, dead] = rig.group(4) as [string, string, string, string]
-    let isSplit = false
-    rig.watchers.push(() => {
-      if (isSplit || rig.standing(leader) !== 'up') return
-      isSplit = true
-      rig.cluster.network.partition([
-        ['h1', 'h3', far, dead],
-        ['h2', leader, near]
-      ])
-    })
-    rig.isHeld = false
-    t.ok(rig.until(() => isSplit))
+    rig.splitAtEnd(leader, ['h1', 'h3', far, dead], ['h2', leader, near])
     rig.cluster.kill(dead, true)
     rig.run(15_000)
     t.same(
@@ -206,3 +214,88 @@ t.test(
     t.same([...rig.sizes], [3, 7])
   }
 )
+
+for (const fate of ['is to be removed', 'returns without its disk'])
+  t.test(`joint join: the leader has told only companions that are cut off, and ${fate} → no key has two values`, async t => {
+    const rig = new JoinsRig(8)
+    rig.client.setBucket('votes', { type: 'consistent' })
+    const bystander = rig.newcomer()
+    const names = Array.from({ length: 4 }, () => rig.newcomer())
+    for (const host of names) rig.stage('h1', { kind: 'join', host })
+    rig.order('h1', { what: 'commit' })
+    const [leader, ...companions] = rig.gathered(names)
+    rig.splitAtEnd(leader, [...founders, bystander], names)
+    rig.run(3_000)
+    rig.cluster.kill(leader, true)
+    rig.run(25_000)
+    if (fate === 'is to be removed') {
+      for (const host of ['h1', bystander]) {
+        t.match(rig.remove(host, companions[0]!), /is completing its join with/)
+        t.match(rig.remove(host, leader), /may have completed its join.* --accept-loss$/)
+      }
+    } else {
+      rig.cluster.network.heal()
+      rig.cluster.network.partition([[...founders, bystander, leader], companions])
+      rig.cluster.wipe(leader)
+      rig.cluster.start(leader)
+    }
+    rig.run(10_000)
+    const votes = keys.slice(0, 20).map((_, index) => keyOfText('votes', `k${index}`))
+    const [far, near] = [companions[0]!, 'h1'].map(host =>
+      votes.filter(key => rig.client.put(host, key, host)?.kind === 'written')
+    )
+    t.ok(far!.length > 0)
+    t.same(
+      far!.filter(key => near!.includes(key)),
+      []
+    )
+    rig.cluster.network.heal()
+    if (fate === 'is to be removed') rig.cluster.start(leader)
+    rig.run(10_000)
+    t.ok(rig.until(() => rig.standing(leader) === 'up' && rig.isAgreed))
+    t.same(
+      far!.filter(key => rig.client.values('h1', key)?.join() !== companions[0]),
+      []
+    )
+  })
+
+for (const isWiped of [false, true])
+  t.test(`joint join: the leader has told no host, and is ${isWiped ? 'wiped' : 'removed'} → the others join`, async t => {
+    const rig = new JoinsRig(9)
+    const [leader, ...companions] = rig.group(3)
+    rig.splitAtEnd(leader, [...founders, ...companions], [leader])
+    rig.cluster.kill(leader, true)
+    rig.run(20_000)
+    rig.cluster.network.heal()
+    t.equal(rig.standing(companions[0]!), 'joining')
+    if (isWiped) {
+      rig.cluster.wipe(leader)
+      rig.cluster.start(leader)
+    } else t.equal(rig.remove('h1', leader), '')
+    rig.expectUp(t, isWiped ? [leader, ...companions] : companions)
+  })
+
+t.test('joint join: a host goes back to a release that drops the lists from rows → gossip comes to rest', async t => {
+  const rig = new JoinsRig(10)
+  const names = rig.group(2)
+  rig.expectUp(t, names)
+  let exchanges = 0
+  rig.watchers.push(({ to, message, isArrival }) => {
+    if (!isArrival || message.kind !== 'gossip-rows') return
+    exchanges++
+    const { gist, members } = message as Gossip<'gossip-rows'>
+    if (gist.from === 'h3' || to.address.startsWith('h3.')) Object.assign(message, { members: members.map(withoutGroup) })
+  })
+  rig.cluster.stop('h3')
+  const machine = rig.cluster.machine('h3')
+  machine.version = versionWithRange('0', { least: 1, most: wireOfJointJoinsAndHealing - 1 })
+  machine.saved = { ...machine.saved!, members: machine.saved!.members.map(withoutGroup) }
+  rig.cluster.start('h3')
+  const incarnations = () => names.map(name => rig.row(name)!.incarnation)
+  const before = incarnations()
+  rig.run(10_000)
+  exchanges = 0
+  rig.run(10_000)
+  t.same(incarnations(), before)
+  t.equal(exchanges, 0)
+})
