@@ -1,7 +1,7 @@
 import { isOwner } from './lost-hosts.ts'
 import { type DiskUse, isDoubted, isGone, type Member, type Postponement, successorOf } from './membership.ts'
 import { namedIn, planIn } from './plan.ts'
-import { beingRemoved, changesOf, membershipEpoch, type Promised, promisedChange } from './ring-change.ts'
+import { beingRemoved, changesOf, isHealingSuspended, membershipEpoch, type Promised, promisedChange } from './ring-change.ts'
 import type { StagedChange } from './staged-plan.ts'
 
 /* When and how a datacenter goes on without a host that stays down. See docs/decisions/0055-healing.md. */
@@ -79,7 +79,9 @@ function runningPlanIn(members: readonly Member[]): HealingVerdict | undefined {
   const change = plan?.by === 'healing' ? plan.changes[0] : undefined
   if (change === undefined) return undefined
   const subject = members.find(({ uid }) => uid === namedIn(change).at(-1))
-  return subject?.state === 'down' ? { stands: 'under way', subject, change } : undefined
+  return subject?.state === 'down' && !isHealingSuspended(subject.uid, members)
+    ? { stands: 'under way', subject, change }
+    : undefined
 }
 
 function runningOwnersOf(members: readonly Member[]): readonly Member[] {

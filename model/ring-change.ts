@@ -56,7 +56,13 @@ export function changesOf(members: readonly Member[]): readonly Change[] {
   for (const by of members) {
     if (isGone(by.state) || dead.has(by.uid)) continue
     const ticket = by.ticket ?? by.incarnation
-    const change = { subject: by, by, ticket, turn: ticket, rank: isHealing(by) ? -1 : 1 }
+    const change = {
+      subject: by,
+      by,
+      ticket,
+      turn: ticket,
+      rank: isHealing(by) && !isHealingSuspended(by.removing!, members) ? -1 : 1
+    }
     if (by.standing === 'joining' && by.isWaiting !== true && by.replaces === undefined)
       changes.push({
         ...change,
@@ -85,6 +91,18 @@ export function changesOf(members: readonly Member[]): readonly Change[] {
 /** Whether the host takes another out without an operator. That goes before all other changes, since the other may return. */
 export function isHealing({ dead, removing }: Member): boolean {
   return dead?.some(({ uid, order }) => uid === removing && order === 'heal') === true
+}
+
+/**
+ * Whether another owner has lost its disk while healing takes this one out. Healing cannot end before that host's successor has
+ * joined, and the successor needs the subject, which may now have the only copy of a write.
+ */
+export function isHealingSuspended(subject: number, members: readonly Member[]): boolean {
+  const owners = ringMembers(members)
+  return (
+    owners.some(({ uid }) => uid === subject) &&
+    owners.some(each => each.uid !== subject && successorOf(each, members) !== undefined)
+  )
 }
 
 function announcesChange({ standing, nextWeight, removing }: Member): boolean {
@@ -236,8 +254,10 @@ export function declaredDead(members: readonly Member[]): ReadonlySet<number> {
   const uids = new Set<number>()
   for (const { state, dead } of members) {
     if (dead === undefined || isGone(state)) continue
-    for (const { uid, incarnation } of dead)
+    for (const { uid, incarnation, order } of dead) {
+      if (order === 'heal' && isHealingSuspended(uid, members)) continue
       if (members.some(each => each.uid === uid && each.incarnation <= incarnation && !isGone(each.state))) uids.add(uid)
+    }
   }
   return uids
 }

@@ -227,3 +227,24 @@ t.test('healing: two datacenters that are cut off from each other → each keeps
   rig.until(() => !rig.has('h1'))
   t.equal(rig.members('h2').length, 7)
 })
+
+for (const [wiped, hasNewcomer, isBack] of [
+  ['h1', false, false],
+  ['h1', false, true],
+  ['h2', true, false]
+] as const)
+  t.test(
+    `healing: ${wiped} loses its disk during a ${hasNewcomer ? 'replacement' : 'removal'} → waits for ${isBack ? 'the host' : 'an operator'}`,
+    async t => {
+      const rig = new Rig(15, 4, { healAfterMs: 3_000 })
+      if (hasNewcomer) rig.newcomer()
+      rig.cluster.kill('h4', true)
+      rig.until(() => rig.members('h3').some(isHealing), 1)
+      rig.putBack(wiped)
+      rig.run(15_000)
+      t.match(rig.healing('h3'), { stands: 'blocked', text: /2 hosts are down.* carillon remove h4 --accept-loss/ })
+      if (isBack) rig.cluster.start('h4')
+      else rig.remove('h3', 'h4', true)
+      rig.expectService(t, ['h1', 'h2', 'h3', ...(isBack ? ['h4'] : hasNewcomer ? ['h5'] : [])])
+    }
+  )
