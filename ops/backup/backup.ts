@@ -167,7 +167,7 @@ export function rootText({ high, low }: { readonly high: number; readonly low: n
 function checkQuiet({ hosts, future, moving }: RingView): void {
   const changing = hosts.filter(({ standing, isReplaced, uid }) => (standing !== 'up' && !isReplaced) || uid === moving)
   if (changing.length === 0 && future.length === 0 && moving === 0) return
-  const names = changing.map(({ name, standing }) => `${name} is ${standing}`).join(', ')
+  const names = changing.map(({ name, state, standing }) => `${name} is ${state === 'down' ? state : standing}`).join(', ')
   throw errorOf(fault('unavailable', `the ring is changing (${names || 'a host joins or leaves'}): retry when that is complete`))
 }
 
