@@ -91,7 +91,8 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
     if (holder.route !== member.route && holder.uid !== formerly)
       return refuse('its name belongs to a host at another address, which is down', holder)
   }
-  if (others.some(other => other.uid === member.uid && isGone(other.state))) return
+  // A newcomer may have died before it saved anything. Its first gossip after the welcome tells it that healing took it out.
+  if (others.some(other => other.uid === member.uid && isGone(other.state) && other.isHealed !== true)) return
   if (context.random() * state.present > answersWanted) return
   const rest = others.filter(other => other.uid !== member.uid)
   for (const holder of holders) if (holder.state !== 'down') setRow(state, withState(holder, 'down'), undefined, context)

@@ -248,3 +248,16 @@ for (const [wiped, hasNewcomer, isBack] of [
       rig.expectService(t, ['h1', 'h2', 'h3', ...(isBack ? ['h4'] : hasNewcomer ? ['h5'] : [])])
     }
   )
+
+t.test('healing: a newcomer dies before it has saved the members, and returns after its removal → it joins again', async t => {
+  const rig = new Rig(21, 3, { healAfterMs: 3_000 })
+  const machine = rig.cluster.add()
+  rig.cluster.start('h4')
+  rig.until(() => rig.has('h4'), 1)
+  rig.cluster.kill('h4', true)
+  machine.saved = undefined
+  rig.until(() => !rig.has('h4'))
+  rig.cluster.start('h4')
+  rig.until(() => rig.has('h4'))
+  rig.expectService(t, ['h1', 'h2', 'h3', 'h4'])
+})
