@@ -59,6 +59,8 @@ export interface ObservedHost {
 interface Wanted {
   readonly hosts: number
   readonly untilMs: number
+  /** The number of hosts at the time of the request. */
+  readonly from: number
   /** Set once some of the hosts have started: the time at which they join without the others. */
   readonly joinAtMs?: number
 }
@@ -135,7 +137,7 @@ export function decide(settings: AutoscaleSettings, before: AutoscaleMemory, see
   const done = (hostsThen: number): AutoscaleMemory => ({
     ...reset,
     restUntilMs: atMs + settings.cooldownMs,
-    wanted: { hosts: hostsThen, untilMs: atMs + settings.waitMs }
+    wanted: { hosts: hostsThen, from: hosts.length, untilMs: atMs + settings.waitMs }
   })
   const unsettled = unsettledOf(seen)
   // Something is in progress; the pause starts when it ends.
@@ -150,7 +152,9 @@ export function decide(settings: AutoscaleSettings, before: AutoscaleMemory, see
       return hold(why, { ...reset, wanted: { ...wanted, joinAtMs } })
     return { step: 'join', why, pressure: undefined, hosts: started, memory: done(wanted.hosts) }
   }
-  if (wanted !== undefined && hosts.length !== wanted.hosts) {
+  // A program may start only one host for each request. Once any has joined, the load decides again.
+  const hasGrown = wanted !== undefined && wanted.hosts > wanted.from && hosts.length > wanted.from
+  if (wanted !== undefined && hosts.length !== wanted.hosts && !hasGrown) {
     if (atMs < wanted.untilMs) return hold(`waiting for ${wanted.hosts} hosts, there are ${hosts.length}`, reset)
     return hold(`${wanted.hosts} hosts did not start in time`, {
       ...reset,

@@ -190,7 +190,7 @@ t.test('autoscaler: a requested host never starts → it waits, gives up, and ma
   const hosts = ['a', 'b', 'c'].map(name => ({ name, isUp: true, load: { ...idle, cpu: 1.15 } }))
   const look = (memory: AutoscaleMemory, atMs: number) => decide(settings, memory, { atMs, hosts, needed: 3, isMoving: false })
   const asked = look({ ...ready, growing: 2 }, 1_000)
-  t.same(asked.memory.wanted, { hosts: 6, untilMs: 301_000 })
+  t.same(asked.memory.wanted, { hosts: 6, from: 3, untilMs: 301_000 })
   t.match(look(asked.memory, 100_000).why, /waiting for 6 hosts, there are 3/)
   const late = look(asked.memory, 301_000)
   t.match(late.why, /6 hosts did not start in time/)
@@ -229,8 +229,14 @@ t.test(
   }
 )
 
+t.test('autoscaler: a program starts one of three requested hosts → it is asked again while the load lasts', async t => {
+  const memory = { ...ready, growing: 9, wanted: { hosts: 6, from: 3, untilMs: 300_000 } }
+  t.equal(decide(settings, memory, observed(3, { cpu: 1 })).step, 'hold')
+  t.equal(decide(settings, memory, observed(4, { cpu: 1 })).step, 'grow')
+})
+
 t.test('autoscaler: two of three requested hosts start → they wait a while for the third, then join without it', async t => {
-  const first = decide(settings, { ...ready, wanted: { hosts: 6, untilMs: 300_000 } }, observed(3, {}, 2))
+  const first = decide(settings, { ...ready, wanted: { hosts: 6, from: 3, untilMs: 300_000 } }, observed(3, {}, 2))
   t.equal(first.step, 'hold')
   t.same(decide(settings, first.memory, observed(3, {}, 4, 5_000)).hosts, ['h4', 'h5', 'h6'])
   t.same(decide(settings, first.memory, observed(3, {}, 2, 60_000)).hosts, ['h4', 'h5'])
