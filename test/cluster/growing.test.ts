@@ -17,7 +17,7 @@ import { processesWith } from './processes.ts'
 const most = Number(process.env['CARILLON_SOAK_HOSTS'] ?? 5)
 if (!Number.isInteger(most) || most < 5 || most > 40) throw new RangeError('CARILLON_SOAK_HOSTS is not valid: use 5 to 40')
 const fewest = Math.max(3, Math.floor(most / 4))
-/** Hosts that load their code at the same time. More would starve the running ones on a small machine. */
+/** Hosts that start and join together. More would starve the running ones on a small machine. */
 const startsMax = 4
 /** Longer with more hosts, so that one that is only short of CPU stays. */
 const healAfterMs = most * 1_000
@@ -134,8 +134,10 @@ t.test(
     const bucket = store.bucket<number>('grown')
     const load = writer.run(bucket, stop.signal)
 
-    for (let from = 3; from < most; from += startsMax) await launch(places.slice(from, from + startsMax))
-    await untilUp(most)
+    for (let from = 3; from < most; from += startsMax) {
+      await launch(places.slice(from, from + startsMax))
+      await untilUp(processes.size)
+    }
 
     say('host-2 is killed')
     await endProcess(processes.get('host-2'), 'SIGKILL')

@@ -31,7 +31,8 @@ t.test(
     const { system } = simulation.host('asker').threads.get('main')!
     cluster.kill(keeper, false)
     cluster.start(keeper)
-    for (let ms = 0; ms < 2_000; ms++) {
+    // With a member away, a host may wait for several gossip periods before it serves.
+    for (let ms = 0; ms < 6_000 && heard.some(counts => counts.length < 500); ms++) {
       for (let thread = 0; thread < cluster.threads; thread++) {
         const to = {
           address: addressOf(threadAddressOf(keeper, `data-${thread}`), 'coordinator'),
