@@ -1,12 +1,12 @@
 /** At least two measurements, ascending by size. */
 type Costs = readonly (readonly [size: number, cost: number])[]
 
-/** Measured CPU of a request, summed over all hosts, relative to three hosts with one data thread each. */
+/** Measured CPU of a request, summed over all hosts, relative to three hosts with one data thread each: see performance.md. */
 export const measuredCosts: Readonly<Record<'hosts' | 'threads', Costs>> = Object.freeze({
   hosts: [
     [3, 1],
-    [6, 1.4],
-    [12, 1.8]
+    [6, 1.5],
+    [12, 2.5]
   ],
   threads: [
     [1, 1],
