@@ -43,8 +43,9 @@ export interface Promised {
  * All announced changes, in the order in which they run. Hosts that replace a failed host of the same name come first, because no
  * other change can complete while the failed one is a member. The others are ordered by ticket. Changes of the same host share the
  * earliest turn. A host that was declared dead carries out nothing, so promises to it end.
+ * @param withOrphans whether to include replacements whose newcomer has lost its disk, since a promise may still hold for one
  */
-export function changesOf(members: readonly Member[]): readonly Change[] {
+export function changesOf(members: readonly Member[], withOrphans = false): readonly Change[] {
   // Fast path: there is almost never a change, and every host calls this whenever it hears of another host.
   if (!members.some(announcesChange)) return []
   const changes: (Change & { readonly rank: number; turn: number })[] = []
@@ -74,7 +75,7 @@ export function changesOf(members: readonly Member[]): readonly Change[] {
     // A host that has been declared dead does not complete its own change of weight, so nothing waits for it.
     if (by.standing === 'up' && by.nextWeight !== undefined && !condemned.has(by.uid) && !displaced.has(by.uid))
       changes.push({ ...change, kind: 'weight' })
-    const replaced = replacedBy(by, members)
+    const replaced = replacedBy(by, members, withOrphans && hasLaterSelf(by, members))
     if (replaced !== undefined && !displaced.has(replaced.uid)) changes.push({ ...change, kind: 'replace', replaced })
     if (by.removing === undefined || by.replaces === by.removing) continue
     const subject = members.find(({ uid }) => uid === by.removing)
@@ -118,9 +119,10 @@ function replacesAnother({ name }: Member, members: readonly Member[]): boolean 
  * the newcomer has since lost its disk and come back under the same name with a new identity. The new one then waits or joins
  * like any other host.
  */
-function replacedBy(by: Member, members: readonly Member[]): Member | undefined {
+function replacedBy(by: Member, members: readonly Member[], isKept: boolean): Member | undefined {
   if (by.replaces === undefined || by.standing !== 'joining' || by.isWaiting === true) return undefined
   if (
+    !isKept &&
     members.some(each => each.name === by.name && !isGone(each.state) && each.incarnation > by.incarnation && each.uid !== by.uid)
   )
     return undefined
@@ -151,7 +153,7 @@ export function movingNow(members: readonly Member[], promised?: Promised, binds
 }
 
 /** Whether a host has lost its disk and joins again under its name. */
-function hasLaterSelf({ name, uid, incarnation }: Member, members: readonly Member[]): boolean {
+export function hasLaterSelf({ name, uid, incarnation }: Member, members: readonly Member[]): boolean {
   return members.some(
     other =>
       other.name === name &&
@@ -163,37 +165,39 @@ function hasLaterSelf({ name, uid, incarnation }: Member, members: readonly Memb
 }
 
 /**
- * The owners and companions that a silent newcomer may have told that its join has ended. They would serve by the new ring. A host
+ * The owners and companions that a silent host may have told that its change has ended. They would serve by the new ring. A host
  * that uses this epoch has not been told.
  */
-export function possibleWitnessesOf(joiner: Member, members: readonly Member[]): readonly Member[] {
+export function possibleWitnessesOf({ by, companions = [] }: Change, members: readonly Member[]): readonly Member[] {
   const epoch = membershipEpoch(members)
-  return [...ringMembers(members), ...companionsOf(joiner, members)].filter(
-    ({ name, state, seen }) => name !== joiner.name && (isDoubted(state) || seen !== epoch)
+  return [...ringMembers(members), ...companions].filter(
+    ({ name, uid, state, seen }) => name !== by.name && uid !== by.removing && (isDoubted(state) || seen !== epoch)
   )
 }
 
-/** Whether a newcomer has lost its disk, and no host is left that may know of the end of its join. */
-function isAbandoned(joiner: Member, members: readonly Member[]): boolean {
-  if (!hasLaterSelf(joiner, members)) return false
+/** Whether the host of a change has lost its disk, and no host is left that may know of the end of that change. */
+function isAbandoned(change: Change, members: readonly Member[]): boolean {
+  const { by } = change
+  const isLost = by.standing === 'joining' ? hasLaterSelf(by, members) : hasLostDisk(by, members)
+  if (!isLost) return false
   const removed = beingRemoved(members)
-  return possibleWitnessesOf(joiner, members).every(each => removed.has(each.uid) || hasLaterSelf(each, members))
+  return possibleWitnessesOf(change, members).every(each => removed.has(each.uid) || hasLaterSelf(each, members))
 }
 
 /**
- * The change for which a promise still holds; undefined if none does. A change is abandoned if its host is down and a successor
- * is taking its name and place, since that host has lost its disk. If the disk comes back after all, the host starts over, as
- * after any restart.
+ * The change for which a promise still holds; undefined if none does. If the disk of an abandoned change comes back after all, its
+ * host starts over, as after any restart.
  */
 export function promisedChange(members: readonly Member[], promised: Promised): Change | undefined {
-  return changesOf(members).find(
-    ({ kind, subject, by, ticket }) =>
-      (kind !== 'join' || !isAbandoned(subject, members)) &&
+  return changesOf(members, true).find(change => {
+    const { kind, subject, by, ticket } = change
+    return (
       subject.uid === promised.subject &&
       (promised.announced?.some(([uid, then]) => uid === by.uid && then === (kind === 'join' ? by.incarnation : ticket)) ??
         ticket <= promised.ticket) &&
-      !hasLostDisk(by, members)
-  )
+      !isAbandoned(change, members)
+    )
+  })
 }
 
 /** Whether the member is down, and a successor is taking its name and place. */
@@ -213,7 +217,7 @@ export function promiseOf(
 ): Promised | undefined {
   if (kind === 'join')
     return promisesJoins ? { subject: subject.uid, ticket, announced: [[subject.uid, subject.incarnation]] } : undefined
-  const announced = changesOf(members)
+  const announced = changesOf(members, true)
     .filter(change => change.subject === subject)
     .map(({ by, ticket }) => [by.uid, ticket] as const)
   return { subject: subject.uid, ticket: Math.max(...announced.map(([, ticket]) => ticket)), announced }

@@ -5,6 +5,7 @@ import { isOwner, lossOf, removalCommandOf } from '../../model/lost-hosts.ts'
 import { isDoubted, isGone, type Member, successorOf, withStanding, ringMembers } from '../../model/membership.ts'
 import { planIn } from '../../model/plan.ts'
 import { beingRemoved, type Change, changesOf, membershipEpoch, possibleWitnessesOf, ticketOf } from '../../model/ring-change.ts'
+import { hasVotes } from '../ring/bucket-table.ts'
 import {
   hostsNeeded,
   copying,
@@ -168,12 +169,19 @@ function whyNotRemove(state: GossipState, self: Member, subject: Member, accepts
   // The group may already be on the ring, and the subject an owner.
   if (promised?.companions?.includes(subject) === true)
     return fault('bad_request', `${name} is completing its join with ${promised.by.name}: wait for that host, or remove it first`)
-  const isJoinPromised = promised?.kind === 'join' && promised.by === subject
-  const witnesses = isJoinPromised ? possibleWitnessesOf(subject, ringRowsOf(state)).map(each => each.name) : []
+  // After a leave, the ring is the same as after the removal.
+  const isPromised = promised?.by === subject && promised.kind !== 'leave'
+  const witnesses = isPromised ? possibleWitnessesOf(promised, ringRowsOf(state)).map(each => each.name) : []
   if (witnesses.length > 0 && !acceptsLoss)
     return fault(
       'bad_request',
-      `${name} may have completed its join, and told only ${witnesses.join(', ')}: try again when they can be reached. To go on without the writes that they have accepted since, make sure that they stay off, and run carillon remove ${name} --accept-loss`
+      `${name} may have completed ${standing === 'joining' ? 'its join' : 'a change of the ring'}, and told only ${witnesses.join(', ')}: try again when they can be reached. To go on without the writes that they have accepted since, make sure that they stay off, and run carillon remove ${name} --accept-loss`
+    )
+  const isCutOff = !isOwner(self, ringRowsOf(state)) && removerOf(ringRowsOf(state), self, subject) === self
+  if (standing === 'joining' && isCutOff && hasVotes(state.table) && !acceptsLoss)
+    return fault(
+      'bad_request',
+      `${self.name} reaches no owner, so it cannot tell whether ${name} has completed its join: send the request to an owner. If all owners are lost, run carillon remove ${name} --accept-loss`
     )
   if (standing === 'joining' || standing === 'drained' || self.replaces === subject.uid) return undefined
   const few = isOwner(subject, ringRowsOf(state)) ? tooFew(state, subject) : undefined

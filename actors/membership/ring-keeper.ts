@@ -3,7 +3,7 @@ import { goneDatacenters, membersIn, otherDatacenters } from '../../model/datace
 import { hexWord } from '../../model/hex-word.ts'
 import { fencedOf } from '../../model/lost-hosts.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership.ts'
-import { atTurn, changesOf, membershipEpoch } from '../../model/ring-change.ts'
+import { atTurn, changesOf, hasLaterSelf, membershipEpoch } from '../../model/ring-change.ts'
 import { ringOf } from '../../model/ring.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { blockedJoinText } from '../ring/blocked-join.ts'
@@ -86,7 +86,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   const { cluster, moving, closing, pace, isStalled = false } = message
   const { dc } = context.resources.self
   const members = membersIn(message.members, dc)
-  const change = changesOf(members).find(({ subject }) => subject.uid === moving)
+  const change = changesOf(members, true).find(({ subject }) => subject.uid === moving)
   const takingPart = atTurn(members, change)
   // The host that founds the ring of its datacenter has to know where to fetch its data.
   if (ringMembers(takingPart).length === 0 && moving !== context.resources.self.uid) return
@@ -123,6 +123,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     future: isSame && state.view !== undefined ? state.view.future : moving === 0 ? [] : ringAt(isStalled ? 'present' : 'future'),
     moving,
     ...(change?.companions && { companions: change.companions.map(({ uid }) => uid) }),
+    ...(change !== undefined && hasLaterSelf(change.by, members) && { isOrphaned: true as const }),
     ...(pace === undefined ? {} : { pace }),
     ...(message.isUnconfirmed && { isUnconfirmed: message.isUnconfirmed }),
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),

@@ -67,6 +67,8 @@ export interface RingView {
   readonly pace?: TransferPace | undefined
   /** Set until all members have confirmed that this host's directory is not an old copy: see `DotClock.resume`. */
   readonly isUnconfirmed?: true
+  /** The host of the change in progress has lost its disk, but may have ended that change before. */
+  readonly isOrphaned?: true
   /**
    * Number of founding hosts of the cluster; only set until the ring has had that many hosts. Quorums are computed as if all of
    * them were there.

@@ -20,9 +20,12 @@ export interface ServedRing {
   news?: RingNews | undefined
 }
 
-/** Only one change can end in an epoch. With hosts of earlier releases, the epoch does not say which. */
-export function votingOf({ epoch, moving, hosts }: RingView): string {
-  return `${epoch}/${wireOfAll(hosts) >= wireOfJointJoinsAndHealing ? 0 : moving}`
+/**
+ * Only one change can end in an epoch. With hosts of earlier releases, the epoch does not say which. Nor does it for an orphaned
+ * change, which only the hosts that have promised it still follow.
+ */
+export function votingOf({ epoch, moving, hosts, isOrphaned }: RingView): string {
+  return `${epoch}/${wireOfAll(hosts) >= wireOfJointJoinsAndHealing && isOrphaned !== true ? 0 : moving}`
 }
 
 /** Other hosts may hear that a group has joined before its own hosts do. So these serve reads once they have promised the join. */

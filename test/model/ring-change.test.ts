@@ -144,7 +144,9 @@ t.test(
     t.equal(movingNow([down(host(1)), leaving(2, 9), newcomer], promised)?.subject.uid, 9, 'it started over')
     t.equal(movingNow([host(1), withStanding(leaver, 'drained'), newcomer], promised)?.subject.uid, 9, 'it ended')
     const replaced = [host(1), down(leaver), joining(9, 8, { name: 'h2', incarnation: 8 })]
-    t.equal(movingNow(replaced, promised)?.subject.uid, 9, 'a successor takes its place, so the host has lost its disk')
+    t.equal(movingNow(replaced, promised)?.subject.uid, 2, 'h1 may have been told of the end')
+    const untold = replaced.map(member => ({ ...member, seen: membershipEpoch(replaced) }))
+    t.equal(movingNow(untold, promised)?.subject.uid, 9, 'a successor takes its place, so the host has lost its disk')
     const dead = [removing(1, 9, 2), down(leaver)]
     t.same(
       promiseOf(movingNow(dead)!, dead),
