@@ -70,7 +70,7 @@ const anyMemory: fc.Arbitrary<AutoscaleMemory> = fc.record({
   growing: fc.nat(10),
   shrinking: fc.nat(20),
   restUntilMs: fc.nat(100_000),
-  wanted: fc.option(fc.record({ hosts: fc.nat(20), untilMs: fc.nat(100_000) }), { nil: undefined }),
+  wanted: fc.option(fc.record({ hosts: fc.nat(20), from: fc.nat(20), untilMs: fc.nat(100_000) }), { nil: undefined }),
   vetoed: fc.record({ joinUntilMs: fc.nat(100_000), leaveUntilMs: fc.nat(100_000) })
 })
 const anyObservation: fc.Arbitrary<Observation> = fc.record({
