@@ -153,7 +153,7 @@ export function decide(settings: AutoscaleSettings, before: AutoscaleMemory, see
     return { step: 'join', why, pressure: undefined, hosts: started, memory: done(wanted.hosts) }
   }
   // A program may start only one host for each request. Once any has joined, the load decides again.
-  const hasGrown = wanted !== undefined && wanted.hosts > wanted.from && hosts.length > wanted.from
+  const hasGrown = wanted !== undefined && wanted.from < hosts.length && hosts.length < wanted.hosts
   if (wanted !== undefined && hosts.length !== wanted.hosts && !hasGrown) {
     if (atMs < wanted.untilMs) return hold(`waiting for ${wanted.hosts} hosts, there are ${hosts.length}`, reset)
     return hold(`${wanted.hosts} hosts did not start in time`, {

@@ -97,7 +97,9 @@ t.test(
         // A host that was requested and has started may join at once.
         const isRequested = step === 'join' && memory.wanted !== undefined && memory.wanted.hosts > hosts.length
         const isCalm = isSettled && (hasRested || isRequested)
-        const arrived = memory.wanted === undefined || memory.wanted.hosts === hosts.length || isRequested
+        const { wanted } = memory
+        const someJoined = wanted !== undefined && wanted.from < hosts.length && hosts.length < wanted.hosts
+        const arrived = wanted === undefined || wanted.hosts === hosts.length || someJoined || isRequested
         const { joinUntilMs, leaveUntilMs } = memory.vetoed
         if (seen.atMs < (step === 'shrink' ? leaveUntilMs : joinUntilMs)) return false
         const count = then.wanted!.hosts
