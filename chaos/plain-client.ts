@@ -19,6 +19,8 @@ interface Answer {
 export async function plainClient(client: Client): Promise<void> {
   const connection = await connect({
     servers: client.home.nats,
+    // Its host may be a newcomer that has not started yet.
+    waitOnFirstConnect: true,
     ignoreClusterUpdates: true,
     reconnectTimeWait: reconnectMs,
     maxReconnectAttempts: -1
