@@ -73,7 +73,7 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
     member.version,
     others.filter(other => other.uid !== member.uid && !isGone(other.state)).map(other => other.version)
   )
-  if (incompatibility !== undefined) return turnAway(state, member, incompatibility, context)
+  if (incompatibility !== undefined) return turnAway(state, member, 'wire-version', incompatibility, context)
   const refuse = (why: string, holder: Member): void => {
     refused(state, 'name-taken', context)
     if (isFirst(state, `name ${member.uid}`))
@@ -91,8 +91,9 @@ export function takeHello(state: GossipState, hello: Gossip<'gossip-hello'>, con
     if (holder.route !== member.route && holder.uid !== formerly)
       return refuse('its name belongs to a host at another address, which is down', holder)
   }
-  // A newcomer may have died before it saved anything. Its first gossip after the welcome tells it that healing took it out.
-  if (others.some(other => other.uid === member.uid && isGone(other.state) && other.isHealed !== true)) return
+  // A newcomer may have died before it saved anything. If healing took it out, its first gossip after the welcome tells it so.
+  if (others.some(other => other.uid === member.uid && isGone(other.state) && other.isHealed !== true))
+    return turnAway(state, member, 'removed', 'it was removed from the cluster: start it with an empty directory', context)
   if (context.random() * state.present > answersWanted) return
   const rest = others.filter(other => other.uid !== member.uid)
   for (const holder of holders) if (holder.state !== 'down') setRow(state, withState(holder, 'down'), undefined, context)
@@ -121,10 +122,10 @@ function isBackAfterHealing({ name, route }: Member, others: readonly Member[]):
   return last?.isHealed === true && last.isWaiting !== true && last.route === route
 }
 
-/** Refuses a host whose wire version is incompatible. */
-function turnAway(state: GossipState, { name, uid, version }: Member, why: string, context: GossipContext): void {
-  refused(state, 'wire-version', context)
-  if (isFirst(state, `wire ${uid} ${version}`))
+/** Refuses a host for a reason other than its name. @param reason label of the metric */
+function turnAway(state: GossipState, { name, uid, version }: Member, reason: string, why: string, context: GossipContext): void {
+  refused(state, reason, context)
+  if (isFirst(state, `${reason} ${uid} ${version}`))
     context.log.warn({ name, theirs: uid, version }, `refused to let a host in: ${why}`)
   context.signal(gossipAgentOf(name), { kind: 'gossip-unwelcome', uid, holder: 0, why })
 }

@@ -261,3 +261,20 @@ t.test('healing: a newcomer dies before it has saved the members, and returns af
   rig.until(() => rig.has('h4'))
   rig.expectService(t, ['h1', 'h2', 'h3', 'h4'])
 })
+
+t.test('removal: the same newcomer is removed by an operator → it stays out, and is told what to do', async t => {
+  const rig = new Rig(21, 3, { healAfterMs: 0 })
+  const machine = rig.cluster.add()
+  rig.cluster.start('h4')
+  rig.until(() => rig.has('h4'), 1)
+  rig.lose('h4')
+  machine.saved = undefined
+  rig.removeAsTold('h2', 'h4')
+  rig.until(() => !rig.has('h4'))
+  let refusal: unknown
+  rig.cluster.simulation.watch(({ message }) => void (message.kind === 'gossip-unwelcome' && (refusal = message)))
+  rig.cluster.start('h4')
+  rig.run(5_000)
+  t.match(refusal, { why: /removed.*empty directory/ })
+  t.notOk(rig.has('h4'))
+})
