@@ -7,7 +7,7 @@ import { textOf } from '../request-members.ts'
 import { json, schema } from '../schema.ts'
 import type { Outlook, PlanBrief, PlanShown } from './plan.ts'
 
-const { any, text, texts, whole, number, choice } = schema
+const { any, text, texts, whole, number, choice, object, orNull } = schema
 
 const planReply = (status?: number) => json('Plan, or null', { plan: any() }, status)
 const errors = [400, 404]
@@ -141,7 +141,17 @@ export const planOperations = {
     right: 'operator',
     effect: 'changes',
     parameters: { for: parameter.requiredText('A time such as 30m or 2h, up to 30d; 0s ends a postponement') },
-    reply: json('State of healing, or null', { healing: any() }),
+    reply: json('State of healing, or null', {
+      healing: orNull(
+        object({
+          state: text('waiting, postponed, blocked or under way'),
+          host: orNull(text('The host that is down')),
+          seconds_left: orNull(whole('Time until the cluster acts')),
+          seconds_postponed: whole(),
+          detail: text('What it will do, or why it will not')
+        })
+      )
+    }),
     errors: [400],
     handle: async (admin, values) => ({ healing: await admin.plans.postpone(values.for) })
   }),
