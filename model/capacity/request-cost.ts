@@ -1,7 +1,10 @@
 /** At least two measurements, ascending by size. */
 type Costs = readonly (readonly [size: number, cost: number])[]
 
-/** Measured CPU of a request, summed over all hosts, relative to three hosts with one data thread each: see performance.md. */
+/**
+ * CPU of a request, summed over all hosts, relative to three hosts with one data thread each. The figures suit busy TypeScript
+ * clients; performance.md has the measurements.
+ */
 export const measuredCosts: Readonly<Record<'hosts' | 'threads', Costs>> = Object.freeze({
   hosts: [
     [3, 1],
