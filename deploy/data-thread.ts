@@ -1,6 +1,6 @@
 import type { NatsConnection } from 'nats'
 import { dataTree } from '../actors/tree.ts'
-import { type StoreResources, storeResources, type HostRoom } from '../actors/vnode/store-resources.ts'
+import { type ThreadResources, storeResources, type HostRoom } from '../actors/vnode/store-resources.ts'
 import { eventRelaySpec, relayAt } from '../api/client/local-watches.ts'
 import { ClientLimits } from '../api/client-limits.ts'
 import type { DoorTraces } from '../api/door-traces.ts'
@@ -111,7 +111,7 @@ runThread<DataThreadSettings>(async (settings, seat) => {
   const resources = storeResources(store, dots, settings.store, traces.spans)
   restoreChanges(settings, resources.shared.changes, seat.log)
   const http = await keyPortOf(settings, faultyBus ?? bus, seat.log, users, { metrics, traces: traces.doors })
-  const system = new ActorSystem<StoreResources>({
+  const system = new ActorSystem<ThreadResources>({
     bus: http?.bus ?? faultyBus ?? bus,
     demand: { requests: () => resources.shared.reader.requests, isDiskSlow },
     gateways: new Map(door && [[clientHost, door]]),
@@ -172,8 +172,8 @@ runThread<DataThreadSettings>(async (settings, seat) => {
 
 function guestDoor(
   settings: DataThreadSettings,
-  system: ActorSystem<StoreResources>,
-  { shared }: StoreResources,
+  system: ActorSystem<ThreadResources>,
+  { shared }: ThreadResources,
   parts: Omit<GuestDoorParts, 'isServing' | 'onGone'>
 ): GuestDoor {
   return new GuestDoor(settings, {
@@ -210,7 +210,7 @@ async function openDoors(settings: DataThreadSettings, seat: Seat, { endpoint, u
   }
 }
 
-function systemOptionsOf(host: string, seat: Seat): Partial<ActorSystemOptions<StoreResources>> {
+function systemOptionsOf(host: string, seat: Seat): Partial<ActorSystemOptions<ThreadResources>> {
   return {
     host,
     thread: seat.name,

@@ -88,6 +88,12 @@ export class SteadyClock {
   #offsetMs: number | undefined
   #jump: { readonly offsetMs: number; readonly atMs: number } | undefined
 
+  /** Like `read`, but it does not note a jump, and so never accepts one. */
+  timeAt(wallMs: number, nowMs: number): number {
+    const steadyMs = this.#offsetMs === undefined ? wallMs : nowMs + this.#offsetMs
+    return Math.abs(wallMs - steadyMs) < jumpMsMin ? wallMs : steadyMs
+  }
+
   /** @param nowMs monotonic time */
   read(wallMs: number, nowMs: number): number {
     const offsetMs = wallMs - nowMs

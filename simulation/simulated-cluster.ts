@@ -5,7 +5,7 @@ import type { WorkBehaviours } from '../actors/repair/work-keeper.ts'
 import type { FloorSettings, RunPort, SystemResources } from '../actors/ring/system-resources.ts'
 import { dataTree, systemTree, workBehaviours } from '../actors/tree.ts'
 import type { SavedChanges } from '../actors/vnode/change-list.ts'
-import { type StoreResources, storeResources, type HostRoom } from '../actors/vnode/store-resources.ts'
+import { type ThreadResources, storeResources, type HostRoom } from '../actors/vnode/store-resources.ts'
 import { wireCodecs } from '../actors/wire.ts'
 import { codecRegistry } from '../bus/codec.ts'
 import type { LinkWeather, MemoryNetwork } from '../bus/memory-bus.ts'
@@ -126,7 +126,7 @@ export interface MachineSnapshot {
 interface Process {
   readonly identity: HostIdentity
   /** The current life of each data thread. */
-  readonly threads: Map<number, { readonly resources: StoreResources; readonly dots: CountingDotClock }>
+  readonly threads: Map<number, { readonly resources: ThreadResources; readonly dots: CountingDotClock }>
 }
 
 const uidFirstDefault = 1000
@@ -435,7 +435,7 @@ export class SimulatedCluster {
   }
 
   #startData(machine: Machine, thread: number): void {
-    const resources = (clock: HostClock): StoreResources => {
+    const resources = (clock: HostClock): ThreadResources => {
       const store = this.#store(machine, clock)
       const { identity, threads } = this.#processes.get(machine)!
       const take = (): Epoch => {

@@ -113,6 +113,9 @@ export interface RecordStore {
   close(): Promise<void>
 }
 
+/** The part of a store that changes nothing. */
+export type RecordReader = Pick<RecordStore, 'prefetcher' | 'read' | 'isSettled' | 'scan' | 'summary'>
+
 /** A stored record fails its checksum. */
 export class CorruptRecord extends Error {
   readonly key: Key
@@ -154,6 +157,9 @@ export interface DotClock {
   /** Ids replaced during this life of the thread, with the time of replacement; oldest first. */
   readonly retired: readonly RetiredId[]
 }
+
+/** Hands out dots, but cannot change the id. */
+export type DotSource = Pick<DotClock, 'vnode' | 'next' | 'counter' | 'hasNoGaps'>
 
 export interface RetiredId {
   readonly vnode: number

@@ -36,12 +36,12 @@ import type { SilentThreads } from './silent-threads.ts'
 import type { SlowRequests } from './tracing/slow-requests.ts'
 import type { TracedRequests } from './tracing/traced-requests.ts'
 import type { Replica, ReplicaSet, RingIndex } from '../ring/ring-index.ts'
-import type { StoreResources } from '../vnode/store-resources.ts'
+import type { CoordinatorResources } from '../vnode/store-resources.ts'
 import type { ReplicaReader } from '../vnode/replica-reader.ts'
 import type { VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { ValueCompression } from './writes/value-compression.ts'
 
-export type CoordinatorContext = Context<CoordinatorMessage, StoreResources>
+export type CoordinatorContext = Context<CoordinatorMessage, CoordinatorResources>
 
 export interface CoordinatorState {
   /** undefined until the ring keeper has sent one. */

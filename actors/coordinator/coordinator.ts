@@ -4,6 +4,7 @@ import type { ActorSpec, Behaviour } from '../../runtime/actor.ts'
 import { untilNextMs } from '../../runtime/clock.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { type Counter, durationBounds, type Metrics } from '../../runtime/metrics.ts'
+import { changeListerOn } from '../feed/change-lister-protocol.ts'
 import { gossipAgentOf } from '../membership/gossip-protocol.ts'
 import { ringLeaseMs, subscribeToRing } from '../membership/ring-keeper-protocol.ts'
 import type { WorkMessage } from '../repair/work-protocol.ts'
@@ -12,7 +13,7 @@ import { RingIndex } from '../ring/ring-index.ts'
 import { hasAllData, votingOf } from '../vnode/replica-reader.ts'
 import { isOutdated } from '../ring/ring-news.ts'
 import { dataThreadOf, hostNamed, type HostView, isReachable, type RingView } from '../ring/ring-view.ts'
-import type { StoreResources } from '../vnode/store-resources.ts'
+import type { CoordinatorResources } from '../vnode/store-resources.ts'
 import { BucketLimits } from './admission/bucket-limits.ts'
 import { FullHosts } from './admission/full-hosts.ts'
 import { RequestAdmission } from './admission/request-admission.ts'
@@ -54,7 +55,7 @@ const renewMs = ringLeaseMs
  * Serves requests for the partitions of its thread: one per data thread.
  * A request for another host or thread is forwarded, at most twice (to the host, then to its thread).
  */
-export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, CoordinatorArguments, StoreResources> = {
+export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, CoordinatorArguments, CoordinatorResources> = {
   kind: 'coordinator',
 
   start({ vnodeSpec, door }, context) {
@@ -258,7 +259,7 @@ function takeRing(state: CoordinatorState, view: RingView, context: CoordinatorC
   served.epoch = view.epoch
   served.voting = votingOf(view)
   served.hasAllData = self !== undefined && hasAllData(view, self)
-  if (view.isUnconfirmed !== true) context.resources.shared.changes.confirm(context.now())
+  context.signal(changeListerOn(context.thread), { kind: 'ring-served' })
   if (before?.partitions !== view.partitions) startVnodes(state, view, context)
   const resizes = resizesOf(state.buckets)
   if (before?.epoch !== view.epoch || served.resizes !== resizes) state.settling = state.nextOperation

@@ -8,9 +8,10 @@ import type { BucketChoice } from '../ring/key-classes.ts'
 import { bucketsWith } from '../vnode/chosen-keys.ts'
 import { wholeSecond } from '../vnode/expiries.ts'
 import { type ScanContext, scanSlice } from '../vnode/sliced-scan.ts'
+import type { ListerResources } from '../vnode/store-resources.ts'
 
 type Step = { readonly kind: 'expiries' }
-type WatchContext = ScanContext<Step> & Pick<Context, 'now' | 'wallMs'>
+type WatchContext = ScanContext<Step> & Pick<Context<Step, ListerResources>, 'resources' | 'now' | 'wallMs'>
 /** If a step `waits` for the disk or the budget, its message comes again. */
 type Progress = 'done' | 'more' | 'waits'
 
@@ -36,7 +37,7 @@ export class ExpiryWatch {
 
   /** Lists what has expired, and continues the scan. */
   step(message: Step, context: WatchContext): Progress {
-    const { changes } = context.resources.shared
+    const { changes, partitions } = context.resources.shared
     if (!changes.isOpen) return 'done'
     const nowMs = context.wallMs()
     const heldToMs = (): number => Math.min(wholeSecond(nowMs), changes.expiries.horizonMs - 1_000)
@@ -46,19 +47,19 @@ export class ExpiryWatch {
     }
     if (changes.expiries.hasDue(nowMs)) return 'more'
     // The vnodes have not started yet.
-    if (changes.partitions.size === 0) return 'done'
+    if (partitions.size === 0) return 'done'
     if (this.#scans !== changes.scansWanted || (this.#partitions.length === 0 && changes.expiries.horizonMs < nowMs + aheadMs)) {
       this.#scans = changes.scansWanted
-      this.#sinceMs = Math.min(heldToMs(), changes.owesExpiries ? changes.expiredToMs : nowMs)
+      this.#sinceMs = Math.min(heldToMs(), changes.lacksExpiries ? changes.expiredToMs : nowMs)
       changes.expiries.clear()
-      this.#partitions = [...changes.partitions]
+      this.#partitions = [...partitions]
       this.#place = undefined
       this.#due.clear()
     }
     const progress = this.#scan(nowMs, message, context)
     changes.expiredToMs = progress === 'done' ? heldToMs() : this.#sinceMs
     if (progress !== 'done') return progress
-    changes.owesExpiries = false
+    changes.lacksExpiries = false
     this.#due.clear()
     return 'done'
   }
@@ -84,7 +85,7 @@ export class ExpiryWatch {
     if (page === undefined) return 'waits'
     const { pairs, next } = page
     // A consumer may have read a value as expired before the restart, so these changes count as old.
-    const atMs = context.now() - (resources.shared.changes.owesExpiries ? limits.changesKeptMs : 0)
+    const atMs = context.now() - (resources.shared.changes.lacksExpiries ? limits.changesKeptMs : 0)
     for (const { key, record } of pairs) {
       const siblings = decodeSiblings(record)
       if (siblings.versions.every(({ expiresMs }) => expiresMs === 0)) continue

@@ -311,7 +311,7 @@ function listedOwners(terms: Terms, partition: number, self: string): readonly H
 
 function rangesOf(terms: Terms, { resources: { shared }, host }: ClearerContext): Range[] {
   const { keys, pass } = terms.order
-  const all = [...shared.changes.partitions]
+  const all = [...shared.partitions]
   const range = rangeOfPrefix(keys)
   if (pass !== 'hints') {
     const isOwn = (partition: number): boolean => {

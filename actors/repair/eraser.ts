@@ -4,6 +4,7 @@ import { agreedTimeOf } from '../../model/clock-offset.ts'
 import { heldIn } from '../../model/consistent/held.ts'
 import { type Erasure, erasureOf, nextExpiryOf } from '../../model/erasure.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../../model/key.ts'
+import { limits } from '../../model/limits.ts'
 import { isEntry } from '../../model/mergeable/entry.ts'
 import { hasVersion, live, merge, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, decodeSiblingsOrEmpty, digestOf, encodeSiblings, outlineOf } from '../../model/siblings-codec.ts'
@@ -13,36 +14,32 @@ import { untilNextMs } from '../../runtime/clock.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import { readIfSound } from '../../storage/record-store.ts'
 import type { CoordinatorMessage, PutReply } from '../coordinator/coordinator-protocol.ts'
+import { changeListerOn, type ExpiriesListed } from '../feed/change-lister-protocol.ts'
 import { defaultsIn, propertiesOf } from '../ring/bucket-table.ts'
 import { epochOfAll, isStable, leaderOf, ownersOfAll } from '../ring/floor-owners.ts'
 import { allBuckets, type BucketChoice } from '../ring/key-classes.ts'
 import type { RingNews } from '../ring/ring-news.ts'
-import { type HostView, hostsOfAll, vnodeAddressOf } from '../ring/ring-view.ts'
+import { type HostView, hostsOfAll, vnodeAddressOf, vnodeNameOf } from '../ring/ring-view.ts'
 import { bucketsWith } from '../vnode/chosen-keys.ts'
-import type { Expiries } from '../vnode/expiries.ts'
+import type { ErasureList, ErasureListView } from '../vnode/erasure-lists.ts'
+import type { ExpiriesLent } from '../vnode/expiry-protocol.ts'
 import { scanSlice } from '../vnode/sliced-scan.ts'
-import type { StoreResources } from '../vnode/store-resources.ts'
+import type { EraserResources } from '../vnode/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import { type FloorAgentMessage, floorAgentName } from './floor-agent-protocol.ts'
 
-type Reply = VnodeReply | PutReply
+type Reply = VnodeReply | PutReply | ExpiriesLent
 /** The replies, and two timers: look for expired values; stop waiting for replies, and take the next step. */
-type EraserMessage = Reply | { readonly kind: 'look' } | { readonly kind: 'step' }
+type EraserMessage = Reply | ExpiriesListed | { readonly kind: 'look' } | { readonly kind: 'step' }
 /** What a step did to its pass. If it `waits` for the disk, its message comes again. */
 type StepOutcome = 'advanced' | 'waits' | 'ended'
-type EraserContext = Context<EraserMessage, StoreResources>
-
-/** A partition whose first owner in its datacenter is this host. */
-interface Led {
-  readonly partition: number
-  readonly expiries: Expiries
-  /** When the last scan ended, on the monotonic clock. -Infinity: none was needed yet. Undefined: the list is unknown. */
-  scannedMs: number | undefined
-}
+type EraserContext = Context<EraserMessage, EraserResources>
 
 /** The work on one partition. */
 interface Pass {
-  readonly led: Led
+  readonly partition: number
+  /** Borrowed from the partition's vnode until the pass ends. */
+  readonly list: ErasureList
   readonly ring: RingNews
   /** Keys to check. Those that still expire afterwards are listed again. */
   keys: Key[]
@@ -72,13 +69,14 @@ const noBytes = new Uint8Array(0)
  * Erases expired values in the partitions of its thread that this host owns first. There is one per data thread.
  * @see docs/decisions/0035-erasing-expired-values.md
  */
-export const eraser: Behaviour<Eraser, EraserMessage, undefined, StoreResources> = {
+export const eraser: Behaviour<Eraser, EraserMessage, undefined, EraserResources> = {
   kind: 'eraser',
 
   start: (_, context) => new Eraser(context),
 
   receive(state, message, context) {
     if (message.kind === 'look') state.look(context)
+    else if (message.kind === 'expiries-listed') state.begin(context)
     else if (message.kind === 'step') state.step(message, context)
     else state.replied(message, context)
   },
@@ -91,9 +89,13 @@ export const eraser: Behaviour<Eraser, EraserMessage, undefined, StoreResources>
 class Eraser {
   readonly #erased: Counter
   readonly #postponed: Counter
-  #led: readonly Led[] = []
+  readonly #lists: EraserResources['shared']['erasable']
+  /** False until the change lister has listed the values that expired while the host was stopped. */
+  #mayErase = false
+  /** The partitions whose first owner in its datacenter is this host; undefined until the first look at a usable ring. */
+  #partitions: readonly number[] | undefined
   /** Partitions that have not had their turn since the last look. */
-  #turns: Led[] = []
+  #turns: number[] = []
   #pass: Pass | undefined
   /** What to do with each reply that is awaited, by correlation id. */
   readonly #asked = new Map<number, (reply: Reply) => void>()
@@ -106,29 +108,45 @@ class Eraser {
     const { metrics, resources } = context
     this.#erased = metrics.counter('expired_erased_total', 'Keys whose expired values were erased')
     this.#postponed = metrics.counter('erasures_postponed_total', 'Times that expired values stayed because a host did not agree')
+    this.#lists = resources.shared.erasable
     resources.shared.clock.read(context.wallMs(), context.now())
     context.after(untilNextMs(context.now(), lookMs), { kind: 'look' })
   }
 
   summary(): Record<string, number> {
-    return { led: this.#led.length, expiring: this.#led.reduce((sum, { expiries }) => sum + expiries.size, 0) }
+    const sizes = (this.#partitions ?? []).map(partition => this.#lists.listOf(partition)?.expiries.size ?? 0)
+    return { led: sizes.length, expiring: sizes.reduce((sum, size) => sum + size, this.#pass?.list.expiries.size ?? 0) }
   }
 
   look(context: EraserContext): void {
-    const { shared } = context.resources
     context.after(untilNextMs(context.now(), lookMs), { kind: 'look' })
-    shared.clock.read(context.wallMs(), context.now())
+    context.resources.shared.clock.read(context.wallMs(), context.now())
+    if (this.#mayErase) this.#planTurns(context)
+    else
+      context.send(
+        changeListerOn(context.thread),
+        { kind: 'ask-expiries-listed', replyTo: context.replyRef<ExpiriesListed>(0) },
+        lookMs
+      )
+  }
+
+  begin(context: EraserContext): void {
+    this.#mayErase = true
+    this.#planTurns(context)
+  }
+
+  #planTurns(context: EraserContext): void {
     const ring = usableRing(context)
-    if (ring === undefined || this.#timer !== undefined || shared.changes.owesExpiries) return
+    if (ring === undefined || this.#timer !== undefined) return
     const { hosts, owners } = ring.view
-    const partitions = [...shared.changes.partitions].filter(
-      partition => hosts[owners[partition]?.[0] ?? -1]?.name === context.host
-    )
-    if (partitions.join() !== this.#led.map(({ partition }) => partition).join()) {
-      shared.erasable.reset(partitions)
-      this.#led = partitions.map(partition => ({ partition, expiries: shared.erasable.listOf(partition)!, scannedMs: undefined }))
-    }
-    this.#turns = this.#led.filter(led => needsScan(led, context) || led.expiries.hasDue(dueByMs(context)))
+    const all = [...context.resources.shared.partitions]
+    const partitions = all.filter(partition => hosts[owners[partition]?.[0] ?? -1]?.name === context.host)
+    // The lists share one limit, so all of them start over if their number may have changed.
+    const startsOver = partitions.join() !== this.#partitions?.join()
+    for (const partition of startsOver ? all : [])
+      if (this.#lists.listOf(partition) !== undefined) context.send(ownVnode(partition, context), { kind: 'drop-expiries' })
+    this.#partitions = partitions
+    this.#turns = partitions.filter(partition => startsOver || hasWork(this.#lists.listOf(partition), context))
     if (this.#turns.length > 0) this.#continue(context)
   }
 
@@ -146,40 +164,44 @@ class Eraser {
     this.#timer = this.#asked.size > 0 ? context.after(askMs, { kind: 'step' }) : context.background('expiry', { kind: 'step' })
   }
 
-  /** Reads one page, erases one batch, or ends a pass. */
+  /** Borrows a list, reads one page, erases one batch, or ends a pass. */
   step(message: EraserMessage, context: EraserContext): void {
     this.#asked.clear()
-    const pass = (this.#pass ??= this.#nextPass(context))
     if (context.postpone('expiry', message)) return
-    if (pass === undefined) return void (this.#timer = undefined)
-    for (const key of pass.batch) relist(pass.led, key, context)
+    const pass = this.#pass
+    if (pass === undefined) return this.#nextTurn(context)
+    for (const key of pass.batch) relist(pass, key, context)
     pass.batch = []
     const outcome = this.#advance(pass, message, context)
     if (outcome === 'waits') return
     this.#timer = undefined
     if (outcome === 'advanced') return this.#continue(context)
-    for (const key of pass.keys) relist(pass.led, key, context)
-    pass.led.expiries.isComplete = pass.led.scannedMs !== undefined
+    for (const key of pass.keys) relist(pass, key, context)
+    context.send(ownVnode(pass.partition, context), { kind: 'return-expiries', list: pass.list })
     this.#pass = undefined
-    if (this.#turns.length > 0) this.#continue(context)
+    this.#nextTurn(context)
   }
 
-  #nextPass(context: EraserContext): Pass | undefined {
-    const led = this.#turns.shift()
-    const ring = led === undefined ? undefined : usableRing(context)
-    if (ring === undefined || led === undefined) return undefined
-    led.expiries.isComplete = false
-    const buckets = needsScan(led, context) ? startOver(led, context) : undefined
-    const after = buckets && systemKeysEnd
-    return { led, ring, keys: [], batch: [], after, buckets: buckets ?? allBuckets, agreed: undefined, isAsked: false }
+  /** Asks the vnode of the next partition for its list. Its reply begins the pass. */
+  #nextTurn(context: EraserContext): void {
+    this.#timer = undefined
+    const partition = this.#turns.shift()
+    const ring = usableRing(context)
+    if (partition === undefined || ring === undefined) return
+    const keysMax = limits.expiriesHeld / this.#partitions!.length
+    const onReply = (reply: Reply): void => {
+      if (reply.kind === 'expiries-lent') this.#pass = passOf(partition, reply.list, ring, context)
+    }
+    this.#ask(ownVnode(partition, context), replyTo => ({ kind: 'lend-expiries', keysMax, replyTo }) as const, onReply, context)
+    this.#continue(context)
   }
 
   #advance(pass: Pass, message: EraserMessage, context: EraserContext): StepOutcome {
-    const { led, agreed } = pass
+    const { list, agreed } = pass
     const ring = usableRing(context)
     if (ring === undefined || epochOfAll(ring.view) !== epochOfAll(pass.ring.view)) return 'ended'
     if (pass.isAsked && agreed === undefined) return this.#postpone(context)
-    if (!pass.isAsked && (pass.keys.length > 0 || led.expiries.hasDue(dueByMs(context)))) this.#askAll(pass, context)
+    if (!pass.isAsked && (pass.keys.length > 0 || list.expiries.hasDue(dueByMs(context)))) this.#askAll(pass, context)
     else if (agreed !== undefined && pass.keys.length > 0) {
       pass.batch = pass.keys.splice(-keysInFlightMax)
       for (const key of pass.batch) this.#erase(key, pass, agreed, context)
@@ -207,18 +229,17 @@ class Eraser {
       if (answers.length < hosts.length) return
       this.#isPostponed = false
       pass.agreed = { byMs: agreedTimeOf(answers) - graceMs, hasHints: answers.some(({ hints }) => hints) }
-      for (const [key] of pass.led.expiries.take(pass.agreed.byMs)) pass.keys.push(key)
+      for (const [key] of pass.list.expiries.take(pass.agreed.byMs)) pass.keys.push(key)
     }
     pass.isAsked = true
-    const question = { kind: 'ask-guard', epoch: epochOfAll(view), partition: pass.led.partition } as const
+    const question = { kind: 'ask-guard', epoch: epochOfAll(view), partition: pass.partition } as const
     for (const { name } of hosts) {
       const agent = refTo<FloorAgentMessage>(addressOf(threadAddressOf(name, 'system'), floorAgentName))
       this.#ask(agent, replyTo => ({ ...question, replyTo }), onReply, context)
     }
   }
 
-  #erase(key: Key, { led, ring }: Pass, { byMs, hasHints }: NonNullable<Pass['agreed']>, context: EraserContext): void {
-    const { partition } = led
+  #erase(key: Key, { partition, ring }: Pass, { byMs, hasHints }: NonNullable<Pass['agreed']>, context: EraserContext): void {
     const record = readIfSound(context.resources.store, partition, key)
     if (record === undefined) return
     const siblings = decodeSiblings(record)
@@ -315,43 +336,57 @@ function isErasedHere({ type, home }: BucketProperties, { view }: RingNews, part
   return home === undefined || home === view.hosts.find(({ name }) => name === host)?.dc
 }
 
+function ownVnode(partition: number, { thread }: EraserContext): Ref<VnodeMessage> {
+  return refTo(addressOf(thread, vnodeNameOf(partition)))
+}
+
+function hasWork(list: ErasureListView | undefined, context: EraserContext): boolean {
+  return list === undefined || needsScan(list, context) || list.expiries.hasDue(dueByMs(context))
+}
+
+function passOf(partition: number, list: ErasureList, ring: RingNews, context: EraserContext): Pass {
+  const buckets = needsScan(list, context) ? startOver(partition, list, context) : undefined
+  const after = buckets && systemKeysEnd
+  return { partition, list, ring, keys: [], batch: [], after, buckets: buckets ?? allBuckets, agreed: undefined, isAsked: false }
+}
+
 /** Whether the partition may have expired values that its list lacks. */
-function needsScan({ expiries, scannedMs }: Led, context: EraserContext): boolean {
+function needsScan({ expiries, scannedMs }: ErasureListView, context: EraserContext): boolean {
   return scannedMs === undefined || (expiries.horizonMs <= dueByMs(context) && context.now() >= scannedMs + rescanMs)
 }
 
 /** Empties the list. It stays empty until a value is due, if the summary says when that is. @returns the buckets to scan now */
-function startOver(led: Led, context: EraserContext): BucketChoice | undefined {
-  const summary = context.resources.store.summary(led.partition)
+function startOver(partition: number, list: ErasureList, context: EraserContext): BucketChoice | undefined {
+  const summary = context.resources.store.summary(partition)
   let firstMs = summary === undefined ? 0 : Number.POSITIVE_INFINITY
   for (const { expiresMs } of summary?.buckets.values() ?? []) firstMs = Math.min(firstMs, expiresMs)
   const buckets = firstMs <= dueByMs(context) ? bucketsWith('expiring', summary) : undefined
-  led.expiries.clear(buckets === undefined ? firstMs : undefined)
-  led.scannedMs = buckets === undefined ? Number.NEGATIVE_INFINITY : undefined
+  list.expiries.clear(buckets === undefined ? firstMs : undefined)
+  list.scannedMs = buckets === undefined ? Number.NEGATIVE_INFINITY : undefined
   return buckets
 }
 
 /** Reads the next page of the partition. Keys that are due join the pass, and those that expire later are listed. */
 function scan(pass: Pass, byMs: number, message: EraserMessage, context: EraserContext): StepOutcome {
-  const { led, after, buckets } = pass
-  const page = scanSlice({ partition: led.partition, after, pairsMax: scannedMax, buckets }, 'expiry', message, context)
+  const { partition, list, after, buckets } = pass
+  const page = scanSlice({ partition, after, pairsMax: scannedMax, buckets }, 'expiry', message, context)
   if (page === undefined) return 'waits'
   const { pairs, next } = page
   for (const { key, record } of pairs) {
     if (outlineOf(record).expiresMs === 0) continue
     const expiresMs = nextExpiryOf(decodeSiblings(record))
     if (expiresMs <= byMs) pass.keys.push(key)
-    else led.expiries.add(led.partition, key, expiresMs)
+    else list.expiries.add(partition, key, expiresMs)
   }
   pass.after = next
-  if (next === undefined) led.scannedMs = context.now()
+  if (next === undefined) list.scannedMs = context.now()
   return 'advanced'
 }
 
 /** Lists a key again if it still has a value that expires. */
-function relist({ partition, expiries }: Led, key: Key, context: EraserContext): void {
+function relist({ partition, list }: Pass, key: Key, context: EraserContext): void {
   const record = readIfSound(context.resources.store, partition, key)
-  if (record !== undefined) expiries.add(partition, key, nextExpiryOf(decodeSiblings(record)))
+  if (record !== undefined) list.expiries.add(partition, key, nextExpiryOf(decodeSiblings(record)))
 }
 
 function ignore(): void {}

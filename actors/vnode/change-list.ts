@@ -41,10 +41,10 @@ export class ListedChange {
     this.atMs = atMs
   }
 
-  /** Call when the store has settled the write. */
-  settled(isStored: boolean): void {
+  /** Call when the store has settled the write. @returns whether the lister has to be told */
+  settled(isStored: boolean): boolean {
     this.state = isStored ? 'stored' : 'refused'
-    this.#list.settled()
+    return this.#list.settled()
   }
 }
 
@@ -78,8 +78,15 @@ type Clocked = Pick<{ recently(): number }, 'recently'>
 const none: readonly number[] = Object.freeze([])
 
 /**
+ * The end of the list at which vnodes append. They cannot send a message instead, because a change takes its number from the clock
+ * of dots in the turn of its write.
+ */
+export type ChangeSink = Pick<ChangeList, 'isOpen' | 'isNews' | 'minted' | 'merged' | 'expires' | 'skipped'>
+
+/**
  * The recent changes of one data thread, from which feeds are served: see docs/decisions/0032-change-feeds.md. The list is
- * closed, and costs nothing, until a consumer asks for changes. It holds the values of only the latest writes.
+ * closed, and costs nothing, until a consumer asks for changes. It holds the values of only the latest writes. It is a queue
+ * from the vnodes to the change lister, which alone opens, reads and renumbers it.
  */
 export class ChangeList {
   readonly #dots: DotClock
@@ -106,16 +113,13 @@ export class ChangeList {
   isConfirmed = false
   /** All values that expired up to this time are listed, in milliseconds since 1970. */
   expiredToMs = Number.POSITIVE_INFINITY
-  /** Whether values that expired while the host was stopped are still to be listed. None may be erased meanwhile. */
-  owesExpiries = false
+  /** Whether values that expired while the host was stopped are still to be listed. */
+  lacksExpiries = false
   /** Keys whose values expire next; only kept while the list is open. */
   readonly expiries = new Expiries()
-  /** Partitions of this thread. */
-  readonly partitions = new Set<number>()
   /** Incremented whenever the records have to be scanned for expiring values. */
   scansWanted = 0
-  /** Called once, when the next change settles. */
-  onSettled: (() => void) | undefined = undefined
+  #hasUnread = false
 
   constructor(dots: DotClock, changesMax: number = limits.changesListed, bytesMax: number = limits.changeRecordsBytesMax) {
     this.#dots = dots
@@ -177,7 +181,7 @@ export class ChangeList {
     this.#from = from
     this.#askedMs = nowMs - idleMs
     this.expiredToMs = expiredToMs
-    this.owesExpiries = true
+    this.lacksExpiries = true
     this.#move(spans, nowMs)
   }
 
@@ -233,7 +237,7 @@ export class ChangeList {
   /** Whether a changed record has to be listed. An erasure does not, because the expiry was listed before. */
   isNews(before: Uint8Array | undefined, after: Uint8Array, clock: { wallMs(): number }): boolean {
     if (this.#vnode === 0 || before === after) return false
-    if (before === undefined || this.owesExpiries || outlineOf(before).expiresMs === 0) return true
+    if (before === undefined || this.lacksExpiries || outlineOf(before).expiresMs === 0) return true
     return !isOnlyErasure(decodeSiblings(before), decodeSiblings(after), clock.wallMs())
   }
 
@@ -261,11 +265,19 @@ export class ChangeList {
     this.scansWanted++
   }
 
-  settled(): void {
-    const callback = this.onSettled
-    if (callback === undefined) return
-    this.onSettled = undefined
-    callback()
+  /** @returns whether this is the first change that settles since `markRead` */
+  settled(): boolean {
+    const isFirst = !this.#hasUnread
+    this.#hasUnread = true
+    return isFirst
+  }
+
+  get hasUnread(): boolean {
+    return this.#hasUnread
+  }
+
+  markRead(): void {
+    this.#hasUnread = false
   }
 
   /** Changes with a higher number than `after`, in order, up to the first one that is not settled. */
@@ -343,7 +355,7 @@ export class ChangeList {
     this.#spans = []
     this.carriedTo = 0
     this.expiredToMs = Number.POSITIVE_INFINITY
-    this.owesExpiries = false
+    this.lacksExpiries = false
     this.expiries.clear()
     return undefined
   }

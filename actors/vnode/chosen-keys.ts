@@ -1,6 +1,6 @@
 import { bucketOf, type Key } from '../../model/key.ts'
 import type { Summary } from '../../model/summary.ts'
-import type { RecordStore, StorePage } from '../../storage/record-store.ts'
+import type { RecordReader, StorePage } from '../../storage/record-store.ts'
 import { allBuckets, type BucketChoice, isChosen } from '../ring/key-classes.ts'
 
 /** The buckets that have such records, and are worth a scan: all if there is no summary; undefined if there are none. */
@@ -11,7 +11,7 @@ export function bucketsWith(count: 'expiring' | 'tombstones', summary: Summary |
 }
 
 /** The first key of the chosen buckets after `after`, damaged or not. Reads one record of each listed bucket at most. */
-export function firstChosen(store: RecordStore, partition: number, after: Key, choice: BucketChoice): Key | undefined {
+export function firstChosen(store: RecordReader, partition: number, after: Key, choice: BucketChoice): Key | undefined {
   for (let from = after; ; ) {
     const { pairs, corrupt } = store.scan(partition, from, 1)
     const key = corrupt[0] ?? pairs[0]?.key
@@ -24,7 +24,13 @@ export function firstChosen(store: RecordStore, partition: number, after: Key, c
 }
 
 /** As `RecordStore.scan`, for the chosen buckets only. */
-export function scanChosen(store: RecordStore, partition: number, after: Key, pairsMax: number, choice: BucketChoice): StorePage {
+export function scanChosen(
+  store: RecordReader,
+  partition: number,
+  after: Key,
+  pairsMax: number,
+  choice: BucketChoice
+): StorePage {
   const first = firstChosen(store, partition, after, choice)
   if (first === undefined) return { pairs: [], corrupt: [], next: undefined }
   const start = bucketOf(first) as Key

@@ -22,8 +22,6 @@ export class Expiries {
   #size = 0
   /** Keys that are due from this second on are not held. */
   #horizon = Number.POSITIVE_INFINITY
-  /** Set by the eraser while it neither fills this list nor holds keys that it took from it. */
-  isComplete = false
 
   constructor(keysMax: number = limits.expiriesHeld) {
     this.#keysMax = keysMax
@@ -56,15 +54,21 @@ export class Expiries {
     if (this.#size > this.#keysMax) this.#shrink()
   }
 
+  /** Keys that the other list had no room for are missing here too, so its horizon applies if it is nearer. */
+  addAll(other: Expiries): void {
+    this.#horizon = Math.min(this.#horizon, other.#horizon)
+    for (const [due, keys] of other.#seconds) for (const [key, partition] of keys) this.add(partition, key, due * second)
+  }
+
   hasDue(nowMs: number): boolean {
     for (const due of this.#seconds.keys()) if (due * second <= nowMs) return true
     return false
   }
 
-  /** Includes every key with a value that has expired; undefined if the list may lack some. */
+  /** The keys that may have expired by this time; undefined if it is beyond the horizon. */
   expiredBy(nowMs: number): Set<Key> | undefined {
     const last = Math.ceil(nowMs / second)
-    if (!this.isComplete || last >= this.#horizon) return undefined
+    if (last >= this.#horizon) return undefined
     return new Set([...this.#seconds].flatMap(([due, keys]) => (due <= last ? [...keys.keys()] : [])))
   }
 
@@ -91,22 +95,7 @@ export class Expiries {
       if (this.#size <= this.#keysMax / 2) return
       this.#size -= this.#seconds.get(due)!.size
       this.#seconds.delete(due)
-      this.#horizon = due
+      this.#horizon = Math.min(this.#horizon, due)
     }
-  }
-}
-
-/** The keys that expire next, for each partition in which one data thread erases expired values. */
-export class ErasureLists {
-  readonly #lists = new Map<number, Expiries>()
-
-  /** Forgets all keys. From now on, those of these partitions are listed. */
-  reset(partitions: readonly number[]): void {
-    this.#lists.clear()
-    for (const partition of partitions) this.#lists.set(partition, new Expiries(limits.expiriesHeld / partitions.length))
-  }
-
-  listOf(partition: number): Expiries | undefined {
-    return this.#lists.get(partition)
   }
 }

@@ -19,6 +19,11 @@ export interface HintFigures {
   readonly pending: number
 }
 
+/** The ledger as actors other than vnodes see it. */
+export interface HintCounts extends Pick<HintLedger, 'figures' | 'pending' | 'targets'> {
+  partition(partition: number): { readonly targets: ReadonlySet<number> } | undefined
+}
+
 interface HintCounters {
   readonly created: Counter
   readonly superseded: Counter

@@ -1,7 +1,7 @@
 import { addressOf, refTo } from '../../bus/bus.ts'
 import type { Summary } from '../../model/summary.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
-import type { Recount } from '../../storage/record-store.ts'
+import type { RecordStore, Recount } from '../../storage/record-store.ts'
 import type { StoreResources } from './store-resources.ts'
 
 type RecounterMessage =
@@ -11,6 +11,7 @@ type RecounterMessage =
   | { readonly kind: 'step' }
   | { readonly kind: 'stepped'; readonly outcome: Recount }
 
+type RecounterResources = StoreResources & { readonly store: Pick<RecordStore, 'recount'> }
 type Asker = Pick<Context<never, StoreResources>, 'resources' | 'signal' | 'thread'>
 
 export const recounterName = 'recounter'
@@ -31,7 +32,7 @@ export function recount(partition: number, context: Asker): void {
  * Has the store count partitions whose summary is missing or wrong, within the thread's budget. It completes one before it begins
  * the next, so a restart repeats at most one. Its state is the partitions that wait, in order.
  */
-export const recounter: Behaviour<Set<number>, RecounterMessage, undefined, StoreResources> = {
+export const recounter: Behaviour<Set<number>, RecounterMessage, undefined, RecounterResources> = {
   kind: 'recounter',
 
   start(_, { metrics }) {

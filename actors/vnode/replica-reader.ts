@@ -2,12 +2,12 @@ import type { Key } from '../../model/key.ts'
 import { isProbeKey } from '../../model/probe-key.ts'
 import { arrivalOf } from '../../model/ring-change.ts'
 import { wireOfAll, wireOfJointJoinsAndHealing } from '../../model/wire-version.ts'
-import type { RecordStore } from '../../storage/record-store.ts'
+import type { RecordReader } from '../../storage/record-store.ts'
 import type { RingNews } from '../ring/ring-news.ts'
 import { type HostView, isMoving, type RingView } from '../ring/ring-view.ts'
-import type { HintLedger } from './hint-ledger.ts'
+import type { HintCounts } from './hint-ledger.ts'
 
-/** The ring that this thread serves. Its coordinator updates it; vnodes read it. */
+/** The ring that this thread serves. Only its coordinator changes it. */
 export interface ServedRing {
   epoch: string
   /** Identifies the owners whose votes count for consistent buckets. Hosts with the same value have the same present owners. */
@@ -39,14 +39,13 @@ export function hasAllData(view: RingView, self: HostView): boolean {
  * also counts the reads of each partition. The counts outlive the vnodes.
  */
 export class ReplicaReader {
-  readonly #store: RecordStore
-  readonly #hints: HintLedger
-  readonly #ring: ServedRing
+  readonly #store: RecordReader
+  readonly #hints: HintCounts
+  readonly #ring: Readonly<ServedRing>
   readonly #reads: number[] = []
-  /** Reads of all partitions. Vnodes add the writes that are not marked as background work. */
-  requests = 0
+  #requests = 0
 
-  constructor(store: RecordStore, hints: HintLedger, ring: ServedRing) {
+  constructor(store: RecordReader, hints: HintCounts, ring: Readonly<ServedRing>) {
     this.#store = store
     this.#hints = hints
     this.#ring = ring
@@ -68,8 +67,17 @@ export class ReplicaReader {
     }
   }
 
+  /** Reads of all partitions, and the writes that are not background work. */
+  get requests(): number {
+    return this.#requests
+  }
+
+  countWrite(): void {
+    this.#requests++
+  }
+
   count(partition: number): void {
-    this.requests++
+    this.#requests++
     this.#reads[partition] = this.readsOf(partition) + 1
   }
 

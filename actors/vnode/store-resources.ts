@@ -3,11 +3,11 @@ import { RequestLoads } from '../../model/busiest/request-loads.ts'
 import { SteadyClock } from '../../model/clock-offset.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { SpanSink } from '../../runtime/finished-span.ts'
-import type { DotClock, RecordStore } from '../../storage/record-store.ts'
-import { ChangeList } from './change-list.ts'
+import type { DotClock, DotSource, RecordReader, RecordStore } from '../../storage/record-store.ts'
+import { ChangeList, type ChangeSink } from './change-list.ts'
 import { ColdReads } from './cold-reads.ts'
-import { ErasureLists } from './expiries.ts'
-import { HintLedger } from './hint-ledger.ts'
+import { ErasureLists } from './erasure-lists.ts'
+import { type HintCounts, HintLedger } from './hint-ledger.ts'
 import { OwedLedger } from './owed-ledger.ts'
 import { RecentKeys } from './recent-keys.ts'
 import { ReplicaReader, type ServedRing } from './replica-reader.ts'
@@ -35,35 +35,77 @@ export class WriteFaults {
   }
 }
 
-/** What a data thread provides to its actors. */
-export interface StoreResources {
-  readonly store: RecordStore
-  readonly dots: DotClock
+/**
+ * What the actors of one data thread share, because a message for each request would cost too much, or because it describes the
+ * store and so has to outlive an actor. No actor gets all of it: the types below give each member to its one writer.
+ * @see docs/architecture.md, What actors share
+ */
+export interface SharedState {
+  readonly ring: ServedRing
+  readonly loads: RequestLoads
+  readonly room: HostRoom
+  /** The partitions whose vnodes have started. */
+  readonly partitions: Set<number>
+  readonly hints: HintLedger
+  readonly owed: OwedLedger
+  readonly erasable: ErasureLists
+  readonly writeFaults: WriteFaults
+  readonly recentKeys: RecentKeys
+  readonly changes: ChangeList
+  readonly clock: SteadyClock
+  readonly reader: ReplicaReader
+  readonly cold: ColdReads
+}
+
+/** What any actor of the thread may read. */
+interface SharedView {
+  readonly ring: Readonly<ServedRing>
+  readonly room: Readonly<HostRoom>
+  readonly partitions: ReadonlySet<number>
+  readonly hints: HintCounts
+  readonly owed: Pick<OwedLedger, 'isOpen' | 'figures' | 'oldestMs' | 'pending'>
+  readonly erasable: Pick<ErasureLists, 'listOf'>
+  readonly clock: Pick<SteadyClock, 'timeAt'>
+  /** These two are ways to read the store, and keep their counts and queues to themselves. */
+  readonly reader: ReplicaReader
+  readonly cold: ColdReads
+}
+
+/** What a data thread provides to an actor. @typeParam Own the shared members that this kind of actor changes */
+export interface StoreResources<Own = unknown> {
+  readonly store: RecordReader
   readonly settings: StoreSettings
-  readonly shared: SharedState
+  readonly shared: Omit<SharedView, keyof Own> & Own
   /** Where the spans of traced requests go; undefined: they are not exported. */
   readonly spans: SpanSink | undefined
 }
 
-export type VnodeContext = Context<VnodeMessage, StoreResources>
-
-/** State that the coordinator and the vnodes of one data thread share. It outlives them, so counts survive their restarts. */
-export interface SharedState {
-  readonly ring: ServedRing
-  readonly room: HostRoom
-  readonly reader: ReplicaReader
-  readonly cold: ColdReads
-  readonly hints: HintLedger
-  readonly owed: OwedLedger
-  readonly writeFaults: WriteFaults
-  readonly recentKeys: RecentKeys
-  readonly loads: RequestLoads
-  readonly changes: ChangeList
-  readonly erasable: ErasureLists
-  readonly clock: SteadyClock
+/** Only vnodes write records. Each changes only what belongs to its partition. */
+export interface VnodeResources extends StoreResources<VnodeOwn> {
+  readonly store: RecordStore
+  readonly dots: DotClock
 }
 
-export function storeResources(store: RecordStore, dots: DotClock, settings: StoreSettings, spans?: SpanSink): StoreResources {
+interface VnodeOwn extends Pick<SharedState, 'partitions' | 'hints' | 'owed' | 'erasable' | 'writeFaults' | 'recentKeys'> {
+  readonly changes: ChangeSink
+}
+
+export interface CoordinatorResources extends StoreResources<Pick<SharedState, 'ring' | 'loads'>> {
+  /** For the ballots of consistent buckets. */
+  readonly dots: DotSource
+}
+
+export type ListerResources = StoreResources<Pick<SharedState, 'changes'>>
+export type EraserResources = StoreResources<Pick<SharedState, 'clock'>>
+
+/** All of it, for the code that assembles a thread. That code alone changes `room`. */
+export interface ThreadResources extends VnodeResources {
+  readonly shared: SharedState
+}
+
+export type VnodeContext = Context<VnodeMessage, VnodeResources>
+
+export function storeResources(store: RecordStore, dots: DotClock, settings: StoreSettings, spans?: SpanSink): ThreadResources {
   const ring: ServedRing = { epoch: '', voting: '', resizes: '', hasAllData: true }
   const hints = new HintLedger(dots.isFresh)
   const reader = new ReplicaReader(store, hints, ring)
@@ -75,6 +117,7 @@ export function storeResources(store: RecordStore, dots: DotClock, settings: Sto
     shared: {
       ring,
       room: { fullShare: 0 },
+      partitions: new Set(),
       reader,
       cold: new ColdReads(store.prefetcher),
       hints,

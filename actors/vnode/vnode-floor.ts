@@ -109,7 +109,7 @@ export class VnodeFloors {
     this.#partition = partition
     this.#records = records
     this.#store = context.resources.store
-    this.#partitions = context.resources.shared.changes.partitions
+    this.#partitions = context.resources.shared.partitions
     this.#purged = context.metrics.counter(
       'tombstones_purged_total',
       'Tombstones erased after every owner had proved to know them'
@@ -328,7 +328,7 @@ export class VnodeFloors {
     for (const { vnode, atMs } of dots.retired) if (context.now() - atMs < retiredMs) ids.push(vnode, 0, standInIdOf(vnode), 0)
     const restore = isRestoreOpen(store, this.#partition)
     const wallMs = context.wallMs()
-    const clock = { wallMs, steadyMs: shared.clock.read(wallMs, context.now()) }
+    const clock = { wallMs, steadyMs: shared.clock.timeAt(wallMs, context.now()) }
     // Hosts of an earlier release only look at `hints`.
     return { kind: 'floor-guarded', partition: this.#partition, hints: hints || restore, restore, records, hasStrays, ids, clock }
   }

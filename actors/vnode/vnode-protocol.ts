@@ -12,6 +12,7 @@ import type { Durability } from '../../storage/record-store.ts'
 import type { KeptFloor } from '../ring/floor-codec.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
 import type { RepairMessage, RepairReply } from './damage-protocol.ts'
+import type { ExpiryMessage } from './expiry-protocol.ts'
 import type { FloorMessage, FloorReply, RestoreMessage } from './floor-protocol.ts'
 import type { TreeMessage, TreeReply } from './merkle-protocol.ts'
 import type { OwedMessage, OwedReply } from './owed-protocol.ts'
@@ -39,6 +40,7 @@ export type VnodeMessage =
   | RestoreMessage
   | OwedMessage
   | VoteMessage
+  | ExpiryMessage
   /**
    * Mints a dot for a new value or tombstone, and stores it. Comes from the coordinator of the same thread only. There are two
    * replies: `minted` at once, `stored` when it is durable.

@@ -7,6 +7,7 @@ import type { Key } from '../../model/key.ts'
 import { hasVersion } from '../../model/siblings.ts'
 import { contextOfBytes, decodeSiblings, haveEqualHeaders, outlineOf, type SiblingsOutline } from '../../model/siblings-codec.ts'
 import type { Completion, Durability } from '../../storage/record-store.ts'
+import { changeListerOn } from '../feed/change-lister-protocol.ts'
 import type { ListedChange } from './change-list.ts'
 import type { VnodeContext } from './store-resources.ts'
 import type { VnodeTree } from './vnode-tree.ts'
@@ -63,7 +64,7 @@ export class VnodeRecords {
     if (costlyAssertions.areOn) assertFollows(commit, outline)
     const isNews =
       origin === 'minted' ? shared.changes.isOpen : origin !== 'upkeep' && shared.changes.isNews(before, after, context)
-    const listed = isNews ? new ListedWrite(done) : undefined
+    const listed = isNews ? new ListedWrite(done, context) : undefined
     if (!store.write(this.#partition, key, after, durability, listed ?? done)) return false
     this.#tree.changed(key, before, after, outline.context)
     if (outline.hasTombstone) this.#noteTombstones(key, after)
@@ -89,21 +90,24 @@ export class VnodeRecords {
     // The parts of a counter, set or map expire together, which the outline does not show.
     const expiresMs = outline.dots.length > 2 ? nextExpiryOf(decodeSiblings(record)) : outline.expiresMs
     shared.changes.expires(this.#partition, key, expiresMs)
-    shared.erasable.listOf(this.#partition)?.add(this.#partition, key, expiresMs)
+    shared.erasable.add(this.#partition, key, expiresMs)
   }
 }
 
 /** Feeds wait at a change until its write has settled. */
 class ListedWrite implements Completion {
   readonly #done: Completion
+  readonly #context: VnodeContext
   change: ListedChange | undefined = undefined
 
-  constructor(done: Completion) {
+  constructor(done: Completion, context: VnodeContext) {
     this.#done = done
+    this.#context = context
   }
 
   settled(why: Fault | undefined): void {
-    this.change?.settled(why === undefined)
+    const isFirstUnread = this.change?.settled(why === undefined)
+    if (isFirstUnread === true) this.#context.signal(changeListerOn(this.#context.thread), { kind: 'change-settled' })
     this.#done.settled(why)
   }
 }

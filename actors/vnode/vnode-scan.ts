@@ -103,7 +103,7 @@ export function count(
       add(bucketOf(key), sign, sign * (keyLengthOf(key) + plainRecordLength(siblings.versions, record.length)))
   }
   let unsummed: { after: Key; end?: Key } | undefined = summary === undefined ? { after } : undefined
-  const expired = shared.erasable.listOf(partition)?.expiredBy(nowMs)
+  const expired = shared.erasable.expiredBy(partition, nowMs)
   const summed = new Set<string>()
   for (const [bucket, { live, liveBytes, expiresMs }] of [...(summary?.buckets ?? [])].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const [start, end] = [`${bucket}\0` as Key, `${bucket}\x01` as Key]

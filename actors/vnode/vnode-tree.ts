@@ -9,18 +9,15 @@ import { contextOfBytes, decodeSiblings, digestOf, encodeSiblings } from '../../
 import type { Summary } from '../../model/summary.ts'
 import { encodeChildren, encodeListed, type ListedKey } from '../../model/tree-codec.ts'
 import type { VersionVector } from '../../model/version-vector.ts'
-import type { Context } from '../../runtime/actor.ts'
 import { readIfSound, type StoredPair, type StorePage } from '../../storage/record-store.ts'
 import { ClassLookup, classesHash, classesIn, type KeyClasses } from '../ring/key-classes.ts'
 import { refuse } from './acknowledgement.ts'
 import type { RecentKeys } from './recent-keys.ts'
 import { recount, summaryOf } from './recounter.ts'
 import { scanSlice } from './sliced-scan.ts'
-import type { StoreResources } from './store-resources.ts'
-import type { VnodeMessage } from './vnode-protocol.ts'
+import type { VnodeContext } from './store-resources.ts'
 import type { FetchedPair, TreeFailure, TreeMessage, TreeReply, TreeRoot } from './merkle-protocol.ts'
 
-type TreeContext = Context<VnodeMessage, StoreResources>
 type TreeQuestion = Extract<TreeMessage, { kind: 'roots' | 'nodes' }>
 type Trees = Map<number, MerkleTree>
 type ListMessage = Extract<TreeMessage, { kind: 'list' }>
@@ -142,7 +139,7 @@ export class VnodeTree {
   }
 
   /** @param floorOf what is known to be purged in the key's class */
-  receive(message: TreeMessage, floorOf: FloorOf, context: TreeContext): void {
+  receive(message: TreeMessage, floorOf: FloorOf, context: VnodeContext): void {
     switch (message.kind) {
       case 'roots':
       case 'nodes':
@@ -177,7 +174,7 @@ export class VnodeTree {
     }
   }
 
-  #readSnapshot({ n, keys, replyTo }: SnapshotRead, context: TreeContext): void {
+  #readSnapshot({ n, keys, replyTo }: SnapshotRead, context: VnodeContext): void {
     const snapshot = this.#snapshot
     this.#snapshot = undefined
     if (snapshot?.root.n !== n || this.#built(n, context) === undefined) return refuse(replyTo, noSnapshot, context)
@@ -187,20 +184,20 @@ export class VnodeTree {
   }
 
   /** @returns the tree of a class, if it is complete and can be trusted */
-  #built(n: number, context: TreeContext): MerkleTree | undefined {
+  #built(n: number, context: VnodeContext): MerkleTree | undefined {
     this.#checkFaults(context)
     return this.#trees?.get(n)
   }
 
   /** A failed write is no longer in the store, so trees that include it are wrong. */
-  #checkFaults(context: TreeContext): void {
+  #checkFaults(context: VnodeContext): void {
     const faults = context.resources.shared.writeFaults.countIn(this.#partition)
     if (faults !== this.#faults) this.reload()
     this.#faults = faults
   }
 
   /** Replies at once, or lets the request wait for a scan. */
-  #serve(waiter: Waiter, context: TreeContext): void {
+  #serve(waiter: Waiter, context: VnodeContext): void {
     const { message } = waiter
     const partition = this.#partition
     this.#checkFaults(context)
@@ -225,7 +222,7 @@ export class VnodeTree {
   }
 
   /** Makes the trees fit the classes, from the summary if it can be used. */
-  #load(classes: KeyClasses, context: TreeContext): void {
+  #load(classes: KeyClasses, context: VnodeContext): void {
     const hash = classesHash(classes)
     if (hash !== this.#classesHash) {
       this.reload()
@@ -248,7 +245,7 @@ export class VnodeTree {
   }
 
   /** @param depth levels that the request needs */
-  #wait(waiter: Waiter, depth: number, context: TreeContext): void {
+  #wait(waiter: Waiter, depth: number, context: VnodeContext): void {
     if (this.#waiters.length >= waitersMax) return refuse(waiter.message.replyTo, tooManyWaiters, context)
     this.#waiters.push(waiter)
     const depthOf = (n: number): number => (depth === 1 ? 1 : Math.max(depth, depthFor(this.#trees!.get(n)!.keys)))
@@ -260,13 +257,13 @@ export class VnodeTree {
     this.#schedule(context)
   }
 
-  #schedule(context: TreeContext): void {
+  #schedule(context: VnodeContext): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
     context.background('trees', { kind: 'slice' })
   }
 
-  #slice(message: TreeMessage, context: TreeContext): void {
+  #slice(message: TreeMessage, context: VnodeContext): void {
     this.#checkFaults(context)
     while (this.#listings[0] !== undefined && this.#listings[0].deadlineMs <= context.now()) this.#listings.shift()
     const after = this.#scan?.position ?? this.#listings[0]?.after
@@ -283,7 +280,7 @@ export class VnodeTree {
     if (this.#scan !== undefined || this.#listings.length > 0) this.#schedule(context)
   }
 
-  #build(scan: Scan, page: StorePage, context: TreeContext): void {
+  #build(scan: Scan, page: StorePage, context: VnodeContext): void {
     for (const { key, record } of page.pairs) this.#put(scan.trees, key, undefined, record)
     scan.corrupt += page.corrupt.length
     if (page.next !== undefined) return void (scan.position = page.next)
@@ -311,7 +308,7 @@ export class VnodeTree {
     if (cloud.length > 0) tree.see(cloud)
   }
 
-  #list(message: ListMessage, context: TreeContext): void {
+  #list(message: ListMessage, context: VnodeContext): void {
     const { n, recent, replyTo } = message
     if (recent !== undefined && context.postpone('exchange', message)) return
     if (this.#built(n, context) === undefined) return refuse(replyTo, nothingBuilt, context)
@@ -335,7 +332,7 @@ export class VnodeTree {
     this.#schedule(context)
   }
 
-  #continueListing(listing: Listing, page: StorePage, context: TreeContext): void {
+  #continueListing(listing: Listing, page: StorePage, context: VnodeContext): void {
     for (const pair of page.pairs) this.#consider(listing, pair)
     listing.after = page.next
     if (listing.found.length > limits.treeListMax) {
@@ -348,7 +345,7 @@ export class VnodeTree {
     this.#sendListed(listing, context)
   }
 
-  #sendListed(listing: Listing, context: TreeContext): void {
+  #sendListed(listing: Listing, context: VnodeContext): void {
     this.#keep(context)
     const entries = encodeListed(listing.found)
     context.send(listing.to, { kind: 'listed', partition: this.#partition, n: listing.n, entries })
@@ -364,12 +361,12 @@ export class VnodeTree {
     else if (!keys.includes(key)) keys.push(key)
   }
 
-  #keep(context: TreeContext): void {
+  #keep(context: VnodeContext): void {
     if (this.#keptUntilMs === 0) context.after(keptMs, { kind: 'forget-listed' })
     this.#keptUntilMs = context.now() + keptMs
   }
 
-  #forgetListed(context: TreeContext): void {
+  #forgetListed(context: VnodeContext): void {
     const leftMs = this.#keptUntilMs - context.now()
     if (leftMs > 0) return void context.after(leftMs, { kind: 'forget-listed' })
     this.#listed.clear()
@@ -377,7 +374,7 @@ export class VnodeTree {
     for (const [n, tree] of this.#trees ?? []) this.#trees!.set(n, tree.cut(1))
   }
 
-  #handOut({ n, hashes, bytesMax, replyTo }: FetchMessage, floorOf: FloorOf, context: TreeContext): void {
+  #handOut({ n, hashes, bytesMax, replyTo }: FetchMessage, floorOf: FloorOf, context: VnodeContext): void {
     const pairs: FetchedPair[] = []
     let taken = 0
     let bytes = 0
@@ -394,7 +391,7 @@ export class VnodeTree {
     context.send(replyTo, { kind: 'fetched', partition: this.#partition, n, pairs, floor, taken, next: undefined })
   }
 
-  #recordsOf(n: number, hash: number, context: TreeContext): FetchedPair[] {
+  #recordsOf(n: number, hash: number, context: VnodeContext): FetchedPair[] {
     const found: FetchedPair[] = []
     for (const key of this.#listed.get(hash) ?? []) {
       if (this.#lookup.nOf(key) !== n) continue
@@ -404,7 +401,7 @@ export class VnodeTree {
     return found
   }
 
-  #handOutPage(message: PageMessage, floorOf: FloorOf, context: TreeContext): void {
+  #handOutPage(message: PageMessage, floorOf: FloorOf, context: VnodeContext): void {
     const { n, classes, after = systemKeysEnd, replyTo } = message
     const page = scanSlice({ partition: this.#partition, after, pairsMax: slicePairs }, 'exchange', message, context)
     if (page === undefined) return

@@ -10,6 +10,7 @@ import type { Behaviour } from '../../runtime/actor.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import { Acknowledgement, refuse, stored } from './acknowledgement.ts'
 import type { NoteRepair, RepairMessage } from './damage-protocol.ts'
+import type { ExpiryMessage } from './expiry-protocol.ts'
 import { isFenced } from './fence.ts'
 import type { FloorMessage, RestoreMessage } from './floor-protocol.ts'
 import { mergedBytes } from './merged-bytes.ts'
@@ -18,7 +19,7 @@ import type { OwedMessage } from './owed-protocol.ts'
 import type { PeekMessage } from './peek-protocol.ts'
 import type { ReplicaReader } from './replica-reader.ts'
 import { ReplicaSpan } from './replica-span.ts'
-import type { StoreResources, VnodeContext } from './store-resources.ts'
+import type { VnodeContext, VnodeResources } from './store-resources.ts'
 import type { StrayMessage } from './stray-protocol.ts'
 import { updateFault } from './value-update.ts'
 import { VnodeFloors } from './vnode-floor.ts'
@@ -44,7 +45,15 @@ import { VnodeVoter } from './vnode-voter.ts'
 import { conditionFault } from './write-condition.ts'
 import { rivalStampOf, stampOf, withVersion, writtenContext, isCrowded, roomFault, sizeAfter, sizeOf } from './minting.ts'
 
-type Background = TreeMessage | RepairMessage | FloorMessage | IntakeMessage | StrayMessage | RestoreMessage | OwedMessage
+type Background =
+  | TreeMessage
+  | RepairMessage
+  | FloorMessage
+  | IntakeMessage
+  | StrayMessage
+  | RestoreMessage
+  | OwedMessage
+  | ExpiryMessage
 
 interface VnodeState {
   readonly partition: number
@@ -76,11 +85,11 @@ const beginsEpoch = fault(
  * One replica of one partition: merges incoming records with its own, mints dots and stores the result.
  * @see DeCandia et al., Dynamo (SOSP 2007), section 4.4
  */
-export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: number }, StoreResources> = {
+export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: number }, VnodeResources> = {
   kind: 'vnode',
 
   start({ partition }, context) {
-    context.resources.shared.changes.partitions.add(partition)
+    context.resources.shared.partitions.add(partition)
     const tree = new VnodeTree(partition, context.resources.shared.recentKeys)
     const owed = new VnodeOwed(partition, context)
     const records = new VnodeRecords(partition, tree, (key, hasTombstone) =>
@@ -115,10 +124,10 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
     try {
       switch (message.kind) {
         case 'write':
-          state.reader.requests++
+          state.reader.countWrite()
           return mint(state, message, context)
         case 'replicate':
-          if (message.work === undefined) state.reader.requests++
+          if (message.work === undefined) state.reader.countWrite()
           else if (context.postpone(message.work, message)) return
           return replicate(state, message, context)
         case 'read':
@@ -175,6 +184,7 @@ function waitsForDisk({ partition }: VnodeState, message: VnodeMessage, context:
 
 /** Handles the messages of background work. */
 function maintain(state: VnodeState, message: Background, context: VnodeContext): void {
+  const { erasable } = context.resources.shared
   switch (message.kind) {
     case 'roots':
     case 'nodes':
@@ -221,6 +231,12 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'owed-delivered':
     case 'owed-recount':
       return state.owed.receive(message, context)
+    case 'lend-expiries':
+      return context.send(message.replyTo, { kind: 'expiries-lent', list: erasable.lend(state.partition, message.keysMax) })
+    case 'return-expiries':
+      return erasable.takeBack(state.partition, message.list)
+    case 'drop-expiries':
+      return erasable.drop(state.partition)
   }
 }
 

@@ -1,7 +1,7 @@
 import type { CoordinatorMessage, StoreReply } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { BucketTable } from '../../actors/ring/bucket-table.ts'
 import type { HostView, RingView } from '../../actors/ring/ring-view.ts'
-import { type StoreResources, storeResources } from '../../actors/vnode/store-resources.ts'
+import { type ThreadResources, storeResources } from '../../actors/vnode/store-resources.ts'
 import { dataTree } from '../../actors/tree.ts'
 import type { VnodeMessage, VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { refTo, addressOf, type Envelope, hostOf, type Ref, threadAddressOf } from '../../bus/bus.ts'
@@ -87,7 +87,7 @@ export class BusyThread {
   readonly asked: Asked[] = []
   /** What the store was given. A value is `v` and the number of its request, counted from 1. */
   readonly written: { readonly key: Key; readonly value: string }[] = []
-  readonly #system: ActorSystem<StoreResources>
+  readonly #system: ActorSystem<ThreadResources>
   readonly #costs: Costs
   readonly #keys: Key[]
   readonly #view: RingView
@@ -120,7 +120,7 @@ export class BusyThread {
       },
       flush() {}
     }
-    this.#system = new ActorSystem<StoreResources>({
+    this.#system = new ActorSystem<ThreadResources>({
       host: self,
       thread: 'data-0',
       clock,

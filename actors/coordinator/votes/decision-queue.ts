@@ -1,7 +1,7 @@
 import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Sibling } from '../../../model/siblings.ts'
-import type { DotClock } from '../../../storage/record-store.ts'
+import type { DotSource } from '../../../storage/record-store.ts'
 import type { DecidedRequest } from './decided-request.ts'
 import { LockLeases } from './lock-leases.ts'
 
@@ -17,13 +17,13 @@ export class SettledKeys {
   readonly #unsettled = new Set<Key>()
 
   /** @param value the newest version that this host's replica holds @param ring see `ServedRing.voting` */
-  has(key: Key, value: Sibling, ring: string, dots: DotClock): boolean {
+  has(key: Key, value: Sibling, ring: string, dots: DotSource): boolean {
     this.#restartIfChanged(ring, dots)
     return value.vnode === this.#vnode && value.counter > this.#since && !this.#unsettled.has(key)
   }
 
   /** Call before a value is sent to the owners. Do not call `has` for its key until the votes are counted. */
-  begin(ring: string, dots: DotClock): void {
+  begin(ring: string, dots: DotSource): void {
     this.#restartIfChanged(ring, dots)
   }
 
@@ -31,7 +31,7 @@ export class SettledKeys {
    * Call once the votes are counted.
    * @param isSettled whether a majority has voted for the value, including this host's replica
    */
-  counted(key: Key, isSettled: boolean, dots: DotClock): void {
+  counted(key: Key, isSettled: boolean, dots: DotSource): void {
     if (isSettled) {
       if (this.#unsettled.size > 0) this.#unsettled.delete(key)
       return
@@ -41,11 +41,11 @@ export class SettledKeys {
   }
 
   /** Starts over if the vnode id or the ring has changed, since a new ring means that other owners vote. */
-  #restartIfChanged(ring: string, dots: DotClock): void {
+  #restartIfChanged(ring: string, dots: DotSource): void {
     if (ring !== this.#ring || dots.vnode !== this.#vnode) this.#restart(ring, dots)
   }
 
-  #restart(ring: string, dots: DotClock): void {
+  #restart(ring: string, dots: DotSource): void {
     this.#ring = ring
     this.#vnode = dots.vnode
     this.#since = dots.counter

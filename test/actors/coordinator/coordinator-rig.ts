@@ -10,7 +10,7 @@ import type {
 import type { SlowListed, SlowOrder, SlowRequest } from '../../../actors/coordinator/tracing/slow-protocol.ts'
 import type { BucketTable } from '../../../actors/ring/bucket-table.ts'
 import type { HostView, RingView } from '../../../actors/ring/ring-view.ts'
-import { type SharedState, type StoreResources, storeResources } from '../../../actors/vnode/store-resources.ts'
+import { type SharedState, type ThreadResources, storeResources } from '../../../actors/vnode/store-resources.ts'
 import { dataTree } from '../../../actors/tree.ts'
 import { type CompareList, listServerName, type ReplicateList } from '../../../actors/vnode/list-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
@@ -107,7 +107,7 @@ export class CoordinatorRig {
   readonly settled: string[] = []
   readonly shared: SharedState
   readonly #options: RigOptions
-  readonly #system: ActorSystem<StoreResources>
+  readonly #system: ActorSystem<ThreadResources>
   #revision = 0
   #view!: RingView
   #table: BucketTable = {}
@@ -141,7 +141,7 @@ export class CoordinatorRig {
       options.spans
     )
     this.shared = resources.shared
-    this.#system = new ActorSystem<StoreResources>({
+    this.#system = new ActorSystem<ThreadResources>({
       host: self,
       thread: 'data-0',
       clock: host,

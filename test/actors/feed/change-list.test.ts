@@ -30,15 +30,13 @@ t.test('change list: a write is not settled → it and later ones are not listed
   const { list, mint } = rig()
   list.ask(0)
   const [a, b, c] = [mint('a')!, mint('b')!, mint('c')!]
-  b.settled(true)
+  t.ok(b.settled(true), 'the lister is told')
   t.same(keysAfter(list, list.from), [])
-  a.settled(false)
+  t.notOk(a.settled(false), 'but only once')
   t.same(keysAfter(list, list.from), ['a', 'b'])
   t.equal([...list.after(list.from)][0]!.state, 'refused')
-  let told = 0
-  list.onSettled = () => void told++
-  c.settled(true)
-  t.equal(told, 1)
+  list.markRead()
+  t.ok(c.settled(true), 'until it has read the list')
   t.same(keysAfter(list, a.number), ['b', 'c'])
 })
 

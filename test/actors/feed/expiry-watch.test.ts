@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ExpiryWatch } from '../../../actors/feed/expiry-watch.ts'
 import { ChangeList } from '../../../actors/vnode/change-list.ts'
-import type { StoreResources } from '../../../actors/vnode/store-resources.ts'
+import type { ThreadResources } from '../../../actors/vnode/store-resources.ts'
 import { type Key, keyOfText } from '../../../model/key.ts'
 import { CountingDotClock } from '../../../storage/dot-clock.ts'
 import { recordOf } from '../records.ts'
@@ -27,7 +27,10 @@ t.test('expiries: values expire before the scan reaches them → each expiry is 
     })
   }
   let wallMs = startMs
-  const resources = { store, shared: { changes, cold: { wantsPrefetch: () => false } } } as unknown as StoreResources
+  const resources = {
+    store,
+    shared: { changes, partitions: new Set(records.keys()), cold: { wantsPrefetch: () => false } }
+  } as unknown as ThreadResources
   const unlimited = { postpone: () => false, hold: () => () => {}, background: () => 0 }
   const context = { resources, ...unlimited, now: () => wallMs - startMs, wallMs: () => wallMs }
   const listed = (): string[] => [...changes.after(changes.from)].map(({ key, how }) => `${key.slice(2)} ${how}`)
@@ -35,7 +38,6 @@ t.test('expiries: values expire before the scan reaches them → each expiry is 
   put('long ago', startMs - 5_000)
   put('soon', startMs + 300)
   put('later', startMs + 60_000)
-  for (const partition of records.keys()) changes.partitions.add(partition)
   changes.ask(0)
   const watch = new ExpiryWatch()
   t.equal(watch.step({ kind: 'expiries' }, context), 'more', 'a partition is left')

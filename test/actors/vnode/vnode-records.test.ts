@@ -43,12 +43,12 @@ for (const [name, way] of Object.entries(ways)) {
     const { changes, erasable } = rig.shared
     const roots = (): unknown => ask(rig, replyTo => ({ kind: 'roots', classes, replyTo }))
     changes.ask(0)
-    erasable.reset([0])
+    erasable.lend(0, 10)
     t.match(roots(), { trees: [{ keys: 0 }] })
     const { from } = changes
     ask(rig, replyTo => way(recordOf(vnodeIdOf(9, 1), 1, { expiresMs: 4e12 }), replyTo))
     t.match(roots(), { trees: [{ keys: 1 }] })
-    t.same([changes.expiries.size, erasable.listOf(0)!.size], [1, 1])
+    t.same([changes.expiries.size, erasable.listOf(0)!.expiries.size], [1, 1])
     if (name === 'a transfer') t.ok(changes.from > from, 'the list starts over')
     else t.match([...changes.after(from)], [{ key, state: 'stored', expires: true }])
   })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { keyClassesOf } from '../../../actors/ring/bucket-table.ts'
 import { classesHash } from '../../../actors/ring/key-classes.ts'
-import { type StoreResources, storeResources, type StoreSettings } from '../../../actors/vnode/store-resources.ts'
+import { type ThreadResources, storeResources, type StoreSettings } from '../../../actors/vnode/store-resources.ts'
 import { VnodeTree } from '../../../actors/vnode/vnode-tree.ts'
 import type { TreeMessage, TreeReply } from '../../../actors/vnode/merkle-protocol.ts'
 import { refTo, addressOf, type Envelope, type Ref, threadAddressOf } from '../../../bus/bus.ts'
@@ -32,7 +32,7 @@ const partition = 3
 const vnodeId = vnodeIdOf(7, 1)
 
 /** Stores and erases records, and keeps the tree up to date as a vnode does. */
-const treeActor: Behaviour<VnodeTree, RigMessage, undefined, StoreResources> = {
+const treeActor: Behaviour<VnodeTree, RigMessage, undefined, ThreadResources> = {
   kind: 'tree-actor',
   start: (_, { resources }) => new VnodeTree(partition, resources.shared.recentKeys),
   receive(tree, message, context) {
