@@ -1,12 +1,10 @@
-import { Packr } from 'msgpackr/pack'
+import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE } from 'msgpackr/pack'
 import { limits } from '../model/limits.ts'
 import { MalformedFrame, type Reader } from './reader.ts'
 import type { Writer } from './writer.ts'
 
-/**
- * Packr options: return the whole buffer with the value's position, and reuse it for the next value. The value is copied at once.
- */
-const inPlace = 512 | 1024
+/** Packr returns its whole buffer with the value's position, and reuses it for the next value. The value is copied at once. */
+const inPlace = REUSE_BUFFER_MODE | RESET_BUFFER_MODE
 
 const packr = new Packr({ useRecords: false, variableMapSize: true, moreTypes: false, int64AsType: 'number' })
 

@@ -12,9 +12,21 @@ const hurriedTurnsMax = 16
  */
 const quietTurnsMin = 8
 
+/** What happens to the outgoing messages at the end of a turn. */
+type Output =
+  /** They are sent, unless the turn was long enough to begin gathering. */
+  | 'sending'
+  /** They are held until pending input has been read. */
+  | 'gathering'
+  /** That input has woken actors. They are sent after this one more turn, however long it is. */
+  | 'gathered'
+
 /**
  * Schedules the actors of a thread. One turn of the thread runs each actor with mail, in order, for at most
  * `limits.schedulerTurnMsMax`. Then outgoing messages are flushed, and the event loop continues.
+ *
+ * A quiet thread *hurries*: its next turn begins as soon as the present input is handled, so a lone request waits for nothing. A
+ * busy thread *defers* it until all connections have been read, so that its batches grow.
  */
 export class RunQueue {
   /** The actor that is handling messages now. */
@@ -26,7 +38,7 @@ export class RunQueue {
   readonly #gatherFrom: number
   readonly #hurryBelow: number
   /** How many more turns may begin at once. */
-  #hurries = 0
+  #hurriesLeft = 0
   /** How many more short turns it takes until the thread is quiet. */
   #turnsToQuiet = 0
   readonly #turn = (): void => {
@@ -38,13 +50,14 @@ export class RunQueue {
   #last: ActorCell | undefined = undefined
   #soon: (() => void)[] = []
   readonly #draining = new Set<ActorCell>()
-  #turnEnds = 0
-  #ticks = 0
+  /** When the present turn has to end. */
+  #turnEndsMs = 0
+  /** Number of messages handled so far. */
+  #handled = 0
   #inTurn = false
+  /** Whether the clock will begin a turn. `runNow` may run another before that, so this is independent of `#inTurn`. */
   #scheduled = false
-  /** Whether outgoing messages are held until the end of one more turn. */
-  #isGathering = false
-  #endsGathering = false
+  #output: Output = 'sending'
 
   /**
    * @param turnEnded sends the queued messages
@@ -88,21 +101,22 @@ export class RunQueue {
   wake(): void {
     if (this.#inTurn || this.#scheduled) return
     this.#scheduled = true
-    if (this.#turnsToQuiet === 0 && this.#hurries > 0 && this.#clock.hurry !== undefined) {
-      this.#hurries -= 1
+    const isQuiet = this.#turnsToQuiet === 0
+    if (isQuiet && this.#hurriesLeft > 0 && this.#clock.hurry !== undefined) {
+      this.#hurriesLeft -= 1
       this.#clock.hurry(this.#turn)
     } else {
-      this.#hurries = hurriedTurnsMax
+      this.#hurriesLeft = hurriedTurnsMax
       this.#clock.defer(this.#turn)
     }
   }
 
   /** Counts a message. @returns whether the turn is over */
   tick(): boolean {
-    this.#ticks += 1
-    if (this.#ticks % messagesPerClockRead !== 0) return false
+    this.#handled += 1
+    if (this.#handled % messagesPerClockRead !== 0) return false
     this.turnNow = this.#clock.now()
-    return this.turnNow > this.#turnEnds
+    return this.turnNow > this.#turnEndsMs
   }
 
   get hasWork(): boolean {
@@ -121,8 +135,8 @@ export class RunQueue {
   #run(feed?: () => boolean): void {
     this.#inTurn = true
     this.turnNow = this.#clock.now()
-    this.#turnEnds = this.turnNow + limits.schedulerTurnMsMax
-    const ticksBefore = this.#ticks
+    this.#turnEndsMs = this.turnNow + limits.schedulerTurnMsMax
+    const handledBefore = this.#handled
     try {
       do {
         if (this.#soon.length > 0) this.#runSoon()
@@ -140,12 +154,12 @@ export class RunQueue {
         cell.run()
         this.running = undefined
         if (!cell.queued && cell.mailbox.length > 0) this.push(cell)
-      } while (this.turnNow <= this.#turnEnds)
+      } while (this.turnNow <= this.#turnEndsMs)
       if (this.#draining.size > 0) for (const cell of [...this.#draining]) cell.checkDrained()
     } finally {
       this.running = undefined
       this.#inTurn = false
-      const handled = this.#ticks - ticksBefore
+      const handled = this.#handled - handledBefore
       const isWorkLeft = this.hasWork
       if (isWorkLeft || handled >= this.#hurryBelow) this.#turnsToQuiet = quietTurnsMin
       else if (this.#turnsToQuiet > 0) this.#turnsToQuiet -= 1
@@ -156,27 +170,20 @@ export class RunQueue {
 
   /** @param handled number of messages in the turn that ends */
   #sendOrGather(handled: number): void {
-    if (this.#isGathering) {
-      // Keep holding the messages unless this is the turn that ends the gathering.
-      if (!this.#endsGathering) return
-      this.#isGathering = false
-      this.#endsGathering = false
-    } else if (handled >= this.#gatherFrom) {
-      this.#isGathering = true
-      this.#clock.defer(this.#gathered)
-      return
-    }
-    this.#turnEnded()
+    if (this.#output === 'gathering') return
+    if (this.#output === 'gathered' || handled < this.#gatherFrom) return this.#send()
+    this.#output = 'gathering'
+    this.#clock.defer(this.#gathered)
   }
 
-  /** Runs once pending input has been read. Sends the held messages now, or after the next turn if one is scheduled. */
+  /** Runs once pending input has been read. */
   #endGathering(): void {
-    if (!this.#isGathering) return
-    if (this.#scheduled) {
-      this.#endsGathering = true
-      return
-    }
-    this.#isGathering = false
+    if (this.#scheduled) this.#output = 'gathered'
+    else this.#send()
+  }
+
+  #send(): void {
+    this.#output = 'sending'
     this.#turnEnded()
   }
 

@@ -1,4 +1,5 @@
 import type { Message, Ref, UndeliveredReason } from '../../bus/bus.ts'
+import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import type { QuorumNeeds } from '../../model/quorum.ts'
 import type { ActorSpec, Context } from '../../runtime/actor.ts'
@@ -50,8 +51,10 @@ export interface CoordinatorState {
   /** See `defaultsIn`. */
   defaults: ServedProperties
   readonly operations: IdTable<RequestInFlight>
-  /** The lists that requests join: first that of gets, then one of writes for each resolver and durability. */
-  readonly lists: (RequestInFlight | undefined)[]
+  /** The latest list of gets. Requests join it while it is open. */
+  getList: RequestInFlight | undefined
+  /** The same for writes. Those of one list have the same resolver and durability. */
+  readonly putLists: Record<BucketProperties['resolver'], Partial<Record<BucketProperties['durability'], RequestInFlight>>>
   getLists: number
   /** The bucket of the latest request under this ring. */
   lastBucket: KeysBucket | undefined

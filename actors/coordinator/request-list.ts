@@ -2,15 +2,30 @@ import { assert } from '../../model/assertion.ts'
 import { limits } from '../../model/limits.ts'
 import { wireOfLists } from '../../model/wire-version.ts'
 import type { Replica, ReplicaSet } from '../ring/ring-index.ts'
+import { firstPeerSlot } from '../vnode/list-protocol.ts'
 import type { StoreRequest } from './coordinator-protocol.ts'
 import { type CoordinatorContext, type CoordinatorState, type RequestInFlight, track, type Taken } from './coordinator-state.ts'
 import { setsOnly } from './option-table.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
-/** A request in a list. Its masks have one bit for each slot of its replica set. Only slots that were asked answer. */
+/*
+ * A list is a table with a row for each request and a column for each peer. It keeps that table in bit masks of two kinds.
+ *
+ * - A mask of **places** has a bit for each request of the list. `Peer.awaited` is one column: the requests that this peer still has
+ *   to answer. `unanswered` has the requests whose clients still wait.
+ * - A mask of **slots** has a bit for each replica of one key. `Listed.asked` and `Listed.answered` are one row.
+ *
+ * `slotOf` leads from a column to its bit in a row. `ask` sets a bit in both `awaited` and `asked`. A reply clears the first, and
+ * sets that of `answered`. A place leaves `unanswered` when its row has a quorum, or when an operation takes the request over, so
+ * it may stay `awaited` for longer.
+ */
+
+/** A request in a list. */
 export interface Listed<R extends StoreRequest> {
   readonly taken: Taken<R>
+  /** Mask of the slots that were asked, this host's own among them. */
   asked: number
+  /** Mask of the slots that have answered: a part of `asked`. */
   answered: number
 }
 
@@ -19,12 +34,12 @@ export interface Peer<Item> {
   readonly to: Replica['lists']
   readonly items: Item[]
   /** Mask of the places that it has not answered. */
-  owed: number
+  awaited: number
   repliedMs: number
 }
 
-/** Slots of a list's correlation ids: the places of its requests, for this thread's vnodes, and from here on its peers. */
-export const firstPeerSlot = 32
+/** Requests enter a list while it is `open`. It has `departed` once its peers are asked, and has `ended` when it awaits nothing. */
+type ListStage = 'open' | 'departed' | 'ended'
 
 export const depart = Object.freeze({ kind: 'depart' })
 
@@ -68,14 +83,13 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
   readonly bytes = 0
   /** The latest deadline of its requests. */
   deadlineMs = 0
-  hasDeparted = false
+  protected stage: ListStage = 'open'
   protected readonly entries: Entry[] = []
   protected readonly peers: Peer<Item>[] = []
   protected departedMs = 0
   /** Mask of the places whose clients wait for this list. */
   protected unanswered = 0
   #dueMs = Number.POSITIVE_INFINITY
-  #hasEnded = false
 
   constructor(state: CoordinatorState) {
     this.id = state.nextOperation++
@@ -83,14 +97,14 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
   }
 
   waitsFor(place: string): readonly number[] {
-    return this.peers.flatMap(({ to, owed }, at) =>
-      owed !== 0 && to.address.startsWith(`${place}.`) ? [firstPeerSlot + at] : []
+    return this.peers.flatMap(({ to, awaited }, at) =>
+      awaited !== 0 && to.address.startsWith(`${place}.`) ? [firstPeerSlot + at] : []
     )
   }
 
   /** @param dueMs when the request is overdue @returns its place */
   protected enter(entry: Entry, dueMs: number, state: CoordinatorState, context: CoordinatorContext): number {
-    assert(!this.hasDeparted && !this.isFull, 'a request enters only a list that has room and has not departed')
+    assert(this.stage === 'open' && !this.isFull, 'a request enters only a list that has room and has not departed')
     const { startedMs, deadlineMs } = entry.taken
     const place = this.entries.push(entry) - 1
     if (place === 0) track(this as this & RequestInFlight, state, context)
@@ -125,12 +139,12 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
     assert((entry.asked & (1 << slot)) === 0, 'a list asks each replica once for each request')
     const peer = this.peerFor(entry.taken.route.set.replicas[slot]!.lists)
     peer.items.push(item)
-    peer.owed |= 1 << item.place
+    peer.awaited |= 1 << item.place
     entry.asked |= 1 << slot
   }
 
   protected peerFor(to: Replica['lists']): Peer<Item> {
-    return this.peerAt(to) ?? this.peers[this.peers.push({ to, items: [], owed: 0, repliedMs: 0 }) - 1]!
+    return this.peerAt(to) ?? this.peers[this.peers.push({ to, items: [], awaited: 0, repliedMs: 0 }) - 1]!
   }
 
   protected peerAt(to: Replica['lists']): Peer<Item> | undefined {
@@ -156,14 +170,14 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
   }
 
   protected get waitsForPeers(): boolean {
-    for (const { owed } of this.peers) if (owed !== 0) return true
+    for (const { awaited } of this.peers) if (awaited !== 0) return true
     return false
   }
 
   protected end(state: CoordinatorState): void {
-    if (this.#hasEnded) return
+    if (this.stage === 'ended') return
     assert(this.unanswered === 0, 'a list ends only when each request has its answer or an operation')
-    this.#hasEnded = this.hasDeparted = true
+    this.stage = 'ended'
     state.inFlight -= this.entries.length
     state.operations.delete(this.id)
   }

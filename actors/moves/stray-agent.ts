@@ -7,6 +7,7 @@ import type { BucketChoice } from '../ring/key-classes.ts'
 import { type HostView, vnodeAddressOf } from '../ring/ring-view.ts'
 import { isSettled, type Placement, reachedOwnersOf, straysIn } from '../ring/stray-partitions.ts'
 import {
+  type Addressed,
   attemptMs,
   Deliveries,
   deliveriesFrom,
@@ -43,12 +44,21 @@ interface Clearing {
   isLast: boolean
   /** Records of the current page that all owners have flushed. */
   readonly settled: Stray[]
-  /** Records of the current page whose digests were offered to the owners, and the indices of those that an owner lacks. */
-  offered: { readonly pairs: Page['pairs']; readonly lacking: Set<number> }
+  /** The offer of the current page, if it has one. */
+  offer: Offer | undefined
 }
 
-/** If `isOffer`, `siblings` is a frame of digests. */
-type StrayDelivery = VnodeDelivery & { readonly isOffer?: true }
+/** Asks the owners which of these records they have already. */
+interface Offer extends Addressed {
+  readonly kind: 'offer'
+  readonly pairs: Page['pairs']
+  /** Their keys and digests: see `encodeFrame`. */
+  readonly digests: Uint8Array
+  /** Indices of the pairs that some owner lacks. */
+  readonly lacking: Set<number>
+}
+
+type StrayDelivery = Offer | (VnodeDelivery & { readonly kind: 'record' })
 
 /**
  * The request to this host's vnode or ring keeper that is in flight. Each has its own correlation id, so that a late or
@@ -102,7 +112,7 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
     partitions: [],
     clearing: undefined,
     question: undefined,
-    deliveries: new Deliveries({ ...singly, send }),
+    deliveries: new Deliveries<StrayDelivery>({ ...singly, bytesOf, send }),
     partitionsCleared: 0,
     records: 0,
     failed: 0
@@ -135,7 +145,7 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
       case 'strays-forgotten':
         return forgotten(state, message, context)
       case 'offer-taken':
-        for (const [at, outcome] of message.outcomes.entries()) if (outcome !== 'same') state.clearing?.offered.lacking.add(at)
+        for (const [at, outcome] of message.outcomes.entries()) if (outcome !== 'same') state.clearing?.offer?.lacking.add(at)
         return arrived(state, context)
       // `obsolete`: all owners have purged the record, so it is not missing anywhere.
       case 'stored':
@@ -226,7 +236,7 @@ function proceed(state: StrayState, context: StrayContext): void {
     after: undefined,
     isLast: false,
     settled: [],
-    offered: { pairs: [], lacking: new Set() }
+    offer: undefined
   }
   askScan(state, 'look', 1, context)
 }
@@ -276,18 +286,23 @@ function takePage(state: StrayState, page: Page, context: StrayContext): void {
     if (left.length > 0 && nOf(pair.key) === nOf(first!.key)) pairs.push(pair)
     else deliver(state, cluster, partition, pair.key, pair.siblings)
   }
-  clearing.offered = { pairs, lacking: new Set() }
+  clearing.offer = undefined
   if (pairs.length > 0) {
-    const frame = encodeFrame(pairs.map(({ key, siblings }) => ({ key, siblings: nothing, digest: digestOf(siblings) })))
-    state.deliveries.add({ partition, key: first!.key, siblings: frame, digest: 0, resolver: 'siblings', left, isOffer: true })
+    const digests = encodeFrame(pairs.map(({ key, siblings }) => ({ key, siblings: nothing, digest: digestOf(siblings) })))
+    clearing.offer = { kind: 'offer', partition, left, pairs, digests, lacking: new Set() }
+    state.deliveries.add(clearing.offer)
   }
   proceed(state, context)
 }
 
+function bytesOf(delivery: StrayDelivery): number {
+  return delivery.kind === 'offer' ? delivery.digests.length : singly.bytesOf(delivery)
+}
+
 function send(delivery: StrayDelivery, host: HostView, correlation: number, context: DeliveryContext): void {
-  if (delivery.isOffer !== true) return singly.send(delivery, host, correlation, context)
+  if (delivery.kind === 'record') return singly.send(delivery, host, correlation, context)
   const replyTo = context.replyRef<VnodeReply>(correlation)
-  const offer: VnodeMessage = { kind: 'offer', frame: delivery.siblings, isDry: false, work: 'strays', replyTo }
+  const offer: VnodeMessage = { kind: 'offer', frame: delivery.digests, isDry: false, work: 'strays', replyTo }
   context.send(refTo<VnodeMessage>(vnodeAddressOf(host, delivery.partition)), offer, attemptMs)
 }
 
@@ -295,7 +310,7 @@ function deliver(state: StrayState, placement: Placement, partition: number, key
   const left = reachedOwnersOf(placement, partition, key)
   if (left.length === 0) return state.deliveries.skipped()
   const { resolver } = propertiesOf(placement.table, bucketOf(key), placement.defaults)
-  state.deliveries.add({ partition, key, siblings, digest: digestOf(siblings), resolver, left })
+  state.deliveries.add({ kind: 'record', partition, key, siblings, digest: digestOf(siblings), resolver, left })
 }
 
 function begun(state: StrayState, token: string, context: StrayContext): void {
@@ -312,13 +327,13 @@ function begun(state: StrayState, token: string, context: StrayContext): void {
 function arrived(state: StrayState, context: StrayContext): void {
   const delivery = state.deliveries.arrived(context)
   if (delivery === undefined) return
-  const { key, digest, partition } = delivery
+  const { partition } = delivery
   const { clearing, cluster } = state
   if (clearing?.partition !== partition || cluster === undefined) return proceed(state, context)
-  if (delivery.isOffer !== true) clearing.settled.push({ key, digest })
-  else if (clearing.offered.pairs[0]?.key === key) {
-    for (const [at, pair] of clearing.offered.pairs.entries()) {
-      if (clearing.offered.lacking.has(at)) deliver(state, cluster, partition, pair.key, pair.siblings)
+  if (delivery.kind === 'record') clearing.settled.push({ key: delivery.key, digest: delivery.digest })
+  else if (delivery === clearing.offer) {
+    for (const [at, pair] of delivery.pairs.entries()) {
+      if (delivery.lacking.has(at)) deliver(state, cluster, partition, pair.key, pair.siblings)
       else clearing.settled.push({ key: pair.key, digest: digestOf(pair.siblings) })
     }
   }

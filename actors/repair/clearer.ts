@@ -23,17 +23,19 @@ import { type RangePage, RangeScan } from '../vnode/range-scan.ts'
 import type { StoreResources } from '../vnode/store-resources.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 import type { ClearOrder, ClearReply } from './clearer-protocol.ts'
-import { type Deletion, listCorrelations, TombstoneList } from './tombstone-list.ts'
+import { type DeleteOutcome, type Deletion, listCorrelations, TombstoneList } from './tombstone-list.ts'
 
 type Reply = PutReply | VnodeReply | ListReply
-/** The orders, the replies, and for the job with this id: continue its deletes or its scan; stop waiting for replies; forget it. */
-type ClearerMessage = ClearOrder | Reply | { readonly kind: 'delete-on' | 'scan-on' | 'late' | 'forget'; readonly id: number }
+/** From the clearer to itself, about one job: continue its deletes or its scan; stop waiting for its replies; forget it. */
+type JobTimer = { readonly kind: 'delete-on' | 'scan-on' | 'late' | 'forget'; readonly id: number }
+type ClearerMessage = ClearOrder | Reply | JobTimer
 type ClearerContext = Context<ClearerMessage, StoreResources>
 
 /** A record that a scan has found, and what to do with it. */
 type Found = { readonly key: Key; readonly partition: number } & (
-  | (Deletion & { readonly hadValue: boolean })
-  | { readonly siblings: Uint8Array; readonly owner: HostView }
+  | (Deletion & { readonly action: 'delete'; readonly hadValue: boolean })
+  /** A hint, or a tombstone that this owner may have missed. */
+  | { readonly action: 'deliver'; readonly siblings: Uint8Array; readonly owner: HostView }
 )
 
 /** One record in flight, or a list of them. */
@@ -62,11 +64,12 @@ interface Job {
   properties: ServedProperties
   /** The reply to `order`; undefined while that is carried out. */
   reply: ClearReply | undefined
-  /** Of the step in progress. */
+  /** When the step in progress began. The following members also belong to that step. */
   startedMs: number
+  /** Number of its entries in `#asked`. */
   inFlight: number
   /** Whether a `delete-on` waits for the budget. */
-  isWaiting: boolean
+  waitsForBudget: boolean
   deleted: number
   /** Size of the records that this step has found. */
   foundBytes: number
@@ -132,37 +135,48 @@ class Clearer {
   }
 
   receive(message: ClearerMessage, context: ClearerContext): void {
-    if (message.kind === 'clear-step') return this.#take(message, context)
-    if (message.kind !== 'delete-on' && message.kind !== 'scan-on' && message.kind !== 'late' && message.kind !== 'forget')
-      return this.replied(message as Reply, context)
-    const job = this.#jobs.get(message.id)
-    if (job === undefined) return
-    if (message.kind === 'delete-on') this.#delete(job, context)
-    else if (message.kind === 'scan-on') this.#scan(job, context)
-    else if (message.kind === 'forget') this.#jobs.delete(job.id)
-    else for (const [id, asked] of [...this.#asked]) if (asked.job === job) this.replied(undefined, context, id)
+    switch (message.kind) {
+      case 'clear-step':
+        return this.#take(message, context)
+      case 'delete-on':
+      case 'scan-on':
+      case 'late':
+      case 'forget':
+        return this.#timerFired(message, context)
+      default:
+        return this.replied(message, context)
+    }
   }
 
-  replied(reply: Reply | undefined, context: ClearerContext, id = Math.floor(context.correlation / listCorrelations)): void {
+  #timerFired({ kind, id: jobId }: JobTimer, context: ClearerContext): void {
+    const job = this.#jobs.get(jobId)
+    if (job === undefined) return
+    if (kind === 'delete-on') this.#delete(job, context)
+    else if (kind === 'scan-on') this.#scan(job, context)
+    else if (kind === 'forget') this.#jobs.delete(job.id)
+    else for (const [id, asked] of [...this.#asked]) if (asked.job === job) this.#settle(id, asked, unanswered, context)
+  }
+
+  /** @param reply undefined if the request was not delivered */
+  replied(reply: Reply | undefined, context: ClearerContext): void {
+    const id = Math.floor(context.correlation / listCorrelations)
     const asked = this.#asked.get(id)
     if (asked === undefined) return
-    const { job, found, list } = asked
-    const slot = context.correlation % listCorrelations
-    const outcome =
-      reply === undefined
-        ? unanswered
-        : (list?.replied(slot, reply as VnodeReply, context) ?? ('fault' in reply ? reply.fault : true))
-    if (outcome === false) return
+    const outcome = outcomeOf(asked, reply, context)
+    if (outcome !== 'awaited') this.#settle(id, asked, outcome, context)
+  }
+
+  #settle(id: number, { job, found }: Asked, outcome: 'stored' | Fault, context: ClearerContext): void {
     this.#asked.delete(id)
     this.#inFlight -= found.length
     job.inFlight--
-    if (outcome === true) job.deleted += found.filter(each => 'hadValue' in each && each.hadValue).length
+    if (outcome === 'stored') job.deleted += found.filter(each => each.action === 'delete' && each.hadValue).length
     // In a consistent bucket, the key has changed since the scan.
     else if (outcome.code !== 'precondition_failed') {
       job.fault ??= outcome
       job.found.push(...found)
     }
-    if (job.found.length > 0 || job.ranges.length > 0 || job.isWaiting) this.#deleteSoon(job, context)
+    if (job.found.length > 0 || job.ranges.length > 0 || job.waitsForBudget) this.#deleteSoon(job, context)
     else if (job.inFlight === 0) this.#reply(job, context)
   }
 
@@ -194,7 +208,7 @@ class Clearer {
       reply: undefined,
       startedMs: context.now(),
       inFlight: 0,
-      isWaiting: false,
+      waitsForBudget: false,
       deleted: 0,
       foundBytes: 0,
       fault: undefined
@@ -210,7 +224,7 @@ class Clearer {
 
   /** Sends more of what earlier steps have found. When all of it is answered, the scan continues. */
   #delete(job: Job, context: ClearerContext): void {
-    job.isWaiting = false
+    job.waitsForBudget = false
     const inFlightBefore = this.#inFlight
     while (job.found.length > 0 && (this.#inFlight < inFlightMax || job.inFlight === 0)) {
       if (job.fault !== undefined || context.recently() >= job.startedMs + stepMs) break
@@ -227,8 +241,8 @@ class Clearer {
   }
 
   #deleteSoon(job: Job, context: ClearerContext): void {
-    if (!job.isWaiting) context.background('clear', { kind: 'delete-on', id: job.id })
-    job.isWaiting = true
+    if (!job.waitsForBudget) context.background('clear', { kind: 'delete-on', id: job.id })
+    job.waitsForBudget = true
   }
 
   #send(job: Job, correlation: number, context: ClearerContext): Asked {
@@ -236,7 +250,7 @@ class Clearer {
     const { key, partition } = found
     const { resolver, durability } = job.properties
     const replyTo = context.replyRef<Message>(correlation)
-    if ('owner' in found) {
+    if (found.action === 'deliver') {
       const to = refTo<VnodeMessage>(vnodeAddressOf(found.owner, partition))
       context.send(to, { kind: 'replicate', key, siblings: found.siblings, resolver, durability, work: 'clear', replyTo }, askMs)
       return { job, found: [found] }
@@ -248,7 +262,7 @@ class Clearer {
     }
     const listed = [found]
     for (let next = job.found.at(-1); listed.length < limits.listRequestsMax; next = job.found.at(-1)) {
-      if (next?.partition !== partition || 'owner' in next) break
+      if (next?.partition !== partition || next.action !== 'delete') break
       listed.push(next)
       job.found.pop()
     }
@@ -290,6 +304,12 @@ class Clearer {
     if (job.timer !== undefined) context.cancel(job.timer)
     job.timer = context.after(ms, { kind, id: job.id })
   }
+}
+
+function outcomeOf({ list }: Asked, reply: Reply | undefined, context: ClearerContext): DeleteOutcome {
+  if (reply === undefined) return unanswered
+  if (list !== undefined) return list.replied(context.correlation % listCorrelations, reply as VnodeReply | ListReply, context)
+  return 'fault' in reply ? reply.fault : 'stored'
 }
 
 type Terms = Pick<Job, 'order' | 'view' | 'properties'>
@@ -356,12 +376,12 @@ function note(job: Job, partition: number, key: Key, record: Uint8Array, context
     const isHint = order.pass === 'hints'
     for (const owner of reachableOwners(job, partition, context.host))
       if (isHint || owner.name !== context.host)
-        found.push({ key: isHint ? keyOfHint(key) : key, partition, siblings: record, owner })
+        found.push({ action: 'deliver', key: isHint ? keyOfHint(key) : key, partition, siblings: record, owner })
     return
   }
   const seen = order.type === 'consistent' ? shownContext(decided) : siblings.context
   const winner = decided ?? (properties.resolver === 'last-write-wins' ? newest(siblings) : undefined)
-  found.push({ key, partition, clears: { seen, winner }, hadValue: hasValue(siblings, context.wallMs()) })
+  found.push({ action: 'delete', key, partition, clears: { seen, winner }, hadValue: hasValue(siblings, context.wallMs()) })
 }
 
 /** In a plain bucket, the tombstones of its earlier types go as well: a vote would hide later values, and a log later operations. */

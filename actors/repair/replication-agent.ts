@@ -108,6 +108,7 @@ function toDatacenter(): DeliveryTerms<Delivery> {
   return {
     inFlightMax: limits.replicationInFlightMax,
     bytesPerSecond: limits.replicationBytesPerSecond,
+    bytesOf: ({ siblings }) => siblings.length,
     send({ partition, key, siblings }, host, correlation, context) {
       const replyTo = context.replyRef<AdoptReply>(correlation)
       context.send(

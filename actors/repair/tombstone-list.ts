@@ -4,10 +4,13 @@ import { type Fault, fault } from '../../model/fault.ts'
 import type { Context } from '../../runtime/actor.ts'
 import type { Accepted, ClearRequest } from '../coordinator/coordinator-protocol.ts'
 import { dataThreadOf, type HostView, vnodeNameOf } from '../ring/ring-view.ts'
-import { type ListReply, listServerName, type Replicated, type ReplicateList } from '../vnode/list-protocol.ts'
+import { firstPeerSlot, type ListReply, listServerName, type Replicated, type ReplicateList } from '../vnode/list-protocol.ts'
 import type { VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
 export type Deletion = Pick<ClearRequest, 'key' | 'clears'>
+
+/** What a reply means for the records in flight: more replies are `awaited`, all are `stored`, or why they will not be. */
+export type DeleteOutcome = 'awaited' | 'stored' | Fault
 
 export interface ListTerms extends Pick<BucketProperties, 'resolver' | 'durability'> {
   readonly partition: number
@@ -22,8 +25,7 @@ export interface ListTerms extends Pick<BucketProperties, 'resolver' | 'durabili
 type Sender = Pick<Context, 'send' | 'replyRef' | 'thread' | 'wallMs'>
 
 /** One id for each key, and from `firstPeerSlot` on, one for each other owner. */
-export const listCorrelations = 64
-const firstPeerSlot = 32
+export const listCorrelations = 2 * firstPeerSlot
 const noBytes = new Uint8Array(0)
 
 /**
@@ -36,13 +38,13 @@ export class TombstoneList {
   readonly #minted: Replicated[] = []
   readonly #events: Accepted[] = []
   /** For this host and then each other owner: the mask of the tombstones that it has not stored yet. */
-  readonly #owed: number[]
+  readonly #awaited: number[]
 
   constructor(deletions: readonly Deletion[], terms: ListTerms, context: Sender) {
     this.#deletions = deletions
     this.#terms = terms
     const { partition, others, resolver, durability, correlation, budgetMs } = terms
-    this.#owed = Array.from({ length: 1 + others.length }, () => (1 << deletions.length) - 1)
+    this.#awaited = Array.from({ length: 1 + others.length }, () => (1 << deletions.length) - 1)
     const vnode = refTo<VnodeMessage>(addressOf(context.thread, vnodeNameOf(partition)))
     const wallMs = context.wallMs()
     for (const [place, { key, clears }] of deletions.entries()) {
@@ -64,24 +66,25 @@ export class TombstoneList {
     }
   }
 
-  /** @param slot the reply's correlation id, counted from the list's first @returns whether all is stored, or why it will not be */
-  replied(slot: number, reply: VnodeReply | ListReply, context: Sender): boolean | Fault {
+  /** @param slot the reply's correlation id, counted from the list's first */
+  replied(slot: number, reply: VnodeReply | ListReply, context: Sender): DeleteOutcome {
     const { partition, publisher } = this.#terms
     if (reply.kind === 'minted') {
       const { key } = this.#deletions[slot]!
       this.#events.push({ kind: 'accepted', key, operation: 'delete', contentType: '', context: reply.context })
       if (this.#minted.push({ place: slot, partition, key, siblings: reply.siblings }) === this.#deletions.length)
         this.#spread(context)
-      return false
+      return 'awaited'
     }
     const outcome = reply.kind === 'list-trouble' ? reply.outcome : reply
     if (typeof outcome === 'string') return fault('unavailable', `the vnode of an owner did not take a delete (${outcome})`)
     if (outcome.kind === 'failed') return outcome.fault
     const stored = reply.kind === 'list-done' ? reply.done : 1 << (reply.kind === 'list-trouble' ? reply.place : slot)
-    this.#owed[slot < firstPeerSlot ? 0 : 1 + slot - firstPeerSlot]! &= ~stored
-    if (this.#owed.some(mask => mask !== 0)) return false
+    const owner = slot < firstPeerSlot ? 0 : 1 + slot - firstPeerSlot
+    this.#awaited[owner]! &= ~stored
+    if (this.#awaited.some(mask => mask !== 0)) return 'awaited'
     if (publisher !== undefined) for (const event of this.#events) context.send(publisher, event)
-    return true
+    return 'stored'
   }
 
   #spread(context: Sender): void {

@@ -5,6 +5,12 @@ import type { Resolver, VnodeReply } from './vnode-protocol.ts'
 
 export const listServerName = 'list-server'
 
+/** Bits of a mask, and so an upper bound for `limits.listRequestsMax`. */
+export const placesMax = 32
+
+/** The sender of a list tells its replies apart by slot: one for each place, for its own vnodes, and from here on one for each peer. */
+export const firstPeerSlot = placesMax
+
 /** One request of a list. Replies name requests in a mask: bit `place` stands for this one. */
 interface Item {
   readonly place: number

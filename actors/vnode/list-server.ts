@@ -5,7 +5,7 @@ import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { vnodeNameOf } from '../ring/ring-view.ts'
 import { isFenced } from './fence.ts'
-import type { CompareList, ListReply, ReplicateList } from './list-protocol.ts'
+import { type CompareList, type ListReply, placesMax, type ReplicateList } from './list-protocol.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeMessage, VnodeReply } from './vnode-protocol.ts'
 
@@ -18,8 +18,9 @@ interface OpenList {
   readonly replyTo: Ref<ListReply>
   readonly cameMs: number
   readonly deadlineMs: number
-  /** Masks: writes that their vnodes have not answered, and stored ones that the coordinator does not know of yet. */
+  /** Mask of the places whose vnodes have not answered. A place leaves it for `done`, or with a `list-trouble`. */
   waiting: number
+  /** Mask of the places that are stored, but not yet reported to the coordinator. */
   done: number
 }
 
@@ -31,8 +32,6 @@ interface State {
   isTicking: boolean
 }
 
-/** A list's id and the place of a write share one correlation id. */
-const places = 32
 const tick = Object.freeze({ kind: 'tick' })
 /** A crashed vnode never answers. Ticks find its lists, and are rare so that they seldom wake the thread. */
 const tickMs = 5 * limits.listWaitMs
@@ -88,7 +87,8 @@ function replicate(state: State, { items, resolver, durability, replyTo }: Repli
   let waiting = 0
   for (const { place, partition, key, siblings } of items) {
     const vnode = (state.vnodes[partition] ??= refTo(addressOf(context.thread, vnodeNameOf(partition))))
-    const here = context.replyRef<VnodeReply>(id * places + place)
+    // The list's id and the place of the write share one correlation id.
+    const here = context.replyRef<VnodeReply>(id * placesMax + place)
     context.send(vnode, { kind: 'replicate', key, siblings, resolver, durability, replyTo: here }, budgetMs)
     waiting |= 1 << place
   }
@@ -98,8 +98,8 @@ function replicate(state: State, { items, resolver, durability, replyTo }: Repli
 }
 
 function settle(state: State, outcome: VnodeReply | UndeliveredReason, context: ListServerContext): void {
-  const id = Math.floor(context.correlation / places)
-  const place = context.correlation - id * places
+  const id = Math.floor(context.correlation / placesMax)
+  const place = context.correlation - id * placesMax
   const list = state.lists.get(id)
   if (list === undefined) return
   list.waiting &= ~(1 << place)

@@ -94,7 +94,12 @@ export class Locks {
       let onOver: () => void
       const over = new Promise<void>(resolve => (onOver = resolve))
       const release = (): Promise<void> => (claim.end(), over)
-      const stopListening = signal && onAbort(signal, () => (reject(abortError(signal)), claim.end()))
+      const stopListening =
+        signal &&
+        onAbort(signal, () => {
+          reject(abortError(signal))
+          claim.end()
+        })
       const stopWaiting = (): void => {
         stopListening?.()
         this.#stopWaiting(key, claim)
@@ -142,7 +147,10 @@ export class Locks {
   /** Ends all waits, and releases all locks. @returns what to wait for */
   close(): Promise<void>[] {
     this.#isClosed = true
-    return [...this.#claims].map(([claim, release]) => (claim.end(closed), release()))
+    return [...this.#claims].map(([claim, release]) => {
+      claim.end(closed)
+      return release()
+    })
   }
 
   #recentlyReleased() {
@@ -186,7 +194,11 @@ export class Locks {
   async #follow(): Promise<void> {
     const wakeAll = (): void => [...this.#waiting.keys()].forEach(key => this.#wakeFirst(key))
     // A release before the watch began has no event.
-    const onReady = (): void => queueMicrotask(() => ((watch.isWorking = true), wakeAll()))
+    const onReady = (): void =>
+      queueMicrotask(() => {
+        watch.isWorking = true
+        wakeAll()
+      })
     const events = this.#ports.watch(lockBucket, watchEventsDefault, { onReady, onGap: wakeAll })[Symbol.asyncIterator]()
     const watch = (this.#watch = { events, isWorking: false as boolean })
     try {

@@ -1,7 +1,7 @@
 import { assert } from '../../../model/assertion.ts'
 import { digestOf } from '../../../model/siblings-codec.ts'
 import { wantsRepair } from '../../ring/ring-view.ts'
-import type { Compared, ListReply } from '../../vnode/list-protocol.ts'
+import { type Compared, firstPeerSlot, type ListReply } from '../../vnode/list-protocol.ts'
 import { ClientRead, gotOf, startRead } from './client-read.ts'
 import type { GetRequest } from '../coordinator-protocol.ts'
 import {
@@ -20,7 +20,6 @@ import {
   countOf,
   depart,
   firstOf,
-  firstPeerSlot,
   type Listed,
   mayBeListed,
   type Peer,
@@ -38,6 +37,9 @@ interface ListedGet extends Listed<GetRequest> {
   readonly question: number
 }
 
+/** Which replicas to ask: those whose thread gets a message of this list anyway, those that have not been late, or any. */
+type Choice = 'same message' | 'punctual' | 'any'
+
 const nothing = new Uint8Array(0)
 /** For a read whose only purpose is to repair. */
 const discard: GetConsumer = { got() {}, refused() {} }
@@ -49,11 +51,11 @@ export function listGet(taken: Taken<GetRequest>, isHot: boolean, state: Coordin
   for (const { host } of set.replicas) if (wantsRepair(host)) return false
   const record = state.reader.read(partition, taken.request.key)
   if (record === 'ask-vnode') return false
-  const [open] = state.lists
+  const open = state.getList
   const list = open instanceof GetList && open.takes(taken) ? open : new GetList(state, context)
   if (list !== open) {
     open?.depart?.(state, context)
-    state.lists[0] = list
+    state.getList = list
     // As a request, since replies are handled first.
     context.send({ address: context.self.address, correlation: correlationOf(list.id, 0), incarnation: 0 }, depart)
   }
@@ -73,11 +75,11 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
   constructor(state: CoordinatorState, context: CoordinatorContext) {
     super(state)
     this.#asksAll = context.random() < context.resources.settings.readRepairChance
-    this.#turn = state.getLists++ & 0xffff
+    this.#turn = ++state.getLists & 0xffff
   }
 
   takes({ route }: Taken): boolean {
-    return !this.hasDeparted && !this.isFull && this.mayAsk(route.set)
+    return this.stage === 'open' && !this.isFull && this.mayAsk(route.set)
   }
 
   add(taken: Taken<GetRequest>, record: Uint8Array, isHot: boolean, state: CoordinatorState, context: CoordinatorContext): void {
@@ -90,20 +92,31 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
     if (taken.needs.needed === 1) this.#answer(place, taken.startedMs, state, context)
     if (wanted === 0) return
     if (twin !== undefined) {
-      for (const peer of this.peers) if ((peer.owed & (1 << twin.question)) !== 0) peer.owed |= 1 << place
+      for (const peer of this.peers) if ((peer.awaited & (1 << twin.question)) !== 0) peer.awaited |= 1 << place
       return state.figures.coalesced.add()
     }
     const item = { place, partition, key: taken.request.key, digest: record.length === 0 ? 0 : digestOf(record) }
-    // Three passes: threads that get a message anyway, then the others in turn, and last those that are avoided.
-    for (let step = this.peers.length === 0 ? set.present : 0; step < 3 * set.present && wanted > 0; step++) {
-      const slot = step < set.present ? step : (set.selfSlot + 1 + ((this.#turn + step) % (set.present - 1))) % set.present
-      const replica = set.replicas[slot]!
+    if (this.peers.length > 0) wanted -= this.#askUpTo(wanted, 'same message', entry, item, state)
+    if (wanted > 0) wanted -= this.#askUpTo(wanted, 'punctual', entry, item, state)
+    if (wanted > 0) this.#askUpTo(wanted, 'any', entry, item, state)
+  }
+
+  /** Goes through the other replicas, beginning with the one whose turn it is. @returns how many it has asked */
+  #askUpTo(wanted: number, choice: Choice, entry: ListedGet, item: Compared, state: CoordinatorState): number {
+    const { replicas, selfSlot, present } = entry.taken.route.set
+    const others = present - 1
+    let asked = 0
+    for (let step = 0; step < others && asked < wanted; step++) {
+      const distance = 1 + ((this.#turn + step) % others)
+      const slot = (selfSlot + distance) % present
+      const replica = replicas[slot]!
       if (!replica.isReachable || (entry.asked & (1 << slot)) !== 0) continue
-      if (step < set.present && this.peerAt(replica.lists) === undefined) continue
-      if (step < 2 * set.present && state.late.avoids(replica)) continue
+      if (choice === 'same message' && this.peerAt(replica.lists) === undefined) continue
+      if (choice !== 'any' && state.late.avoids(replica)) continue
       this.ask(entry, slot, item)
-      wanted--
+      asked++
     }
+    return asked
   }
 
   /** An earlier get that asks the same of the same replicas. Its question has not left yet, so it is new enough. */
@@ -118,8 +131,8 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
   }
 
   depart(state: CoordinatorState, context: CoordinatorContext): void {
-    if (this.hasDeparted) return
-    this.hasDeparted = true
+    if (this.stage !== 'open') return
+    this.stage = 'departed'
     this.departedMs = context.recently()
     const budgetMs = budgetOf(this, context)
     for (let at = 0; at < this.peers.length; at++) {
@@ -134,33 +147,35 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
 
   listed(slot: number, reply: ListReply, state: CoordinatorState, context: CoordinatorContext): void {
     const peer = this.peers[slot - firstPeerSlot]
-    if (peer === undefined || peer.owed === 0 || reply.kind !== 'list-done') return
+    if (peer === undefined || peer.awaited === 0 || reply.kind !== 'list-done') return
     const nowMs = (peer.repliedMs = context.now())
     state.late.note(peer.to, false)
-    if ((peer.owed & this.unanswered) !== 0) state.replyTimes.record(nowMs - this.departedMs)
+    if ((peer.awaited & this.unanswered) !== 0) state.replyTimes.record(nowMs - this.departedMs)
     let differing = 0
-    for (let rest = peer.owed; rest !== 0; rest &= rest - 1) {
+    for (let rest = peer.awaited; rest !== 0; rest &= rest - 1) {
       const place = firstOf(rest)
       const entry = this.entries[place]!
       const isWaiting = (this.unanswered & (1 << place)) !== 0
       entry.answered |= 1 << this.slotOf(entry, peer)
-      if ((reply.done & (1 << entry.question)) === 0) differing |= isWaiting || entry.question === place ? 1 << place : 0
-      else if (isWaiting && countOf(entry.answered) === entry.taken.needs.needed) this.#answer(place, nowMs, state, context)
+      const isSame = (reply.done & (1 << entry.question)) !== 0
+      if (isSame && isWaiting && countOf(entry.answered) === entry.taken.needs.needed) this.#answer(place, nowMs, state, context)
+      // Of answered gets that share a question, one is enough to repair the replica.
+      else if (!isSame && (isWaiting || entry.question === place)) differing |= 1 << place
     }
     this.#heardLast(peer, differing, state, context)
   }
 
   missed(slot: number, _reason: string, state: CoordinatorState, context: CoordinatorContext): void {
     const peer = this.peers[slot - firstPeerSlot]
-    if (peer !== undefined) this.#heardLast(peer, peer.owed & this.unanswered, state, context)
+    if (peer !== undefined) this.#heardLast(peer, peer.awaited & this.unanswered, state, context)
   }
 
   overdue(state: CoordinatorState, context: CoordinatorContext): void {
-    if (!this.hasDeparted) {
+    if (this.stage === 'open') {
       state.wheel.add(this.id, context.now() + state.replyTimes.listHedgeMs, context.now())
       return this.depart(state, context)
     }
-    for (const { to, owed } of this.peers) if (owed !== 0) state.late.note(to, true)
+    for (const { to, awaited } of this.peers) if (awaited !== 0) state.late.note(to, true)
     state.figures.hedged.add(countOf(this.unanswered))
     this.expired(state, context)
   }
@@ -171,7 +186,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
   }
 
   #heardLast(peer: Peer<Compared>, leaving: number, state: CoordinatorState, context: CoordinatorContext): void {
-    peer.owed = 0
+    peer.awaited = 0
     this.#leave(leaving, state, context)
     if (!this.waitsForPeers) this.end(state)
   }

@@ -2,7 +2,7 @@ import type { UndeliveredReason } from '../../../bus/bus.ts'
 import { assert } from '../../../model/assertion.ts'
 import { limits } from '../../../model/limits.ts'
 import type { Durability } from '../../../storage/record-store.ts'
-import type { ListReply, Replicated } from '../../vnode/list-protocol.ts'
+import { firstPeerSlot, type ListReply, type Replicated } from '../../vnode/list-protocol.ts'
 import type { Resolver, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import {
   budgetOf,
@@ -21,17 +21,7 @@ import {
   writeOf,
   type WriteRequest
 } from './put-terms.ts'
-import {
-  countOf,
-  depart,
-  firstOf,
-  firstPeerSlot,
-  type Listed,
-  mayBeListed,
-  reachableOf,
-  replicasIn,
-  RequestList
-} from '../request-list.ts'
+import { countOf, depart, firstOf, type Listed, mayBeListed, reachableOf, replicasIn, RequestList } from '../request-list.ts'
 import { fallbackAtOf } from '../request-needs.ts'
 
 interface ListedPut extends Listed<WriteRequest> {
@@ -49,10 +39,10 @@ export function listPut(taken: TakenWrite, basis: WriteBasis, state: Coordinator
   if (!mayBeListed(taken, state) || state.shipments.tags !== undefined) return false
   if (countOf(reachableOf(set)) < (set.mayFallBack ? set.present : taken.needs.needed)) return false
   const durability = durabilityOf(taken)
-  const kind = (durability === 'flushed' ? 1 : 2) + (properties.resolver === 'siblings' ? 0 : 2)
-  const open = state.lists[kind]
+  const lists = state.putLists[properties.resolver]
+  const open = lists[durability]
   const list = open instanceof PutList && open.takes(taken) ? open : new PutList(properties.resolver, durability, state)
-  state.lists[kind] = list
+  lists[durability] = list
   list.add(taken, basis, state, context)
   return true
 }
@@ -65,8 +55,10 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
   readonly #resolver: Resolver
   readonly #durability: Durability
   /** Mask of the places whose vnode on this thread has not given its last reply. */
-  #ownOwed = 0
+  #ownAwaited = 0
+  /** Number of writes that were minted while the list was open. From the first on, it takes no more, and is about to depart. */
   #mints = 0
+  /** Size of the values of the writes that have not left the list. */
   #bytes = 0
 
   constructor(resolver: Resolver, durability: Durability, state: CoordinatorState) {
@@ -76,7 +68,9 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
   }
 
   takes({ route }: TakenWrite): boolean {
-    return !this.hasDeparted && !this.isFull && this.#mints === 0 && this.#bytes < limits.listBytesMax && this.mayAsk(route.set)
+    return (
+      this.stage === 'open' && !this.isFull && this.#mints === 0 && this.#bytes < limits.listBytesMax && this.mayAsk(route.set)
+    )
   }
 
   add(taken: TakenWrite, basis: WriteBasis, state: CoordinatorState, context: CoordinatorContext): void {
@@ -89,15 +83,15 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     const bytes = request.kind === 'put' ? request.value.length : 0
     this.#bytes += bytes
     state.bytes += bytes
-    this.#ownOwed |= 1 << place
+    this.#ownAwaited |= 1 << place
     const replyTo = context.replyRef<VnodeReply>(correlationOf(this.id, place))
     context.send(replicas[selfSlot]!.vnode, writeOf(taken, basis, undefined, replyTo, state, context), budgetOf(taken, context))
   }
 
   /** A write that is minted later gets an operation of its own. */
   depart(_state: CoordinatorState, context: CoordinatorContext): void {
-    if (this.hasDeparted) return
-    this.hasDeparted = true
+    if (this.stage !== 'open') return
+    this.stage = 'departed'
     this.departedMs = context.recently()
     for (let place = 0; place < this.entries.length; place++) {
       const entry = this.entries[place]!
@@ -124,14 +118,14 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
   replied(place: number, reply: VnodeReply, state: CoordinatorState, context: CoordinatorContext): void {
     const entry = this.entries[place]
     if (entry === undefined) return
-    if (reply.kind === 'minted' && !this.hasDeparted && entry.operation === undefined) {
+    if (reply.kind === 'minted' && this.stage === 'open' && entry.operation === undefined) {
       entry.minted = reply
       // The other vnodes have had their turn, so their replies are in the mailbox.
       if (++this.#mints === this.entries.length) this.depart(state, context)
       else if (this.#mints === 1) context.send(context.replyRef(correlationOf(this.id, 0)), depart)
       return
     }
-    if (reply.kind !== 'minted') this.#ownOwed &= ~(1 << place)
+    if (reply.kind !== 'minted') this.#ownAwaited &= ~(1 << place)
     const { selfSlot } = entry.taken.route.set
     if (reply.kind === 'stored') this.#stored(place, selfSlot, (entry.storedMs = context.recently()), state, context)
     else this.#passOn(place, selfSlot, reply, state, context)
@@ -141,10 +135,10 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
   listed(slot: number, reply: ListReply, state: CoordinatorState, context: CoordinatorContext): void {
     const peer = this.peers[slot - firstPeerSlot]
     if (peer === undefined) return
-    const places = peer.owed & (reply.kind === 'list-done' ? reply.done : 1 << reply.place)
-    peer.owed &= ~places
+    const places = peer.awaited & (reply.kind === 'list-done' ? reply.done : 1 << reply.place)
+    peer.awaited &= ~places
     peer.repliedMs = context.recently()
-    if (places !== 0 && peer.owed === 0) state.writeTimes.record(peer.repliedMs - this.departedMs)
+    if (places !== 0 && peer.awaited === 0) state.writeTimes.record(peer.repliedMs - this.departedMs)
     for (let rest = places; rest !== 0; rest &= rest - 1) {
       const place = firstOf(rest)
       const entry = this.entries[place]!
@@ -158,18 +152,17 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
 
   missed(slot: number, reason: UndeliveredReason | 'unreachable', state: CoordinatorState, context: CoordinatorContext): void {
     const peer = this.peers[slot - firstPeerSlot]
-    const places = peer === undefined ? (slot < firstPeerSlot ? this.#ownOwed & (1 << slot) : 0) : peer.owed
-    if (peer === undefined) this.#ownOwed &= ~places
-    else peer.owed = 0
-    for (let rest = places; rest !== 0; rest &= rest - 1) {
-      const entry = this.entries[firstOf(rest)]!
-      this.#passOn(
-        firstOf(rest),
-        peer === undefined ? entry.taken.route.set.selfSlot : this.slotOf(entry, peer),
-        reason,
-        state,
-        context
-      )
+    if (peer !== undefined) {
+      const places = peer.awaited
+      peer.awaited = 0
+      for (let rest = places; rest !== 0; rest &= rest - 1) {
+        const place = firstOf(rest)
+        this.#passOn(place, this.slotOf(this.entries[place]!, peer), reason, state, context)
+      }
+    } else if (slot < firstPeerSlot && (this.#ownAwaited & (1 << slot)) !== 0) {
+      // A vnode of this thread was missed, so the slot is the place of its write.
+      this.#ownAwaited &= ~(1 << slot)
+      this.#passOn(slot, this.entries[slot]!.taken.route.set.selfSlot, reason, state, context)
     }
     this.#endIfDone(state)
   }
@@ -240,7 +233,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     const { slots } = operation
     const isDurable = this.#durability === 'flushed'
     slots.asked(slots.ownSlot)
-    if (minted !== undefined) slots.minted(this.hasDeparted ? this.departedMs : context.recently())
+    if (minted !== undefined) slots.minted(this.stage === 'open' ? context.recently() : this.departedMs)
     if ((entry.answered & (1 << slots.ownSlot)) !== 0) slots.answered(slots.ownSlot, isDurable, entry.storedMs)
     this.replay(entry, slots, isDurable)
     this.#bytes -= operation.bytes
@@ -250,8 +243,8 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
   }
 
   #endIfDone(state: CoordinatorState): void {
-    if (!this.hasDeparted && this.#mints > 0) return
-    if (this.#ownOwed === 0 && !this.waitsForPeers && this.unanswered === 0) this.#end(state)
+    if (this.stage === 'open' && this.#mints > 0) return
+    if (this.#ownAwaited === 0 && !this.waitsForPeers && this.unanswered === 0) this.#end(state)
   }
 
   #end(state: CoordinatorState): void {
