@@ -2,7 +2,8 @@ import type { NatsConnection } from 'nats'
 import type { TlsMaterial } from '../bus/nats-tls.ts'
 import type { User } from '../model/access/user-table.ts'
 import { Gate } from '../api/access/gate.ts'
-import type { Audit } from '../ops/audit/audit-trail.ts'
+import type { Audit } from '../model/audit/audit.ts'
+import { operationRoutes } from '../ops/admin-routes.ts'
 import { Admin } from '../ops/admin.ts'
 import { EventFeed, idsBegin } from '../ops/cluster/events.ts'
 import { readinessOf } from '../ops/cluster/readiness.ts'
@@ -10,7 +11,7 @@ import { StoreCore, type StoreCoreFigures } from '../api/client/store-core.ts'
 import { HostProbe } from '../ops/cluster/host-probe.ts'
 import { observeRing } from '../ops/cluster/ring-metrics.ts'
 import { buildHttp } from '../api/http/http-door.ts'
-import { AdminDoor } from '../api/nats/admin-door.ts'
+import { AdminDoor } from '../ops/admin-door.ts'
 import type { ActorDescription } from '../runtime/actor.ts'
 import { type Cancellable, untilNextMs } from '../runtime/clock.ts'
 import type { Log } from '../runtime/log.ts'
@@ -68,7 +69,8 @@ runThread<ApiThreadSettings>(async (settings, seat) => {
   observeRing(metrics, () => core.view)
   probe.start()
   const clients = new LoadCounts(limits.clientsCountedMax)
-  const parts = { core, admin, readiness, gate, metrics, audit, clients, feed, traces: traces.doors }
+  const operations = operationRoutes(admin, { feed, readiness })
+  const parts = { core, operations, gate, metrics, audit, clients, traces: traces.doors }
   const log = logOf(seat.log, 'http')
   const app = await buildHttp({ ...parts, log, settings: httpSettings(settings), version: settings.version })
   await app.listen({ host: host.bind, port: settings.httpPort })

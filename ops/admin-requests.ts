@@ -1,14 +1,14 @@
 import { type Access, fullAccess } from '../model/access/access.ts'
 import { type Named, needRefusal } from '../model/access/need.ts'
+import type { Act } from '../model/audit/audit.ts'
 import { fault } from '../model/fault.ts'
 import { isObject } from '../model/value-checks.ts'
 import { badRequest, errorOf, StoreError } from '../api/client/errors.ts'
 import { jsonTextOf } from '../api/json-text.ts'
 import type { Admin } from './admin.ts'
-import type { Act } from './audit/audit-trail.ts'
 import { effectOf, requests } from './operations.ts'
 import { type Call, valuesOf } from './parameter.ts'
-import { checkMembers, type Members, valid } from './request-members.ts'
+import { checkMembers, type Members, valid } from '../api/request-members.ts'
 
 /**
  * Answers one admin request that arrived over NATS.

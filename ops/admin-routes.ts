@@ -2,8 +2,8 @@ import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifySchema, RouteOptions } from 'fastify'
 import { badRequest } from '../api/client/errors.ts'
 import { certificateIn } from '../api/http/client-certificate.ts'
-import type { Door } from '../api/http/door.ts'
-import { keysRoute } from '../api/http/keys-route.ts'
+import type { HostRoutes } from '../api/http/door.ts'
+import { keysRoute } from './keys/keys-route.ts'
 import { sendFault } from '../api/http/problem.ts'
 import { problem } from '../api/http/schema-parts.ts'
 import type { Query } from '../api/http/unused-input.ts'
@@ -11,12 +11,16 @@ import { jsonTextOf } from '../api/json-text.ts'
 import { certificateLogin } from '../model/access/user-token.ts'
 import { fault } from '../model/fault.ts'
 import { isObject } from '../model/value-checks.ts'
+import type { Admin } from './admin.ts'
 import { eventRoute } from './cluster/event-route.ts'
+import { EventFeed } from './cluster/events.ts'
+import { readinessOf } from './cluster/readiness.ts'
 import type { PiecedFile } from './file-pieces.ts'
 import type { HttpOperation, Operation, Route } from './operation.ts'
 import { type OperationName, operations } from './operations.ts'
 import { type Call, type Parameter, valuesOf } from './parameter.ts'
-import { checkMembers, type Members, valid } from './request-members.ts'
+import { checkMembers, type Members, valid } from '../api/request-members.ts'
+import type { RouteParts } from './route-parts.ts'
 import type { Reply, Schema } from './schema.ts'
 
 const noCertificate = fault(
@@ -25,7 +29,7 @@ const noCertificate = fault(
 )
 
 /** Exchanges a client certificate for a token. */
-function tokenRoute({ gate, settings }: Door): Pick<RouteOptions, 'handler'> {
+function tokenRoute({ gate, settings }: RouteParts): Pick<RouteOptions, 'handler'> {
   return {
     handler(request, reply) {
       const certificate = certificateIn(request.raw, settings.cluster)
@@ -45,8 +49,21 @@ const json = 'application/json; charset=utf-8'
 /** Text is only sent for metrics. */
 const prometheus = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** Adds the routes of all operations. */
-export function operationRoutes(app: FastifyInstance, door: Door): void {
+/**
+ * The routes of all operations, for the HTTP door.
+ * @param given by default there are no events, and readiness follows from the door's view of the ring
+ */
+export function operationRoutes(admin: Admin, given: Partial<Pick<RouteParts, 'feed' | 'readiness'>> = {}): HostRoutes {
+  return {
+    host: () => admin.hostNamed(),
+    add(app, door, gate) {
+      const { feed = new EventFeed(door.wallMs), readiness = () => readinessOf(door.core.view, admin.hostNamed()) } = given
+      addRoutes(app, { admin, gate, feed, readiness, ...door })
+    }
+  }
+}
+
+function addRoutes(app: FastifyInstance, door: RouteParts): void {
   const handWritten = handWrittenOf(app, door)
   for (const [name, operation] of Object.entries(operations)) {
     for (const route of operation.routes) {
@@ -60,7 +77,7 @@ export function operationRoutes(app: FastifyInstance, door: Door): void {
 }
 
 /** Handlers of the routes that stream, set a status or headers, or need more of the door than `Admin`. */
-function handWrittenOf(app: FastifyInstance, door: Door): Partial<Record<OperationName, Handler>> {
+function handWrittenOf(app: FastifyInstance, door: RouteParts): Partial<Record<OperationName, Handler>> {
   const { admin, readiness } = door
   return {
     alive: {
@@ -102,7 +119,7 @@ function download(type: string, extension: string, open: (host: string | undefin
 }
 
 /** @returns undefined if the route has no handler in the table */
-function generatedOf({ checksMembers }: Operation | HttpOperation, route: Route, { admin }: Door): Handler | undefined {
+function generatedOf({ checksMembers }: Operation | HttpOperation, route: Route, { admin }: RouteParts): Handler | undefined {
   const { handle, parameters = {}, reply: answer } = route
   if (handle === undefined) return undefined
   const inBody = placesOf(route).body.map(([name]) => name)

@@ -39,7 +39,7 @@ import { type Outlook, PlanAdmin } from './plans/plan.ts'
 import { ProfileAdmin } from './profile/profile.ts'
 import { type ReachOfHosts, reachOfHosts } from './reach/reach.ts'
 import { beginRepair, onlyRepair, type WorkShown, workOfHosts } from './repair/work.ts'
-import type { JsonText, Members } from './request-members.ts'
+import type { JsonText, Members } from '../api/request-members.ts'
 import { type SlowQuery, type SlowShown, slowRequestsOf } from './slow/slow.ts'
 import { UserAdmin } from './users/users.ts'
 

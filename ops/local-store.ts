@@ -6,10 +6,10 @@ import { LocalWatches } from '../api/client/local-watches.ts'
 import type { StorePorts } from '../api/client/store.ts'
 import type { StoreCore } from '../api/client/store-core.ts'
 import { threadAddressOf } from '../bus/bus.ts'
+import type { Act } from '../model/audit/audit.ts'
 import { fault } from '../model/fault.ts'
 import { type Cancellable, type Clock, untilNextMs } from '../runtime/clock.ts'
 import type { Admin } from './admin.ts'
-import type { Act } from './audit/audit-trail.ts'
 
 /** An admin request of a program, for the audit. */
 export type LocalAct = Pick<Act, 'act' | 'arguments' | 'isPart' | 'outcome'>

@@ -1,7 +1,7 @@
 import type { Need } from '../model/access/need.ts'
 import type { Admin } from './admin.ts'
 import type { Call, Parameter, Parameters, Values } from './parameter.ts'
-import type { Members } from './request-members.ts'
+import type { Members } from '../api/request-members.ts'
 import type { Reply, Schema } from './schema.ts'
 
 /*

@@ -14,7 +14,7 @@ import { planOperations } from './plans/plan-operations.ts'
 import { profileOperations } from './profile/profile-operations.ts'
 import { reachOperations } from './reach/reach-operations.ts'
 import { repairOperations } from './repair/repair-operations.ts'
-import type { JsonText, Members } from './request-members.ts'
+import type { JsonText, Members } from '../api/request-members.ts'
 import { slowOperations } from './slow/slow-operations.ts'
 import { userOperations } from './users/user-operations.ts'
 

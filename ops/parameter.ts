@@ -1,7 +1,7 @@
 import type { Access } from '../model/access/access.ts'
 import { oneOf, wholeNumber } from '../api/request-options.ts'
 import type { Admin } from './admin.ts'
-import { flagOf, type Members, numberTextOf, requiredTextOf, textOf, valid } from './request-members.ts'
+import { flagOf, type Members, numberTextOf, requiredTextOf, textOf, valid } from '../api/request-members.ts'
 import { type Schema, schema } from './schema.ts'
 
 /** One request for an operation, at either door. */

@@ -36,9 +36,7 @@ export const layers = {
   actors: ['runtime/', 'model/', ...ports, 'bus/codec.ts'],
   // Of the operations only the types, for `store.admin`.
   'api/client': ['actors/', 'runtime/', 'model/', 'bus/', 'storage/record-store.ts', 'api/', 'ops/operations.ts'],
-  // These two doors also serve the operations.
-  'api/nats': ['actors/', 'runtime/', 'model/', 'bus/', 'storage/record-store.ts', 'api/', 'ops/'],
-  'api/http': ['actors/', 'runtime/', 'model/', ...ports, 'bus/codec.ts', 'api/', 'ops/'],
+  'api/nats': ['actors/', 'runtime/', 'model/', 'bus/', 'storage/record-store.ts', 'api/'],
   api: ['actors/', 'runtime/', 'model/', ...ports, 'bus/codec.ts', 'bus/real-time.ts'],
   ops: ['api/', 'actors/', 'runtime/', 'storage/', 'bus/', 'model/'],
   // Only types, and modules that run in a browser: the build fails if one of them needs Node.

@@ -8,7 +8,7 @@ import { limits } from '../../model/limits.ts'
 import { changeText } from '../change-text.ts'
 import { StoreError } from '../client/errors.ts'
 import { FeedReader } from '../client/feed-reader.ts'
-import type { Door } from './door.ts'
+import type { KeyDoor } from './door.ts'
 import { openStream } from './exchange.ts'
 import { sendFault } from './problem.ts'
 import { bucketInPath, problem } from './schema-parts.ts'
@@ -57,7 +57,7 @@ type InBucket = { Params: { bucket: string } }
  * `/api/v1/buckets/BUCKET/changes`: changes of keys with their values, as server-sent events.
  * @see WHATWG HTML, section 9.2
  */
-export function changeRoutes(app: FastifyInstance, { admin, core, settings, log }: Door): void {
+export function changeRoutes(app: FastifyInstance, { core, settings, log }: KeyDoor, host: () => string): void {
   const streams = new Set<AbortController>()
 
   app.get<InBucket>(
@@ -74,7 +74,7 @@ export function changeRoutes(app: FastifyInstance, { admin, core, settings, log 
       streams.add(ended)
       reply.raw.once('close', () => ended.abort())
       try {
-        const reader = new FeedReader(core, { ...feedOptions, preferredHost: admin.hostNamed() })
+        const reader = new FeedReader(core, { ...feedOptions, preferredHost: host() })
         const first = await reader.next(0, initialFailuresMax, ended.signal)
         if (first === undefined) return reply.hijack()
         await send(openStream(reply), reader, first, ended)

@@ -1,7 +1,5 @@
-import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
+import type { FastifyInstance } from 'fastify'
 import type { Log } from '../../runtime/log.ts'
-import type { Admin } from '../../ops/admin.ts'
-import type { EventFeed } from '../../ops/cluster/events.ts'
 import type { Gate } from '../access/gate.ts'
 import type { StoreCore } from '../client/store-core.ts'
 import type { HttpSettings } from './settings.ts'
@@ -15,10 +13,9 @@ export interface KeyDoor {
   wallMs(): number
 }
 
-/** Dependencies of all other routes. */
-export interface Door extends KeyDoor {
-  readonly admin: Admin
-  readonly gate: Gate
-  readonly feed: EventFeed
-  readiness(): HostReadiness
+/** What a host serves at its main port besides keys. The composition root passes it in. */
+export interface HostRoutes {
+  /** The name of that host. */
+  host(): string
+  add(app: FastifyInstance, door: KeyDoor, gate: Gate): void
 }

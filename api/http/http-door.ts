@@ -3,14 +3,9 @@ import { Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import { fastify, type FastifyInstance, type FastifyReply } from 'fastify'
 import helmet from 'helmet'
-import type { HostReadiness } from '../../actors/membership/host-protocol.ts'
+import { type Audit, noAudit } from '../../model/audit/audit.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { limits } from '../../model/limits.ts'
-import type { Admin } from '../../ops/admin.ts'
-import { operationRoutes } from '../../ops/admin-routes.ts'
-import { type Audit, noAudit } from '../../ops/audit/audit-trail.ts'
-import { EventFeed } from '../../ops/cluster/events.ts'
-import { readinessOf } from '../../ops/cluster/readiness.ts'
 import { type Log, silentLog } from '../../runtime/log.ts'
 import { type Metrics, silentMetrics, durationBounds, type Histogram, metricSeriesMax } from '../../runtime/metrics.ts'
 import { Gate } from '../access/gate.ts'
@@ -27,7 +22,7 @@ import { ConnectionLimit, timeoutsCheckedMsMin } from './connection-limit.ts'
 import { consoleRoutes } from './console-routes.ts'
 import { permitOrigins } from './cross-origin.ts'
 import { describeApi, schemasUnused } from './description.ts'
-import type { Door, KeyDoor } from './door.ts'
+import type { HostRoutes, KeyDoor } from './door.ts'
 import type { Step, HttpReply, HttpRequest } from './exchange.ts'
 import { answerFailures, faultOf } from './failures.ts'
 import { limitClients } from './limited-clients.ts'
@@ -112,7 +107,7 @@ export interface HttpOptions {
   /** Owned by the composition root, which updates its view of the ring and closes it. */
   readonly core: StoreCore
   /** undefined: only the routes that read and write keys. */
-  readonly admin: Admin | undefined
+  readonly operations?: HostRoutes | undefined
   readonly settings?: Partial<HttpSettings> | undefined
   /** Knows the users; default: only the token in the settings. */
   readonly gate?: Gate | undefined
@@ -123,10 +118,6 @@ export interface HttpOptions {
   readonly clients?: LoadCounts | undefined
   /** Trace contexts of requests; undefined: they are ignored. */
   readonly traces?: DoorTraces | undefined
-  /** Source of `/api/v1/events`; the composition root passes it each new view of the ring. */
-  readonly feed?: EventFeed | undefined
-  /** Default: derived from the core's view of the ring. */
-  readiness?(): HostReadiness
   /** Milliseconds since 1970; default: the system clock. */
   wallMs?(): number
   /** Version shown in the API description. */
@@ -138,7 +129,7 @@ export interface HttpOptions {
 /** The HTTP door, not yet listening. `close` ends its connections and streams, but not the core. */
 export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> {
   const settings: HttpSettings = { ...httpSettingsDefault, ...options.settings }
-  const { core, admin, log = silentLog, audit = noAudit } = options
+  const { core, operations, log = silentLog, audit = noAudit } = options
   const door: KeyDoor = { core, settings, log, wallMs: options.wallMs ?? Date.now }
   const gate = options.gate ?? new Gate(settings.token)
   const forBrowsers = browserHeaders(settings.tls !== undefined)
@@ -164,14 +155,18 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   const steps = await addSteps(app, door, gate, forBrowsers, options)
   const answerOtherMethods = methodsOf(app)
   noteActs(app, audit, gate.isOpen ? 'none' : 'token')
-  if (admin !== undefined) describeApi(app, settings, options.version ?? '0')
+  if (operations !== undefined) describeApi(app, settings, options.version ?? '0')
 
   const routes = { jsonRoutes: storeRoutes(door), rawRoutes: rawRoutes(door) }
   const limit = new ConnectionLimit(settings.connectionsMax, log, options.metrics ?? silentMetrics)
   watchServers(app, limit, new PlainRequests({ settings, log, ...routes, ...steps }))
   for (const route of routes.jsonRoutes) app.route({ ...route })
   batchRoutes(app, door)
-  if (admin !== undefined) addOtherRoutes(app, door, admin, gate, options)
+  if (operations !== undefined) {
+    changeRoutes(app, door, operations.host)
+    operations.add(app, door, gate)
+    consoleRoutes(app)
+  }
   // A context of their own, whose parser accepts every content type.
   await app.register(async raw => {
     takeBodies(raw, '*', settings)
@@ -180,16 +175,6 @@ export async function buildHttp(options: HttpOptions): Promise<FastifyInstance> 
   options.extend?.(app)
   answerOtherMethods()
   return app
-}
-
-function addOtherRoutes(app: FastifyInstance, keyDoor: KeyDoor, admin: Admin, gate: Gate, options: HttpOptions): void {
-  const { core, wallMs } = keyDoor
-  const feed = options.feed ?? new EventFeed(wallMs)
-  const readiness = options.readiness ?? (() => readinessOf(core.view, admin.hostNamed()))
-  const door: Door = { admin, gate, feed, readiness, ...keyDoor }
-  changeRoutes(app, door)
-  operationRoutes(app, door)
-  consoleRoutes(app)
 }
 
 /** Adds the hooks that every request passes. @returns the same steps for plain requests */
@@ -213,7 +198,7 @@ async function addSteps(
   takeBodies(app, 'application/json', settings, withoutByteOrderMark)
   readRefusedBodies(app)
   const otherPaths = "this port only reads and writes keys, so use the host's http.port"
-  answerFailures(app, log, options.admin === undefined ? otherPaths : 'see /docs for the available routes')
+  answerFailures(app, log, options.operations === undefined ? otherPaths : 'see /docs for the available routes')
   app.decorateRequest('operations', 1)
   app.decorateRequest('trace', undefined)
   app.addHook('onRequest', (request, reply, done) => {

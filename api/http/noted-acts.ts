@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify'
 import type { Access } from '../../model/access/access.ts'
+import type { Audit } from '../../model/audit/audit.ts'
 import { isObject } from '../../model/value-checks.ts'
-import type { Audit } from '../../ops/audit/audit-trail.ts'
 import { tokenIn } from './caller.ts'
 import { pathOf } from './failures.ts'
 

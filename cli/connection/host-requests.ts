@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { errorOf, StoreError } from '../../api/client/errors.ts'
 import { fault } from '../../model/fault.ts'
-import type { Members } from '../../ops/request-members.ts'
+import type { Members } from '../../api/request-members.ts'
 import type { HostSearch, HostContact } from './host-search.ts'
 
 /**

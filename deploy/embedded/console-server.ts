@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { buildHttp } from '../../api/http/http-door.ts'
+import { operationRoutes } from '../../ops/admin-routes.ts'
 import { Admin } from '../../ops/admin.ts'
 import { WorkFailure } from '../../ops/work-failure.ts'
 import { version } from '../version.ts'
@@ -25,7 +26,7 @@ export async function serveConsole({ ports, client, host, note }: StoreParts, po
   const token = randomBytes(tokenBytes).toString('base64url')
   const app = await buildHttp({
     core,
-    admin: new Admin({ core, host, isOpen: true }),
+    operations: operationRoutes(new Admin({ core, host, isOpen: true })),
     audit: { act: note, refused() {} },
     settings: { token, pairBytesMax: client.pairBytesMax },
     version

@@ -1,6 +1,5 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { NatsConnection } from 'nats'
-import type { Audit } from '../../ops/audit/audit-trail.ts'
 import type { Gate } from '../../api/access/gate.ts'
 import { tokenIn } from '../../api/http/caller.ts'
 import type { Credentials } from '../../bus/nats-config.ts'
@@ -8,6 +7,7 @@ import { isAtLeast } from '../../model/access/role.ts'
 import { monitorSubject } from '../../bus/subject.ts'
 import { connectToNats } from '../../bus/nats-connect.ts'
 import { natsTls, type TlsMaterial } from '../../bus/nats-tls.ts'
+import type { Audit } from '../../model/audit/audit.ts'
 
 export interface MonitorDoorOptions {
   /** Port on 127.0.0.1; 0 for any free one. */

@@ -41,7 +41,7 @@ export async function keyPort(
   const subscription = followRing(core, systemClock, host.name)
   const clients = new LoadCounts(limits.clientsCountedMax)
   const shared = { ports: threads, ...httpSettings(settings) }
-  const app = await buildHttp({ core, admin: undefined, clients, log: logOf(log, 'http'), settings: shared, ...parts })
+  const app = await buildHttp({ core, clients, log: logOf(log, 'http'), settings: shared, ...parts })
   return {
     bus,
     clients,

@@ -1,3 +1,4 @@
+import type { Act, Audit, Refusal } from '../../model/audit/audit.ts'
 import type { AuditNote } from '../../model/audit/audit-note.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { CountedLines } from '../log/counted-lines.ts'
@@ -30,27 +31,6 @@ function shownValue(value: unknown, depth: number): unknown {
       : value.map((item: unknown) => shownValue(item, depth + 1))
   return depth >= depthMax ? '…' : shownMembers(value as Readonly<Record<string, unknown>>, depth + 1)
 }
-
-export interface Act extends Pick<AuditNote, 'door' | 'act' | 'arguments' | 'outcome' | 'address' | 'inbox' | 'identity'> {
-  /** Name of the user. The default, null, stands for the cluster's token. */
-  readonly user?: string | null
-  /** Whether the act is one of many with the same purpose, such as the records of a restore. Such acts are counted together. */
-  readonly isPart?: boolean
-}
-
-/**
- * A client whose credentials were missing or wrong. If `user` is set, the credentials were valid, but that user lacks the
- * permission; null stands for the cluster's token.
- */
-export type Refusal = Pick<AuditNote, 'door' | 'act' | 'address' | 'inbox'> & { readonly user?: string | null }
-
-/** Where the doors of a host record what operators do and which clients are refused. */
-export interface Audit {
-  act(act: Act): void
-  refused(refusal: Refusal): void
-}
-
-export const noAudit: Audit = Object.freeze({ act() {}, refused() {} })
 
 /** Records acts and refusals. Repeated ones are counted together. */
 export class AuditTrail implements Audit {

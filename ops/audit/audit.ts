@@ -3,7 +3,7 @@ import { realWallMs } from '../../bus/real-time.ts'
 import type { AuditNote, AuditQuery } from '../../model/audit/audit-note.ts'
 import { ageOf } from '../age-text.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
-import { valid } from '../request-members.ts'
+import { valid } from '../../api/request-members.ts'
 import { answered, askHost } from '../host-questions.ts'
 
 export interface AuditSearch extends Pick<AuditQuery, 'kind'> {

@@ -8,7 +8,7 @@ import { keyEncodings } from '../../api/key-text.ts'
 import type { Admin } from '../admin.ts'
 import { type Effect, httpOperation, operation, route } from '../operation.ts'
 import { parameter } from '../parameter.ts'
-import { keyPartOf, type Members, textOf, valid } from '../request-members.ts'
+import { keyPartOf, type Members, textOf, valid } from '../../api/request-members.ts'
 import { json, schema } from '../schema.ts'
 import type { BucketSizes } from './bucket-sizes.ts'
 

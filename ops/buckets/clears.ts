@@ -8,7 +8,7 @@ import { isObject, isWhole } from '../../model/value-checks.ts'
 import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { fieldsOf } from '../../api/listing/cursor.ts'
-import { type Members, valid } from '../request-members.ts'
+import { type Members, valid } from '../../api/request-members.ts'
 
 export interface ClearQuery {
   readonly bucket: string

@@ -1,8 +1,8 @@
 import type { FastifyInstance, RouteOptions } from 'fastify'
-import type { Door } from '../../api/http/door.ts'
 import { openStream } from '../../api/http/exchange.ts'
 import { sendFault } from '../../api/http/problem.ts'
 import { fault } from '../../model/fault.ts'
+import type { RouteParts } from '../route-parts.ts'
 import type { SeenEvent } from './events.ts'
 
 /** Interval of comments that keep proxies from closing a quiet stream. */
@@ -14,7 +14,10 @@ const unreadBytesMax = 256 * 1024
  * `/api/v1/events`: changes of the cluster, as server-sent events.
  * @see WHATWG HTML, section 9.2
  */
-export function eventRoute(app: FastifyInstance, { feed, settings }: Door): Pick<RouteOptions, 'handler' | 'exposeHeadRoute'> {
+export function eventRoute(
+  app: FastifyInstance,
+  { feed, settings }: RouteParts
+): Pick<RouteOptions, 'handler' | 'exposeHeadRoute'> {
   const streams = new Set<() => void>()
 
   const handler: RouteOptions['handler'] = (request, reply) => {

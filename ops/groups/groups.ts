@@ -6,7 +6,7 @@ import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { isToken, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { type Access, knowsKeys } from '../../model/access/access.ts'
 import { bucketFault } from '../../model/key.ts'
-import { keyPartOf } from '../request-members.ts'
+import { keyPartOf } from '../../api/request-members.ts'
 import { groupMetrics } from './group-metrics.ts'
 
 /** A group as requests and replies name it. */

@@ -6,7 +6,7 @@ import { oneOf } from '../../api/request-options.ts'
 import { bucketName } from '../buckets/bucket-operations.ts'
 import { operation, route } from '../operation.ts'
 import { describedAs, parameter } from '../parameter.ts'
-import { base64BytesOf, valid } from '../request-members.ts'
+import { base64BytesOf, valid } from '../../api/request-members.ts'
 import { json, schema } from '../schema.ts'
 
 const { text, whole, number, flag, choice, orNull } = schema

@@ -7,7 +7,7 @@ import { readingOf } from '../../api/reading.ts'
 import { type Access, knowsKeys, mayUse } from '../../model/access/access.ts'
 import { type Key, keyBytesOf, keyOf, lockBucket } from '../../model/key.ts'
 import { claimIn } from '../../model/lock-holder.ts'
-import { keyPartOf } from '../request-members.ts'
+import { keyPartOf } from '../../api/request-members.ts'
 
 export interface LockShown {
   readonly name: string

@@ -8,7 +8,7 @@ import { badRequest } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { oneOf } from '../../api/request-options.ts'
 import { answered, askHost } from '../host-questions.ts'
-import { valid } from '../request-members.ts'
+import { valid } from '../../api/request-members.ts'
 
 /** The level of one part of a host, as `/api/v1/log/levels` shows it. */
 export interface PartLevelShown {

@@ -4,7 +4,7 @@ import { type LogPart, logParts } from '../../model/log/log-part.ts'
 import { badRequest } from '../../api/client/errors.ts'
 import { operation } from '../operation.ts'
 import { type Parameter, parameter, takingNumbers } from '../parameter.ts'
-import { textOf } from '../request-members.ts'
+import { textOf } from '../../api/request-members.ts'
 import { askedHost, json, schema } from '../schema.ts'
 
 const { text, whole, flag, choice, object, objects, orNull } = schema

@@ -3,7 +3,7 @@ import { limits } from '../../model/limits.ts'
 import { badRequest } from '../../api/client/errors.ts'
 import { operation, type Route, route } from '../operation.ts'
 import { type Parameter, parameter } from '../parameter.ts'
-import { textOf } from '../request-members.ts'
+import { textOf } from '../../api/request-members.ts'
 import { json, schema } from '../schema.ts'
 import type { Outlook, PlanBrief, PlanShown } from './plan.ts'
 

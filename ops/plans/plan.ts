@@ -14,7 +14,7 @@ import { durationMsOf } from '../age-text.ts'
 import { type PartitionSize, sizesOf } from '../buckets/partition-sizes.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
-import { checkMembers, type Members } from '../request-members.ts'
+import { checkMembers, type Members } from '../../api/request-members.ts'
 import { type HostTransfer, transfersOf } from './moves.ts'
 
 /** One change of a plan, with host names. */

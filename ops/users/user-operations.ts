@@ -3,7 +3,7 @@ import { type Role, roles } from '../../model/access/role.ts'
 import { badRequest } from '../../api/client/errors.ts'
 import { httpOperation, operation } from '../operation.ts'
 import { type Call, type Parameter, parameter } from '../parameter.ts'
-import { requiredTextOf } from '../request-members.ts'
+import { requiredTextOf } from '../../api/request-members.ts'
 import { json, schema } from '../schema.ts'
 import type { UserReplyTime } from './users.ts'
 

@@ -17,7 +17,7 @@ import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { lockBucket } from '../../model/key.ts'
 import { wireOfAll, wireOfEveryday, wireOfUsers, wireSpoken } from '../../model/wire-version.ts'
-import { type Members, textOf } from '../request-members.ts'
+import { type Members, textOf } from '../../api/request-members.ts'
 
 /** 192 bits cannot be guessed, however many attempts are made. */
 const secretBytes = 24

@@ -25,7 +25,7 @@ t.test('events: the ring changes → server-sent events; with Last-Event-ID → 
 t.test('events: Last-Event-ID is unknown or too old → a gap, then all events that are kept', async t => {
   const begin = idsBegin(() => 0.5)
   const feed = new EventFeed(Date.now, begin)
-  const { app } = await httpRig(t, { feed })
+  const { app } = await httpRig(t, {}, feed)
   await app.listen({ port: 0, host: '127.0.0.1' })
   const { port } = app.server.address() as AddressInfo
   feed.viewChanged(ringOfHosts(['a', 'b']))

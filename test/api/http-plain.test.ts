@@ -5,10 +5,10 @@ import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import t, { type Test } from 'tap'
-import type { Refusal } from '../../ops/audit/audit-trail.ts'
 import { DoorTraces } from '../../api/door-traces.ts'
 import type { HttpOptions } from '../../api/http/http-door.ts'
 import { httpDate } from '../../api/http/raw-routes.ts'
+import type { Refusal } from '../../model/audit/audit.ts'
 import { LoadCounts } from '../../model/busiest/load-counts.ts'
 import { fault } from '../../model/fault.ts'
 import { keyOfText } from '../../model/key.ts'
@@ -168,7 +168,7 @@ t.test('Last-Modified: any times in turn → the text that Date gives', async t 
 })
 
 t.test('a door for keys only, whose limits two ports share → half the limit, and other paths name the main port', async t => {
-  const { ask } = await httpRig(t, { admin: undefined, settings: { ports: 2, bytesPerSecond: 1_000 } })
+  const { ask } = await httpRig(t, { operations: undefined, settings: { ports: 2, bytesPerSecond: 1_000 } })
   t.match(problemOf(await ask('GET', '/api/v1/cluster')), { status: 404, detail: /use the host's http\.port$/ })
   t.equal((await ask('PUT', `${raw}/k`, 'x'.repeat(9_000))).statusCode, 201)
   const waitMs = problemOf(await ask('GET', `${raw}/k`))['retry_after_ms'] as number

@@ -2,6 +2,7 @@ import type { FastifyInstance, InjectOptions, LightMyRequestResponse } from 'fas
 import { connect } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import type { Test } from 'tap'
+import { operationRoutes } from '../../ops/admin-routes.ts'
 import { EventFeed } from '../../ops/cluster/events.ts'
 import { buildHttp, type HttpOptions } from '../../api/http/http-door.ts'
 import { SmallStore } from './small-store.ts'
@@ -14,10 +15,9 @@ export interface HttpRig {
 }
 
 /** An HTTP door in front of a small store. */
-export async function httpRig(t: Test, options: Partial<HttpOptions> = {}): Promise<HttpRig> {
+export async function httpRig(t: Test, options: Partial<HttpOptions> = {}, feed = new EventFeed(Date.now)): Promise<HttpRig> {
   const store = new SmallStore(['a', 'b', 'c'], 16, 3_000)
-  const feed = new EventFeed(Date.now)
-  const app = await buildHttp({ core: store.core, admin: store.admin, feed, ...options })
+  const app = await buildHttp({ core: store.core, operations: operationRoutes(store.admin, { feed }), ...options })
   await app.ready()
   t.teardown(async () => {
     await app.close()

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
-import type { Act, Audit, Refusal } from '../../ops/audit/audit-trail.ts'
+import type { Act, Audit, Refusal } from '../../model/audit/audit.ts'
 import type { BucketList } from '../../ops/buckets/bucket-list.ts'
 import { httpRig, problemOf } from './http-rig.ts'
 import { clusterToken, gateFor, userWith } from './user-tokens.ts'

@@ -1,6 +1,6 @@
 import type { NatsConnection } from 'nats'
 import type { Test } from 'tap'
-import { AdminDoor } from '../../api/nats/admin-door.ts'
+import { AdminDoor } from '../../ops/admin-door.ts'
 import { EndpointDoor } from '../../api/nats/endpoint-door.ts'
 import { type EventPublisherArguments, eventPublisherSpec } from '../../api/nats/event-publisher.ts'
 import { natsDoorSpec } from '../../api/nats/nats-door.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { noAudit, type Refusal } from '../../ops/audit/audit-trail.ts'
 import { natsComplaints } from '../../deploy/nats/host-nats.ts'
+import { noAudit, type Refusal } from '../../model/audit/audit.ts'
 import { type Log, type LogFields, silentLog } from '../../runtime/log.ts'
 import { MetricRegistry } from '../../runtime/metrics.ts'
 

@@ -3,6 +3,7 @@ import { Duplex } from 'node:stream'
 import type { FastifyInstance } from 'fastify'
 import { buildHttp } from '../../../api/http/http-door.ts'
 import { encodeContext } from '../../../model/causal-context.ts'
+import { operationRoutes } from '../../../ops/admin-routes.ts'
 import { SmallStore } from '../../api/small-store.ts'
 import type { Draw } from '../draw.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
@@ -47,7 +48,7 @@ export const httpParsers: readonly FuzzedParser[] = [
 
 async function open(): Promise<Door> {
   const store = new SmallStore()
-  const app = await buildHttp({ core: store.core, admin: store.admin })
+  const app = await buildHttp({ core: store.core, operations: operationRoutes(store.admin) })
   await app.ready()
   // So that requests are answered although the connection has ended behind them.
   Object.assign(app.server, { httpAllowHalfOpen: true })

@@ -4,19 +4,19 @@ import type { FramedPair } from '../../actors/vnode/record-frame.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { valid } from '../../ops/request-members.ts'
-import { keysPerPageDefault, listingLevels, type ListingQuery } from '../listing/listing-query.ts'
-import { listedMembers } from '../reading.ts'
-import { oneOf, wholeNumber } from '../request-options.ts'
-import type { Door } from './door.ts'
-import { revalidated } from './etags.ts'
-import type { Query } from './unused-input.ts'
+import { valid } from '../../api/request-members.ts'
+import type { RouteParts } from '../route-parts.ts'
+import { keysPerPageDefault, listingLevels, type ListingQuery } from '../../api/listing/listing-query.ts'
+import { listedMembers } from '../../api/reading.ts'
+import { oneOf, wholeNumber } from '../../api/request-options.ts'
+import { revalidated } from '../../api/http/etags.ts'
+import type { Query } from '../../api/http/unused-input.ts'
 
 /** Most bytes of keys and values in one page. */
 const pageBytesMax = 4 * 1024 * 1024
 
 /** Lists the keys of a bucket over HTTP. */
-export function keysRoute({ admin, wallMs }: Door): Pick<RouteOptions, 'handler'> {
+export function keysRoute({ admin, wallMs }: RouteParts): Pick<RouteOptions, 'handler'> {
   return {
     async handler(request, reply) {
       const { bucket } = request.params as { readonly bucket: string }
