@@ -306,7 +306,7 @@ function openStore(settings: DataThreadSettings, log: Log, metrics: Metrics) {
       watch.flushed(ms)
     }),
     isDiskSlow: watch.isDiskSlow,
-    frames: encryption?.cipher
+    format: encryption?.cipher
   })
   const faulty = settings.takesFaults ? new FaultyStore(opened) : undefined
   const dots = new CountingDotClock(settings.epoch, {

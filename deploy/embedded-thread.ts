@@ -19,7 +19,7 @@ import type { RunningHost } from './running-host.ts'
  * holds the table writer.
  */
 
-export interface EmbeddedBirth {
+export interface EmbeddedStart {
   readonly settings: HostSettings
   /** See `OpenSettings`. */
   readonly isNamed: boolean
@@ -55,7 +55,7 @@ export type EmbeddedNews =
   | { readonly kind: 'refused'; readonly code: HostStartCode; readonly message: string }
   | { readonly kind: 'log'; readonly level: LogLevel; readonly fields: LogFields; readonly text: string }
 
-const { settings, isNamed, isCommand, isShared, sendsLog, program, ended } = workerData as EmbeddedBirth
+const { settings, isNamed, isCommand, isShared, sendsLog, program, ended } = workerData as EmbeddedStart
 const tell = (news: EmbeddedNews): void => program.postMessage(news)
 const logAt = (level: LogLevel) => (fields: LogFields, text: string) => tell({ kind: 'log', level, fields, text })
 const output = sendsLog ? { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') } : silentLog

@@ -9,7 +9,7 @@ import type { HostSettings } from './configuration/configuration-schema.ts'
 import { busLoginOf } from './nats/bus-login.ts'
 
 /** How this process reaches the host's own nats-server, or the external ones. */
-export interface StoreWay {
+export interface NatsAccess {
   readonly servers: readonly string[]
   readonly credentials: Credentials | undefined
   /** The object is updated when the certificate is renewed. */
@@ -19,12 +19,12 @@ export interface StoreWay {
 /** The store that a host offers to its embedding program. Only one is open at a time, and it closes with the host. */
 export class HostStore {
   readonly #host: HostSettings
-  readonly #access: () => StoreWay
+  readonly #access: () => NatsAccess
   #store: Promise<Store> | undefined
   #isClosed = false
 
   /** @param access called when a store is opened */
-  constructor(host: HostSettings, access: () => StoreWay) {
+  constructor(host: HostSettings, access: () => NatsAccess) {
     this.#host = host
     this.#access = access
   }

@@ -1,7 +1,7 @@
 import { fault, type Fault } from './fault.ts'
 import { limits } from './limits.ts'
 import { bucketTypes } from './mergeable/bucket-type.ts'
-import { isObject, isWhole } from './value-checks.ts'
+import { isObject, isWholeNumber } from './value-checks.ts'
 
 /*
  * The properties of a bucket. Their type, defaults, checks, JSON schemas, help and documentation are derived from `bucketSchema`.
@@ -225,7 +225,7 @@ function valueFault(name: keyof Schema, value: unknown, n: number): Fault | unde
   const fits =
     type.kind === 'choice'
       ? type.values.includes(value as string)
-      : isWhole(value, type.zero === undefined ? 1 : 0, type.max === 'n' ? n : type.max)
+      : isWholeNumber(value, type.zero === undefined ? 1 : 0, type.max === 'n' ? n : type.max)
   if (fits) return undefined
   return fault(
     'bad_request',

@@ -50,13 +50,13 @@ export const limits = Object.freeze({
   replicationInFlightMax: 64,
   /** Rate limit of one replication agent. */
   replicationBytesPerSecond: 8 * 1024 * 1024,
-  /** Partitions that a host fetches at once. Each has one frame in flight or in the log. */
+  /** Partitions that a host fetches at once. Each has one parcel in flight or in the log. */
   transferRunsMax: 8,
-  /** Frames that a host requests from one data thread at once. */
+  /** Parcels that a host requests from one data thread at once. */
   transferReadsMax: 2,
-  /** A frame ends with the record that reaches either limit. Small frames cost more CPU, and large ones delay requests. */
-  framePairsMax: 2_048,
-  frameBytes: 320 * 1024,
+  /** A parcel ends with the record that reaches either limit. Small parcels cost more CPU, and large ones delay requests. */
+  parcelPairsMax: 2_048,
+  parcelBytes: 320 * 1024,
   replicasMax: 16,
   partitionsMin: 8,
   partitionsMax: 65_536,

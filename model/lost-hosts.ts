@@ -50,10 +50,10 @@ export function removalCommandOf(name: string, members: readonly Member[], hosts
  * Names of the hosts that replicas ignore: those that are removed, or are being removed and do not use the ring of this `epoch`.
  * Such a host may still run. What it wrote by its old ring would miss the copy to the new owners.
  */
-export function fencedOf(members: readonly Member[], epoch: string): readonly string[] {
+export function barredOf(members: readonly Member[], epoch: string): readonly string[] {
   const going = new Set(members.flatMap(({ state, removing }) => (isGone(state) ? [] : (removing ?? []))))
-  const isFenced = ({ uid, state, seen }: Member): boolean => state === 'removed' || (going.has(uid) && seen !== epoch)
-  const names = new Set(members.filter(isFenced).map(({ name }) => name))
-  for (const member of members) if (!isGone(member.state) && !isFenced(member)) names.delete(member.name)
+  const isBarred = ({ uid, state, seen }: Member): boolean => state === 'removed' || (going.has(uid) && seen !== epoch)
+  const names = new Set(members.filter(isBarred).map(({ name }) => name))
+  for (const member of members) if (!isGone(member.state) && !isBarred(member)) names.delete(member.name)
   return [...names]
 }

@@ -1,5 +1,5 @@
 /** Whether a value from outside is a whole number from `min` to `max`. */
-export function isWhole(value: unknown, min: number, max: number): value is number {
+export function isWholeNumber(value: unknown, min: number, max: number): value is number {
   return typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
 }
 

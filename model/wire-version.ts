@@ -62,10 +62,10 @@ export const wireOfWrittenEtags = 9
 export const wireOfLists = 9
 
 /** First version in which hosts know set, touch, fractions of a time to live, clear and locks. */
-export const wireOfEveryday = 10
+export const wireOfSetsAndLocks = 10
 
 /** First version in which partitions move as they are stored. */
-export const wireOfCalm = 11
+export const wireOfParcels = 11
 
 /** First version in which hosts can be declared dead, answer a restore's questions about purges, and keep eras. */
 export const wireOfRecovery = 12

@@ -14,7 +14,7 @@ import { type Access, fullAccess, knowsBucket } from '../model/access/access.ts'
 import { fault } from '../model/fault.ts'
 import { bucketFault, keyFault, keyOf, partitionOf, positionOf } from '../model/key.ts'
 import { isGone } from '../model/membership.ts'
-import { wireOfCalm, wireRangeOf } from '../model/wire-version.ts'
+import { wireOfParcels, wireRangeOf } from '../model/wire-version.ts'
 import { ActorAdmin } from './actors/actors.ts'
 import { RecordingAdmin } from './actors/recording.ts'
 import { AuditAdmin } from './audit/audit.ts'
@@ -239,7 +239,7 @@ export class Admin {
   }
 
   async compaction(host: string, question: 'begin-compaction' | 'describe-compaction'): Promise<CompactionShown> {
-    if (host !== this.#host && this.#hostsNamed(host).every(({ version }) => wireRangeOf(version).most < wireOfCalm))
+    if (host !== this.#host && this.#hostsNamed(host).every(({ version }) => wireRangeOf(version).most < wireOfParcels))
       throw badRequest(`${host} runs a release that cannot compact: upgrade it first`)
     const { kind: _, ...shown } = await askHost(this.#core, host, { kind: question }, 'compaction-state', this.#timeoutMs)
     return shown

@@ -1,7 +1,7 @@
 import type { Fault } from '../model/fault.ts'
 import type { FileOperations } from './file-operations.ts'
 import type { Generation } from './memory-table.ts'
-import type { RecordFrames } from './record.ts'
+import type { RecordFormat } from './record.ts'
 
 export interface CommitLogOptions {
   /** Folder of the segments. */
@@ -16,7 +16,7 @@ export interface CommitLogOptions {
   /** Committed data is flushed after this long, even if no write waits for it. */
   readonly lazyFlushMs: number
   readonly files: FileOperations
-  readonly frames: RecordFrames
+  readonly format: RecordFormat
 }
 
 /** A completed segment, ready to be moved to the table. */

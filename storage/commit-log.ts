@@ -84,7 +84,7 @@ export class CommitLog {
 
   /** Adds the entry to the next batch. It is settled later, never within this call. */
   append(entry: Entry): void {
-    const bytes = entryBytes(entry.key, entry.record, this.#options.frames)
+    const bytes = entryBytes(entry.key, entry.record, this.#options.format)
     let batch = this.#gathering
     if (batch.entries.length > 0) {
       if (this.#planned.plannedBytes + bytes > this.#options.segmentBytes) batch = this.#nextSegment()
@@ -95,7 +95,7 @@ export class CommitLog {
     ) {
       batch = this.#nextSegment()
     }
-    batch.add(entry, bytes, this.#options.frames)
+    batch.add(entry, bytes, this.#options.format)
     if (entry.flushed) batch.flushed++
     else batch.committed++
     batch.segment.memory.put(entry)
@@ -386,14 +386,14 @@ export class CommitLog {
   #carry(memory: Generation): void {
     for (const pairs of memory.partitions) {
       for (const entry of pairs?.values() ?? []) {
-        const bytes = entryBytes(entry.key, entry.record, this.#options.frames)
+        const bytes = entryBytes(entry.key, entry.record, this.#options.format)
         const full = this.#gathering.entries.length > 0 && this.#gathering.isFull(bytes, this.#options)
         const batch = full ? this.#nextBatch() : this.#gathering
         if (!batch.carries) {
           batch.carries = true
           this.#planned.carrying++
         }
-        batch.add(entry, bytes, this.#options.frames)
+        batch.add(entry, bytes, this.#options.format)
         batch.flushed++
       }
     }

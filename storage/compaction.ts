@@ -5,7 +5,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import type { Fault } from '../model/fault.ts'
 import type { Key } from '../model/key.ts'
 import { flushFile, flushFolder } from './durable-file.ts'
-import { fencesBetween } from './fence.ts'
+import { spacersBetween } from './spacers.ts'
 import {
   openTableCopy,
   type Table,
@@ -212,8 +212,8 @@ export class Compaction {
       await this.#turn.next()
       hasMore = false
       for (const { key, value } of table.getRange({ start: `${this.#last}\0` })) {
-        // Fences get a page of their own only if they are written before their partition's pairs.
-        for (const fence of fencesBetween(this.#last, key)) this.#put(copy, fence, table.getBinary(fence))
+        // Spacers get a page of their own only if they are written before their partition's pairs.
+        for (const spacer of spacersBetween(this.#last, key)) this.#put(copy, spacer, table.getBinary(spacer))
         bytesLeft -= this.#put(copy, key, value)
         this.#last = key
         this.#copied++

@@ -9,13 +9,13 @@ import { limits } from '../model/limits.ts'
 import type { Summary } from '../model/summary.ts'
 import { CommitLog } from './commit-log.ts'
 import type { CommitLogOwner, SealedSegment } from './commit-log-owner.ts'
-import { tableRange } from './fence.ts'
+import { tableRange } from './spacers.ts'
 import { diskOperations, type FileOperations } from './file-operations.ts'
 import { HotCache, type HotCacheFigures } from './hot-cache.ts'
 import { logExtension, segmentNameOf } from './log-segment.ts'
 import { Entry, MemoryTable, type Generation } from './memory-table.ts'
 import { type OutdatedPage, outdatedPage, outdatedRecordsMax, partitionsIn } from './outdated-records.ts'
-import { plainFrames, type RecordFrames } from './record.ts'
+import { plainFormat, type RecordFormat } from './record.ts'
 import {
   type Completion,
   type Durability,
@@ -68,7 +68,7 @@ export interface LmdbStoreOptions {
   /** See `FlushWatch`. Default: never. */
   readonly isDiskSlow?: () => boolean
   /** Default: records are not encrypted. The table writer must know the same keys. */
-  readonly frames?: RecordFrames | undefined
+  readonly format?: RecordFormat | undefined
 }
 
 /** While the disk is failing, one write in this interval is let through to test it. */
@@ -102,7 +102,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   readonly #refused = new RefusedWrites(setImmediate)
   #table: Table
   #readRange: (range: RangeOptions) => TablePairs
-  readonly #frames: RecordFrames
+  readonly #format: RecordFormat
   readonly #summaries: TableSummaries
   readonly #thread: number
   readonly #log: CommitLog
@@ -150,8 +150,8 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     this.#table = table
     this.#readRange = rangeReader(this.#table)
     this.#keepsViews = !tableMapOf(options.directory).inPieces
-    this.#frames = options.frames ?? plainFrames
-    this.#summaries = new TableSummaries(stampOf(options.directory), this.#frames)
+    this.#format = options.format ?? plainFormat
+    this.#summaries = new TableSummaries(stampOf(options.directory), this.#format)
     this.#thread = options.thread
     this.#tableWriter = options.tableWriter
     options.tableWriter.onOrder?.(order => (order === 'reopen' ? this.#reopen(options) : this.#emptyLog()))
@@ -181,7 +181,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
         sealAfterMs: options.sealAfterMs ?? sealAfterMsDefault,
         lazyFlushMs: options.lazyFlushMs ?? lazyFlushMsDefault,
         files: options.files ?? diskOperations,
-        frames: this.#frames
+        format: this.#format
       },
       this
     )
@@ -202,11 +202,11 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
     if (this.#view === undefined && this.#keepsViews)
       this.#view = { transaction: this.#table.useReadTransaction(), timer: setTimeout(this.#endView, viewMs).unref() }
     const startMs = performance.now()
-    const framed = tableRecord(this.#table, partition, key, this.#view)
+    const packed = tableRecord(this.#table, partition, key, this.#view)
     this.prefetcher.read(performance.now() - startMs)
-    if (framed === undefined) return undefined
+    if (packed === undefined) return undefined
     try {
-      const record = this.#frames.read(framed, framed.length, partition, key, cache && this.#allocate)
+      const record = this.#format.read(packed, packed.length, partition, key, cache && this.#allocate)
       cache?.put(partition, key, record)
       return record
     } catch (error) {
@@ -302,7 +302,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
   ): StorePage {
     const newer = this.#memory.after(partition, after, end)
     const older = this.#readRange(tableRange(partition, after, end, isReverse))
-    const page = mergedPage(older, isReverse ? newer.reverse() : newer, partition, isReverse, pairsMax, bytesMax, this.#frames)
+    const page = mergedPage(older, isReverse ? newer.reverse() : newer, partition, isReverse, pairsMax, bytesMax, this.#format)
     this.#corruptRecords += page.corrupt.length
     if (page.next !== undefined && !isReverse) this.prefetcher.scanned(partition, page.next, page.pairs.length, pairsMax)
     return page
@@ -335,7 +335,7 @@ export class LmdbStore implements RecordStore, CommitLogOwner {
    * Keys of the table whose records are not in the current format or under the current encryption key, starting after `after`.
    */
   outdated(partition: number, after: Key | undefined, keysMax: number): OutdatedPage {
-    const page = outdatedPage(this.#table, partition, after, keysMax, this.#frames)
+    const page = outdatedPage(this.#table, partition, after, keysMax, this.#format)
     if (page.next !== undefined) this.prefetcher.scanned(partition, page.next, outdatedRecordsMax)
     return page
   }
@@ -463,7 +463,7 @@ function mergedPage(
   isReverse: boolean,
   pairsMax: number,
   bytesMax: number,
-  frames: RecordFrames
+  format: RecordFormat
 ): StorePage {
   const pairs: StoredPair[] = []
   const corrupt: Key[] = []
@@ -488,9 +488,9 @@ function mergedPage(
         }
       } else if (stored.done !== true) {
         last = storedKey!
-        const framed = stored.value.value
-        bytes += framed.length
-        const record = verified(framed, partition, last, corrupt, frames)
+        const packed = stored.value.value
+        bytes += packed.length
+        const record = verified(packed, partition, last, corrupt, format)
         if (record !== undefined) pairs.push({ key: last, record })
       }
       if (storedKey === last && stored.done !== true) stored = older.next()
@@ -500,9 +500,9 @@ function mergedPage(
   }
 }
 
-function verified(framed: Buffer, partition: number, key: Key, corrupt: Key[], frames: RecordFrames): Uint8Array | undefined {
+function verified(packed: Buffer, partition: number, key: Key, corrupt: Key[], format: RecordFormat): Uint8Array | undefined {
   try {
-    return frames.read(framed, framed.length, partition, key)
+    return format.read(packed, packed.length, partition, key)
   } catch (error) {
     if (!(error instanceof CorruptRecord)) throw error
     corrupt.push(key)

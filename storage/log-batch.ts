@@ -3,7 +3,7 @@ import type { CommitLogOptions } from './commit-log-owner.ts'
 import type { LogFile } from './log-file.ts'
 import { batchHeaderBytes, writeEntry } from './log-segment.ts'
 import type { Entry } from './memory-table.ts'
-import type { RecordFrames } from './record.ts'
+import type { RecordFormat } from './record.ts'
 
 /** Entries that are written together. */
 export class Batch {
@@ -33,13 +33,13 @@ export class Batch {
   }
 
   /** @param bytes the result of `entryBytes` */
-  add(entry: Entry, bytes: number, frames: RecordFrames): void {
+  add(entry: Entry, bytes: number, format: RecordFormat): void {
     if (this.end + bytes > this.buffer.length) {
       const larger = Buffer.allocUnsafeSlow(Math.max(this.buffer.length * 2, this.end + bytes))
       this.buffer.copy(larger, 0, 0, this.end)
       this.buffer = larger
     }
-    this.end = writeEntry(this.buffer, this.end, entry.partition, entry.key, entry.record, frames)
+    this.end = writeEntry(this.buffer, this.end, entry.partition, entry.key, entry.record, format)
     this.segment.plannedBytes += bytes
     this.entries.push(entry)
   }

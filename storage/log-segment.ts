@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import type { Key } from '../model/key.ts'
-import { plainFrames, type RecordFrames, writeKey } from './record.ts'
+import { plainFormat, type RecordFormat, writeKey } from './record.ts'
 
 /**
  * One file of the commit log. All numbers are little endian.
@@ -95,8 +95,8 @@ export function segmentSeed(name: SegmentName): number {
 }
 
 /** Size of an entry in a batch. `record` undefined: an erase. */
-export function entryBytes(key: Key, record: Uint8Array | undefined, frames = plainFrames): number {
-  return entryHeaderBytes + key.length + (record === undefined ? 0 : frames.sizeOf(record))
+export function entryBytes(key: Key, record: Uint8Array | undefined, format = plainFormat): number {
+  return entryHeaderBytes + key.length + (record === undefined ? 0 : format.sizeOf(record))
 }
 
 /** @returns the end of the entry in `target` */
@@ -106,9 +106,9 @@ export function writeEntry(
   partition: number,
   key: Key,
   record: Uint8Array | undefined,
-  frames: RecordFrames = plainFrames
+  format: RecordFormat = plainFormat
 ): number {
-  const bytes = record === undefined ? 0 : frames.sizeOf(record)
+  const bytes = record === undefined ? 0 : format.sizeOf(record)
   const length = key.length
   target[at] = record === undefined ? 1 : 0
   target[at + 1] = partition
@@ -120,7 +120,7 @@ export function writeEntry(
   target[at + 7] = bytes >>> 16
   target[at + 8] = bytes >>> 24
   const end = writeKey(target, at + entryHeaderBytes, key)
-  return record === undefined ? end : frames.write(target, end, partition, key, record)
+  return record === undefined ? end : format.write(target, end, partition, key, record)
 }
 
 /** Fills in the header of a batch that occupies `batch` from 0 to `end`. */
@@ -163,9 +163,9 @@ export function nextBatch(bytes: Buffer, from: number, seed: number): number {
 export interface EntryView {
   partition: number
   key: Key
-  /** Start of the framed record. */
+  /** Start of the packed record. */
   recordStart: number
-  /** End of the framed record; equal to `recordStart` for an erase. */
+  /** End of the packed record; equal to `recordStart` for an erase. */
   recordEnd: number
 }
 

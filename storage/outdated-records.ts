@@ -1,7 +1,7 @@
 import type { Key } from '../model/key.ts'
 import { limits } from '../model/limits.ts'
-import { endOfPairs } from './fence.ts'
-import type { RecordFrames } from './record.ts'
+import { endOfPairs } from './spacers.ts'
+import type { RecordFormat } from './record.ts'
 import { summariesStart } from './table-summaries.ts'
 import { tablePrefix, tablePrefixCharacters, type Table } from './table.ts'
 
@@ -31,7 +31,7 @@ export function outdatedPage(
   partition: number,
   after: Key | undefined,
   keysMax: number,
-  frames: RecordFrames
+  format: RecordFormat
 ): OutdatedPage {
   const prefix = tablePrefix(partition)
   const start = after === undefined ? prefix : `${prefix}${after}\0`
@@ -39,7 +39,7 @@ export function outdatedPage(
   let records = 0
   for (const { key, value } of table.getRange({ start, end: endOfPairs(partition) })) {
     const own = key.slice(tablePrefixCharacters) as Key
-    if (!frames.isCurrent(value)) keys.push(own)
+    if (!format.isCurrent(value)) keys.push(own)
     if (++records >= outdatedRecordsMax || keys.length >= keysMax) return { keys, next: own }
   }
   return { keys, next: undefined }

@@ -16,7 +16,7 @@ import { Turn } from './turn.ts'
 
 /** The newest record of each key in one segment. */
 export interface SegmentContent {
-  /** By partition and key: position of the framed record in `bytes` (start × 2^26 + length). A length of 0 means an erase. */
+  /** By partition and key: position of the packed record in `bytes` (start × 2^26 + length). A length of 0 means an erase. */
   readonly partitions: Map<number, Map<Key, number>>
   readonly bytes: Buffer
   readonly batches: number

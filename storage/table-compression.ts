@@ -5,7 +5,7 @@ import { limits } from '../model/limits.ts'
 import type { Sibling, Siblings } from '../model/siblings.ts'
 import { decodeSiblings, encodeSiblings } from '../model/siblings-codec.ts'
 import { deflated, isDeflatable, isDeflated } from '../model/value-coding.ts'
-import { plainFrames, type RecordFrames, recordHeaderBytes } from './record.ts'
+import { plainFormat, type RecordFormat, recordHeaderBytes } from './record.ts'
 import { UnknownKey } from './record-cipher.ts'
 import { CorruptRecord } from './record-store.ts'
 
@@ -30,7 +30,7 @@ export interface TableCompressionFigures {
  */
 export class TableCompression {
   readonly #now: () => number
-  readonly #frames: RecordFrames
+  readonly #format: RecordFormat
   /** Remaining time budget, and when it was last updated. */
   #allowanceMs = 0
   #atMs: number
@@ -42,33 +42,33 @@ export class TableCompression {
   #spentMs = 0
 
   /** @param now monotonic, in ms */
-  constructor(now: () => number = () => performance.now(), frames: RecordFrames = plainFrames) {
-    this.#frames = frames
+  constructor(now: () => number = () => performance.now(), format: RecordFormat = plainFormat) {
+    this.#format = format
     this.#now = now
     this.#atMs = now()
   }
 
-  /** @returns the record to store: `framed` itself, or a smaller record of the same versions */
-  toStore(framed: Buffer, partition: number, key: Key): Buffer {
-    if (framed.length < limits.deflatedBytesMin) return framed
+  /** @returns the record to store: `packed` itself, or a smaller record of the same versions */
+  toStore(packed: Buffer, partition: number, key: Key): Buffer {
+    if (packed.length < limits.deflatedBytesMin) return packed
     const startedMs = this.#now()
     const accruedMs = (startedMs - this.#atMs) * limits.tableCompressionShareMax
     this.#allowanceMs = Math.min(limits.tableCompressionMsMax, this.#allowanceMs + accruedMs)
     this.#atMs = startedMs
     if (this.#allowanceMs <= 0) {
       this.#skipped++
-      return framed
+      return packed
     }
-    const record = smallerRecord(framed, partition, key, this.#frames)
+    const record = smallerRecord(packed, partition, key, this.#format)
     const spentMs = this.#now() - startedMs
     this.#spentMs += spentMs
     this.#allowanceMs -= spentMs
     if (record === undefined) {
       this.#left++
-      return framed
+      return packed
     }
     this.#smaller++
-    this.#plainBytes += framed.length
+    this.#plainBytes += packed.length
     this.#storedBytes += record.length
     return record
   }
@@ -90,23 +90,23 @@ export class TableCompression {
  *
  * Users' keys contain only siblings. System records (hints, floors, replication notes, marks) have other formats; they are
  * recognized by their keys and never touched. Damaged records are not touched either, so that their checksum keeps failing.
- * @param framed exactly one record
- * @returns a new record with its own bytes; undefined if `framed` should be stored unchanged
+ * @param packed exactly one record
+ * @returns a new record with its own bytes; undefined if `packed` should be stored unchanged
  */
 export function smallerRecord(
-  framed: Buffer,
+  packed: Buffer,
   partition: number,
   key: Key,
-  frames: RecordFrames = plainFrames
+  format: RecordFormat = plainFormat
 ): Buffer | undefined {
   if (key <= systemKeysEnd) return undefined
   // An encrypted record has to be read first. Other ones are verified only if they can be compressed at all.
-  const payload = frames === plainFrames ? framed.subarray(recordHeaderBytes) : payloadOf(framed, partition, key, frames)
+  const payload = format === plainFormat ? packed.subarray(recordHeaderBytes) : payloadOf(packed, partition, key, format)
   const siblings = payload === undefined ? undefined : siblingsIn(payload)
   if (siblings === undefined) return undefined
   const tried = new Set(siblings.versions.filter(isWorthTrying))
   if (tried.size === 0) return undefined
-  if (frames === plainFrames && payloadOf(framed, partition, key, frames) === undefined) return undefined
+  if (format === plainFormat && payloadOf(packed, partition, key, format) === undefined) return undefined
   let isSmaller = false
   const versions = siblings.versions.map(version => {
     const stored = tried.has(version) ? deflated(version) : undefined
@@ -116,8 +116,8 @@ export function smallerRecord(
   })
   if (!isSmaller) return undefined
   const smaller = encodeSiblings({ context: siblings.context, versions })
-  const record = Buffer.allocUnsafe(frames.sizeOf(smaller))
-  frames.write(record, 0, partition, key, smaller)
+  const record = Buffer.allocUnsafe(format.sizeOf(smaller))
+  format.write(record, 0, partition, key, smaller)
   return record
 }
 
@@ -132,9 +132,9 @@ function siblingsIn(payload: Uint8Array): Siblings | undefined {
 }
 
 /** @returns undefined if the record is damaged, or encrypted under an earlier key */
-function payloadOf(framed: Buffer, partition: number, key: Key, frames: RecordFrames): Uint8Array | undefined {
+function payloadOf(packed: Buffer, partition: number, key: Key, format: RecordFormat): Uint8Array | undefined {
   try {
-    return frames.read(framed, framed.length, partition, key)
+    return format.read(packed, packed.length, partition, key)
   } catch (error) {
     if (error instanceof CorruptRecord || error instanceof UnknownKey) return undefined
     throw error

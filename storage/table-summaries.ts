@@ -4,15 +4,15 @@ import { join } from 'node:path'
 import { MalformedBytes } from '../model/dot-codec.ts'
 import { bucketOf, type Key, systemKeysEnd } from '../model/key.ts'
 import { BucketSummary, Summary } from '../model/summary.ts'
-import { endOfPairs } from './fence.ts'
+import { endOfPairs } from './spacers.ts'
 import { logExtension, segmentFile, segmentNameOf, spareExtension } from './log-segment.ts'
-import { payloadView, plainFrames, type RecordFrames, recordHeaderBytes } from './record.ts'
+import { payloadView, plainFormat, type RecordFormat, recordHeaderBytes } from './record.ts'
 import { UnknownKey } from './record-cipher.ts'
 import { CorruptRecord, type Recount, scanPageBytesMax } from './record-store.ts'
 import { logDirectory, type Table, type TableKey, tablePrefix, tablePrefixCharacters, tableRecord } from './table.ts'
 
 /**
- * Summaries follow the fences of the last possible partition, where no scan reaches, and lie side by side, so that a commit
+ * Summaries follow the spacers of the last possible partition, where no scan reaches, and lie side by side, so that a commit
  * rewrites few pages. The key continues with the partition. That alone is the key of its head, without which the partition has no
  * summary. The entry of a bucket adds the name.
  */
@@ -59,12 +59,12 @@ export function ensureStamp(directory: string): number | undefined {
 /** Reads the summaries of a table. Each call sees one state of the table, which the caller passes. */
 export class TableSummaries {
   protected readonly stamp: number | undefined
-  readonly #frames: RecordFrames
+  readonly #format: RecordFormat
 
-  /** @param frames those of the records; summaries are not encrypted */
-  constructor(stamp: number | undefined, frames: RecordFrames) {
+  /** @param format that of the records; summaries are not encrypted */
+  constructor(stamp: number | undefined, format: RecordFormat) {
     this.stamp = stamp
-    this.#frames = frames
+    this.#format = format
   }
 
   /**
@@ -91,16 +91,16 @@ export class TableSummaries {
 
   /** Counts that `after` replaces the table's record of a user's key. @returns false if the summary must be discarded */
   change(table: Table, summary: Summary, partition: number, key: Key, after: Uint8Array | undefined): boolean {
-    const framed = tableRecord(table, partition, key)
-    const before = framed && this.recordIn(framed, partition, key)
-    return (framed === undefined || before !== undefined) && summary.change(key, before, after)
+    const packed = tableRecord(table, partition, key)
+    const before = packed && this.recordIn(packed, partition, key)
+    return (packed === undefined || before !== undefined) && summary.change(key, before, after)
   }
 
-  /** @returns undefined if the record cannot be read; a plain record is not copied, and is valid only as long as `framed` */
-  protected recordIn(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
-    if (this.#frames === plainFrames) return payloadView(framed, partition, key)
+  /** @returns undefined if the record cannot be read; a plain record is not copied, and is valid only as long as `packed` */
+  protected recordIn(packed: Buffer, partition: number, key: Key): Uint8Array | undefined {
+    if (this.#format === plainFormat) return payloadView(packed, partition, key)
     try {
-      return this.#frames.read(framed, framed.length, partition, key)
+      return this.#format.read(packed, packed.length, partition, key)
     } catch (error) {
       if (error instanceof CorruptRecord || error instanceof UnknownKey) return undefined
       throw error
@@ -109,9 +109,9 @@ export class TableSummaries {
 
   /** @param name of a bucket; empty for the head, which is missing if it is not intact */
   #payloadOf(table: Table, partition: number, name: string): Uint8Array | undefined {
-    const framed = table.getBinary(headOf(partition) + name)
+    const packed = table.getBinary(headOf(partition) + name)
     try {
-      return framed && plainFrames.read(framed, framed.length, partition, this.seedOf(name))
+      return packed && plainFormat.read(packed, packed.length, partition, this.seedOf(name))
     } catch (error) {
       if (name === '') return undefined
       throw error
@@ -119,10 +119,10 @@ export class TableSummaries {
   }
 
   /** As `recordIn`, for a record from a batch of the log, whose checksum was just verified. */
-  protected newRecordIn(framed: Buffer, partition: number, key: Key): Uint8Array | undefined {
-    return this.#frames === plainFrames && framed[1] === 0
-      ? framed.subarray(recordHeaderBytes)
-      : this.recordIn(framed, partition, key)
+  protected newRecordIn(packed: Buffer, partition: number, key: Key): Uint8Array | undefined {
+    return this.#format === plainFormat && packed[1] === 0
+      ? packed.subarray(recordHeaderBytes)
+      : this.recordIn(packed, partition, key)
   }
 
   protected hasHead(table: Table, partition: number): boolean {
@@ -148,21 +148,21 @@ export class SummaryWriter extends TableSummaries {
     for (const key of keys) if (key > systemKeysEnd) buckets.add(bucketOf(key))
     const present = keys.length < bulkKeysMin ? undefined : fewKeysIn(table, partition, keys[0]!, keys.at(-1)!)
     let summary = buckets.size === 0 || this.stamp === undefined ? undefined : this.read(table, partition, buckets)
-    const counts = (counted: Summary, key: Key, framed: Buffer, after: Uint8Array | undefined): boolean => {
-      if (after === undefined && framed.length > 0) return false
+    const counts = (counted: Summary, key: Key, packed: Buffer, after: Uint8Array | undefined): boolean => {
+      if (after === undefined && packed.length > 0) return false
       return present?.has(key) === false
         ? counted.change(key, undefined, after)
         : this.change(table, counted, partition, key, after)
     }
     return {
-      /** @param framed empty for an erasure */
-      count: (key: Key, framed: Buffer): void => {
+      /** @param packed empty for an erasure */
+      count: (key: Key, packed: Buffer): void => {
         const recount = this.#recounts.get(partition)
         const isRecounted = recount !== undefined && key <= recount.after
         if (key <= systemKeysEnd || (summary === undefined && !isRecounted)) return
-        const after = framed.length === 0 ? undefined : this.newRecordIn(framed, partition, key)
-        if (summary !== undefined && !counts(summary, key, framed, after)) summary = undefined
-        if (isRecounted && !counts(recount.summary, key, framed, after)) this.#recounts.delete(partition)
+        const after = packed.length === 0 ? undefined : this.newRecordIn(packed, partition, key)
+        if (summary !== undefined && !counts(summary, key, packed, after)) summary = undefined
+        if (isRecounted && !counts(recount.summary, key, packed, after)) this.#recounts.delete(partition)
       },
       changes: (): TableChange[] => {
         if (buckets.size === 0) return []
@@ -219,9 +219,9 @@ export class SummaryWriter extends TableSummaries {
   }
 
   #entry(partition: number, name: string, payload: Uint8Array | undefined): TableChange {
-    const framed = payload && Buffer.allocUnsafe(plainFrames.sizeOf(payload))
-    if (framed !== undefined) plainFrames.write(framed, 0, partition, this.seedOf(name), payload!)
-    return [headOf(partition) + name, framed]
+    const packed = payload && Buffer.allocUnsafe(plainFormat.sizeOf(payload))
+    if (packed !== undefined) plainFormat.write(packed, 0, partition, this.seedOf(name), payload!)
+    return [headOf(partition) + name, packed]
   }
 }
 

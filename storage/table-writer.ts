@@ -7,11 +7,11 @@ import { limits } from '../model/limits.ts'
 import type { Compression } from '../model/value-coding.ts'
 import { clearCompaction, Compaction, type CompactionOptions } from './compaction.ts'
 import { flushFile, flushFolder } from './durable-file.ts'
-import { Fences } from './fence.ts'
+import { Spacers } from './spacers.ts'
 import { directFlag } from './file-operations.ts'
 import { isMark, LogPosition, segmentsIn } from './log-position.ts'
 import { logExtension, segmentFile, segmentNameOf, spareExtension } from './log-segment.ts'
-import { plainFrames, type RecordFrames } from './record.ts'
+import { plainFormat, type RecordFormat } from './record.ts'
 import { placeLength, placeStart, readSegment, type SegmentContent } from './segment-reader.ts'
 import { storageFault } from './storage-fault.ts'
 import { checkTable } from './table-check.ts'
@@ -36,7 +36,7 @@ export interface TableWriterOptions {
   /** `deflate`: compress records on the way to the table, within a time budget. Default 'none': store them unchanged. */
   readonly compression?: Compression
   /** How records are written; compressed ones are written again. Default: not encrypted. */
-  readonly frames?: RecordFrames | undefined
+  readonly format?: RecordFormat | undefined
   /** Monotonic clock in ms, for the time budget of compression. */
   readonly now?: () => number
 }
@@ -84,7 +84,7 @@ export class TableWriter {
   readonly #sync: TableSync
   readonly #commitBytesMax: number
   #table: Table
-  #fences: Fences
+  #spacers: Spacers
   #compaction: Compaction | undefined
   readonly #generation: number | undefined
   readonly #isTableNew: boolean
@@ -114,13 +114,13 @@ export class TableWriter {
     this.#generation = options.generation
     this.#isTableNew = !existsSync(join(tableDirectory(options.directory), 'data.mdb'))
     this.#table = openTableForWriting(options.directory, this.#sync)
-    this.#fences = new Fences(this.#table)
+    this.#spacers = new Spacers(this.#table)
     this.#position = new LogPosition(options.directory, this.#table, async change => {
       await this.#commitAndWait([change])
       await this.#awaitFlush()
     })
-    this.#summaries = new SummaryWriter(ensureStamp(options.directory), options.frames ?? plainFrames)
-    this.#compression = options.compression === 'deflate' ? new TableCompression(options.now, options.frames) : undefined
+    this.#summaries = new SummaryWriter(ensureStamp(options.directory), options.format ?? plainFormat)
+    this.#compression = options.compression === 'deflate' ? new TableCompression(options.now, options.format) : undefined
   }
 
   /** Handles a request of a thread. `reply` may be called several times, in later turns. */
@@ -165,7 +165,7 @@ export class TableWriter {
         awaitCommits: commits => this.#awaitCommits(commits),
         replace: table => {
           this.#table = table
-          this.#fences = new Fences(table)
+          this.#spacers = new Spacers(table)
         }
       },
       options
@@ -299,11 +299,11 @@ export class TableWriter {
       const pairs = content.partitions.get(partition)!
       const recordOf = (key: Key): Buffer => {
         const place = pairs.get(key)!
-        const framed = content.bytes.subarray(placeStart(place), placeStart(place) + placeLength(place))
-        bytes += framed.length
-        return compression?.toStore(framed, partition, key) ?? framed
+        const packed = content.bytes.subarray(placeStart(place), placeStart(place) + placeLength(place))
+        bytes += packed.length
+        return compression?.toStore(packed, partition, key) ?? packed
       }
-      for (const commit of this.#fences.raise(partition)) this.#track(commit, commits)
+      for (const commit of this.#spacers.place(partition)) this.#track(commit, commits)
       const keys = [...pairs.keys()].sort()
       for (let from = 0; from < keys.length; from += turnRecordsMax) {
         this.#commit(await this.#changesOf(partition, keys.slice(from, from + turnRecordsMax), recordOf, turn), commits)
@@ -376,7 +376,7 @@ export class TableWriter {
     for (const outcome of outcomes) {
       if (outcome.status === 'fulfilled') continue
       // lmdb-js rejects the put without the reason, and also rejects a second promise that has no handler yet.
-      this.#fences.forget()
+      this.#spacers.forget()
       const reason: unknown = outcome.reason
       const cause = isCommitFailure(reason) ? await causeOf(reason.commitError) : reason
       throw cause instanceof Error ? cause : new Error(String(cause))

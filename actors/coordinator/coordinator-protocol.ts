@@ -142,10 +142,10 @@ export interface PeekAsked extends Pick<PeekRequest, 'key' | 'slot' | 'isDigest'
  * Ignored by the coordinator. A client sends it to the host of a slow write, because the bus reports a missing host only in reply
  * to a message.
  */
-export interface RecallRequest {
-  readonly kind: 'recall'
+export interface HostCheck {
+  readonly kind: 'host-check'
   /**
-   * Correlation id of the put's `replyTo`. The recall has its own, so that its refusals can be distinguished from those of the
+   * Correlation id of the put's `replyTo`. The host check has its own, so that its refusals can be distinguished from those of the
    * put.
    */
   readonly put: number
@@ -237,7 +237,7 @@ export type CoordinatorMessage =
   | StoreRequest
   | PeekRequest
   | PeekListRequest
-  | RecallRequest
+  | HostCheck
   | EraseRequest
   | ClearRequest
   | ListReply

@@ -127,7 +127,7 @@ export interface Route {
 }
 
 /** A request that this coordinator serves, and what it has done so far. */
-export interface Taken<R extends StoreRequest = StoreRequest> extends RequestProgress {
+export interface RoutedRequest<R extends StoreRequest = StoreRequest> extends RequestProgress {
   readonly request: R
   readonly route: Route
   readonly needs: QuorumNeeds

@@ -141,7 +141,7 @@ export const coordinator: Behaviour<CoordinatorState, CoordinatorMessage, Coordi
         return operationOf(state, context)?.listed?.(slotOf(context), message, state, context)
       case 'depart':
         return operationOf(state, context)?.depart?.(state, context)
-      case 'recall':
+      case 'host-check':
         return
       case 'mark':
         return state.admission.marked(message.putAtMs)

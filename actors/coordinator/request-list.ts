@@ -4,7 +4,13 @@ import { wireOfLists } from '../../model/wire-version.ts'
 import type { Replica, ReplicaSet } from '../ring/ring-index.ts'
 import { firstPeerSlot } from '../vnode/list-protocol.ts'
 import type { StoreRequest } from './coordinator-protocol.ts'
-import { type CoordinatorContext, type CoordinatorState, type RequestInFlight, track, type Taken } from './coordinator-state.ts'
+import {
+  type CoordinatorContext,
+  type CoordinatorState,
+  type RequestInFlight,
+  track,
+  type RoutedRequest
+} from './coordinator-state.ts'
 import { setsOnly } from './option-table.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
@@ -22,7 +28,7 @@ import type { ReplicaSlots } from './replica-slots.ts'
 
 /** A request in a list. */
 export interface Listed<R extends StoreRequest> {
-  readonly taken: Taken<R>
+  readonly routed: RoutedRequest<R>
   /** Mask of the slots that were asked, this host's own among them. */
   asked: number
   /** Mask of the slots that have answered: a part of `asked`. */
@@ -46,7 +52,7 @@ export const depart = Object.freeze({ kind: 'depart' })
 const hasListedOptions = setsOnly('replicas', 'primaries', 'durable', 'durability', 'level', 'sloppy', 'receipt')
 
 /** Whether a request may join a list: it is neither traced nor a probe, this host owns the key, and the owners are not changing. */
-export function mayBeListed({ request, route: { set, bucket }, trace }: Taken, { ring }: CoordinatorState): boolean {
+export function mayBeListed({ request, route: { set, bucket }, trace }: RoutedRequest, { ring }: CoordinatorState): boolean {
   const isSettled = set.selfSlot >= 0 && set.groups.length === 0 && ring!.wire >= wireOfLists
   return isSettled && trace === undefined && bucket !== '' && hasListedOptions(request.options)
 }
@@ -105,7 +111,7 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
   /** @param dueMs when the request is overdue @returns its place */
   protected enter(entry: Entry, dueMs: number, state: CoordinatorState, context: CoordinatorContext): number {
     assert(this.stage === 'open' && !this.isFull, 'a request enters only a list that has room and has not departed')
-    const { startedMs, deadlineMs } = entry.taken
+    const { startedMs, deadlineMs } = entry.routed
     const place = this.entries.push(entry) - 1
     if (place === 0) track(this as this & RequestInFlight, state, context)
     if (deadlineMs > this.deadlineMs) this.deadlineMs = deadlineMs
@@ -137,7 +143,7 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
   /** Adds a request to the message for the thread of the replica in `slot`. */
   protected ask(entry: Entry, slot: number, item: Item): void {
     assert((entry.asked & (1 << slot)) === 0, 'a list asks each replica once for each request')
-    const peer = this.peerFor(entry.taken.route.set.replicas[slot]!.lists)
+    const peer = this.peerFor(entry.routed.route.set.replicas[slot]!.lists)
     peer.items.push(item)
     peer.awaited |= 1 << item.place
     entry.asked |= 1 << slot
@@ -153,8 +159,8 @@ export abstract class RequestList<Entry extends Listed<StoreRequest>, Item exten
   }
 
   /** The slot that a peer has in the replica set of a request. */
-  protected slotOf({ taken }: Entry, { to }: Peer<Item>): number {
-    const { replicas } = taken.route.set
+  protected slotOf({ routed }: Entry, { to }: Peer<Item>): number {
+    const { replicas } = routed.route.set
     let slot = 0
     while (replicas[slot]!.lists.address !== to.address) slot++
     return slot

@@ -3,7 +3,7 @@ import { limits } from '../../model/limits.ts'
 import { type QuorumAsked, type QuorumNeeds, quorumOf, resolveQuorum, strength } from '../../model/quorum.ts'
 import type { RingView } from '../ring/ring-view.ts'
 import type { Strength } from './coordinator-protocol.ts'
-import { type CoordinatorContext, quorumFault, type Route, type Taken } from './coordinator-state.ts'
+import { type CoordinatorContext, quorumFault, type Route, type RoutedRequest } from './coordinator-state.ts'
 import { type GroupNeeds, ReplicaSlots } from './replica-slots.ts'
 
 /** Deadline of the current request, on the clock of `now`. */
@@ -45,7 +45,7 @@ function foundingFault(kind: string, needed: number, { hosts, foundingHosts = 0 
 }
 
 /** What a read or write of the request asks for. A read before a write follows its level, and needs as many owners. */
-export function askedOf({ kind, options }: Taken['request'], step: 'read' | 'write'): QuorumAsked {
+export function askedOf({ kind, options }: RoutedRequest['request'], step: 'read' | 'write'): QuorumAsked {
   return step === 'read' && kind !== 'get' ? { level: options.level, primaries: options.primaries } : options
 }
 
@@ -57,7 +57,7 @@ export function readStrengthOf({ set, properties }: Route, needed: number, isStr
 /** The slots for one read or write of a request. @param id of the operation */
 export function slotsOf(
   id: number,
-  { request, route, needs, trace }: Taken,
+  { request, route, needs, trace }: RoutedRequest,
   step: 'read' | 'write',
   startedMs: number
 ): ReplicaSlots {

@@ -7,7 +7,7 @@ import { isInternalKey, isProbeKey } from '../../model/probe-key.ts'
 import { isDeflated } from '../../model/value-coding.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'
 import type { PeekRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
-import type { CoordinatorContext, CoordinatorState, KeysBucket, Route, Taken } from './coordinator-state.ts'
+import type { CoordinatorContext, CoordinatorState, KeysBucket, Route, RoutedRequest } from './coordinator-state.ts'
 import { refuseRequest } from './tracing/ended-request.ts'
 import { needsOf } from './request-needs.ts'
 import type { Replica, RingIndex } from '../ring/ring-index.ts'
@@ -41,18 +41,18 @@ export function routeOf(
  * Routes a request for its next step, since the ring may have changed.
  * @returns undefined if the request was forwarded or refused
  */
-export function takeAgain<R extends StoreRequest>(
-  taken: Taken<R>,
+export function routeAgain<R extends StoreRequest>(
+  routed: RoutedRequest<R>,
   state: CoordinatorState,
   context: CoordinatorContext
-): Taken<R> | undefined {
-  const { request } = taken
-  if (state.ring?.view === taken.route.view) return taken
-  const route = routeOf(state, request, context, taken.deadlineMs)
+): RoutedRequest<R> | undefined {
+  const { request } = routed
+  if (state.ring?.view === routed.route.view) return routed
+  const route = routeOf(state, request, context, routed.deadlineMs)
   if (route === undefined) return undefined
   const needs = 'code' in route ? route : needsOf(request.options, route, request.kind === 'get' ? 'read' : 'write')
-  if (!('code' in needs)) return { ...taken, route: route as Route, needs }
-  refuseRequest(request, needs, state, context, taken)
+  if (!('code' in needs)) return { ...routed, route: route as Route, needs }
+  refuseRequest(request, needs, state, context, routed)
   return undefined
 }
 
@@ -168,14 +168,14 @@ export function isLedHere(state: CoordinatorState, request: StoreRequest, route:
 }
 
 /** Forwards a write for which `isLedHere` is false. */
-export function passToFirst(taken: Taken, state: CoordinatorState, context: CoordinatorContext): void {
-  const { request, route, deadlineMs } = taken
+export function passToFirst(routed: RoutedRequest, state: CoordinatorState, context: CoordinatorContext): void {
+  const { request, route, deadlineMs } = routed
   const first = firstOwnerOf(state, route, context)
   const why =
     first === undefined
       ? fault('unavailable', 'no owner of the key can be reached: try again', { outcome: 'refused' })
       : passOn(state, request, route.partition, first, deadlineMs, context)
-  if (why !== undefined) refuseRequest(request, why, state, context, taken)
+  if (why !== undefined) refuseRequest(request, why, state, context, routed)
 }
 
 /** @returns a fault if the request may not be forwarded again */

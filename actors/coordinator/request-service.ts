@@ -2,11 +2,11 @@ import type { Fault } from '../../model/fault.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
 import { isInternalKey } from '../../model/probe-key.ts'
-import { wireOfEveryday } from '../../model/wire-version.ts'
+import { wireOfSetsAndLocks } from '../../model/wire-version.ts'
 import { ClientRead, startRead } from './reads/client-read.ts'
 import { changeValue, setBasis, writeAfterRead } from './writes/conditional-write.ts'
 import type { ClearRequest, DeleteRequest, EraseRequest, GetRequest, PutRequest, StoreRequest } from './coordinator-protocol.ts'
-import { type CoordinatorContext, type CoordinatorState, refuse, type Route, type Taken } from './coordinator-state.ts'
+import { type CoordinatorContext, type CoordinatorState, refuse, type Route, type RoutedRequest } from './coordinator-state.ts'
 import { keepTtl, noOptions } from './option-table.ts'
 import { decide } from './votes/decision.ts'
 import { readEach } from './datacenters/each-read.ts'
@@ -14,13 +14,13 @@ import { refuseRequest } from './tracing/ended-request.ts'
 import { listGet } from './reads/get-list.ts'
 import { listPut } from './writes/put-list.ts'
 import { put } from './writes/put-operation.ts'
-import { plainBasis, type TakenWrite } from './writes/put-terms.ts'
+import { plainBasis, type RoutedWrite } from './writes/put-terms.ts'
 import { askedOf, deadlineOf, needsOf } from './request-needs.ts'
 import { hopsMax, isConditional, routeOf } from './request-route.ts'
 import { traceOf } from './tracing/request-trace.ts'
 import { roomFault } from './admission/room-check.ts'
 
-const noParts: Taken['parts'] = Object.freeze([])
+const noParts: RoutedRequest['parts'] = Object.freeze([])
 
 /** Starts the list or operation that answers a request, forwards the request, or refuses it. */
 export function serve(state: CoordinatorState, request: StoreRequest, context: CoordinatorContext): void {
@@ -37,8 +37,8 @@ export function serve(state: CoordinatorState, request: StoreRequest, context: C
 export function erase(state: CoordinatorState, { key, byMs, replyTo }: EraseRequest, context: CoordinatorContext): void {
   const request: DeleteRequest = { kind: 'delete', key, context: undefined, ifMatch: '', options: {}, hops: hopsMax, replyTo }
   const route = routeOf(state, request, context)!
-  const taken = 'code' in route ? route : take(state, request, route, context)
-  const why = 'code' in taken ? taken : decide(state, taken, context, byMs)
+  const routed = 'code' in route ? route : take(state, request, route, context)
+  const why = 'code' in routed ? routed : decide(state, routed, context, byMs)
   if (why !== undefined) refuseRequest(request, why, state, context)
 }
 
@@ -58,13 +58,13 @@ export function clearKey(state: CoordinatorState, { key, clears, replyTo }: Clea
     replyTo
   }
   const route = state.admission.late(context) ?? routeOf(state, request, context)!
-  const taken = 'code' in route ? route : take(state, request, route, context)
-  if ('code' in taken) return refuse(replyTo, taken, state, context)
-  const { set, properties } = taken.route
+  const routed = 'code' in route ? route : take(state, request, route, context)
+  if ('code' in routed) return refuse(replyTo, routed, state, context)
+  const { set, properties } = routed.route
   let reachable = 0
   for (const { isPresent, isReachable } of set.replicas) if (isPresent && isReachable) reachable++
-  const needs = { needed: Math.max(reachable, taken.needs.needed), primaries: 0, durable: 0 }
-  const ofAll = { ...taken, request, needs }
+  const needs = { needed: Math.max(reachable, routed.needs.needed), primaries: 0, durable: 0 }
+  const ofAll = { ...routed, request, needs }
   const why = properties.type === 'consistent' ? decide(state, ofAll, context) : write(state, ofAll, context)
   if (why !== undefined) refuse(replyTo, why, state, context)
 }
@@ -82,13 +82,15 @@ function start(state: CoordinatorState, request: StoreRequest, context: Coordina
     state.figures.buckets.count(route.bucket)
     context.resources.shared.loads.note(route.bucket, request.key)
   }
-  const taken = take(state, request, route, context)
-  if ('code' in taken) return taken
-  if (route.properties.type === 'consistent') return decide(state, taken, context)
-  return request.kind === 'get' ? get(state, taken as Taken<GetRequest>, context) : write(state, taken as TakenWrite, context)
+  const routed = take(state, request, route, context)
+  if ('code' in routed) return routed
+  if (route.properties.type === 'consistent') return decide(state, routed, context)
+  return request.kind === 'get'
+    ? get(state, routed as RoutedRequest<GetRequest>, context)
+    : write(state, routed as RoutedWrite, context)
 }
 
-function take(state: CoordinatorState, request: StoreRequest, route: Route, context: CoordinatorContext): Taken | Fault {
+function take(state: CoordinatorState, request: StoreRequest, route: Route, context: CoordinatorContext): RoutedRequest | Fault {
   const needs = needsOf(request.options, route, request.kind === 'get' ? 'read' : 'write')
   if ('code' in needs) return needs
   const startedMs = context.recently()
@@ -105,39 +107,39 @@ function take(state: CoordinatorState, request: StoreRequest, route: Route, cont
   }
 }
 
-function get(state: CoordinatorState, taken: Taken<GetRequest>, context: CoordinatorContext): Fault | undefined {
-  const { key, options } = taken.request
-  if (options.level === 'each_quorum' && state.shipments.others.length > 0) return readEach(state, taken, context)
-  const isHot = state.hotReads.note(key, taken.route.position)
-  if (!listGet(taken, isHot, state, context)) startRead(state, taken, new ClientRead(taken), context)
+function get(state: CoordinatorState, routed: RoutedRequest<GetRequest>, context: CoordinatorContext): Fault | undefined {
+  const { key, options } = routed.request
+  if (options.level === 'each_quorum' && state.shipments.others.length > 0) return readEach(state, routed, context)
+  const isHot = state.hotReads.note(key, routed.route.position)
+  if (!listGet(routed, isHot, state, context)) startRead(state, routed, new ClientRead(routed), context)
   return undefined
 }
 
-function write(state: CoordinatorState, given: TakenWrite, context: CoordinatorContext): Fault | undefined {
+function write(state: CoordinatorState, given: RoutedWrite, context: CoordinatorContext): Fault | undefined {
   const { type, writes } = given.route.properties
   const merges = isMergeable(type)
   if (given.request.kind === 'put' && (merges || given.request.contentType === mutationType))
-    return changeValue(state, given as Taken<PutRequest>, context)
-  const taken = writes === 'replace' ? asSet(given) : given
-  const basis = taken.request.kind === 'put' && taken.request.mode === 'set' ? setBasis : plainBasis
-  if (needsRead(taken, merges, state)) writeAfterRead(state, taken, context)
-  else if (!listPut(taken, basis, state, context)) put(state, taken, basis, context)
+    return changeValue(state, given as RoutedRequest<PutRequest>, context)
+  const routed = writes === 'replace' ? asSet(given) : given
+  const basis = routed.request.kind === 'put' && routed.request.mode === 'set' ? setBasis : plainBasis
+  if (needsRead(routed, merges, state)) writeAfterRead(state, routed, context)
+  else if (!listPut(routed, basis, state, context)) put(state, routed, basis, context)
   return undefined
 }
 
 /** For a bucket whose puts without a context replace. */
-function asSet(taken: TakenWrite): TakenWrite {
-  const { request } = taken
+function asSet(routed: RoutedWrite): RoutedWrite {
+  const { request } = routed
   const isBlind = request.kind === 'put' && request.mode === 'put' && (request.context === undefined || request.isContextImplied)
-  return isBlind === true ? { ...taken, request: { isSetImplied: true, ...request, mode: 'set' } } : taken
+  return isBlind === true ? { ...routed, request: { isSetImplied: true, ...request, mode: 'set' } } : routed
 }
 
-function needsRead({ request, route, needs }: TakenWrite, merges: boolean, state: CoordinatorState): boolean {
+function needsRead({ request, route, needs }: RoutedWrite, merges: boolean, state: CoordinatorState): boolean {
   if (isConditional(request)) return true
   if (request.kind === 'delete') return merges || request.context === undefined
   if (request.mode === 'touch' || request.ttlSeconds === keepTtl) return true
   if (request.mode !== 'set') return false
   // The acknowledgements of a set take the place of a read, if there are as many, and replicas report what the set has not seen.
   const read = needsOf(askedOf(request, 'read'), route, 'read')
-  return 'code' in read || needs.needed < read.needed || state.ring!.wire < wireOfEveryday
+  return 'code' in read || needs.needed < read.needed || state.ring!.wire < wireOfSetsAndLocks
 }

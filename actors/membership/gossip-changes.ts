@@ -152,7 +152,7 @@ export function takeBack(state: GossipState, context: GossipContext): void {
   const isGoneForAll = (subject === undefined || isGone(subject.state)) && haveAllSeen(members, membershipEpoch(members))
   const isAlive = subject !== undefined && !isGone(subject.state) && subject.state !== 'down'
   if (!isGoneForAll && !isAlive) return
-  // It is too late for a host whose place this one has taken. It stays fenced until it uses the new ring.
+  // It is too late for a host whose place this one has taken. It stays barred until it uses the new ring.
   if (isAlive && displacedOf(members).has(subject.uid) && subject.seen !== membershipEpoch(members)) return
   if (isAlive)
     context.log.warn(

@@ -1,7 +1,7 @@
 import type { Ref } from '../../bus/bus.ts'
 import { goneDatacenters, membersIn, otherDatacenters } from '../../model/datacenter.ts'
 import { hexWord } from '../../model/hex-word.ts'
-import { fencedOf } from '../../model/lost-hosts.ts'
+import { barredOf } from '../../model/lost-hosts.ts'
 import { displacedOf, isGone, ringMembers } from '../../model/membership.ts'
 import { atTurn, changesOf, hasLaterSelf, membershipEpoch } from '../../model/ring-change.ts'
 import { ringOf } from '../../model/ring.ts'
@@ -105,7 +105,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
   state.others = otherNames.map(name => datacenterViewOf(state, name, membersIn(message.members, name), shape))
   const gone = members === message.members ? [] : goneDatacenters(message.members)
   const lost = members.filter(member => member.state === 'removed').length
-  const fenced = fencedOf(message.members, epoch)
+  const barred = barredOf(message.members, epoch)
   state.owned = owned
   const view = {
     cluster: context.resources.clusterName,
@@ -129,7 +129,7 @@ function takeMembers(state: KeeperState, message: Of<'members'>, context: Keeper
     ...(cluster.foundingHosts === undefined ? {} : { foundingHosts: cluster.foundingHosts }),
     ...(state.others.length === 0 ? {} : { others: state.others }),
     ...(gone.length === 0 ? {} : { gone }),
-    ...(fenced.length === 0 ? {} : { fenced }),
+    ...(barred.length === 0 ? {} : { barred }),
     ...(lost === 0 ? {} : { lost })
   }
   publish(state, view, context)

@@ -1,7 +1,7 @@
 import { type Ref, refTo } from '../../bus/bus.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
-import { wireOfAll, wireOfCalm } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfParcels } from '../../model/wire-version.ts'
 import { propertiesOf } from '../ring/bucket-table.ts'
 import type { BucketChoice } from '../ring/key-classes.ts'
 import { type HostView, vnodeAddressOf } from '../ring/ring-view.ts'
@@ -25,18 +25,18 @@ import {
   type WorkerContext,
   type WorkerState
 } from '../repair/worker.ts'
-import { encodeFrame } from '../vnode/record-frame.ts'
+import { encodeParcel } from '../vnode/parcel.ts'
 import type { Stray } from '../vnode/stray-protocol.ts'
 import type { Page, VnodeMessage, VnodeReply } from '../vnode/vnode-protocol.ts'
 
 type StrayContext = WorkerContext<VnodeReply>
 
-/** The partition being cleared; there is only one at a time. */
-interface Clearing {
+/** The partition being evicted; there is only one at a time. */
+interface Eviction {
   readonly partition: number
   /** The buckets whose keys in it this host does not own. */
   readonly buckets: BucketChoice
-  /** Token from this host's vnode that identifies the clearing; '' until there is one. */
+  /** Token from this host's vnode that identifies the eviction; '' until there is one. */
   token: string
   /** Where the next page starts. */
   after: Key | undefined
@@ -52,7 +52,7 @@ interface Clearing {
 interface Offer extends Addressed {
   readonly kind: 'offer'
   readonly pairs: Page['pairs']
-  /** Their keys and digests: see `encodeFrame`. */
+  /** Their keys and digests: see `encodeParcel`. */
   readonly digests: Uint8Array
   /** Indices of the pairs that some owner lacks. */
   readonly lacking: Set<number>
@@ -75,10 +75,10 @@ interface StrayState extends WorkerState {
   self: number
   /** Partitions still to be checked. */
   partitions: number[]
-  clearing: Clearing | undefined
+  eviction: Eviction | undefined
   question: Question | undefined
   readonly deliveries: Deliveries<StrayDelivery>
-  partitionsCleared: number
+  partitionsEvicted: number
   records: number
   failed: number
 }
@@ -90,7 +90,7 @@ const pagePairs = 128
 const failuresMax = 128
 
 /**
- * Worker for `clear/HOST`: clears records that this host holds but does not own, because the ring or a bucket's n has changed.
+ * Worker for `clear/HOST`: evicts records that this host holds but does not own, because the ring or a bucket's n has changed.
  * Each record is sent to all present owners of its key, and erased here once all of them have flushed it. Earlier writes thus
  * reach the current owners, and disk space is freed. Idempotent: records are merged, and only erased if unchanged.
  *
@@ -110,10 +110,10 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
     ...state,
     self: -1,
     partitions: [],
-    clearing: undefined,
+    eviction: undefined,
     question: undefined,
     deliveries: new Deliveries<StrayDelivery>({ ...singly, bytesOf, send }),
-    partitionsCleared: 0,
+    partitionsEvicted: 0,
     records: 0,
     failed: 0
   }),
@@ -128,11 +128,11 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
     if (!isSettled(view) || (before !== undefined && before.view.epoch !== view.epoch)) return end(state, 'again', context)
     state.self = self
     if (before === undefined) state.partitions = [...view.owners.keys()].filter(each => straysIn(cluster, each, self))
-    const { clearing } = state
+    const { eviction } = state
     // A bucket's n may have been raised, so that this host owns its keys again.
-    const isSame = clearing && JSON.stringify(straysIn(cluster, clearing.partition, self)) === JSON.stringify(clearing.buckets)
+    const isSame = eviction && JSON.stringify(straysIn(cluster, eviction.partition, self)) === JSON.stringify(eviction.buckets)
     if (isSame === false) return skipPartition(state, context)
-    if (clearing !== undefined && isAnswer(state, context)) return askPage(state, clearing, context)
+    if (eviction !== undefined && isAnswer(state, context)) return askPage(state, eviction, context)
     proceed(state, context)
   },
 
@@ -140,12 +140,12 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
     switch (message.kind) {
       case 'page':
         return takePage(state, message, context)
-      case 'clearing':
+      case 'eviction':
         return begun(state, message.token, context)
       case 'strays-forgotten':
         return forgotten(state, message, context)
       case 'offer-taken':
-        for (const [at, outcome] of message.outcomes.entries()) if (outcome !== 'same') state.clearing?.offer?.lacking.add(at)
+        for (const [at, outcome] of message.outcomes.entries()) if (outcome !== 'same') state.eviction?.offer?.lacking.add(at)
         return arrived(state, context)
       // `obsolete`: all owners have purged the record, so it is not missing anywhere.
       case 'stored':
@@ -178,15 +178,15 @@ export const strayAgent = workerBehaviour<StrayState, VnodeReply>({
   summary: state => ({
     ...figures(state),
     left: state.partitions.length,
-    partition: state.clearing?.partition ?? null,
+    partition: state.eviction?.partition ?? null,
     waiting: state.deliveries.waiting,
     under_way: state.deliveries.inFlight
   })
 })
 
-function figures({ partitionsCleared, records, failed, deliveries }: StrayState): WorkFigures {
+function figures({ partitionsEvicted, records, failed, deliveries }: StrayState): WorkFigures {
   const { bytes, failed: undelivered } = deliveries.figures
-  return { partitions: partitionsCleared, records, bytes, failed: failed + undelivered }
+  return { partitions: partitionsEvicted, records, bytes, failed: failed + undelivered }
 }
 
 function end(state: StrayState, outcome: Outcome, context: StrayContext): void {
@@ -208,7 +208,7 @@ function isAnswer(state: StrayState, context: StrayContext): boolean {
 /** A step failed for a reason unrelated to the owners. Leaves the partition to a later run. */
 function skipPartition(state: StrayState, context: StrayContext): void {
   state.failed++
-  state.clearing = undefined
+  state.eviction = undefined
   state.question = undefined
   proceed(state, context)
 }
@@ -218,18 +218,18 @@ function skipPartition(state: StrayState, context: StrayContext): void {
  * starts with the next partition.
  */
 function proceed(state: StrayState, context: StrayContext): void {
-  const { deliveries, clearing, cluster } = state
+  const { deliveries, eviction, cluster } = state
   if (cluster === undefined) return
   const failures = state.failed + deliveries.figures.failed
   if (failures >= failuresMax) return end(state, 'again', context)
   deliveries.proceed(context)
   if (deliveries.waiting > 0 || deliveries.inFlight > 0 || state.question !== undefined) return
-  if (clearing !== undefined) return pageDelivered(state, clearing, context)
+  if (eviction !== undefined) return pageDelivered(state, eviction, context)
   const partition = state.partitions.pop()
   if (partition === undefined) return end(state, failures > 0 ? 'again' : 'done', context)
   const buckets = straysIn(cluster, partition, state.self)
   if (buckets === undefined) return proceed(state, context)
-  state.clearing = {
+  state.eviction = {
     partition,
     buckets,
     token: '',
@@ -247,50 +247,50 @@ function ask(
   message: (replyTo: Ref<VnodeReply>) => VnodeMessage,
   context: StrayContext
 ): void {
-  if (state.clearing === undefined) return
+  if (state.eviction === undefined) return
   const correlation = state.deliveries.takeCorrelation()
   state.question = { kind, correlation, askedMs: context.now() }
-  tellOwn(state, state.clearing.partition, message(context.replyRef<VnodeReply>(correlation)), context)
+  tellOwn(state, state.eviction.partition, message(context.replyRef<VnodeReply>(correlation)), context)
 }
 
 function askScan(state: StrayState, kind: 'look' | 'page', pairsMax: number, context: StrayContext): void {
-  const { after, buckets } = state.clearing ?? {}
+  const { after, buckets } = state.eviction ?? {}
   ask(state, kind, replyTo => ({ kind: 'scan', after, pairsMax, keysOnly: false, buckets, work: 'strays', replyTo }), context)
 }
 
-function askPage(state: StrayState, clearing: Clearing, context: StrayContext): void {
-  clearing.settled.length = 0
+function askPage(state: StrayState, eviction: Eviction, context: StrayContext): void {
+  eviction.settled.length = 0
   askScan(state, 'page', pagePairs, context)
 }
 
 function takePage(state: StrayState, page: Page, context: StrayContext): void {
   const kind = state.question?.kind
-  const { clearing, cluster } = state
-  if (!isAnswer(state, context) || clearing === undefined || cluster === undefined) return
+  const { eviction, cluster } = state
+  if (!isAnswer(state, context) || eviction === undefined || cluster === undefined) return
   if (kind === 'look') {
     if (page.pairs.length === 0 && (page.corrupt ?? 0) === 0) {
-      state.clearing = undefined
+      state.eviction = undefined
       return proceed(state, context)
     }
-    return ask(state, 'begin', replyTo => ({ kind: 'begin-clearing', buckets: clearing.buckets, replyTo }), context)
+    return ask(state, 'begin', replyTo => ({ kind: 'begin-eviction', buckets: eviction.buckets, replyTo }), context)
   }
-  clearing.after = page.next
-  clearing.isLast = page.next === undefined
-  const { partition } = clearing
+  eviction.after = page.next
+  eviction.isLast = page.next === undefined
+  const { partition } = eviction
   const nOf = (key: Key): number => propertiesOf(cluster.table, bucketOf(key), cluster.defaults).n
   const [first] = page.pairs
   const left =
-    first === undefined || wireOfAll(cluster.view.hosts) < wireOfCalm ? [] : reachedOwnersOf(cluster, partition, first.key)
+    first === undefined || wireOfAll(cluster.view.hosts) < wireOfParcels ? [] : reachedOwnersOf(cluster, partition, first.key)
   const pairs: Page['pairs'][number][] = []
   for (const pair of page.pairs) {
     if (left.length > 0 && nOf(pair.key) === nOf(first!.key)) pairs.push(pair)
     else deliver(state, cluster, partition, pair.key, pair.siblings)
   }
-  clearing.offer = undefined
+  eviction.offer = undefined
   if (pairs.length > 0) {
-    const digests = encodeFrame(pairs.map(({ key, siblings }) => ({ key, siblings: nothing, digest: digestOf(siblings) })))
-    clearing.offer = { kind: 'offer', partition, left, pairs, digests, lacking: new Set() }
-    state.deliveries.add(clearing.offer)
+    const digests = encodeParcel(pairs.map(({ key, siblings }) => ({ key, siblings: nothing, digest: digestOf(siblings) })))
+    eviction.offer = { kind: 'offer', partition, left, pairs, digests, lacking: new Set() }
+    state.deliveries.add(eviction.offer)
   }
   proceed(state, context)
 }
@@ -314,9 +314,9 @@ function deliver(state: StrayState, placement: Placement, partition: number, key
 }
 
 function begun(state: StrayState, token: string, context: StrayContext): void {
-  const { clearing } = state
-  if (!isAnswer(state, context) || clearing === undefined) return
-  clearing.token = token
+  const { eviction } = state
+  if (!isAnswer(state, context) || eviction === undefined) return
+  eviction.token = token
   // An intake that started before the token was issued belongs to a ring that the keeper already knows. A later intake
   // invalidates the token.
   const correlation = state.deliveries.takeCorrelation()
@@ -328,22 +328,22 @@ function arrived(state: StrayState, context: StrayContext): void {
   const delivery = state.deliveries.arrived(context)
   if (delivery === undefined) return
   const { partition } = delivery
-  const { clearing, cluster } = state
-  if (clearing?.partition !== partition || cluster === undefined) return proceed(state, context)
-  if (delivery.kind === 'record') clearing.settled.push({ key: delivery.key, digest: delivery.digest })
-  else if (delivery === clearing.offer) {
+  const { eviction, cluster } = state
+  if (eviction?.partition !== partition || cluster === undefined) return proceed(state, context)
+  if (delivery.kind === 'record') eviction.settled.push({ key: delivery.key, digest: delivery.digest })
+  else if (delivery === eviction.offer) {
     for (const [at, pair] of delivery.pairs.entries()) {
       if (delivery.lacking.has(at)) deliver(state, cluster, partition, pair.key, pair.siblings)
-      else clearing.settled.push({ key: pair.key, digest: digestOf(pair.siblings) })
+      else eviction.settled.push({ key: pair.key, digest: digestOf(pair.siblings) })
     }
   }
   proceed(state, context)
 }
 
 /** All deliveries of the page have ended. */
-function pageDelivered(state: StrayState, clearing: Clearing, context: StrayContext): void {
-  const { token, settled } = clearing
-  if (settled.length === 0) return turnPage(state, clearing, context)
+function pageDelivered(state: StrayState, eviction: Eviction, context: StrayContext): void {
+  const { token, settled } = eviction
+  if (settled.length === 0) return turnPage(state, eviction, context)
   const strays = settled.splice(0)
   ask(state, 'forget', replyTo => ({ kind: 'forget-strays', token, strays, replyTo }), context)
 }
@@ -353,17 +353,17 @@ function forgotten(
   { erased, kept }: Extract<VnodeReply, { kind: 'strays-forgotten' }>,
   context: StrayContext
 ): void {
-  const { clearing } = state
-  if (!isAnswer(state, context) || clearing === undefined) return
+  const { eviction } = state
+  if (!isAnswer(state, context) || eviction === undefined) return
   state.records += erased
   state.failed += kept
-  turnPage(state, clearing, context)
+  turnPage(state, eviction, context)
 }
 
-function turnPage(state: StrayState, clearing: Clearing, context: StrayContext): void {
-  if (!clearing.isLast) return askPage(state, clearing, context)
-  state.partitionsCleared++
-  state.clearing = undefined
+function turnPage(state: StrayState, eviction: Eviction, context: StrayContext): void {
+  if (!eviction.isLast) return askPage(state, eviction, context)
+  state.partitionsEvicted++
+  state.eviction = undefined
   proceed(state, context)
 }
 

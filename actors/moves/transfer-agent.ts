@@ -359,7 +359,7 @@ function askFor(source: HostView, run: Run, state: TransferState, context: Trans
   watch(run, context)
   const self = hostNamed(state.view, context.host)
   if (self === undefined) return
-  const { partition, intake, after, isWithoutFloors, hasChanged: isWhole } = run
+  const { partition, intake, after, isWithoutFloors, hasChanged: wantsAll } = run
   const replyTo = context.replyRef<VnodeReply>(run.id)
   const { resolvers } = state
   const order = {
@@ -367,7 +367,7 @@ function askFor(source: HostView, run: Run, state: TransferState, context: Trans
     source: vnodeOf(source, partition),
     intake,
     after,
-    isWhole,
+    wantsAll,
     isWithoutFloors,
     resolvers,
     replyTo

@@ -2,7 +2,7 @@ import { addressOf, type Ref, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { bucketOf, type Key } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
-import { wireOfAll, wireOfEveryday } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfSetsAndLocks } from '../../model/wire-version.ts'
 import type { RingKeeperReply } from '../membership/ring-keeper-protocol.ts'
 import { propertiesOf, type ServedProperties, versionOf } from '../ring/bucket-table.ts'
 import { awayOf, epochOfAll } from '../ring/floor-owners.ts'
@@ -134,7 +134,7 @@ function stepOfPass(
 }
 
 function obstacle({ starts, needsAll }: ClearProgress, view: RingView): Fault | undefined {
-  if (wireOfAll(hostsOfAll(view)) < wireOfEveryday)
+  if (wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
     return fault('bad_request', 'some hosts run a release that cannot clear keys: upgrade all hosts first')
   if (starts > startsMax) return fault('unavailable', 'the hosts or the properties of the bucket keep changing: try again later')
   const away = needsAll ? awayOf(view).map(({ name }) => name) : []

@@ -2,7 +2,7 @@ import { limits } from '../../model/limits.ts'
 import { levelOf, parentOf, treeFanOut } from '../../model/merkle-tree.ts'
 import { decodeRoots, digestOfRoots, type RootEntry } from '../../model/root-list.ts'
 import { differingChildren, differingKeys, encodeWords } from '../../model/tree-codec.ts'
-import { wireOfAll, wireOfCalm } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfParcels } from '../../model/wire-version.ts'
 import { type BucketTable, keyClassesOf } from '../ring/bucket-table.ts'
 import type { ExchangePort } from './exchange-messenger.ts'
 import { ExchangeMoves } from './exchange-moves.ts'
@@ -115,7 +115,7 @@ export class ExchangeRun {
     this.#peer = peer
     this.#arrival = arrival
     this.#part = part
-    this.#shortcuts = shortcuts.filter(recent => recent === 0 || wireOfAll([self, peer]) >= wireOfCalm)
+    this.#shortcuts = shortcuts.filter(recent => recent === 0 || wireOfAll([self, peer]) >= wireOfParcels)
     // A host that was away has outdated records for most differing keys. Fetch them only if they turn out to contain something
     // new.
     const givesFirst = arrival === undefined && peer.isBack && !self.isBack

@@ -9,7 +9,7 @@ import type { Ref } from '../../bus/bus.ts'
  * - `replicate/DC` sends another datacenter the writes that it lacks
  * - `bridge/HOST` compares trees with a host of another datacenter
  * - `scrub/THREAD` verifies the records on disk
- * - `clear/HOST` forgets the records that this host no longer owns
+ * - `clear/HOST` evicts the records that this host no longer owns. Its name is public, and has nothing to do with a clear of keys
  * - `scale/CLUSTER` manages the number of hosts; it runs on the host with the lowest uid among those that are up
  */
 export type WorkKind = 'handoff' | 'exchange' | 'scrub' | 'clear' | 'scale' | 'replicate' | 'bridge'

@@ -153,15 +153,15 @@ export function takesNoVotes(table: BucketTable, bucket: string): boolean {
   return entry !== undefined && entry.properties.type !== 'consistent'
 }
 
-/** The bucket's own properties, without those being cleared. */
+/** The bucket's own properties, without those being unset. */
 export function keptProperties(
   table: BucketTable,
   bucket: string,
-  cleared: readonly (keyof BucketProperties)[] | 'all'
+  unset: readonly (keyof BucketProperties)[] | 'all'
 ): Partial<BucketProperties> {
   const properties = entryOf(table, bucket)?.properties
-  if (properties === undefined || cleared === 'all') return {}
-  return Object.fromEntries(Object.entries(properties).filter(([name]) => !cleared.some(each => each === name)))
+  if (properties === undefined || unset === 'all') return {}
+  return Object.fromEntries(Object.entries(properties).filter(([name]) => !unset.some(each => each === name)))
 }
 
 /** Buckets that users have given properties of their own. */

@@ -17,7 +17,7 @@ export interface Replication {
  *     announced   requests need a quorum for the former n and for the new one
  *     known       each host marks that none of its requests uses the former n alone
  *     filled      each host then runs the exchanges that it leads, and marks that
- *     complete    the first host that sees all these marks removes the change; surplus copies are then cleared
+ *     complete    the first host that sees all these marks removes the change; surplus copies are then evicted
  *
  * @see docs/decisions/0037-changing-n.md
  */

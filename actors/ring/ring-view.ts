@@ -80,8 +80,8 @@ export interface RingView {
   readonly gone?: readonly string[]
   /** How many members were ever removed or replaced without handing their data over; absent if none. */
   readonly lost?: number
-  /** Names of the hosts that replicas ignore, see `fencedOf`; absent if none. */
-  readonly fenced?: readonly string[]
+  /** Names of the hosts that replicas ignore, see `barredOf`; absent if none. */
+  readonly barred?: readonly string[]
 }
 
 /** Limits that an operator has set for the current ring change. */

@@ -51,7 +51,7 @@ export class FloorIntake {
 
   /**
    * Whether the owner still keeps all floors that it had when its first page was read. If not, it has handed the partition over
-   * and is clearing its records, so a missing record no longer proves a deletion.
+   * and is evicting its records, so a missing record no longer proves a deletion.
    * @param floors the floors that came with a later page
    */
   areKept(floors: readonly KeptFloor[]): boolean {

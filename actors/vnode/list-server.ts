@@ -4,7 +4,7 @@ import { digestOf } from '../../model/siblings-codec.ts'
 import type { Behaviour, Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import { vnodeNameOf } from '../ring/ring-view.ts'
-import { isFenced } from './fence.ts'
+import { isBarred } from './barred-hosts.ts'
 import { type CompareList, type ListReply, placesMax, type ReplicateList } from './list-protocol.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeMessage, VnodeReply } from './vnode-protocol.ts'
@@ -46,7 +46,7 @@ export const listServer: Behaviour<State, ListServerMessage, undefined, StoreRes
   start: () => ({ lists: new IdTable(), vnodes: [], nextList: 1, isTicking: false }),
 
   receive(state, message, context) {
-    if (isFenced(message, context)) return
+    if (isBarred(message, context)) return
     switch (message.kind) {
       case 'compare-list':
         return compare(message, context)

@@ -19,7 +19,7 @@ export interface ReadRange extends RangeTerms {
 
 export interface RangeRead {
   readonly kind: 'range-read'
-  /** The pairs up to and including `next`, in order: see `encodeFrame`. */
+  /** The pairs up to and including `next`, in order: see `encodeParcel`. */
   readonly frame: Uint8Array
   /** Undefined at the end of the range. */
   readonly next: Key | undefined

@@ -8,7 +8,7 @@ import { defaultsIn, propertiesOf, versionOf } from '../ring/bucket-table.ts'
 import { ownersOf, vnodeNameOf } from '../ring/ring-view.ts'
 import type { RangeRead, ReadRange } from './range-protocol.ts'
 import { RangeScan } from './range-scan.ts'
-import { encodeFrame } from './record-frame.ts'
+import { encodeParcel } from './parcel.ts'
 import type { StoreResources } from './store-resources.ts'
 import type { VnodeMessage, VnodeReply } from './vnode-protocol.ts'
 
@@ -72,7 +72,7 @@ function advance({ jobs, dropped }: RangeState, id: number, context: RangeContex
   }
   context.send(request.replyTo, {
     kind: 'range-read',
-    frame: encodeFrame(page.pairs),
+    frame: encodeParcel(page.pairs),
     next: page.next,
     damaged: page.corrupt.map(({ partition }) => partition),
     ...standingOf(request, context)

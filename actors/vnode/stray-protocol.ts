@@ -10,9 +10,9 @@ import type { Settlement } from './floor-protocol.ts'
 export type StrayMessage =
   /**
    * Prepares to forget records of these buckets. Their floors go first, because they would be wrong once records are missing. The reply is
-   * `clearing` once that is flushed, or `failed` if a floor is being written.
+   * `eviction` once that is flushed, or `failed` if a floor is being written.
    */
-  | { readonly kind: 'begin-clearing'; readonly buckets: BucketChoice; readonly replyTo: Ref<StrayReply | Settlement> }
+  | { readonly kind: 'begin-eviction'; readonly buckets: BucketChoice; readonly replyTo: Ref<StrayReply | Settlement> }
   /**
    * Forgets these records unless they have changed, because all owners now hold them. The reply is `strays-forgotten`. It is
    * `failed` if the token is no longer valid or the store refused.
@@ -33,7 +33,7 @@ export interface Stray {
 /** Replies of a vnode about strays, handled by the stray agent. */
 export type StrayReply =
   /** `token` is valid until the vnode receives a message that only an owner should get. */
-  | { readonly kind: 'clearing'; readonly partition: number; readonly token: string }
+  | { readonly kind: 'eviction'; readonly partition: number; readonly token: string }
   | {
       readonly kind: 'strays-forgotten'
       readonly partition: number

@@ -208,7 +208,7 @@ export class VnodeFloors {
   }
 
   /** A tombstone has been written here. */
-  tombstoneCame(key: Key): void {
+  noteTombstone(key: Key): void {
     this.#tombstones++
     this.mayBeDeleted(key)
   }
@@ -464,9 +464,9 @@ export class VnodeFloors {
     this.#learn([...covered].map(([key, record]) => purgeOf(bucketOf(key), contextOfBytes(record))))
     const note = encodeFloor({ ...floor, purges: this.#purges })
     const isNoted = floorKeysOf(floor.n).every(key => this.#store.write(this.#partition, key, note, 'committed', ignored))
-    if (!isNoted) return covered.forEach((_, key) => this.tombstoneCame(key))
+    if (!isNoted) return covered.forEach((_, key) => this.noteTombstone(key))
     for (const [key, record] of covered) {
-      const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.tombstoneCame(key))
+      const settled = (why: Fault | undefined): void => (why === undefined ? undefined : this.noteTombstone(key))
       this.#records.erase(key, record, new SettledWrites(this.#partition, context, settled), context)
       this.#purged.add()
       sweep.purged++

@@ -7,7 +7,7 @@ import { limits } from '../../model/limits.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import type { VnodeContext } from './store-resources.ts'
 import { mergedBytes } from './merged-bytes.ts'
-import { damagedFrame, decodeFrame, type FramedPair, hasRoot, rootOf } from './record-frame.ts'
+import { damagedParcel, decodeParcel, type ParcelPair, hasRoot, rootOf } from './parcel.ts'
 import { scanSlice } from './sliced-scan.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import { refuse, SettledWrites } from './acknowledgement.ts'
@@ -30,7 +30,7 @@ type PullStep = Extract<IntakeMessage, { kind: 'pull-again' }>
 interface Compared {
   /** `upTo` is the last key to compare; undefined: all that are left. */
   readonly own: { readonly records: Map<Key, Uint8Array>; readonly upTo: Key | undefined }
-  readonly pairs: readonly FramedPair[]
+  readonly pairs: readonly ParcelPair[]
 }
 
 interface TakenPage {
@@ -41,7 +41,7 @@ interface TakenPage {
 }
 
 /** Limit on this vnode's own keys that are compared in one turn. */
-const ownKeysMax = 2 * limits.framePairsMax
+const ownKeysMax = 2 * limits.parcelPairsMax
 /** How often to check whether the store has room for the next page, and how long at most, so that a transfer never starves. */
 const roomCheckMs = 10
 const roomWaitMsMax = 2_000
@@ -100,11 +100,11 @@ export class VnodeIntake {
     const { store } = context.resources
     if (!store.makeRoom() && waitedMs < roomWaitMsMax)
       return void context.after(roomCheckMs, { ...step, waitedMs: waitedMs + roomCheckMs })
-    const { after, source, isWhole } = order
+    const { after, source, wantsAll } = order
     const isShort = this.#hasMany && this.#pages < shortPagesMax
-    const pairsMax = isShort ? shortPagePairs : limits.framePairsMax
-    const slice = { partition: this.#partition, after: after ?? systemKeysEnd, pairsMax, bytesMax: limits.frameBytes }
-    const own = this.#hasMany && !isWhole ? scanSlice(slice, 'transfer', step, context)?.pairs : []
+    const pairsMax = isShort ? shortPagePairs : limits.parcelPairsMax
+    const slice = { partition: this.#partition, after: after ?? systemKeysEnd, pairsMax, bytesMax: limits.parcelBytes }
+    const own = this.#hasMany && !wantsAll ? scanSlice(slice, 'transfer', step, context)?.pairs : []
     if (own === undefined) return
     const root = isShort && own.length > 0 ? rootOf(store, this.#partition) : undefined
     const framed = { known: own.map(({ record }) => digestOf(record)), root }
@@ -120,9 +120,9 @@ export class VnodeIntake {
     this.#order = undefined
     if (answer.kind === 'failed') return context.send(order.replyTo, answer)
     const { intake, after, resolvers, replyTo } = order
-    const { frame, sameRoot, corrupt = 0, next: upTo } = answer
-    const pairs = frame === undefined ? answer.pairs : decodeFrame(frame)
-    if (pairs === undefined) return refuse(replyTo, damagedFrame, context)
+    const { frame: parcel, sameRoot, corrupt = 0, next: upTo } = answer
+    const pairs = parcel === undefined ? answer.pairs : decodeParcel(parcel)
+    if (pairs === undefined) return refuse(replyTo, damagedParcel, context)
     context.send(replyTo, summaryOf(pairs, sameRoot?.[0] ?? 0, corrupt))
     if (corrupt > 0 && !order.isWithoutFloors) return
     const floors = order.isWithoutFloors ? [] : (answer.floors ?? [])
@@ -239,7 +239,7 @@ const lost: IntakeReply = Object.freeze({ kind: 'intake-lost' })
 const changed: IntakeReply = Object.freeze({ kind: 'intake-changed' })
 
 /** The owner leaves out records that this vnode already has. Checks that such a record is still here, unchanged. */
-function isAsKnown({ key, digest }: FramedPair, records: ReadonlyMap<Key, Uint8Array>): boolean {
+function isAsKnown({ key, digest }: ParcelPair, records: ReadonlyMap<Key, Uint8Array>): boolean {
   if (digest === undefined) return true
   const record = records.get(key)
   return record !== undefined && digestOf(record) === digest
@@ -254,7 +254,7 @@ function resolverOf(key: Key, { resolvers }: Take, { resources }: VnodeContext):
   return resolvers.find(([name]) => name === bucket)?.[1] ?? resources.settings.defaults.resolver
 }
 
-function summaryOf(pairs: readonly FramedPair[], skipped: number, corrupt: number): PulledPage {
+function summaryOf(pairs: readonly ParcelPair[], skipped: number, corrupt: number): PulledPage {
   let whole = 0
   let bytes = 0
   for (const { key, siblings } of pairs) {

@@ -1,7 +1,7 @@
 import type { Key } from '../../model/key.ts'
 import { digestOf, outlineOf, type SiblingsOutline } from '../../model/siblings-codec.ts'
 import { refuse, SettledWrites } from './acknowledgement.ts'
-import { damagedFrame, decodeFrame } from './record-frame.ts'
+import { damagedParcel, decodeParcel } from './parcel.ts'
 import type { VnodeContext } from './store-resources.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
 import type { VnodeHints } from './vnode-hints.ts'
@@ -15,12 +15,12 @@ interface Offered {
   readonly hints: VnodeHints
 }
 
-/** Stores those records of a frame whose keys are unknown here, and confirms those that are here already. It never merges. */
+/** Stores those records of a parcel whose keys are unknown here, and confirms those that are here already. It never merges. */
 export function takeOffer({ partition, floors, records, hints }: Offered, offer: Offer, context: VnodeContext): void {
-  const { frame, isDry, replyTo } = offer
+  const { frame: parcel, isDry, replyTo } = offer
   if (context.postpone(offer.work, offer)) return
-  const pairs = decodeFrame(frame)
-  if (pairs === undefined) return refuse(replyTo, damagedFrame, context)
+  const pairs = decodeParcel(parcel)
+  if (pairs === undefined) return refuse(replyTo, damagedParcel, context)
   const { store } = context.resources
   const writes = new SettledWrites(partition, context, why => {
     context.send(replyTo, why === undefined ? { kind: 'offer-taken', outcomes } : { kind: 'failed', fault: why })

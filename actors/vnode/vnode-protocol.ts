@@ -17,7 +17,7 @@ import type { FloorMessage, FloorReply, RestoreMessage } from './floor-protocol.
 import type { TreeMessage, TreeReply } from './merkle-protocol.ts'
 import type { OwedMessage, OwedReply } from './owed-protocol.ts'
 import type { PeekMessage } from './peek-protocol.ts'
-import type { FramedPair, PartitionRoot } from './record-frame.ts'
+import type { ParcelPair, PartitionRoot } from './parcel.ts'
 import type { StrayMessage, StrayReply } from './stray-protocol.ts'
 import type { VoteMessage, VoteReply } from './vote-protocol.ts'
 import type { WriteCondition } from './write-condition.ts'
@@ -103,7 +103,7 @@ export type VnodeMessage =
       readonly replyTo: Ref<VnodeReply>
     }
   /**
-   * Offers many records of a backup or of a former owner at once; see `encodeFrame`. The reply is `offer-taken`, once they are
+   * Offers many records of a backup or of a former owner at once; see `encodeParcel`. The reply is `offer-taken`, once they are
    * flushed. Handled by hosts of wire version 11.
    */
   | {
@@ -130,8 +130,8 @@ export type VnodeMessage =
       readonly keysOnly: boolean
       /** Limits the page to these buckets. Only for a vnode of the same host: earlier releases ignore it. */
       readonly buckets?: BucketChoice | undefined
-      /** Set by a transfer: the page is wanted as a frame. Earlier releases ignore this, and reply with `pairs`. */
-      readonly framed?: FrameWanted | undefined
+      /** Set by a transfer: the page is wanted as a parcel. Earlier releases ignore this, and reply with `pairs`. */
+      readonly framed?: ParcelWanted | undefined
       /**
        * Limits the page to keys below these nodes of the Merkle tree, numbered as in `model/merkle-tree`; undefined: all keys. A
        * page may then be empty although more follow.
@@ -178,7 +178,7 @@ export type VnodeReply =
   /** Empty siblings: there is no record. `floor` covers what was purged here in the key's class. */
   | { readonly kind: 'record'; readonly siblings: Uint8Array; readonly floor?: VersionVector | undefined }
   | { readonly kind: 'same' }
-  /** In the order of the frame. */
+  /** In the order of the parcel. */
   | { readonly kind: 'offer-taken'; readonly outcomes: readonly OfferOutcome[] }
   | Page
   | Counted
@@ -219,7 +219,7 @@ export interface Counted {
 export interface Page {
   readonly kind: 'page'
   readonly pairs: readonly { readonly key: Key; readonly siblings: Uint8Array }[]
-  /** If set, it has the records and `pairs` is empty; see `encodeFrame`. */
+  /** If set, it has the records and `pairs` is empty; see `encodeParcel`. */
   readonly frame?: Uint8Array | undefined
   /** Set if the caller's root is the same as here. This page is then empty, and the last one. */
   readonly sameRoot?: PartitionRoot | undefined
@@ -271,7 +271,7 @@ export interface HintInspected {
 }
 
 /** What a vnode that takes a partition over has already, so that the owner need not send it. */
-export interface FrameWanted {
+export interface ParcelWanted {
   /** Digests of its next records. */
   readonly known: readonly number[]
   /** For the first pages: the root of all its records. */
@@ -291,7 +291,7 @@ export interface PullMessage {
   /** Last key of the previous page; undefined for the first page. */
   readonly after: Key | undefined
   /** Whether to send records even if they are already here. */
-  readonly isWhole: boolean
+  readonly wantsAll: boolean
   /** Set if the owner has damaged records that cannot be repaired, so that its floors are not reliable. */
   readonly isWithoutFloors: boolean
   /** Resolvers of buckets that differ from the cluster's default. */
@@ -332,7 +332,7 @@ export type IntakeMessage =
       /** Last key of this page; undefined if it is the last page. */
       readonly upTo: Key | undefined
       /** In key order. */
-      readonly pairs: readonly FramedPair[]
+      readonly pairs: readonly ParcelPair[]
       readonly sameRoot?: PartitionRoot | undefined
       readonly resolvers: PullMessage['resolvers']
       /** The owner's floors when the page was read; for the first page, before any of its records was read. */

@@ -5,12 +5,12 @@ import { NodeSet } from '../../model/node-set.ts'
 import { decodeSiblings, digestOf } from '../../model/siblings-codec.ts'
 import { plainRecordLength } from '../../model/value-coding.ts'
 import { readIfSound } from '../../storage/record-store.ts'
-import { encodeFrame, type FramedPair, hasRoot } from './record-frame.ts'
+import { encodeParcel, type ParcelPair, hasRoot } from './parcel.ts'
 import { summaryOf } from './recounter.ts'
 import { scanSlice } from './sliced-scan.ts'
 import type { VnodeContext } from './store-resources.ts'
 import type { VnodeFloors } from './vnode-floor.ts'
-import type { FrameWanted, VnodeMessage } from './vnode-protocol.ts'
+import type { ParcelWanted, VnodeMessage } from './vnode-protocol.ts'
 import type { VnodeRepair } from './vnode-repair.ts'
 
 interface Scanned {
@@ -28,7 +28,7 @@ const countedMax = 256
 
 /** Returns one page of the partition in key order, filtered by `buckets` and `below`. */
 export function scan(state: Scanned, message: Scan, context: VnodeContext): void {
-  if (message.framed !== undefined) return sendFrame(state, message, message.framed, context)
+  if (message.framed !== undefined) return sendParcel(state, message, message.framed, context)
   // A listing asks for one key more than fits on its page, to see whether more follow.
   const pairsMax = Math.min(message.pairsMax, limits.listPageMax + 1)
   const { after = systemKeysEnd, buckets, work } = message
@@ -55,23 +55,23 @@ export function scan(state: Scanned, message: Scan, context: VnodeContext): void
 }
 
 /** Sends the next records to a host that takes the partition over. Of those that it has already, only the digest is sent. */
-function sendFrame({ partition, repair, floors }: Scanned, message: Scan, wanted: FrameWanted, context: VnodeContext): void {
+function sendParcel({ partition, repair, floors }: Scanned, message: Scan, wanted: ParcelWanted, context: VnodeContext): void {
   const { after = systemKeysEnd, work } = message
   if (wanted.root !== undefined && work !== undefined && context.postpone(work, message)) return
   if (wanted.root !== undefined && hasRoot(context.resources.store, partition, wanted.root))
     return context.send(message.replyTo, { kind: 'page', pairs: [], sameRoot: wanted.root, next: undefined, floors: floors.kept })
-  const pairsMax = Math.min(message.pairsMax, limits.framePairsMax)
-  const page = scanSlice({ partition, after, pairsMax, bytesMax: limits.frameBytes }, work, message, context)
+  const pairsMax = Math.min(message.pairsMax, limits.parcelPairsMax)
+  const page = scanSlice({ partition, after, pairsMax, bytesMax: limits.parcelBytes }, work, message, context)
   if (page === undefined) return
   const { pairs, corrupt, next } = page
   repair.foundAll(corrupt, context)
   const known = new Set(wanted.known)
-  const framed = pairs.map(({ key, record }): FramedPair => {
+  const sent = pairs.map(({ key, record }): ParcelPair => {
     const digest = known.size > 0 ? digestOf(record) : -1
     return known.has(digest) ? { key, siblings: nothing, digest } : { key, siblings: record, digest: undefined }
   })
-  const frame = framed.length === 0 ? undefined : encodeFrame(framed)
-  context.send(message.replyTo, { kind: 'page', pairs: [], frame, next, corrupt: corrupt.length, floors: floors.kept })
+  const parcel = sent.length === 0 ? undefined : encodeParcel(sent)
+  context.send(message.replyTo, { kind: 'page', pairs: [], frame: parcel, next, corrupt: corrupt.length, floors: floors.kept })
 }
 
 /**

@@ -47,7 +47,7 @@ export class VnodeStrays {
   readonly #records: VnodeRecords
   readonly #floors: VnodeFloors
   readonly #owed: VnodeOwed
-  readonly #cleared: Counter
+  readonly #evicted: Counter
   #begun = 0
   /** Token that becomes valid once the floors are erased. */
   #opening: string | undefined
@@ -61,17 +61,17 @@ export class VnodeStrays {
     this.#partition = partition
     this.#records = records
     this.#floors = floors
-    this.#cleared = metrics.counter(
+    this.#evicted = metrics.counter(
       'strays_cleared_total',
       'Records that this host no longer owns, forgotten because all owners hold them'
     )
   }
 
-  get isClearing(): boolean {
+  get isEvicting(): boolean {
     return this.#token !== undefined || this.#opening !== undefined
   }
 
-  /** Must be called for each message while `isClearing`. */
+  /** Must be called for each message while `isEvicting`. */
   heard(message: VnodeMessage): void {
     if (!ownerOnlyKinds.has(message.kind) || ('key' in message && !isChosen(this.#buckets, bucketOf(message.key)))) return
     this.#token = undefined
@@ -79,7 +79,7 @@ export class VnodeStrays {
   }
 
   receive(message: StrayMessage, context: VnodeContext): void {
-    if (message.kind === 'begin-clearing') this.#begin(message.buckets, message.replyTo, context)
+    if (message.kind === 'begin-eviction') this.#begin(message.buckets, message.replyTo, context)
     else if (!context.postpone('strays', message)) this.#forget(message.token, message.strays, message.replyTo, context)
   }
 
@@ -98,7 +98,7 @@ export class VnodeStrays {
       if (why !== undefined) return refuse(replyTo, why, context)
       if (!isOpen) return refuse(replyTo, interrupted, context)
       this.#token = token
-      context.send(replyTo, { kind: 'clearing', partition: this.#partition, token })
+      context.send(replyTo, { kind: 'eviction', partition: this.#partition, token })
     }
     if (!isAll) return this.#floors.narrow(buckets, onSettled, context)
     this.#floors.letGo()
@@ -131,7 +131,7 @@ export class VnodeStrays {
     let erased = 0
     const onSettled = (why: Fault | undefined): void => {
       if (why !== undefined) return refuse(replyTo, why, context)
-      this.#cleared.add(erased)
+      this.#evicted.add(erased)
       context.send(replyTo, { kind: 'strays-forgotten', partition: this.#partition, erased, kept: strays.length - erased })
     }
     const writes = new SettledWrites(this.#partition, context, onSettled)

@@ -11,7 +11,7 @@ import { CorruptRecord } from '../../storage/record-store.ts'
 import { Acknowledgement, refuse, stored } from './acknowledgement.ts'
 import type { NoteRepair, RepairMessage } from './damage-protocol.ts'
 import type { ExpiryMessage } from './expiry-protocol.ts'
-import { isFenced } from './fence.ts'
+import { isBarred } from './barred-hosts.ts'
 import type { FloorMessage, RestoreMessage } from './floor-protocol.ts'
 import { mergedBytes } from './merged-bytes.ts'
 import type { TreeMessage } from './merkle-protocol.ts'
@@ -93,7 +93,7 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
     const tree = new VnodeTree(partition, context.resources.shared.recentKeys)
     const owed = new VnodeOwed(partition, context)
     const records = new VnodeRecords(partition, tree, (key, hasTombstone) =>
-      hasTombstone ? floors.tombstoneCame(key) : floors.mayBeDeleted(key)
+      hasTombstone ? floors.noteTombstone(key) : floors.mayBeDeleted(key)
     )
     const floors: VnodeFloors = new VnodeFloors(partition, records, context)
     const repairNote = (key: Key): NoteRepair => {
@@ -118,8 +118,8 @@ export const vnode: Behaviour<VnodeState, VnodeMessage, { readonly partition: nu
   },
 
   receive(state, message, context) {
-    if (isFenced(message, context)) return
-    if (state.strays.isClearing) state.strays.heard(message)
+    if (isBarred(message, context)) return
+    if (state.strays.isEvicting) state.strays.heard(message)
     if (waitsForDisk(state, message, context)) return
     try {
       switch (message.kind) {
@@ -219,7 +219,7 @@ function maintain(state: VnodeState, message: Background, context: VnodeContext)
     case 'failed':
     case 'take':
       return state.intake.receive(message, context)
-    case 'begin-clearing':
+    case 'begin-eviction':
     case 'forget-strays':
       return state.strays.receive(message, context)
     case 'open-restore':

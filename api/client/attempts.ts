@@ -20,11 +20,11 @@ import {
   isLost,
   noRoute,
   pauseMsAfter,
-  type Setback,
-  setbackOfRefusal,
-  setbackOfUndelivered
+  type RetryCause,
+  causeOfRefusal,
+  causeOfUndelivered
 } from './retry-policy.ts'
-import { type Coordinator, isConditional, Routes } from './routes.ts'
+import { type CoordinatorHandle, isConditional, Routes } from './routes.ts'
 import { TimeoutWheel } from './timeout-wheel.ts'
 
 /** Once a list of peeks is this long, it is sent without waiting for the end of the turn, so that its owner can start. */
@@ -42,7 +42,7 @@ const staleMsMax = 5_000
 const blockedMsMin = 100
 const extensionsMax = 3
 /** While the bus is reconnecting, a request is retried until its deadline. */
-const reconnecting: Setback = { ...noRoute, retriesMax: Number.POSITIVE_INFINITY }
+const reconnecting: RetryCause = { ...noRoute, retriesMax: Number.POSITIVE_INFINITY }
 
 export interface AttemptsOptions {
   /** A bus that is not listening yet. The core owns it from now on, and closes it. */
@@ -373,7 +373,7 @@ export class Attempts {
   // ---- requests to a coordinator
 
   /** @param failed a coordinator that is asked only if there is no other */
-  #askCoordinator(request: Request, nowMs: number, failed?: Coordinator): void {
+  #askCoordinator(request: Request, nowMs: number, failed?: CoordinatorHandle): void {
     this.#stopPeeking(request)
     const isForFirst = request.isInSeries || isConditional(request.message as StoreRequest) || this.#isVoted(request)
     const coordinator = this.routes?.pick(request.position, nowMs, isForFirst, failed, this.#flush)
@@ -423,41 +423,38 @@ export class Attempts {
     if (why.takesVotes === true) this.#learnVoted(request)
     if (request.directRead !== undefined && why.code === 'unavailable') return this.#askCoordinator(request, nowMs)
     this.#stopPeeking(request)
-    const setback = setbackOfRefusal(refusal)
-    if (setback === undefined) this.#fail(request, errorOf(ownDoubt(request, why)))
-    else this.#retry(request, setback, why, nowMs)
+    const cause = causeOfRefusal(refusal)
+    if (cause === undefined) this.#fail(request, errorOf(ownDoubt(request, why)))
+    else this.#retry(request, cause, why, nowMs)
   }
 
   #undelivered(request: Request, reason: UndeliveredReason, nowMs: number): void {
     if (request.directRead !== undefined) return this.#askCoordinator(request, nowMs)
-    const setback = setbackOfUndelivered(reason)
+    const cause = causeOfUndelivered(reason)
     const where = whereOf(request)
-    if (setback === undefined) {
+    if (cause === undefined) {
       this.figures.timeouts += 1
       this.#fail(request, withoutEffect(request, 'timeout', `it arrived after its timeout of ${request.timeoutMs} ms${where}`))
-    } else if (reason === 'overloaded') this.#retry(request, setback, `too many requests are waiting there${where}`, nowMs)
-    else this.#retry(request, setback, `there is no such actor${where} (${reason})`, nowMs)
+    } else if (reason === 'overloaded') this.#retry(request, cause, `too many requests are waiting there${where}`, nowMs)
+    else this.#retry(request, cause, `there is no such actor${where} (${reason})`, nowMs)
   }
 
   /** An attempt had no effect. @param why the refusal or a description, for the error if there is no further attempt */
-  #retry(request: Request, setback: Setback, why: Fault | string, nowMs: number): void {
+  #retry(request: Request, cause: RetryCause, why: Fault | string, nowMs: number): void {
     const { coordinator: failed, retries } = request
-    if (setback.isOfHost === true) failed?.penalise(nowMs)
+    if (cause.isOfHost === true) failed?.penalise(nowMs)
     request.coordinator = undefined
-    const terms = this.#bus.connected ? setback : reconnecting
+    const terms = this.#bus.connected ? cause : reconnecting
     const pauseMs = pauseMsAfter(terms, retries, request.deadlineMs - nowMs, this.#options.random())
     if (pauseMs === undefined || request.to !== undefined) {
       const isOwn = typeof why === 'string'
-      return this.#fail(
-        request,
-        isOwn ? withoutEffect(request, setback.code, `${why}: tried ${retries + 1} times`) : errorOf(why)
-      )
+      return this.#fail(request, isOwn ? withoutEffect(request, cause.code, `${why}: tried ${retries + 1} times`) : errorOf(why))
     }
     request.retries += 1
     this.figures.retries += 1
     if (request.isWrite) this.#renumber(request)
     // The hosts asked for less load, so no further ones are asked if one is slow.
-    if (setback.retryAfterMs !== undefined) request.hedges = hedgesMax
+    if (cause.retryAfterMs !== undefined) request.hedges = hedgesMax
     if (pauseMs === 0) this.#askCoordinator(request, nowMs, failed)
     else this.#enter(request, 'paused', nowMs + pauseMs)
   }
@@ -478,9 +475,9 @@ export class Attempts {
 
   /**
    * Checks whether the host of a slow write is still up. The broker reports a missing host only in reply to a message sent to it,
-   * and none is sent while all writes wait for that host. So the write sends a `recall`, which a coordinator ignores.
+   * and none is sent while all writes wait for that host. So the write sends a `host-check`, which a coordinator ignores.
    */
-  #checkHost(request: Request, coordinator: Coordinator, nowMs: number): void {
+  #checkHost(request: Request, coordinator: CoordinatorHandle, nowMs: number): void {
     const { sentMs, deadlineMs, timeoutMs } = request
     this.#enter(request, 'checked', Math.max(nowMs + 1, sentMs + this.#hedgeDelay.msFor(timeoutMs, 0)))
     // Another write has checked since then, or the broker has already reported it.
@@ -488,7 +485,7 @@ export class Attempts {
     coordinator.lookedMs = nowMs
     // It has a number of its own, so that its refusal is not taken for that of the write.
     const replyTo = { ...(request.message as StoreRequest).replyTo, correlation: this.nextCorrelation() }
-    const message = { kind: 'recall', put: request.correlation, replyTo }
+    const message = { kind: 'host-check', put: request.correlation, replyTo }
     // Keep new requests away from a host that may be down.
     coordinator.leaves(this.#flush, Number.POSITIVE_INFINITY)
     this.flushSoon()
@@ -496,7 +493,7 @@ export class Attempts {
   }
 
   /** A write is not sent to another coordinator, since the first may have stored it. Once that host is gone, it fails. */
-  #awaitOverdue(request: Request, coordinator: Coordinator, nowMs: number): void {
+  #awaitOverdue(request: Request, coordinator: CoordinatorHandle, nowMs: number): void {
     const { sentMs } = request
     if (coordinator.hasLost(sentMs, nowMs) || isLost(this.#cutMs, sentMs, nowMs)) {
       this.figures.lost += 1

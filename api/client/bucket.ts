@@ -8,7 +8,7 @@ import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { live } from '../../model/siblings.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
-import { wireOfAll, wireOfEveryday } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfSetsAndLocks } from '../../model/wire-version.ts'
 import type { AdminReply } from '../../ops/operations.ts'
 import { bytesType } from '../json-value.ts'
 import { abortable, type AbortOptions, abortableWrite, type CallOptions, checkAbort, signalOf } from './abort.ts'
@@ -450,7 +450,7 @@ export class Bucket<T = unknown, K extends StoreKey = StoreKey> {
     const write = async (value: T, { context, etag, siblings }: Found<T>) => {
       const ttl = mergedTtl(siblings, live(decodeSiblings(record)), this.#ports.wallMs())
       const { view } = this.#ports.core
-      const knowsKeep = view === undefined || wireOfAll(hostsOfAll(view)) >= wireOfEveryday
+      const knowsKeep = view === undefined || wireOfAll(hostsOfAll(view)) >= wireOfSetsAndLocks
       if (ttl === undefined || (ttl !== 0 && !knowsKeep)) return false
       await this.put(key, value, { context, ifMatch: etag, ttl, timeoutMs })
       return true

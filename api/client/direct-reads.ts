@@ -5,7 +5,7 @@ import type { Peeked } from '../../actors/vnode/peek-protocol.ts'
 import { bucketOf } from '../../model/key.ts'
 import { quorumOf } from '../../model/quorum.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
-import type { Coordinator, Routes } from './routes.ts'
+import type { CoordinatorHandle, Routes } from './routes.ts'
 
 const isServable = setsOnly('level', 'replicas', 'sloppy', 'durability')
 /**
@@ -34,7 +34,7 @@ type Outcome = 'waiting' | 'agreed' | 'differ' | 'too-few'
 
 /** One get that the client sends to the owners itself. It asks the first owner for the record, and the others for its digest. */
 export class DirectRead {
-  readonly owners: Coordinator[]
+  readonly owners: CoordinatorHandle[]
   readonly epoch: string
   readonly startedMs: number
   /** Slots that have answered, one bit each. */
@@ -44,7 +44,7 @@ export class DirectRead {
   /** Digest on which all answers agree; undefined: none has arrived. */
   #digest: number | undefined
 
-  constructor(owners: Coordinator[], epoch: string, startedMs: number) {
+  constructor(owners: CoordinatorHandle[], epoch: string, startedMs: number) {
     this.owners = owners
     this.epoch = epoch
     this.startedMs = startedMs
@@ -66,7 +66,7 @@ export class DirectRead {
   }
 
   /** The owners that have not answered. */
-  get awaited(): Coordinator[] {
+  get awaited(): CoordinatorHandle[] {
     return this.owners.filter((_, slot) => (this.#answered & (1 << slot)) === 0)
   }
 
@@ -136,7 +136,7 @@ export class DirectReads {
 
 /** The questions that the gets of one turn have for the same owner. They travel as one message. */
 export class PeekList<R> {
-  readonly owner: Coordinator
+  readonly owner: CoordinatorHandle
   readonly requests: R[] = []
   readonly #asked: PeekAsked[] = []
   /** The first get of the list. */
@@ -144,13 +144,13 @@ export class PeekList<R> {
   readonly #epoch: string
   timeoutMs = 0
 
-  constructor(owner: Coordinator, first: GetRequest, epoch: string) {
+  constructor(owner: CoordinatorHandle, first: GetRequest, epoch: string) {
     this.owner = owner
     this.#first = first
     this.#epoch = epoch
   }
 
-  takes(owner: Coordinator, { options }: GetRequest, epoch: string): boolean {
+  takes(owner: CoordinatorHandle, { options }: GetRequest, epoch: string): boolean {
     return owner === this.owner && epoch === this.#epoch && mayShareRead(options, this.#first.options)
   }
 

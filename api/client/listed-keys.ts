@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { Got } from '../../actors/coordinator/coordinator-protocol.ts'
 import { hostsOfAll } from '../../actors/ring/ring-view.ts'
-import { decodeFrame, type FramedPair } from '../../actors/vnode/record-frame.ts'
+import { decodeParcel, type ParcelPair } from '../../actors/vnode/parcel.ts'
 import { performance } from '../../bus/real-time.ts'
 import { fault } from '../../model/fault.ts'
 import { type Key, keyBytesOf } from '../../model/key.ts'
@@ -173,8 +173,8 @@ function keysIn({ keys }: Page): StoreKey[] {
   throw errorOf(fault('internal', 'the cluster did not return a page of keys: check that it runs a compatible version'))
 }
 
-function pairsIn(page: Page, bucket: string): FramedPair[] {
-  const pairs = typeof page.records === 'string' ? decodeFrame(Buffer.from(page.records, 'base64')) : undefined
+function pairsIn(page: Page, bucket: string): ParcelPair[] {
+  const pairs = typeof page.records === 'string' ? decodeParcel(Buffer.from(page.records, 'base64')) : undefined
   return pairs ?? keysIn(page).map(key => ({ key: keyIn(bucket, key), siblings: nothing }))
 }
 

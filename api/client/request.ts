@@ -5,7 +5,7 @@ import { fault, type Fault, isTrouble } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import type { DirectRead } from './direct-reads.ts'
 import { errorOf, identify, StoreError } from './errors.ts'
-import type { Coordinator } from './routes.ts'
+import type { CoordinatorHandle } from './routes.ts'
 import { Waiting } from './timeout-wheel.ts'
 
 /** The answer to a request: a store's reply, or any message if another actor was asked. */
@@ -52,8 +52,8 @@ export class Request extends Waiting {
   readonly promise: Promise<Answer>
   readonly resolve: Resolve
   readonly reject: Reject
-  /** Coordinator of the current attempt; undefined between attempts. */
-  coordinator: Coordinator | undefined = undefined
+  /** CoordinatorHandle of the current attempt; undefined between attempts. */
+  coordinator: CoordinatorHandle | undefined = undefined
   /** The owners' answers, while it is peeking. */
   directRead: DirectRead | undefined = undefined
   /** W3C trace context, if it is traced. */

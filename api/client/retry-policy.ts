@@ -17,7 +17,7 @@ const troublesOfOneHost: readonly FaultCode[] = ['storage_full', 'storage_failed
 const retryPauseMs = 8
 
 /** Why an attempt had no effect, as far as the next one depends on it. */
-export interface Setback {
+export interface RetryCause {
   readonly code: 'overloaded' | 'unavailable'
   readonly retriesMax: number
   /** Whether other requests should avoid that coordinator too. */
@@ -28,14 +28,14 @@ export interface Setback {
   readonly retryAfterMs?: number
 }
 
-const overloaded: Setback = { code: 'overloaded', retriesMax: refusalsMax }
-const otherRing: Setback = { code: 'unavailable', retriesMax: refusalsMax, isUrgent: true }
-export const hostFailed: Setback = { code: 'unavailable', retriesMax, isOfHost: true, isUrgent: true }
+const overloaded: RetryCause = { code: 'overloaded', retriesMax: refusalsMax }
+const otherRing: RetryCause = { code: 'unavailable', retriesMax: refusalsMax, isUrgent: true }
+export const hostFailed: RetryCause = { code: 'unavailable', retriesMax, isOfHost: true, isUrgent: true }
 /** The request could not be sent: no host is reachable, or there is no connection. */
-export const noRoute: Setback = { code: 'unavailable', retriesMax }
+export const noRoute: RetryCause = { code: 'unavailable', retriesMax }
 
 /** @returns undefined if the refusal is final */
-export function setbackOfRefusal({ fault: { code, outcome, retryAfterMs }, epoch }: Refused): Setback | undefined {
+export function causeOfRefusal({ fault: { code, outcome, retryAfterMs }, epoch }: Refused): RetryCause | undefined {
   const isOverloaded = code === 'overloaded' && outcome !== 'indeterminate'
   if ((isOverloaded || code === 'rate_limited') && typeof retryAfterMs === 'number' && retryAfterMs > 0)
     return { retryAfterMs, ...overloaded }
@@ -47,7 +47,7 @@ export function setbackOfRefusal({ fault: { code, outcome, retryAfterMs }, epoch
 }
 
 /** @returns undefined if the request arrived after its deadline */
-export function setbackOfUndelivered(reason: UndeliveredReason): Setback | undefined {
+export function causeOfUndelivered(reason: UndeliveredReason): RetryCause | undefined {
   if (reason === 'expired') return undefined
   return reason === 'overloaded' ? overloaded : hostFailed
 }
@@ -58,11 +58,11 @@ export function setbackOfUndelivered(reason: UndeliveredReason): Setback | undef
  * @param chance 0 ≤ x < 1
  * @returns milliseconds until the next attempt; undefined if there is none
  */
-export function pauseMsAfter(setback: Setback, retries: number, leftMs: number, chance: number): number | undefined {
-  if (retries >= setback.retriesMax) return undefined
+export function pauseMsAfter(cause: RetryCause, retries: number, leftMs: number, chance: number): number | undefined {
+  if (retries >= cause.retriesMax) return undefined
   let pauseMs = retryPauseMs * 2 ** Math.min(retries, 5) * (1 + chance)
-  if (setback.retryAfterMs !== undefined) pauseMs = setback.retryAfterMs * 2 ** retries * (1 + chance)
-  else if (setback.isUrgent === true && retries === 0) pauseMs = 0
+  if (cause.retryAfterMs !== undefined) pauseMs = cause.retryAfterMs * 2 ** retries * (1 + chance)
+  else if (cause.isUrgent === true && retries === 0) pauseMs = 0
   return pauseMs < leftMs ? pauseMs : undefined
 }
 

@@ -13,7 +13,7 @@ import { refTo, threadAddressOf, type Ref, type ThreadAddress } from '../../bus/
 import { bucketOf, lockBucket, partitionOf } from '../../model/key.ts'
 import { isLost } from './retry-policy.ts'
 import { type Fault, fault } from '../../model/fault.ts'
-import { wireOfAll, wireOfEveryday } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfSetsAndLocks } from '../../model/wire-version.ts'
 
 /** How long to avoid a coordinator that did not answer: at first, and at most. Doubled with each further failure. */
 const penaltyMsMin = 1_000
@@ -36,11 +36,11 @@ const delayMsMax = 250
 /** After this time, a missing answer counts as lost, and no longer as a delay. */
 const waitMsMax = 2_000
 
-/** A coordinator is behind if it owes twice as many answers as another owner of the key, plus this many. */
+/** A coordinator is behind if it has twice as many unanswered requests as another owner of the key, plus this many. */
 const backlogMin = 16
 
 /** A data thread's coordinator, and what the client remembers of it. */
-export class Coordinator {
+export class CoordinatorHandle {
   readonly thread: ThreadAddress
   readonly host: string
   readonly to: Ref
@@ -174,13 +174,13 @@ export class Coordinator {
 }
 
 /** The delay above which an owner counts as slow, compared with the others. */
-function slowMsAmong(owners: readonly Coordinator[], nowMs: number): number {
+function slowMsAmong(owners: readonly CoordinatorHandle[], nowMs: number): number {
   let leastMs = Number.POSITIVE_INFINITY
   for (const owner of owners) if (owner.isInGoodStanding) leastMs = Math.min(leastMs, owner.delayMs(nowMs))
   return slowFactor * leastMs + slowMsMin
 }
 
-function backlogMaxAmong(owners: readonly Coordinator[]): number {
+function backlogMaxAmong(owners: readonly CoordinatorHandle[]): number {
   let least = Number.POSITIVE_INFINITY
   for (const owner of owners) if (owner.isInGoodStanding) least = Math.min(least, owner.backlog)
   return 2 * least + backlogMin
@@ -202,8 +202,8 @@ export class Routes {
   readonly view: RingView
   /** The wire version of all hosts, in all datacenters. */
   readonly #wire: number
-  readonly #coordinators: Map<ThreadAddress, Coordinator>
-  readonly #byPartition: (readonly Coordinator[] | undefined)[]
+  readonly #coordinators: Map<ThreadAddress, CoordinatorHandle>
+  readonly #byPartition: (readonly CoordinatorHandle[] | undefined)[]
   readonly #preferredHost: string | undefined
   #turn = 0
 
@@ -215,11 +215,11 @@ export class Routes {
     this.view = view
     this.#wire = wireOfAll(hostsOfAll(view))
     this.#preferredHost = preferredHost
-    this.#byPartition = new Array<readonly Coordinator[] | undefined>(view.partitions).fill(undefined)
+    this.#byPartition = new Array<readonly CoordinatorHandle[] | undefined>(view.partitions).fill(undefined)
     this.#coordinators = new Map()
     for (const host of view.hosts) {
       for (let thread = 0; thread < host.threads; thread += 1) {
-        const fresh = new Coordinator(host, thread)
+        const fresh = new CoordinatorHandle(host, thread)
         const known = before?.coordinator(fresh.thread)
         if (known !== undefined) {
           known.reachable = fresh.reachable
@@ -236,14 +236,14 @@ export class Routes {
 
   /** @returns a fault if some host would take the write for a plain put, or misread its time to live, or refuse its bucket */
   tooNewFault({ key, mode, ttlSeconds }: Pick<PutRequest, 'key' | 'mode' | 'ttlSeconds'>): Fault | undefined {
-    if (this.#wire >= wireOfEveryday) return undefined
+    if (this.#wire >= wireOfSetsAndLocks) return undefined
     const ttl = isWholeTtl(ttlSeconds) ? undefined : 'ttl of keep or with a fraction'
     const what = bucketOf(key) === lockBucket ? 'locks' : mode === 'set' || mode === 'touch' ? mode : ttl
     if (what === undefined) return undefined
     return fault('bad_request', `some hosts run a release that has no ${what}: upgrade all hosts first`, { outcome: 'refused' })
   }
 
-  coordinator(thread: ThreadAddress): Coordinator | undefined {
+  coordinator(thread: ThreadAddress): CoordinatorHandle | undefined {
     return this.#coordinators.get(thread)
   }
 
@@ -258,9 +258,9 @@ export class Routes {
     position: number,
     nowMs: number,
     inOrder: boolean,
-    failed: Coordinator | undefined,
+    failed: CoordinatorHandle | undefined,
     flush = Number.POSITIVE_INFINITY
-  ): Coordinator | undefined {
+  ): CoordinatorHandle | undefined {
     const owners = this.#ownersAt(position)
     const count = owners.length
     let turn = 0
@@ -299,10 +299,10 @@ export class Routes {
    * @param sinceFlush owners that got a batch with this flush or later are preferred next
    * @returns `count` owners; undefined if fewer are in good standing, or one has only just come back
    */
-  owners(position: number, count: number, flush: number, sinceFlush: number, nowMs: number): Coordinator[] | undefined {
+  owners(position: number, count: number, flush: number, sinceFlush: number, nowMs: number): CoordinatorHandle[] | undefined {
     const owners = this.#ownersAt(position)
     for (const owner of owners) if (!owner.isSettled) return undefined
-    const chosen: Coordinator[] = []
+    const chosen: CoordinatorHandle[] = []
     const slowMs = slowMsAmong(owners, nowMs)
     for (let rank = 0; rank < 4; rank += 1)
       for (let step = 0; step < owners.length; step += 1) {
@@ -314,13 +314,17 @@ export class Routes {
   }
 
   /** One more owner in good standing; undefined: there is none. */
-  anotherOwner(position: number, asked: readonly Coordinator[]): Coordinator | undefined {
+  anotherOwner(position: number, asked: readonly CoordinatorHandle[]): CoordinatorHandle | undefined {
     const owners = this.#ownersAt(position)
     return owners.find(owner => owner.isInGoodStanding && !asked.includes(owner))
   }
 
   /** A host that does not own the partition forwards the request. */
-  #anyOther(partition: number, owners: readonly Coordinator[], failed: Coordinator | undefined): Coordinator | undefined {
+  #anyOther(
+    partition: number,
+    owners: readonly CoordinatorHandle[],
+    failed: CoordinatorHandle | undefined
+  ): CoordinatorHandle | undefined {
     const { hosts } = this.view
     for (let step = 0; step < hosts.length; step += 1) {
       const other = this.#coordinatorOf(hosts[(this.#turn + step) % hosts.length]!, partition)
@@ -329,13 +333,13 @@ export class Routes {
     return undefined
   }
 
-  #ownersAt(position: number): readonly Coordinator[] {
+  #ownersAt(position: number): readonly CoordinatorHandle[] {
     const partition = partitionOf(position, this.view.partitions)
     return this.#byPartition[partition] ?? this.#learn(partition)
   }
 
-  #learn(partition: number): readonly Coordinator[] {
-    const owners: Coordinator[] = []
+  #learn(partition: number): readonly CoordinatorHandle[] {
+    const owners: CoordinatorHandle[] = []
     for (const index of this.view.owners[partition] ?? []) {
       const host = this.view.hosts[index]
       if (host !== undefined) owners.push(this.#coordinatorOf(host, partition))
@@ -344,7 +348,7 @@ export class Routes {
     return owners
   }
 
-  #coordinatorOf(host: HostView, partition: number): Coordinator {
+  #coordinatorOf(host: HostView, partition: number): CoordinatorHandle {
     return this.#coordinators.get(threadAddressOf(host.name, dataThreadOf(host, partition)))!
   }
 }

@@ -89,9 +89,9 @@ export function readBytes(
     else pieces.push(piece)
   }
   const onEnd = (): void => {
-    const isWhole = Number.isNaN(length) || length === size
+    const isComplete = Number.isNaN(length) || length === size
     finish(
-      isWhole
+      isComplete
         ? Buffer.concat(pieces, size)
         : fault('bad_request', 'the length of the body differs from its Content-Length: correct the header')
     )

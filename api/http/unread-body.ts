@@ -51,11 +51,11 @@ function isDiscarded(raw: IncomingMessage): Promise<boolean> {
       else idle.refresh()
     }
     const onEnd = (): void => finish(true)
-    const finish = (isWhole: boolean): void => {
+    const finish = (isComplete: boolean): void => {
       clearTimeout(idle)
       clearTimeout(whole)
       raw.off('data', onData).off('end', onEnd).off('close', onEnd)
-      resolve(isWhole)
+      resolve(isComplete)
     }
     const idle = setTimeout(finish, discardIdleMs, false)
     const whole = setTimeout(finish, discardMsMax, false)

@@ -1,6 +1,6 @@
 import type { Key } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { isWhole } from '../../model/value-checks.ts'
+import { isWholeNumber } from '../../model/value-checks.ts'
 import { badRequest } from '../client/errors.ts'
 import { type ListingQuery, rangeOf } from './listing-query.ts'
 
@@ -42,9 +42,9 @@ export function positionIn(query: ListingQuery, partitions: number): Position {
       'the cursor belongs to a listing of another bucket, prefix, range or direction: start again without a cursor'
     )
   const [partition, unanswered, key] = fields.slice(-3)
-  if (!isWhole(unanswered, 0, partitions)) throw badRequest(invalid)
+  if (!isWholeNumber(unanswered, 0, partitions)) throw badRequest(invalid)
   if (isOrdered) return { last: lastKeyOf(key, query), unanswered }
-  if (!isWhole(partition, 0, partitions - 1)) throw badRequest(invalid)
+  if (!isWholeNumber(partition, 0, partitions - 1)) throw badRequest(invalid)
   return { last: key === null ? undefined : lastKeyOf(key, query), unanswered, partition }
 }
 

@@ -1,6 +1,6 @@
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { propertiesOf, versionOf } from '../../actors/ring/bucket-table.ts'
-import type { FramedPair } from '../../actors/vnode/record-frame.ts'
+import type { ParcelPair } from '../../actors/vnode/parcel.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { bucketFault, type Key } from '../../model/key.ts'
 import { type KeyRange, rangeBeyond } from '../../model/key-range.ts'
@@ -17,7 +17,7 @@ import { type Copies, ListingRound } from './listing-round.ts'
 
 export interface ListingPage extends Pick<ListingPlan, 'strength' | 'readLevel'> {
   /** In the order of the keys' bytes. A record is empty unless the query's `content` includes it. */
-  readonly pairs: readonly FramedPair[]
+  readonly pairs: readonly ParcelPair[]
   /** Undefined after the last page. */
   readonly cursor: string | undefined
   /** Share of the partitions that have answered for this page and all before it, 0..1. */
@@ -78,7 +78,7 @@ class PageReader {
   readonly #query: ListingQuery
   readonly #untilMs: number
   readonly #retryMs: number
-  readonly #pairs: FramedPair[] = []
+  readonly #pairs: ParcelPair[] = []
   readonly #silent = new Set<number>()
   readonly #unanswered = new Set<number>()
   #plan: ListingPlan

@@ -1,5 +1,5 @@
 import { type HostView, isReachable } from '../../actors/ring/ring-view.ts'
-import type { FramedPair } from '../../actors/vnode/record-frame.ts'
+import type { ParcelPair } from '../../actors/vnode/parcel.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
 import { isInRange, rangeUpTo, sortedIn } from '../../model/key-range.ts'
 import type { StoreCore } from '../client/store-core.ts'
@@ -68,7 +68,7 @@ export class ListingRound {
     let next: Key | undefined
     for (const answer of this.#answers)
       if (answer.next !== undefined && isInRange(range, answer.next)) range = rangeUpTo(range, (next = answer.next))
-    const pairs = sortedIn(range, ([] as FramedPair[]).concat(...this.#answers.map(answer => answer.pairs)))
+    const pairs = sortedIn(range, ([] as ParcelPair[]).concat(...this.#answers.map(answer => answer.pairs)))
     while (pairs.length > 0 && !isInRange(range, pairs.at(-1)!.key)) pairs.pop()
     const keys: Copies[] = []
     for (let at = 0; at < pairs.length; ) {

@@ -1,6 +1,6 @@
 import { dataThreadOf, type HostView, vnodeAddressOf } from '../../actors/ring/ring-view.ts'
 import { type RangeRead, type RangeReply, rangeServerName, type ReadRange } from '../../actors/vnode/range-protocol.ts'
-import { decodeFrame, type FramedPair } from '../../actors/vnode/record-frame.ts'
+import { decodeParcel, type ParcelPair } from '../../actors/vnode/parcel.ts'
 import type { VnodeReply } from '../../actors/vnode/vnode-protocol.ts'
 import { addressOf, refTo, threadAddressOf } from '../../bus/bus.ts'
 import { bytesInShare, keysInShare } from '../../model/key-range.ts'
@@ -14,7 +14,7 @@ export type RangeQuestion = Omit<ReadRange, 'replyTo'>
 export interface OwnerAnswer extends Omit<RangeRead, 'kind' | 'frame'> {
   readonly uid: number
   readonly partitions: readonly number[]
-  readonly pairs: readonly FramedPair[]
+  readonly pairs: readonly ParcelPair[]
 }
 
 /**
@@ -53,7 +53,7 @@ async function askThread(
   const server = refTo(addressOf(threadAddressOf(host.name, dataThreadOf(host, partitions[0]!)), rangeServerName))
   const reply = await core.ask<RangeReply>(server, question, timeoutMs)
   if (reply.kind !== 'range-read') return undefined
-  const pairs = decodeFrame(reply.frame)
+  const pairs = decodeParcel(reply.frame)
   return pairs && { uid: host.uid, partitions, pairs, ...reply }
 }
 

@@ -5,7 +5,7 @@ import { parseChangesSubject, processInbox } from '../../bus/subject.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
-import { isWhole } from '../../model/value-checks.ts'
+import { isWholeNumber } from '../../model/value-checks.ts'
 import { changeText } from '../change-text.ts'
 import { clientNameOf } from '../client-limits.ts'
 import { feedServerAt, knowsLeaving, meetingPlace } from '../feed-place.ts'
@@ -92,10 +92,11 @@ function termsOf(data: Uint8Array): Pick<PullChanges, 'since' | 'prefix' | 'wait
   if (typeof given !== 'object' || given === null || Array.isArray(given)) return malformed
   const { since = '', prefix = '', wait_ms: waitMs = waitMsDefault, ...more } = given as Readonly<Record<string, unknown>>
   const { group, member, seen = 0, leave = false, handled, ...others } = more
-  const isValidWait = isWhole(waitMs, 0, limits.feedWaitMsMax)
+  const isValidWait = isWholeNumber(waitMs, 0, limits.feedWaitMsMax)
   if (typeof since !== 'string' || typeof prefix !== 'string' || !isValidWait || Object.keys(others).length > 0) return malformed
   const terms = { since, prefix: Buffer.from(prefix, 'utf8').latin1Slice(), waitMs }
-  if (typeof leave !== 'boolean' || (handled !== undefined && !(leave && isWhole(handled, 0, wholeReply)))) return malformedLeave
+  if (typeof leave !== 'boolean' || (handled !== undefined && !(leave && isWholeNumber(handled, 0, wholeReply))))
+    return malformedLeave
   if (group === undefined && member === undefined && seen === 0 && !leave) return terms
   if (typeof group !== 'string' || typeof member !== 'string' || !Number.isSafeInteger(seen) || (seen as number) < 0)
     return malformedShare

@@ -2,7 +2,7 @@ import type {
   PeekListRequest,
   PeekRequest,
   StoreReply,
-  RecallRequest,
+  HostCheck,
   StoreRequest
 } from '../../actors/coordinator/coordinator-protocol.ts'
 import { feedServerName, feedServerOf, type PullChanges } from '../../actors/feed/feed-protocol.ts'
@@ -54,7 +54,7 @@ export interface ClientDoorOptions {
 
 /**
  * Receives binary batches from TypeScript clients and sends them replies. It is registered with the actors of a data thread as
- * the gateway `client`. Only gets, puts, deletes, peeks and recalls for this thread's coordinator pass, and every field is
+ * the gateway `client`. Only gets, puts, deletes, peeks and host checks for this thread's coordinator pass, and every field is
  * validated. Requests for changes go to the feed server. So applications cannot reach another actor, or have replies sent
  * anywhere but to their own inbox.
  */
@@ -188,8 +188,8 @@ export class ClientDoor implements Receiver {
     if (kind === 'peek-list') return undefined
     const nowMs = this.#options.now()
     const place = threadOf(replyTo.address)
-    // A recall gets no reply of its own: it is answered under the number of its put.
-    if (kind === 'recall') return this.limits.excessOfMore(user, place, nowMs)
+    // A host check gets no reply of its own: it is answered under the number of its put.
+    if (kind === 'host-check') return this.limits.excessOfMore(user, place, nowMs)
     const bytes = value instanceof Uint8Array ? value.length : 0
     const about = { id: idOf(replyTo), bytes, deadlineMs: nowMs + limits.requestTimeoutMsDefault }
     return this.limits.excess(user, place, about, nowMs)
@@ -237,7 +237,7 @@ function isReplyAddress(address: Address): boolean {
 }
 
 /** Counts the requests in a message from a TypeScript client. Owners that only confirm a record do not count the get again. */
-function countRequest(request: StoreRequest | PeekRequest | PeekListRequest | RecallRequest, load: LoadCount): void {
+function countRequest(request: StoreRequest | PeekRequest | PeekListRequest | HostCheck, load: LoadCount): void {
   switch (request.kind) {
     case 'put':
       return load.add(1, request.value.length)
@@ -249,7 +249,7 @@ function countRequest(request: StoreRequest | PeekRequest | PeekListRequest | Re
     case 'peek-list':
       for (const { isDigest } of request.asked) if (!isDigest) load.requests++
       return
-    case 'recall':
+    case 'host-check':
   }
 }
 

@@ -2,7 +2,7 @@ import type {
   PeekAsked,
   PeekListRequest,
   PeekRequest,
-  RecallRequest,
+  HostCheck,
   StoreRequest
 } from '../../actors/coordinator/coordinator-protocol.ts'
 import { keepTtl, ttlSecondsFrom } from '../../actors/coordinator/option-table.ts'
@@ -13,7 +13,7 @@ import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { bucketFault, type Key, keyFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { mutationType } from '../../model/mergeable/mutation.ts'
-import { isWhole } from '../../model/value-checks.ts'
+import { isWholeNumber } from '../../model/value-checks.ts'
 
 const etagCharactersMax = 64
 const vnodeIdMax = 2 ** 52
@@ -26,18 +26,18 @@ const epochCharactersMax = 64
 export function clientRequestOf(
   message: Message,
   pairBytesMax: number
-): StoreRequest | PeekRequest | PeekListRequest | RecallRequest | Fault {
+): StoreRequest | PeekRequest | PeekListRequest | HostCheck | Fault {
   const given = message as unknown as Readonly<Record<string, unknown>>
   const { kind } = message
-  if (kind === 'recall') {
+  if (kind === 'host-check') {
     const { put } = given
-    if (!isWhole(put, 0, Number.MAX_SAFE_INTEGER))
+    if (!isWholeNumber(put, 0, Number.MAX_SAFE_INTEGER))
       return fault('bad_request', '"put" is not the number of a request: send a whole number')
     return { kind, put, replyTo: message.replyTo as never }
   }
   if (kind === 'peek-list') return peekListOf(message, given)
   if (kind !== 'get' && kind !== 'put' && kind !== 'delete' && kind !== 'peek')
-    return fault('bad_request', `clients send get, peek, put, recall and delete, not ${JSON.stringify(kind.slice(0, 40))}`)
+    return fault('bad_request', `clients send get, peek, put, host-check and delete, not ${JSON.stringify(kind.slice(0, 40))}`)
   if (kind !== 'peek' && given['hops'] !== 0) return fault('bad_request', '"hops" is not 0: a client cannot forward requests')
   const key = checkedKey(given['key'])
   if (isFault(key)) return key
@@ -46,11 +46,11 @@ export function clientRequestOf(
   const replyTo = message.replyTo as never
   if (kind === 'peek') {
     const { slot, isDigest, epoch } = given
-    if (!isWhole(slot, 0, limits.replicasMax) || typeof isDigest !== 'boolean' || !isEpoch(epoch)) return malformedPeek
+    if (!isWholeNumber(slot, 0, limits.replicasMax) || typeof isDigest !== 'boolean' || !isEpoch(epoch)) return malformedPeek
     return { kind, key, options, slot, isDigest, epoch, replyTo }
   }
   const { timeoutMs } = given
-  if (timeoutMs !== undefined && !isWhole(timeoutMs, 0, limits.requestTimeoutMsMax))
+  if (timeoutMs !== undefined && !isWholeNumber(timeoutMs, 0, limits.requestTimeoutMsMax))
     return fault('bad_request', '"timeoutMs" is not valid: expected a whole number of milliseconds')
   if (kind === 'get') return { kind, key, options, hops: 0, timeoutMs, replyTo }
   const { context, ifMatch } = given
@@ -93,7 +93,11 @@ function peekListOf(message: Message, given: Readonly<Record<string, unknown>>):
     const key = checkedKey(each?.['key'])
     if (isFault(key)) return key
     const { slot, isDigest, number } = each!
-    if (!isWhole(slot, 0, limits.replicasMax) || typeof isDigest !== 'boolean' || !isWhole(number, 0, Number.MAX_SAFE_INTEGER))
+    if (
+      !isWholeNumber(slot, 0, limits.replicasMax) ||
+      typeof isDigest !== 'boolean' ||
+      !isWholeNumber(number, 0, Number.MAX_SAFE_INTEGER)
+    )
       return malformedPeek
     checked.push({ key, slot, isDigest, number })
   }
@@ -135,7 +139,7 @@ function areDots(dots: unknown, isVector: boolean): boolean {
   for (let at = 0; at < dots.length; at += 2) {
     const vnode: unknown = dots[at]
     const counter: unknown = dots[at + 1]
-    if (!isWhole(vnode, 0, vnodeIdMax) || !isWhole(counter, 0, Number.MAX_SAFE_INTEGER) || counter === 0) return false
+    if (!isWholeNumber(vnode, 0, vnodeIdMax) || !isWholeNumber(counter, 0, Number.MAX_SAFE_INTEGER) || counter === 0) return false
     if (at === 0) continue
     const before = dots[at - 2] as number
     if (vnode < before || (vnode === before && (isVector || counter <= (dots[at - 1] as number)))) return false

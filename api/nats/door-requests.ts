@@ -7,8 +7,8 @@ import { nameInInbox, userAt } from '../../bus/user-subject.ts'
 import type { LoadCount } from '../../model/busiest/load-counts.ts'
 import { type Fault, fault, isFault, isTrouble } from '../../model/fault.ts'
 import { bucketOf, keyBytesOf, positionOf } from '../../model/key.ts'
-import { pauseMsAfter, type Setback, setbackOfRefusal, setbackOfUndelivered } from '../client/retry-policy.ts'
-import { type Coordinator, isConditional } from '../client/routes.ts'
+import { pauseMsAfter, type RetryCause, causeOfRefusal, causeOfUndelivered } from '../client/retry-policy.ts'
+import { type CoordinatorHandle, isConditional } from '../client/routes.ts'
 import type { DoorOutcome } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { Incoming } from './connection.ts'
@@ -110,7 +110,7 @@ export function nextCorrelation(state: State): number {
 }
 
 /** Each attempt gets a new number. A coordinator would treat a write with a known number as a duplicate. */
-function attempt(state: State, pending: Pending, coordinator: Coordinator, leftMs: number, context: DoorContext): void {
+function attempt(state: State, pending: Pending, coordinator: CoordinatorHandle, leftMs: number, context: DoorContext): void {
   waitFor(pending, coordinator)
   if (pending.correlation !== 0) state.pending.delete(pending.correlation)
   pending.correlation = nextCorrelation(state)
@@ -122,7 +122,7 @@ function attempt(state: State, pending: Pending, coordinator: Coordinator, leftM
 }
 
 /** The only place that changes whom a request waits for, so that the backlogs are right. */
-function waitFor(pending: Pending, coordinator: Coordinator | undefined): void {
+function waitFor(pending: Pending, coordinator: CoordinatorHandle | undefined): void {
   if (pending.coordinator !== undefined) pending.coordinator.backlog--
   if (coordinator !== undefined) coordinator.backlog++
   pending.coordinator = coordinator
@@ -156,17 +156,17 @@ export function missed(state: State, pending: Pending, reason: UndeliveredReason
       : reason === 'expired'
         ? fault('timeout', `the request reached ${where} after its deadline`, { outcome: 'refused' })
         : fault('unavailable', `there is no coordinator on ${where} (${reason})`, { outcome: 'refused' })
-  retry(state, pending, setbackOfUndelivered(reason), why, context)
+  retry(state, pending, causeOfUndelivered(reason), why, context)
 }
 
 /** An attempt had no effect. @param why the reply if there is no further attempt */
-function retry(state: State, pending: Pending, setback: Setback | undefined, why: Fault, context: DoorContext): void {
+function retry(state: State, pending: Pending, cause: RetryCause | undefined, why: Fault, context: DoorContext): void {
   if (why.code === 'overloaded') state.intake.overloaded(context.recently())
   // If the coordinator named a pause, the caller gets it with the refusal. Waiting here would fill an overloaded host's door.
-  if (setback === undefined || setback.retryAfterMs !== undefined) return end(state, pending, why, context)
+  if (cause === undefined || cause.retryAfterMs !== undefined) return end(state, pending, why, context)
   const nowMs = context.now()
-  if (setback.isOfHost === true) pending.coordinator?.penalise(nowMs)
-  const pauseMs = pauseMsAfter(setback, pending.retries++, pending.deadlineMs - nowMs, context.random())
+  if (cause.isOfHost === true) pending.coordinator?.penalise(nowMs)
+  const pauseMs = pauseMsAfter(cause, pending.retries++, pending.deadlineMs - nowMs, context.random())
   if (pauseMs === undefined) end(state, pending, why, context)
   else if (pauseMs === 0) resume(state, pending.correlation, context, pending.coordinator)
   else pause(pending, pauseMs, context)
@@ -178,7 +178,7 @@ function pause(pending: Pending, pauseMs: number, context: DoorContext): void {
 }
 
 /** Makes the next attempt. @param correlation number of the previous one @param failed is asked only if there is no other */
-export function resume(state: State, correlation: number, context: DoorContext, failed?: Coordinator): void {
+export function resume(state: State, correlation: number, context: DoorContext, failed?: CoordinatorHandle): void {
   const pending = state.pending.get(correlation)
   if (pending === undefined) return
   const nowMs = context.now()
@@ -193,7 +193,7 @@ export function replied(state: State, message: StoreReply, context: DoorContext)
   pending.coordinator.answered()
   if (message.kind === 'refused') {
     if (pending.read?.isFinal(message.fault) === false) return pauseRead(state, pending, pending.read, context)
-    return retry(state, pending, setbackOfRefusal(message), message.fault, context)
+    return retry(state, pending, causeOfRefusal(message), message.fault, context)
   }
   state.intake.served()
   const noted = noteInSession(state, pending, message)
@@ -318,8 +318,8 @@ function pick(
   { routes, turn }: State,
   { action }: KvRequest,
   nowMs: number,
-  failed: Coordinator | undefined
-): Coordinator | undefined {
+  failed: CoordinatorHandle | undefined
+): CoordinatorHandle | undefined {
   return routes?.pick(positionOf(action.key), nowMs, isConditional(action), failed, turn)
 }
 

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
-import { encodeFrame } from '../../actors/vnode/record-frame.ts'
+import { encodeParcel } from '../../actors/vnode/parcel.ts'
 import { keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { wireOfAll, wireOfOrderedKeys } from '../../model/wire-version.ts'
@@ -31,7 +31,7 @@ export interface KeysShown {
   readonly bucket: string
   readonly keys?: readonly (string | { readonly key_base64: string })[]
   readonly pairs?: readonly Members[]
-  /** Instead of `keys`, for the TypeScript client: a frame in base64. The client has to get each key whose record is empty. */
+  /** Instead of `keys`, for the TypeScript client: a parcel in base64. The client has to get each key whose record is empty. */
   readonly records?: string
   /** With `records`: their guarantee, and the level for those gets. */
   readonly strength?: ListingPage['strength']
@@ -75,7 +75,7 @@ export function pageJson({ bucket, values, records }: KeysWanted, page: ListingP
   if (records) {
     const { pairs, strength, readLevel, cursor = null, coverage } = page
     const head = JSON.stringify({ bucket, strength, read_level: readLevel, cursor, coverage })
-    return `${head.slice(0, -1)},"records":"${bufferOf(encodeFrame(pairs)).toString('base64')}"}`
+    return `${head.slice(0, -1)},"records":"${bufferOf(encodeParcel(pairs)).toString('base64')}"}`
   }
   const shown: string[] = []
   for (const { key: name, siblings } of page.pairs) {

@@ -11,7 +11,7 @@ import type { Context } from '../../runtime/actor.ts'
 import { IdTable } from '../../runtime/id-table.ts'
 import type { Counter } from '../../runtime/metrics.ts'
 import type { ClientLimits } from '../client-limits.ts'
-import type { Coordinator, Routes } from '../client/routes.ts'
+import type { CoordinatorHandle, Routes } from '../client/routes.ts'
 import type { DoorTrace, DoorTraces } from '../door-traces.ts'
 import type { SessionRead } from '../session/session-read.ts'
 import type { DoorConnection, Incoming } from './connection.ts'
@@ -61,7 +61,7 @@ export interface Pending {
   /** Changes with each attempt. */
   correlation: number
   /** Undefined between attempts. */
-  coordinator: Coordinator | undefined
+  coordinator: CoordinatorHandle | undefined
   retries: number
   readonly request: KvRequest
   readonly incoming: Incoming

@@ -17,8 +17,8 @@ export function keysRefusal(access: Access, request: ClientRequest): Fault | und
     case 'put':
     case 'delete':
       return refusalOf(access, 'write', request.key)
-    // A recall refers to another request from the same client, and contains no key.
-    case 'recall':
+    // A host check refers to another request from the same client, and contains no key.
+    case 'host-check':
       return undefined
     default:
       request satisfies never

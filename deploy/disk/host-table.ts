@@ -50,7 +50,7 @@ export class HostTable {
         { left: addressSpaceLeft() },
         'address space is short, so the table is mapped in pieces and reads are slow: raise the limit (ulimit -v)'
       )
-    const { writer, report } = await startTableWriter({ directory, generation, compression, frames: cipher })
+    const { writer, report } = await startTableWriter({ directory, generation, compression, format: cipher })
     if (report.segments > 0) log.info({ ...report }, 'the commit log of the last run was moved to the table')
     for (const damage of report.damage) log.error({ damage }, 'a part of the commit log is damaged')
     reportCompression(writer, metrics)

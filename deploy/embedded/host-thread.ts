@@ -2,7 +2,7 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from '
 import { type ThreadAddress, threadAddressOf } from '../../bus/bus.ts'
 import { ownLaunch } from '../../model/node-launch.ts'
 import { guardExit, guardProcessExit } from '../../runtime/exit-guard.ts'
-import type { EmbeddedBirth, EmbeddedNews, EmbeddedOrder, Opened } from '../embedded-thread.ts'
+import type { EmbeddedStart, EmbeddedNews, EmbeddedOrder, Opened } from '../embedded-thread.ts'
 import { HostStartError } from '../host-start-error.ts'
 import { moduleOf } from '../threads/thread-settings.ts'
 import type { OpenSettings } from './open-options.ts'
@@ -35,7 +35,7 @@ export class HostThread {
 
   constructor({ host, isNamed, isCommand, isShared, log }: OpenSettings) {
     const { port1, port2: program } = new MessageChannel()
-    const workerData: EmbeddedBirth = {
+    const workerData: EmbeddedStart = {
       settings: host,
       isNamed,
       isCommand,

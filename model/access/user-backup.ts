@@ -1,6 +1,6 @@
 import { isFault } from '../fault.ts'
 import { limits } from '../limits.ts'
-import { isObject, isWhole } from '../value-checks.ts'
+import { isObject, isWholeNumber } from '../value-checks.ts'
 import { givenGrant } from './grant.ts'
 import { roles } from './role.ts'
 import { isUserName, type UserRow, type UserTable } from './user-table.ts'
@@ -25,7 +25,7 @@ function isRow(row: unknown): boolean {
     Array.isArray(grants) &&
     grants.length <= limits.grantsMax &&
     grants.every(isGrant) &&
-    [expiresMs, certificatesFromMs].every(ms => isWhole(ms, 0, dateMsMax)) &&
+    [expiresMs, certificatesFromMs].every(ms => isWholeNumber(ms, 0, dateMsMax)) &&
     matches(digest, /^[0-9a-f]{64}$/) &&
     matches(bcrypt, /^\$2[aby]\$04\$[./A-Za-z0-9]{53}$/)
   )
@@ -48,7 +48,7 @@ type Members = Readonly<Record<string, unknown>>
 function isWritten(value: unknown, others: readonly string[]): value is Members {
   return (
     hasOnly(value, ['version', 'writer', ...others]) &&
-    isWhole(value['version'], 1, 2 ** 32) &&
+    isWholeNumber(value['version'], 1, 2 ** 32) &&
     matches(value['writer'], /^(?:[\w-]{1,64}\/)?[\w-]{1,64}$/)
   )
 }

@@ -44,7 +44,7 @@ export const capacityConstants = Object.freeze({
   recordBytes: constant(
     39,
     'B',
-    'beside the value: frame 6, and a key’s version with one vector entry, one dot, flags and time',
+    'beside the value: header 6, and a key’s version with one vector entry, one dot, flags and time',
     'storage/record.ts, model/siblings-codec.ts; test/model/capacity/capacity-constants.test.ts counts it'
   ),
   vectorEntryBytes: constant(
@@ -53,7 +53,7 @@ export const capacityConstants = Object.freeze({
     'a further replica that has minted a version of the key',
     'model/dot-codec.ts; counted by the same test'
   ),
-  fencePages: constant(1, 'pages', 'of fences behind each partition', 'docs/storage.md, The files'),
+  fencePages: constant(1, 'pages', 'of spacers behind each partition', 'docs/storage.md, The files'),
   copiesOfTouched: constant(
     2,
     '',

@@ -17,7 +17,7 @@ export interface TablePages {
  * A leaf has room for `k` pairs. Keys that arrive in order fill it. Keys in any other order split full leaves in half. A leaf
  * then holds (k + 1) × (H(k + 1) − H((k + 1) ÷ 2)) pairs on average, which is 70 % for large k. A record of more than half a page
  * has pages of its own, and its leaf holds only the key.
- * @param partitions partitions on the host; each ends in its own leaf, half full, and a page of fences
+ * @param partitions partitions on the host; each ends in its own leaf, half full, and a page of spacers
  * @param batchPairs pairs moved from the log to the table in one batch
  * @see Yao, On random 2-3 trees, Acta Informatica 9, 1978
  */

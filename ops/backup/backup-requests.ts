@@ -7,7 +7,7 @@ import { limits } from '../../model/limits.ts'
 import { decodeSiblings } from '../../model/siblings-codec.ts'
 import { MalformedBytes } from '../../model/dot-codec.ts'
 import { decodeWords } from '../../model/tree-codec.ts'
-import { isWhole } from '../../model/value-checks.ts'
+import { isWholeNumber } from '../../model/value-checks.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { answered, askHost } from '../host-questions.ts'
@@ -85,7 +85,7 @@ export class BackupAdmin {
   /** The request has the cut's age, not its time, so that the clock of the command's machine does not matter. */
   async end({ age_ms: ageMs }: Members): Promise<object> {
     const nowMs = this.#core.wallMs()
-    if (!isWhole(ageMs, 0, nowMs)) throw badRequest('"age_ms" is not valid: expected the milliseconds since the cut began')
+    if (!isWholeNumber(ageMs, 0, nowMs)) throw badRequest('"age_ms" is not valid: expected the milliseconds since the cut began')
     const note = { kind: 'note-backup', beganMs: nowMs - ageMs } as const
     const hosts = hostsOfAll((await this.#describe()).view).filter(isReachable)
     const replies = await Promise.all(hosts.map(({ name }) => answered(askHost(this.#core, name, note, 'backup-noted', noteMs))))
@@ -162,7 +162,7 @@ export class BackupAdmin {
 
 function wholeOf(request: Members, name: string): number {
   const value = request[name]
-  if (isWhole(value, 0, limits.partitionsMax - 1)) return value
+  if (isWholeNumber(value, 0, limits.partitionsMax - 1)) return value
   throw badRequest(`"${name}" is ${JSON.stringify(value)?.slice(0, 64)}: expected a whole number`)
 }
 

@@ -4,7 +4,7 @@ import type { BucketProperties } from '../../model/bucket-properties.ts'
 import { bucketFault } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { digestOfText } from '../../model/text-digest.ts'
-import { isObject, isWhole } from '../../model/value-checks.ts'
+import { isObject, isWholeNumber } from '../../model/value-checks.ts'
 import { isTooDeep, jsonDepthMax } from '../../api/json-text.ts'
 import { WorkFailure } from '../work-failure.ts'
 import type { WrittenSegment } from './segment-format.ts'
@@ -114,11 +114,11 @@ function isManifest(cut: unknown): cut is Manifest {
     /^[A-Za-z0-9_-]{1,64}$/.test(cluster_id as string) &&
     (parent === null || typeof parent === 'string') &&
     (bucket === null || (typeof bucket === 'string' && bucketFault(bucket) === undefined)) &&
-    isWhole(partitions, 1, limits.partitionsMax) &&
-    isWhole(replicas, 1, limits.replicasMax) &&
+    isWholeNumber(partitions, 1, limits.partitionsMax) &&
+    isWholeNumber(replicas, 1, limits.replicasMax) &&
     typeof isPartial === 'boolean' &&
     Array.isArray(hosts) &&
-    hosts.every(host => typeof membersOf(host)['name'] === 'string' && isWhole(membersOf(host)['uid'], 0, 0xffff_ffff)) &&
+    hosts.every(host => typeof membersOf(host)['name'] === 'string' && isWholeNumber(membersOf(host)['uid'], 0, 0xffff_ffff)) &&
     Object.entries(membersOf(buckets)).every(
       ([name, properties]) => bucketFault(name) === undefined && areProperties(properties)
     ) &&
@@ -142,14 +142,14 @@ function areGroups(groups: unknown = []): boolean {
 
 function areProperties(value: unknown): boolean {
   const { n } = membersOf(value)
-  return typeof value === 'object' && value !== null && (n === undefined || isWhole(n, 1, limits.replicasMax))
+  return typeof value === 'object' && value !== null && (n === undefined || isWholeNumber(n, 1, limits.replicasMax))
 }
 
 /** Also used for a line of a journal. */
 export function isPart(value: unknown): value is PartCut {
   const { partition, records, tombstones, bytes, trees, segments, isProven, isUnchanged, unread, isPartial } = membersOf(value)
   return (
-    [partition, records, tombstones, bytes].every(each => isWhole(each, 0, Number.MAX_SAFE_INTEGER)) &&
+    [partition, records, tombstones, bytes].every(each => isWholeNumber(each, 0, Number.MAX_SAFE_INTEGER)) &&
     typeof isProven === 'boolean' &&
     typeof isUnchanged === 'boolean' &&
     typeof isPartial === 'boolean' &&
@@ -164,12 +164,12 @@ export function isPart(value: unknown): value is PartCut {
 
 function isTree(value: unknown): boolean {
   const { n, keys, root } = membersOf(value)
-  return isWhole(n, 1, limits.replicasMax) && isWhole(keys, 0, Number.MAX_SAFE_INTEGER) && isHex(root, 16)
+  return isWholeNumber(n, 1, limits.replicasMax) && isWholeNumber(keys, 0, Number.MAX_SAFE_INTEGER) && isHex(root, 16)
 }
 
 function isSegment(value: unknown): boolean {
   const { hash, bytes, entries } = membersOf(value)
-  return isHex(hash, 64) && isWhole(bytes, 0, Number.MAX_SAFE_INTEGER) && isWhole(entries, 0, Number.MAX_SAFE_INTEGER)
+  return isHex(hash, 64) && isWholeNumber(bytes, 0, Number.MAX_SAFE_INTEGER) && isWholeNumber(entries, 0, Number.MAX_SAFE_INTEGER)
 }
 
 function isHex(value: unknown, digits: number): boolean {

@@ -3,7 +3,7 @@ import { chosenProperties, entryOf, highestN, propertiesOf } from '../../actors/
 import type { RingKeeperReply } from '../../actors/membership/ring-keeper-protocol.ts'
 import { type ReplicaSet, RingIndex } from '../../actors/ring/ring-index.ts'
 import { type HostView, hostsOfAll, type RingView } from '../../actors/ring/ring-view.ts'
-import { encodeFrame } from '../../actors/vnode/record-frame.ts'
+import { encodeParcel } from '../../actors/vnode/parcel.ts'
 import type { OfferOutcome } from '../../actors/vnode/vnode-protocol.ts'
 import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
@@ -14,7 +14,7 @@ import { bucketOf, partitionOf, positionOf } from '../../model/key.ts'
 import { hasValue } from '../../model/mergeable/folded.ts'
 import { encodeSiblings } from '../../model/siblings-codec.ts'
 import { uidOf } from '../../model/version-vector.ts'
-import { wireOfAll, wireOfCalm, wireOfRecovery } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfParcels, wireOfRecovery } from '../../model/wire-version.ts'
 import { answered } from '../host-questions.ts'
 import { askVnode, tryVnode } from './backup.ts'
 import { isPassing } from './cut-requests.ts'
@@ -59,16 +59,16 @@ export async function restoreRecords(
     return fitsType(record.siblings, type) && !(isMirror && isForeign && writerAmong(view, record) !== undefined)
   }
   const offered = records.filter(record => mayMerge(record) && (!isMirror || hasValue(record.siblings, core.wallMs())))
-  const framed = new Map<RestoreRecord, RestoredRecord>()
-  if (wireOfAll(view.hosts) >= wireOfCalm)
-    await Promise.all(framesOf(described, offered).map(frame => restoreFrame(core, frame, isDry, framed)))
+  const restored = new Map<RestoreRecord, RestoredRecord>()
+  if (wireOfAll(view.hosts) >= wireOfParcels)
+    await Promise.all(parcelsOf(described, offered).map(parcel => restoreParcel(core, parcel, isDry, restored)))
   const restoreRecord = (record: RestoreRecord): Promise<RestoredRecord> => {
     const owners = new KeyOwners(core, described, record.key)
     return isMirror
       ? mirrorRecord(core, owners, record, { isDry, mayMerge: mayMerge(record) })
       : mergeRecord(core, owners, record, terms)
   }
-  return Promise.all(records.map(async record => framed.get(record) ?? restoreRecord(record).catch(failureOf)))
+  return Promise.all(records.map(async record => restored.get(record) ?? restoreRecord(record).catch(failureOf)))
 }
 
 /** An era that this cluster has not had would keep last-write-wins from applying to the key. */
@@ -123,25 +123,25 @@ export async function historyOf(
 }
 
 /** Records of one partition and bucket, which therefore have the same owners. */
-interface Frame {
+interface Parcel {
   readonly partition: number
   readonly set: ReplicaSet
   readonly records: RestoreRecord[]
 }
 
-function framesOf({ view, table, defaults }: RingKeeperReply, records: readonly RestoreRecord[]): Frame[] {
+function parcelsOf({ view, table, defaults }: RingKeeperReply, records: readonly RestoreRecord[]): Parcel[] {
   const ring = new RingIndex(view, '')
-  const frames = new Map<string, Frame>()
+  const parcels = new Map<string, Parcel>()
   for (const record of records) {
     const [partition, bucket] = [partitionOf(positionOf(record.key), view.partitions), bucketOf(record.key)]
-    let frame = frames.get(`${partition}/${bucket}`)
-    if (frame === undefined) {
-      frame = { partition, set: ring.replicasOf(partition, propertiesOf(table, bucket, defaults)), records: [] }
-      frames.set(`${partition}/${bucket}`, frame)
+    let parcel = parcels.get(`${partition}/${bucket}`)
+    if (parcel === undefined) {
+      parcel = { partition, set: ring.replicasOf(partition, propertiesOf(table, bucket, defaults)), records: [] }
+      parcels.set(`${partition}/${bucket}`, parcel)
     }
-    frame.records.push(record)
+    parcel.records.push(record)
   }
-  return [...frames.values()]
+  return [...parcels.values()]
 }
 
 /**
@@ -149,17 +149,17 @@ function framesOf({ view, table, defaults }: RingKeeperReply, records: readonly 
  * that missed a delete must not receive the old value alone.
  * @param restored receives the outcomes; records without one have to be merged one by one
  */
-async function restoreFrame(
+async function restoreParcel(
   core: StoreCore,
-  frame: Frame,
+  parcel: Parcel,
   isDry: boolean,
   restored: Map<RestoreRecord, RestoredRecord>
 ): Promise<void> {
-  const looks = await offer(core, frame, frame.records, true)
-  const fresh = frame.records.filter((_, at) => looks?.every(outcomes => outcomes[at] === 'new'))
-  for (const [at, record] of frame.records.entries())
+  const looks = await offer(core, parcel, parcel.records, true)
+  const fresh = parcel.records.filter((_, at) => looks?.every(outcomes => outcomes[at] === 'new'))
+  for (const [at, record] of parcel.records.entries())
     if (looks?.every(outcomes => outcomes[at] === 'same') === true) restored.set(record, done('known'))
-  const taken = isDry || fresh.length === 0 ? [] : await offer(core, frame, fresh, false)
+  const taken = isDry || fresh.length === 0 ? [] : await offer(core, parcel, fresh, false)
   for (const [at, record] of fresh.entries())
     if (taken?.every(outcomes => outcomes[at] !== 'other') === true) restored.set(record, done('new'))
 }
@@ -167,12 +167,12 @@ async function restoreFrame(
 /** @returns the outcomes at each owner that answered; undefined if these are not a quorum */
 async function offer(
   core: StoreCore,
-  { partition, set }: Frame,
+  { partition, set }: Parcel,
   records: readonly RestoreRecord[],
   isDry: boolean
 ): Promise<(readonly OfferOutcome[])[] | undefined> {
-  const frame = encodeFrame(records.map(({ key, bytes }) => ({ key, siblings: bytes })))
-  const message = { kind: 'offer', frame, isDry, work: 'backup' } as const
+  const parcel = encodeParcel(records.map(({ key, bytes }) => ({ key, siblings: bytes })))
+  const message = { kind: 'offer', frame: parcel, isDry, work: 'backup' } as const
   const replies = await Promise.all(set.replicas.map(({ host }) => tryVnode(core, host, partition, message, offerMs)))
   if (!isQuorum(set, index => replies[index]?.kind === 'offer-taken')) return undefined
   return replies.flatMap(reply => (reply?.kind === 'offer-taken' ? [reply.outcomes] : []))

@@ -9,7 +9,7 @@ import { fault, isFault } from '../../model/fault.ts'
 import { bucketFault, ordinaryBucketFault } from '../../model/key.ts'
 import { isMergeable } from '../../model/mergeable/bucket-type.ts'
 import { isObject } from '../../model/value-checks.ts'
-import { wireOfAll, wireOfEveryday, wireOfResizes, wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfSetsAndLocks, wireOfResizes, wireOfTypes, wireSpoken } from '../../model/wire-version.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
 import type { StoreCore, WithoutReplyTo } from '../../api/client/store-core.ts'
 import { hasKeys } from '../../api/listing/listing-page.ts'
@@ -105,7 +105,7 @@ export class BucketAdmin {
     }
     if (properties.merge !== undefined && (all.resolver !== 'siblings' || (all.type ?? 'plain') !== 'plain'))
       throw badRequest('the bucket has no concurrent values to merge: set resolver=siblings and type=plain, or leave merge out')
-    if (properties.writes === 'replace' && wireOfAll(hostsOfAll(view)) < wireOfEveryday)
+    if (properties.writes === 'replace' && wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
       throw badRequest('some hosts run a release that has no writes=replace: upgrade all hosts first')
     const misfit = all.type === 'consistent' || before.type === 'consistent' ? misfitOf(change, before, view) : undefined
     if (misfit !== undefined) throw errorOf(misfit)

@@ -4,7 +4,7 @@ import { clearPasses, type ClearReply, clearStepMsMax } from '../../actors/repai
 import type { Ref } from '../../bus/bus.ts'
 import { type Fault, fault } from '../../model/fault.ts'
 import { keyBase64Of, keyOf, ordinaryBucketFault } from '../../model/key.ts'
-import { isObject, isWhole } from '../../model/value-checks.ts'
+import { isObject, isWholeNumber } from '../../model/value-checks.ts'
 import { badRequest, errorOf, StoreError } from '../../api/client/errors.ts'
 import type { StoreCore } from '../../api/client/store-core.ts'
 import { fieldsOf } from '../../api/listing/cursor.ts'
@@ -99,13 +99,13 @@ export function progressOf(cursor: string, about: string): ClearProgress {
     madeFor === about &&
     // Only a drop may come to the step that removes the properties.
     (version === 0 || about.startsWith('drop')) &&
-    isWhole(pass, 0, clearPasses.length - (version === 0 ? 1 : 0)) &&
+    isWholeNumber(pass, 0, clearPasses.length - (version === 0 ? 1 : 0)) &&
     typeof terms === 'string' &&
     typeof needsAll === 'boolean' &&
     Array.isArray(away) &&
     isObject(tickets) &&
     [version, deleted, failures, starts, ...(away as unknown[]), ...Object.values(tickets)].every(count =>
-      isWhole(count, 0, Number.MAX_SAFE_INTEGER)
+      isWholeNumber(count, 0, Number.MAX_SAFE_INTEGER)
     )
   if (!isValid) throw badRequest('the cursor is not valid for this request: start again with an empty one')
   return { pass, terms, away, tickets, deleted, failures, starts, version, needsAll } as ClearProgress

@@ -30,7 +30,7 @@ export function eventRoute(
       if (stream.writableLength > unreadBytesMax) end()
       else stream.write(text)
     }
-    const stopListening = feed.listen(seen => write(frameOf(seen)))
+    const stopListening = feed.listen(seen => write(eventText(seen)))
     const heartbeat = setInterval(() => write(': still here\n\n'), heartbeatMs)
     const end = (): void => {
       clearInterval(heartbeat)
@@ -43,7 +43,7 @@ export function eventRoute(
     const { gap, events } = feed.since(lastSeenOf(request.headers['last-event-id']))
     // Sent without an id, so that a reader that reconnects before the next event gets the notice of the gap again.
     if (gap !== undefined) write(`event: gap\ndata: ${JSON.stringify({ at: new Date().toISOString(), ...gap })}\n\n`)
-    for (const seen of events) write(frameOf(seen))
+    for (const seen of events) write(eventText(seen))
     return reply
   }
 
@@ -61,6 +61,6 @@ function lastSeenOf(header: string | string[] | undefined): number | undefined {
   return Number.isSafeInteger(id) ? id : -1
 }
 
-function frameOf({ id, at, event }: SeenEvent): string {
+function eventText({ id, at, event }: SeenEvent): string {
   return `id: ${id}\nevent: ${event.type}\ndata: ${JSON.stringify({ at, ...event })}\n\n`
 }

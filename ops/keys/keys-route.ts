@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import type { RouteOptions } from 'fastify'
-import type { FramedPair } from '../../actors/vnode/record-frame.ts'
+import type { ParcelPair } from '../../actors/vnode/parcel.ts'
 import { type Fault, fault, isFault } from '../../model/fault.ts'
 import { keyBytesOf } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
@@ -80,7 +80,7 @@ function keysQueryOf(query: Query): KeysParameters | Fault {
 }
 
 /** @returns undefined if values are requested and the key was deleted or has expired */
-function shownPair(pair: FramedPair, { content, previews, encoding }: KeysParameters, nowMs: number): string | undefined {
+function shownPair(pair: ParcelPair, { content, previews, encoding }: KeysParameters, nowMs: number): string | undefined {
   const key = keyBytesOf(pair.key)
   if (content === 'keys') return shownKey(key, encoding)
   const members = listedMembers(pair.siblings, nowMs, previews)

@@ -9,7 +9,7 @@ import type { Member } from '../../model/membership.ts'
 import { planIn, type Progress, progressOf, turnsOf } from '../../model/plan.ts'
 import { type Gain, type Preview, previewOf } from '../../model/plan-preview.ts'
 import type { StagedChange } from '../../model/staged-plan.ts'
-import { isWhole } from '../../model/value-checks.ts'
+import { isWholeNumber } from '../../model/value-checks.ts'
 import { durationMsOf } from '../age-text.ts'
 import { type PartitionSize, sizesOf } from '../buckets/partition-sizes.ts'
 import { badRequest, errorOf } from '../../api/client/errors.ts'
@@ -302,7 +302,7 @@ function nameOf(field: string, value: unknown): string {
 }
 
 function throttleOf(input: unknown): number {
-  if (isWhole(input, 0, Number.POSITIVE_INFINITY)) return input
+  if (isWholeNumber(input, 0, Number.POSITIVE_INFINITY)) return input
   throw badRequest(
     `bytes_per_second is ${JSON.stringify(input)?.slice(0, 80)}: expected a whole number of bytes per second for each host, or 0 for no limit`
   )

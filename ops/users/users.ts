@@ -16,7 +16,7 @@ import { mergeUsers, type UserRow, type UserTable, type UserSecret } from '../..
 import { isFault } from '../../model/fault.ts'
 import { limits } from '../../model/limits.ts'
 import { lockBucket } from '../../model/key.ts'
-import { wireOfAll, wireOfEveryday, wireOfUsers, wireSpoken } from '../../model/wire-version.ts'
+import { wireOfAll, wireOfSetsAndLocks, wireOfUsers, wireSpoken } from '../../model/wire-version.ts'
 import { type Members, textOf } from '../../api/request-members.ts'
 
 /** 192 bits cannot be guessed, however many attempts are made. */
@@ -199,7 +199,7 @@ export class UserAdmin {
     const { view } = await this.#describe()
     checkWire(view)
     const namesLocks = 'grants' in change && change.grants.some(({ bucket }) => bucket === lockBucket)
-    if (namesLocks && wireOfAll(hostsOfAll(view)) < wireOfEveryday)
+    if (namesLocks && wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
       throw badRequest('some hosts run a release without locks: upgrade all hosts first')
     const row = (await this.#ask(this.#host, { kind: 'change-user', name, change }))[name]!
     return [row, await this.#unconfirmed(view, { [name]: row }, time)]

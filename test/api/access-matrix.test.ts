@@ -189,7 +189,7 @@ t.test('I25: every request of the TypeScript client × role × grant × bucket �
       delete: { members: write, need: 'keys', isWrite: true },
       peek: { members: { ...peek, epoch: '' }, need: 'keys' },
       'peek-list': { members: { epoch: '' }, need: 'keys' },
-      recall: { members: { put: 1 }, need: 'open' },
+      'host-check': { members: { put: 1 }, need: 'open' },
       'pull-changes': { members: { prefix: 'eu-' }, need: 'range' }
     }
   const gate = gateFor(...everybody)

@@ -231,7 +231,7 @@ t.test('rate limit: hits → do not move the end of their window; a flood → fe
   const before = store.figures().requests
   const flood = await Promise.all(Array.from({ length: 20_000 }, () => hits.increment(client)))
   t.ok(flood.every(({ totalHits }, index) => totalHits === index + 1))
-  // A read and a write. On a busy machine, recalls of a slow write and retries count too.
+  // A read and a write. On a busy machine, host checks of a slow write and retries count too.
   const requests = store.figures().requests - before
   t.ok(requests >= 2 && requests <= 10, `${requests} requests`)
 

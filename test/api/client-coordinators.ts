@@ -44,7 +44,7 @@ export function ringOf(
 export class Coordinators {
   readonly clock = new VirtualClock()
   readonly network: MemoryNetwork
-  /** Every request that has arrived, in order, except recalls. */
+  /** Every request that has arrived, in order, except host checks. */
   readonly requests: {
     readonly at: string
     readonly request: StoreRequest
@@ -75,7 +75,7 @@ export class Coordinators {
       deliver: envelope => {
         batch += 1
         const request = envelope.message as Extract<CoordinatorMessage, StoreRequest>
-        if (envelope.message.kind !== 'recall') this.requests.push({ at: host, request, envelope, nowMs: this.clock.now() })
+        if (envelope.message.kind !== 'host-check') this.requests.push({ at: host, request, envelope, nowMs: this.clock.now() })
         const reply = this.answer(request, bus.thread, envelope)
         if (reply !== undefined) this.reply(host, request.replyTo, reply)
       },

@@ -168,7 +168,7 @@ t.test('slow put: the check of its host is refused or not delivered → indeterm
     const puts: Message[] = []
     const rig = new Coordinators(hosts, request => {
       if ((request as Message).kind === 'put') puts.push(request)
-      if ((request as Message).kind !== 'recall') return undefined
+      if ((request as Message).kind !== 'host-check') return undefined
       return answer ?? rig.undelivered('overloaded')
     })
     const core = rig.core({ view: ringOf(hosts) })

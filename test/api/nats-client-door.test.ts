@@ -63,8 +63,8 @@ async function rigFor(t: Test, allowance: Allowance = {}, access: Access = fullA
     receive(_state, message, context) {
       delivered.push({ actor, message })
       const replyTo = message.replyTo as unknown as Ref<Message>
-      // The client recalls a write whose reply is late.
-      if (actor === 'coordinator' && message.kind !== 'recall')
+      // The client checks the host of a write whose reply is late.
+      if (actor === 'coordinator' && message.kind !== 'host-check')
         context.send<Message>(replyTo, store.coordinate('a', message as StoreRequest))
     }
   })
@@ -261,9 +261,9 @@ t.test('I28: a message with any fields → a request with only valid fields, or 
   for (const fields of [{ slot: -1 }, { slot: 1.5 }, { slot: 99 }, { isDigest: 1 }, { epoch: 7 }, { epoch: 'e'.repeat(65) }]) {
     t.match(checked({ ...peek, ...fields }), { code: 'bad_request' })
   }
-  const recall = { kind: 'recall', put: 7 }
-  t.same(checked({ ...recall, key: 'b', to: 'client.other.store' }), { ...recall, replyTo })
-  for (const number of [-1, 0.5, '7', undefined]) t.match(checked({ ...recall, put: number }), { code: 'bad_request' })
+  const hostCheck = { kind: 'host-check', put: 7 }
+  t.same(checked({ ...hostCheck, key: 'b', to: 'client.other.store' }), { ...hostCheck, replyTo })
+  for (const number of [-1, 0.5, '7', undefined]) t.match(checked({ ...hostCheck, put: number }), { code: 'bad_request' })
   const names = fc.constantFrom(
     'key',
     'options',
@@ -280,12 +280,12 @@ t.test('I28: a message with any fields → a request with only valid fields, or 
   )
   fc.assert(
     fc.property(
-      fc.constantFrom('get', 'peek', 'peek-list', 'put', 'delete', 'recall', 'ring'),
+      fc.constantFrom('get', 'peek', 'peek-list', 'put', 'delete', 'host-check', 'ring'),
       fc.dictionary(names, fc.anything()),
       (kind, fields) => {
         const request = checked({ ...put, ...fields, kind })
         if (isFault(request)) return true
-        if (request.kind === 'recall') return Number.isSafeInteger(request.put)
+        if (request.kind === 'host-check') return Number.isSafeInteger(request.put)
         if (request.kind === 'peek-list') return request.asked.length === 0
         return (request.kind === 'peek' || request.hops === 0) && isStoredKey(request.key)
       }

@@ -14,7 +14,7 @@ import type {
   StoreRequest
 } from '../../actors/coordinator/coordinator-protocol.ts'
 import type { RangeRead, ReadRange } from '../../actors/vnode/range-protocol.ts'
-import { encodeFrame } from '../../actors/vnode/record-frame.ts'
+import { encodeParcel } from '../../actors/vnode/parcel.ts'
 import { wireCodecs } from '../../actors/wire.ts'
 import type { Page } from '../../actors/vnode/vnode-protocol.ts'
 import { bucketDefaults } from '../../model/bucket-properties.ts'
@@ -178,8 +178,8 @@ export class SmallStore {
     if (actor === 'coordinator') {
       if (message.kind === 'list-hints') return { kind: 'hints-listed', hints: this.hints } as Message
       if (!('key' in message)) return undefined
-      // On a slow machine, clients recall a put although its answer is already on the way.
-      return message.kind === 'recall' ? undefined : this.coordinate(host, message as StoreRequest)
+      // On a slow machine, clients check the host of a put although its answer is already on the way.
+      return message.kind === 'host-check' ? undefined : this.coordinate(host, message as StoreRequest)
     }
     if (actor === 'ring-keeper') {
       if (message.kind === 'subscribe') return { kind: 'ring', view: this.view, table: this.table } as Message
@@ -377,6 +377,6 @@ export class SmallStore {
     const next = pairs.length < all.length ? pairs.at(-1)!.key : undefined
     const page = this.scanned(host, { kind: 'page', pairs, next, corrupt: 0 })
     const damaged = page?.corrupt === 0 ? [] : partitions
-    return page && { kind: 'range-read', frame: encodeFrame(page.pairs), next: page.next, damaged, unowned: [], isSettled: true }
+    return page && { kind: 'range-read', frame: encodeParcel(page.pairs), next: page.next, damaged, unowned: [], isSettled: true }
   }
 }

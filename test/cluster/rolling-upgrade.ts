@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import { connect } from '../../api/client/client.ts'
 import { TargetCluster } from '../../bench/targets/target-cluster.ts'
 import type { TargetHost } from '../../bench/targets/target-host.ts'
-import { wireOfCalm, wireOfResizes, wireOfUsers, wireRange } from '../../model/wire-version.ts'
+import { wireOfParcels, wireOfResizes, wireOfUsers, wireRange } from '../../model/wire-version.ts'
 import { carillonPath } from '../../deploy/host-process.ts'
 import { CarillonProcess } from './carillon-process.ts'
 import { pauseLoad, temporaryDirectory, until } from './cluster-rig.ts'
@@ -110,7 +110,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
             : own.set('count', turn + 1, { timeoutMs }))
         }
       }
-      if (wire >= wireOfCalm)
+      if (wire >= wireOfParcels)
         for (const type of ['counter', 'consistent'] as const)
           load.push(count(type).catch(error => void failures.push(`${type}: ${String(error)}`)))
       let writes = 0
@@ -119,7 +119,7 @@ export async function testUpgrade(parent: Test, { commit, wire, token = '' }: Re
         await until('the load continues', () => writes >= from + writesBetween, 60_000)
       }
       const restartWith = async (host: TargetHost, program: string): Promise<void> => {
-        endedEarlier = host.program === before && wire < wireOfCalm ? host.name : undefined
+        endedEarlier = host.program === before && wire < wireOfParcels ? host.name : undefined
         await host.stop()
         host.program = program
         host.start()

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type HealingFacts, judgeHealing } from '../../model/healing.ts'
-import { fencedOf } from '../../model/lost-hosts.ts'
+import { barredOf } from '../../model/lost-hosts.ts'
 import type { Member } from '../../model/membership.ts'
 import { changesOf, membershipEpoch } from '../../model/ring-change.ts'
 import { newHost } from './members.ts'
@@ -77,10 +77,10 @@ t.test('healing: a join was announced earlier → the removal still goes first',
   t.equal(changesOf(hostsOf([down, remover, {}, { ...newcomer, isWaiting: undefined, ticket: 2 }]))[0]?.kind, 'remove')
 })
 
-t.test('fence: a host is removed or being removed → fenced, until it uses the same ring or joins again', async t => {
-  t.same(fencedOf(hostsOf([down, {}]), 'new'), [])
-  t.same(fencedOf(hostsOf([{ seen: 'old' }, { removing: 1 }]), 'new'), ['h1'])
-  t.same(fencedOf(hostsOf([{ seen: 'new' }, { removing: 1 }]), 'new'), [])
-  t.same(fencedOf(hostsOf([{ state: 'removed' }, {}]), 'new'), ['h1'])
-  t.same(fencedOf(hostsOf([{ state: 'removed' }, { ...newcomer, name: 'h1' }]), 'new'), [])
+t.test('bar: a host is removed or being removed → barred, until it uses the same ring or joins again', async t => {
+  t.same(barredOf(hostsOf([down, {}]), 'new'), [])
+  t.same(barredOf(hostsOf([{ seen: 'old' }, { removing: 1 }]), 'new'), ['h1'])
+  t.same(barredOf(hostsOf([{ seen: 'new' }, { removing: 1 }]), 'new'), [])
+  t.same(barredOf(hostsOf([{ state: 'removed' }, {}]), 'new'), ['h1'])
+  t.same(barredOf(hostsOf([{ state: 'removed' }, { ...newcomer, name: 'h1' }]), 'new'), [])
 })

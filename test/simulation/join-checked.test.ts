@@ -1,6 +1,6 @@
 // test: seconds 90
 import t from 'tap'
-import { decodeFrame, encodeFrame } from '../../actors/vnode/record-frame.ts'
+import { decodeParcel, encodeParcel } from '../../actors/vnode/parcel.ts'
 import type { VnodeMessage } from '../../actors/vnode/vnode-protocol.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
 import { type Key, partitionOf, positionOf } from '../../model/key.ts'
@@ -48,10 +48,10 @@ t.test('I5, I18: join: pages arrive without some of their records → the final 
   cluster.simulation.watch(({ to, message, isArrival }) => {
     const page = message as PageMessage
     if (isArrival || page.kind !== 'page' || !to.address.startsWith(`${newcomer.name}.data-`)) return
-    const [first, ...others] = decodeFrame(page.frame ?? encodeFrame([]))!
+    const [first, ...others] = decodeParcel(page.frame ?? encodeParcel([]))!
     if (first === undefined || first.siblings.length === 0 || missing.includes(first.key)) return
     missing.push(first.key)
-    page.frame = encodeFrame(others)
+    page.frame = encodeParcel(others)
   })
   for (const { name } of cluster.machines) cluster.start(name)
   t.ok(
@@ -119,7 +119,7 @@ t.test(
       if (isArrival || !to.address.startsWith(`${newcomer.name}.`)) return
       if (kind === 'taken' && upTo === undefined) complete++
       if (kind === 'page' && sameRoot !== undefined) sameRoots++
-      // The checksum of a frame is tested on the way: a bit of the first one's last value flips.
+      // The checksum of a parcel is tested on the way: a bit of the first one's last value flips.
       if (frame !== undefined && damaged++ === 0) frame[frame.length - 1]! ^= 1
     })
     for (const { name } of cluster.machines) cluster.start(name)
@@ -133,7 +133,7 @@ t.test(
       const record = newcomer.disk.pairs(partitionOf(positionOf(key), partitions))?.get(key)
       return record !== undefined && Buffer.compare(record, recordOf(writer, index + 1)) !== 0
     })
-    t.same(changed, [], 'the damaged frame was not stored')
+    t.same(changed, [], 'the damaged parcel was not stored')
     t.same(crashesOf(cluster), [])
   }
 )
@@ -164,16 +164,16 @@ t.test('join: after a restart, roots differ twice as with writes in flight → c
   t.same(crashesOf(cluster), [])
 })
 
-t.test('join: the sources ignore the wish for frames, as earlier releases do → their pages are stored', async t => {
+t.test('join: the sources ignore the wish for parcels, as earlier releases do → their pages are stored', async t => {
   const { cluster, newcomer } = joiningCluster(89)
-  let frames = 0
+  let parcels = 0
   cluster.simulation.watch(({ message, isArrival }) => {
     if (!isArrival && message.kind === 'scan') Object.assign(message, { framed: undefined })
-    if (message.kind === 'page' && (message as PageMessage).frame !== undefined) frames++
+    if (message.kind === 'page' && (message as PageMessage).frame !== undefined) parcels++
   })
   for (const { name } of cluster.machines) cluster.start(name)
   t.ok(cluster.simulation.runUntil(() => standingOf(newcomer) === 'up', 120_000, 100))
-  t.equal(frames, 0)
+  t.equal(parcels, 0)
   t.ok(contentsOf(newcomer).size > 1_000)
   t.equal(taken(cluster, newcomer, 'whole'), contentsOf(newcomer).size)
 })

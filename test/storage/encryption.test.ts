@@ -7,7 +7,7 @@ import { NeededKeys, readRecordKeys } from '../../deploy/disk/host-encryption.ts
 import { type Key, keyOfText } from '../../model/key.ts'
 import { ActorSystem } from '../../runtime/actor-system.ts'
 import { keyIdOf, RecordCipher, UnknownKey } from '../../storage/record-cipher.ts'
-import { plainFrames } from '../../storage/record.ts'
+import { plainFormat } from '../../storage/record.ts'
 import { CorruptRecord } from '../../storage/record-store.ts'
 import { RecordRenewal } from '../../storage/record-renewal.ts'
 import { put, scanAll } from '../contract/store-harness.ts'
@@ -18,7 +18,7 @@ const [first, second] = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)]
 const place = [3, keyOfText('people', 'anna')] as const
 const secret = 'a value that nobody else may read'
 
-function framed(cipher: RecordCipher, payload: Uint8Array): Buffer {
+function packed(cipher: RecordCipher, payload: Uint8Array): Buffer {
   const bytes = Buffer.alloc(cipher.sizeOf(payload))
   cipher.write(bytes, 0, ...place, payload)
   return bytes
@@ -33,7 +33,7 @@ t.test('cipher: any record → read back; any changed byte or another place → 
   const cipher = new RecordCipher([first])
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(), fc.integer({ min: 1, max: 255 }), (payload, at, change) => {
-      const bytes = framed(cipher, payload)
+      const bytes = packed(cipher, payload)
       t.same(cipher.read(bytes, bytes.length, ...place), payload)
       t.throws(() => cipher.read(bytes, bytes.length, 4, place[1]), CorruptRecord)
       bytes[at % bytes.length]! ^= change
@@ -45,7 +45,7 @@ t.test('cipher: any record → read back; any changed byte or another place → 
 
 t.test('cipher: the flag of an encrypted record is cleared → damage, not a plain record', async t => {
   const cipher = new RecordCipher([first])
-  const bytes = framed(cipher, Buffer.from(secret))
+  const bytes = packed(cipher, Buffer.from(secret))
   bytes[1] = 0
   t.throws(() => cipher.read(bytes, bytes.length, ...place), CorruptRecord)
 })
@@ -53,12 +53,12 @@ t.test('cipher: the flag of an encrypted record is cleared → damage, not a pla
 t.test('cipher: equal records → different bytes; a missing key → not taken for damage', async t => {
   const cipher = new RecordCipher([first])
   const payload = Buffer.from(secret)
-  const bytes = framed(cipher, payload)
-  t.notSame(bytes, framed(cipher, payload))
+  const bytes = packed(cipher, payload)
+  t.notSame(bytes, packed(cipher, payload))
   t.throws(() => new RecordCipher([second]).read(bytes, bytes.length, ...place), UnknownKey)
   t.same(new RecordCipher([second, first]).read(bytes, bytes.length, ...place), payload)
-  const plain = Buffer.alloc(plainFrames.sizeOf(payload))
-  plainFrames.write(plain, 0, ...place, payload)
+  const plain = Buffer.alloc(plainFormat.sizeOf(payload))
+  plainFormat.write(plain, 0, ...place, payload)
   t.same(cipher.read(plain, plain.length, ...place), payload)
 })
 
@@ -77,7 +77,7 @@ t.test(
     t.ok(filesIn(directory).includes(secret))
 
     const cipher = new RecordCipher([first])
-    const harness = new LmdbHarness({ sealAfterMs: 5, frames: cipher }, directory, { frames: cipher, compression: 'deflate' })
+    const harness = new LmdbHarness({ sealAfterMs: 5, format: cipher }, directory, { format: cipher, compression: 'deflate' })
     t.teardown(() => harness.end())
     const store = await harness.open()
     const system = new ActorSystem()

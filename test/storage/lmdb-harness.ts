@@ -108,9 +108,9 @@ export class LmdbHarness implements StoreHarness {
 
   async corrupt(partition: number, key: Key): Promise<void> {
     const table = openTableForWriting(this.directory)
-    const framed = Buffer.from(table.getBinary(tablePrefix(partition) + key)!)
-    framed[framed.length - 1]! ^= 1
-    await table.put(tablePrefix(partition) + key, framed)
+    const packed = Buffer.from(table.getBinary(tablePrefix(partition) + key)!)
+    packed[packed.length - 1]! ^= 1
+    await table.put(tablePrefix(partition) + key, packed)
     await table.close()
   }
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { keyOfText, type Key } from '../../model/key.ts'
 import { LmdbStore } from '../../storage/lmdb-store.ts'
-import { frameRecord, recordHeaderBytes } from '../../storage/record.ts'
+import { packRecord, recordHeaderBytes } from '../../storage/record.ts'
 import type { TableWriterPort } from '../../storage/table-writer-protocol.ts'
 import { openTableForWriting, tablePrefix } from '../../storage/table.ts'
 import { isMark } from '../../storage/log-position.ts'
@@ -70,9 +70,9 @@ void t.test(
     clearInterval(alive)
     // All in one turn, so that the view of the table is not renewed in between.
     store.read(1, keyOfText('b', 'other'))
-    const framed = Buffer.alloc(recordHeaderBytes + record.length)
-    frameRecord(framed, 0, 1, key, record)
-    table.putSync(tablePrefix(1) + key, framed)
+    const packed = Buffer.alloc(recordHeaderBytes + record.length)
+    packRecord(packed, 0, 1, key, record)
+    table.putSync(tablePrefix(1) + key, packed)
     callback(undefined, undefined)
     t.equal(store.figures().memoryTablePairs, 0)
     t.same(store.read(1, key), record)

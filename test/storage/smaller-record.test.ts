@@ -7,7 +7,7 @@ import { type Key, keyOfText } from '../../model/key.ts'
 import { merge, type Sibling, type Siblings } from '../../model/siblings.ts'
 import { decodeSiblings, digestOf, encodeSiblings, haveEqualHeaders } from '../../model/siblings-codec.ts'
 import { deflated, plainVersions } from '../../model/value-coding.ts'
-import { frameRecord, recordHeaderBytes, unframeRecord } from '../../storage/record.ts'
+import { packRecord, recordHeaderBytes, unpackRecord } from '../../storage/record.ts'
 import { smallerRecord } from '../../storage/table-compression.ts'
 import fc from '../properties.ts'
 
@@ -41,9 +41,9 @@ const siblings: fc.Arbitrary<Siblings> = fc
     return { context, versions: stored.sort((a, b) => a.vnode - b.vnode || a.counter - b.counter) }
   })
 
-function framed(payload: Uint8Array, at: Key = key): Buffer {
+function packed(payload: Uint8Array, at: Key = key): Buffer {
   const record = Buffer.alloc(recordHeaderBytes + payload.length)
-  frameRecord(record, 0, partition, at, payload)
+  packRecord(record, 0, partition, at, payload)
   return record
 }
 
@@ -60,13 +60,13 @@ t.test('smaller record: any siblings → fewer bytes, the same digest, and the s
   fc.assert(
     fc.property(siblings, given => {
       const payload = encodeSiblings(given)
-      const record = framed(payload)
+      const record = packed(payload)
       const before = Buffer.from(record)
       const stored = smallerRecord(record, partition, key)
       if (!record.equals(before)) return false
       if (stored === undefined) return true
       smaller++
-      const bytes = unframeRecord(stored, stored.length, partition, key)
+      const bytes = unpackRecord(stored, stored.length, partition, key)
       return (
         stored.length < record.length &&
         digestOf(bytes) === digestOf(payload) &&
@@ -88,10 +88,10 @@ t.test('smaller record: replicas hold the same versions in different forms → t
       const known = new Map(one.versions.map(each => [`${each.vnode}:${each.counter}`, each]))
       const versions = other.versions.map(each => known.get(`${each.vnode}:${each.counter}`) ?? each)
       const [a, b] = [encodeSiblings(one), encodeSiblings({ context: other.context, versions })]
-      const stored = smallerRecord(framed(a), partition, key)
+      const stored = smallerRecord(packed(a), partition, key)
       if (stored === undefined) return true
       mixed++
-      const small = decodeSiblings(unframeRecord(stored, stored.length, partition, key))
+      const small = decodeSiblings(unpackRecord(stored, stored.length, partition, key))
       const plain = merge(decodeSiblings(a), decodeSiblings(b))
       const merged = [merge(small, decodeSiblings(b)), merge(decodeSiblings(b), small)]
       const digest = digestOf(encodeSiblings(plain))
@@ -104,15 +104,15 @@ t.test('smaller record: replicas hold the same versions in different forms → t
 
 t.test('smaller record: not siblings, a system record, damaged, or hardly compressible → left as it is', async t => {
   const good = singleVersion(json)
-  t.ok(smallerRecord(framed(good), partition, key), 'the intact record can be made smaller')
+  t.ok(smallerRecord(packed(good), partition, key), 'the intact record can be made smaller')
   const hint = hintKeyOf(9, key)
-  t.equal(smallerRecord(framed(good, hint), partition, hint), undefined, 'a hint')
-  t.equal(smallerRecord(framed(json), partition, key), undefined, 'not siblings')
-  t.equal(smallerRecord(framed(encodeWords([1, 2, 3])), partition, key), undefined, 'other encoded data')
-  t.equal(smallerRecord(framed(singleVersion(randomFillSync(new Uint8Array(4_000)))), partition, key), undefined, 'random bytes')
-  t.equal(smallerRecord(framed(singleVersion(json.subarray(0, 300))), partition, key), undefined, 'a small value')
-  t.equal(smallerRecord(framed(good), partition, keyOfText('b', 'other')), undefined, 'the place of another key')
-  const record = framed(good)
+  t.equal(smallerRecord(packed(good, hint), partition, hint), undefined, 'a hint')
+  t.equal(smallerRecord(packed(json), partition, key), undefined, 'not siblings')
+  t.equal(smallerRecord(packed(encodeWords([1, 2, 3])), partition, key), undefined, 'other encoded data')
+  t.equal(smallerRecord(packed(singleVersion(randomFillSync(new Uint8Array(4_000)))), partition, key), undefined, 'random bytes')
+  t.equal(smallerRecord(packed(singleVersion(json.subarray(0, 300))), partition, key), undefined, 'a small value')
+  t.equal(smallerRecord(packed(good), partition, keyOfText('b', 'other')), undefined, 'the place of another key')
+  const record = packed(good)
   for (let at = 0; at < record.length; at++) {
     const damaged = Buffer.from(record)
     damaged[at]! ^= 1 << (at % 8)

@@ -4,7 +4,7 @@ import t from 'tap'
 import { type Key, keyOfText } from '../../model/key.ts'
 import { MerkleTree } from '../../model/merkle-tree.ts'
 import { digestOf } from '../../model/siblings-codec.ts'
-import { frameRecord, recordHeaderBytes } from '../../storage/record.ts'
+import { packRecord, recordHeaderBytes } from '../../storage/record.ts'
 import { RecordCipher } from '../../storage/record-cipher.ts'
 import type { RecordStore } from '../../storage/record-store.ts'
 import { summariesStart } from '../../storage/table-summaries.ts'
@@ -69,8 +69,8 @@ void t.test('summary: values, tombstones, expiry and a system key → the counts
 })
 
 void t.test('summary: encrypted and compressed records, many in one segment → it matches a scan', async t => {
-  const frames = new RecordCipher([Buffer.alloc(32, 1)])
-  const harness = new LmdbHarness({ sealAfterMs: 500, frames }, undefined, { frames, compression: 'deflate' })
+  const format = new RecordCipher([Buffer.alloc(32, 1)])
+  const harness = new LmdbHarness({ sealAfterMs: 500, format }, undefined, { format, compression: 'deflate' })
   t.teardown(() => harness.end())
   const store = await harness.open()
   await write(store, 0, 500, 1)
@@ -109,9 +109,9 @@ const harms: Record<string, [outcome: string, harm: (table: Table, harness: Lmdb
       // Its recovery begins like this.
       for (const file of readdirSync(join(directory, 'log'))) if (file.endsWith('.spare')) rmSync(join(directory, 'log', file))
       const record = recordOf(7, 1)
-      const framed = Buffer.alloc(recordHeaderBytes + record.length)
-      frameRecord(framed, 0, 1, keyAt(1), record)
-      return table.put(tablePrefix(1) + keyAt(1), framed)
+      const packed = Buffer.alloc(recordHeaderBytes + record.length)
+      packRecord(packed, 0, 1, keyAt(1), record)
+      return table.put(tablePrefix(1) + keyAt(1), packed)
     }
   ],
   'its entry is damaged': ['missing', table => table.put(`${summariesStart}${tablePrefix(1)}a`, Buffer.alloc(40, 1))],

@@ -4,7 +4,7 @@ import { keyOfText } from '../../model/key.ts'
 import { limits } from '../../model/limits.ts'
 import { decodeSiblings, digestOf, encodeSiblings } from '../../model/siblings-codec.ts'
 import { isDeflated, plainVersions } from '../../model/value-coding.ts'
-import { frameRecord, recordHeaderBytes } from '../../storage/record.ts'
+import { packRecord, recordHeaderBytes } from '../../storage/record.ts'
 import { TableCompression } from '../../storage/table-compression.ts'
 import { put } from '../contract/store-harness.ts'
 import { LmdbHarness } from './lmdb-harness.ts'
@@ -71,11 +71,11 @@ t.test('table compression: its share of the time is used up → further records 
   const times = [0]
   const compression = new TableCompression(() => (times.length > 1 ? times.shift()! : times[0]!))
   const payload = recordOf(valueOf(1))
-  const framed = Buffer.alloc(recordHeaderBytes + payload.length)
-  frameRecord(framed, 0, partition, keys[0]!, payload)
+  const packed = Buffer.alloc(recordHeaderBytes + payload.length)
+  packRecord(packed, 0, partition, keys[0]!, payload)
   const isSmaller = (atMs: number, tookMs: number): boolean => {
     times.splice(0, times.length, atMs, atMs + tookMs)
-    return compression.toStore(framed, partition, keys[0]!) !== framed
+    return compression.toStore(packed, partition, keys[0]!) !== packed
   }
   const { tableCompressionMsMax: msMax, tableCompressionShareMax: share } = limits
   t.notOk(isSmaller(0, 0), 'no time has accrued at the start')
@@ -88,6 +88,6 @@ t.test('table compression: its share of the time is used up → further records 
   const { smaller, skipped, left, plainBytes, storedBytes, spentMs } = compression.figures()
   t.same([smaller, skipped, left], [4, 3, 0])
   t.equal(spentMs, 100 * share + 5 + msMax)
-  t.equal(plainBytes, 4 * framed.length)
+  t.equal(plainBytes, 4 * packed.length)
   t.ok(storedBytes < plainBytes / 2)
 })

@@ -15,7 +15,7 @@ import {
   noteAnswer,
   type RequestInFlight,
   refuse,
-  type Taken
+  type RoutedRequest
 } from '../coordinator-state.ts'
 import type { GetConsumer, GetResult } from '../reads/get-operation.ts'
 import { coordinatorAddressOf, type DatacenterView, isReachable, isReachableDirectly } from '../../ring/ring-view.ts'
@@ -30,13 +30,18 @@ type OnRead = GetConsumer['got']
  * A read at `each_quorum`: asks a quorum of every datacenter and merges the results.
  * @param onRead continues a write with the result; without it, the client gets the result
  */
-export function readEach(state: CoordinatorState, taken: Taken, context: CoordinatorContext, onRead?: OnRead): Fault | undefined {
-  const missing = missingDatacenter(state, taken.request.options)
+export function readEach(
+  state: CoordinatorState,
+  routed: RoutedRequest,
+  context: CoordinatorContext,
+  onRead?: OnRead
+): Fault | undefined {
+  const missing = missingDatacenter(state, routed.request.options)
   if (missing !== undefined) return missing
-  const read = new EachRead(state.nextOperation++, taken, state.shipments.others, onRead)
+  const read = new EachRead(state.nextOperation++, routed, state.shipments.others, onRead)
   begin(read, state, context)
   read.start(context)
-  startRead(state, taken, read, context)
+  startRead(state, routed, read, context)
   return undefined
 }
 
@@ -44,7 +49,7 @@ class EachRead implements RequestInFlight, GetConsumer {
   readonly id: number
   readonly deadlineMs: number
   readonly bytes = 0
-  readonly #taken: Taken
+  readonly #routed: RoutedRequest
   readonly #onRead: OnRead | undefined
   readonly #others: readonly DatacenterView[]
   /** Replies by datacenter; undefined if it has not replied yet. */
@@ -55,19 +60,19 @@ class EachRead implements RequestInFlight, GetConsumer {
   #ours: GetResult | undefined
   #isAnswered = false
 
-  constructor(id: number, taken: Taken, others: readonly DatacenterView[], onRead: OnRead | undefined) {
+  constructor(id: number, routed: RoutedRequest, others: readonly DatacenterView[], onRead: OnRead | undefined) {
     this.#onRead = onRead
     this.id = id
-    this.#taken = taken
-    this.deadlineMs = taken.deadlineMs
+    this.#routed = routed
+    this.deadlineMs = routed.deadlineMs
     this.#others = others
     this.#theirs = others.map(() => undefined)
   }
 
   start(context: CoordinatorContext): void {
-    const { key, options } = this.#taken.request
+    const { key, options } = this.#routed.request
     for (const [slot, { hosts, owners }] of this.#others.entries()) {
-      const own = (owners[this.#taken.route.partition] ?? []).flatMap(index => hosts[index] ?? [])
+      const own = (owners[this.#routed.route.partition] ?? []).flatMap(index => hosts[index] ?? [])
       const host = own.find(isReachableDirectly) ?? hosts.find(isReachable)
       if (host === undefined) continue
       this.#asked[slot] = host.name
@@ -80,7 +85,7 @@ class EachRead implements RequestInFlight, GetConsumer {
         replyTo
       }
       context.send(
-        refTo<CoordinatorMessage>(coordinatorAddressOf(host, this.#taken.route.partition)),
+        refTo<CoordinatorMessage>(coordinatorAddressOf(host, this.#routed.route.partition)),
         asked,
         budgetOf(this, context)
       )
@@ -119,7 +124,7 @@ class EachRead implements RequestInFlight, GetConsumer {
     // If all others have replied, the missing quorum is this datacenter's own. Its read times out now as well.
     if (late >= 0) this.#refuse(missingFault(this.#others[late]!.dc, 'it did not answer in time'), state, context)
     else if (!this.#isAnswered)
-      this.#refuse(missingFault(this.#taken.route.set.replicas[0]?.host.dc ?? '', 'it did not answer in time'), state, context)
+      this.#refuse(missingFault(this.#routed.route.set.replicas[0]?.host.dc ?? '', 'it did not answer in time'), state, context)
   }
 
   waitsFor(place: string): readonly number[] {
@@ -141,11 +146,11 @@ class EachRead implements RequestInFlight, GetConsumer {
     const differed = ours.differed || !Buffer.from(siblings).equals(ours.siblings)
     const result = { hasSloppyDatacenter: this.#theirs.some(their => their?.strength === 'sloppy'), ...ours, siblings, differed }
     if (this.#onRead !== undefined) return this.#onRead(result, state, context)
-    const got = gotFrom(this.#taken, result, context)
+    const got = gotFrom(this.#routed, result, context)
     const acks: Acknowledgement[] = this.#theirs.flatMap(their => their?.receipt?.acks ?? [])
     const receipt = got.receipt === undefined ? undefined : { ...got.receipt, acks: [...got.receipt.acks, ...acks] }
-    answer(this.#taken.request.replyTo, { ...got, receipt, answered: got.answered + acks.length }, state, context)
-    const ms = context.now() - this.#taken.startedMs
+    answer(this.#routed.request.replyTo, { ...got, receipt, answered: got.answered + acks.length }, state, context)
+    const ms = context.now() - this.#routed.startedMs
     state.figures.get.record(ms / 1000)
     if (ms >= state.slow.fromMs || ours.slots.trace !== undefined) noteEnded(this.#ended(ours.slots), ms, state, context)
   }
@@ -155,17 +160,17 @@ class EachRead implements RequestInFlight, GetConsumer {
     this.#end(state)
     const why: Fault = this.#onRead === undefined ? given : { ...given, outcome: 'refused' }
     noteRefused({ ...this.#ended(slots), fault: why }, state, context)
-    refuse(this.#taken.request.replyTo, why, state, context)
+    refuse(this.#routed.request.replyTo, why, state, context)
   }
 
   #ended(slots: ReplicaSlots | undefined): EndedRequest {
-    const begunMs = this.#taken.startedMs
+    const begunMs = this.#routed.startedMs
     const others = this.#others.map(({ dc }, slot) => {
       const heardMs = this.#heardMs[slot]
       return datacenterSpan(dc, 0, heardMs === undefined ? undefined : heardMs - begunMs, '')
     })
     const parts: RequestProgress['parts'] = slots === undefined ? [] : [{ step: 'read', slots }]
-    return { ...endedRequest(this.#taken.request, { begunMs, parts, trace: slots?.trace }), others }
+    return { ...endedRequest(this.#routed.request, { begunMs, parts, trace: slots?.trace }), others }
   }
 
   #end(state: CoordinatorState): void {

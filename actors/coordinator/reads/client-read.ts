@@ -2,7 +2,7 @@ import type { Fault } from '../../../model/fault.ts'
 import { isInternalKey } from '../../../model/probe-key.ts'
 import type { Replica } from '../../ring/ring-index.ts'
 import type { GetRequest, Got } from '../coordinator-protocol.ts'
-import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type Taken } from '../coordinator-state.ts'
+import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type RoutedRequest } from '../coordinator-state.ts'
 import { endedRequest, noteEnded, refuseRequest, withPart } from '../tracing/ended-request.ts'
 import { type GetConsumer, GetOperation, type GetResult } from './get-operation.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
@@ -11,17 +11,17 @@ import { readStrengthOf } from '../request-needs.ts'
 /** @param isUrgent the request has waited in a list already, so all replicas are asked at once */
 export function startRead(
   state: CoordinatorState,
-  taken: Taken,
+  routed: RoutedRequest,
   consumer: GetConsumer,
   context: CoordinatorContext,
   isUrgent = false
 ): void {
-  new GetOperation(state.nextOperation++, taken, consumer, isUrgent, context).start(state, context)
+  new GetOperation(state.nextOperation++, routed, consumer, isUrgent, context).start(state, context)
 }
 
 /** The reply to the client of a read. @param acks set if the client wants a receipt */
 export function gotOf(
-  { route, needs }: Taken,
+  { route, needs }: RoutedRequest,
   siblings: Uint8Array,
   answered: number,
   acks: readonly Replica[] | undefined,
@@ -37,35 +37,35 @@ export function gotOf(
 
 /** The reply for the result of an operation. */
 export function gotFrom(
-  taken: Taken,
+  routed: RoutedRequest,
   { siblings, slots, differed, hasSloppyDatacenter }: GetResult,
   context: CoordinatorContext
 ): Got {
   const counted = slots.counted()
-  const acks = taken.request.options.receipt === true ? counted : undefined
-  return gotOf(taken, siblings, counted.length, acks, slots.isStrict && hasSloppyDatacenter !== true, differed, context)
+  const acks = routed.request.options.receipt === true ? counted : undefined
+  return gotOf(routed, siblings, counted.length, acks, slots.isStrict && hasSloppyDatacenter !== true, differed, context)
 }
 
 /** Answers a single get with its own read. */
 export class ClientRead implements GetConsumer {
-  readonly #taken: Taken<GetRequest>
+  readonly #routed: RoutedRequest<GetRequest>
 
-  constructor(taken: Taken<GetRequest>) {
-    this.#taken = taken
+  constructor(routed: RoutedRequest<GetRequest>) {
+    this.#routed = routed
   }
 
   got(result: GetResult, state: CoordinatorState, context: CoordinatorContext): void {
-    const taken = this.#taken
-    answer(taken.request.replyTo, gotFrom(taken, result, context), state, context)
-    if (isInternalKey(taken.request.key)) return
+    const routed = this.#routed
+    answer(routed.request.replyTo, gotFrom(routed, result, context), state, context)
+    if (isInternalKey(routed.request.key)) return
     state.replyTimes.record(result.replyMs)
-    state.figures.get.record((result.atMs - taken.startedMs) / 1000)
-    const ms = result.atMs - taken.begunMs
-    if (ms >= state.slow.fromMs || taken.trace !== undefined)
-      noteEnded(endedRequest(taken.request, withPart(taken, 'read', result.slots)), ms, state, context)
+    state.figures.get.record((result.atMs - routed.startedMs) / 1000)
+    const ms = result.atMs - routed.begunMs
+    if (ms >= state.slow.fromMs || routed.trace !== undefined)
+      noteEnded(endedRequest(routed.request, withPart(routed, 'read', result.slots)), ms, state, context)
   }
 
   refused(why: Fault, slots: ReplicaSlots, state: CoordinatorState, context: CoordinatorContext): void {
-    refuseRequest(this.#taken.request, why, state, context, withPart(this.#taken, 'read', slots))
+    refuseRequest(this.#routed.request, why, state, context, withPart(this.#routed, 'read', slots))
   }
 }

@@ -11,7 +11,7 @@ import {
   type CoordinatorState,
   correlationOf,
   type RequestInFlight,
-  type Taken
+  type RoutedRequest
 } from '../coordinator-state.ts'
 import { endedRequest, noteEnded, withPart } from '../tracing/ended-request.ts'
 import type { GetConsumer } from './get-operation.ts'
@@ -28,7 +28,7 @@ import {
   RequestList
 } from '../request-list.ts'
 import { slotsOf } from '../request-needs.ts'
-import { takeAgain } from '../request-route.ts'
+import { routeAgain } from '../request-route.ts'
 
 interface ListedGet extends Listed<GetRequest> {
   /** This host's record; empty if it has none. */
@@ -45,21 +45,26 @@ const nothing = new Uint8Array(0)
 const discard: GetConsumer = { got() {}, refused() {} }
 
 /** @returns false if the get needs an operation of its own */
-export function listGet(taken: Taken<GetRequest>, isHot: boolean, state: CoordinatorState, context: CoordinatorContext): boolean {
-  const { set, partition } = taken.route
-  if (!mayBeListed(taken, state) || countOf(reachableOf(set)) < taken.needs.needed) return false
+export function listGet(
+  routed: RoutedRequest<GetRequest>,
+  isHot: boolean,
+  state: CoordinatorState,
+  context: CoordinatorContext
+): boolean {
+  const { set, partition } = routed.route
+  if (!mayBeListed(routed, state) || countOf(reachableOf(set)) < routed.needs.needed) return false
   for (const { host } of set.replicas) if (wantsRepair(host)) return false
-  const record = state.reader.read(partition, taken.request.key)
+  const record = state.reader.read(partition, routed.request.key)
   if (record === 'ask-vnode') return false
   const open = state.getList
-  const list = open instanceof GetList && open.takes(taken) ? open : new GetList(state, context)
+  const list = open instanceof GetList && open.takes(routed) ? open : new GetList(state, context)
   if (list !== open) {
     open?.depart?.(state, context)
     state.getList = list
     // As a request, since replies are handled first.
     context.send({ address: context.self.address, correlation: correlationOf(list.id, 0), incarnation: 0 }, depart)
   }
-  list.add(taken, record ?? nothing, isHot, state, context)
+  list.add(routed, record ?? nothing, isHot, state, context)
   return true
 }
 
@@ -78,24 +83,30 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
     this.#turn = ++state.getLists & 0xffff
   }
 
-  takes({ route }: Taken): boolean {
+  takes({ route }: RoutedRequest): boolean {
     return this.stage === 'open' && !this.isFull && this.mayAsk(route.set)
   }
 
-  add(taken: Taken<GetRequest>, record: Uint8Array, isHot: boolean, state: CoordinatorState, context: CoordinatorContext): void {
-    const { set, partition } = taken.route
+  add(
+    routed: RoutedRequest<GetRequest>,
+    record: Uint8Array,
+    isHot: boolean,
+    state: CoordinatorState,
+    context: CoordinatorContext
+  ): void {
+    const { set, partition } = routed.route
     const own = 1 << set.selfSlot
-    const twin = isHot ? this.#twinOf(taken, record) : undefined
-    const entry = { taken, asked: twin?.asked ?? own, answered: own, record, question: twin?.question ?? this.entries.length }
-    const place = this.enter(entry, taken.startedMs + state.replyTimes.listHedgeMs, state, context)
-    let wanted = (this.#asksAll ? set.present : taken.needs.needed) - 1
-    if (taken.needs.needed === 1) this.#answer(place, taken.startedMs, state, context)
+    const twin = isHot ? this.#twinOf(routed, record) : undefined
+    const entry = { routed, asked: twin?.asked ?? own, answered: own, record, question: twin?.question ?? this.entries.length }
+    const place = this.enter(entry, routed.startedMs + state.replyTimes.listHedgeMs, state, context)
+    let wanted = (this.#asksAll ? set.present : routed.needs.needed) - 1
+    if (routed.needs.needed === 1) this.#answer(place, routed.startedMs, state, context)
     if (wanted === 0) return
     if (twin !== undefined) {
       for (const peer of this.peers) if ((peer.awaited & (1 << twin.question)) !== 0) peer.awaited |= 1 << place
       return state.figures.coalesced.add()
     }
-    const item = { place, partition, key: taken.request.key, digest: record.length === 0 ? 0 : digestOf(record) }
+    const item = { place, partition, key: routed.request.key, digest: record.length === 0 ? 0 : digestOf(record) }
     if (this.peers.length > 0) wanted -= this.#askUpTo(wanted, 'same message', entry, item, state)
     if (wanted > 0) wanted -= this.#askUpTo(wanted, 'punctual', entry, item, state)
     if (wanted > 0) this.#askUpTo(wanted, 'any', entry, item, state)
@@ -103,7 +114,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
 
   /** Goes through the other replicas, beginning with the one whose turn it is. @returns how many it has asked */
   #askUpTo(wanted: number, choice: Choice, entry: ListedGet, item: Compared, state: CoordinatorState): number {
-    const { replicas, selfSlot, present } = entry.taken.route.set
+    const { replicas, selfSlot, present } = entry.routed.route.set
     const others = present - 1
     let asked = 0
     for (let step = 0; step < others && asked < wanted; step++) {
@@ -120,13 +131,13 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
   }
 
   /** An earlier get that asks the same of the same replicas. Its question has not left yet, so it is new enough. */
-  #twinOf({ request, route }: Taken, record: Uint8Array): ListedGet | undefined {
+  #twinOf({ request, route }: RoutedRequest, record: Uint8Array): ListedGet | undefined {
     return this.entries.find(
-      ({ taken, record: its }) =>
+      ({ routed, record: its }) =>
         its === record &&
-        taken.request.key === request.key &&
-        taken.route.set === route.set &&
-        mayShareRead(taken.request.options, request.options)
+        routed.request.key === request.key &&
+        routed.route.set === route.set &&
+        mayShareRead(routed.request.options, request.options)
     )
   }
 
@@ -158,7 +169,7 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
       const isWaiting = (this.unanswered & (1 << place)) !== 0
       entry.answered |= 1 << this.slotOf(entry, peer)
       const isSame = (reply.done & (1 << entry.question)) !== 0
-      if (isSame && isWaiting && countOf(entry.answered) === entry.taken.needs.needed) this.#answer(place, nowMs, state, context)
+      if (isSame && isWaiting && countOf(entry.answered) === entry.routed.needs.needed) this.#answer(place, nowMs, state, context)
       // Of answered gets that share a question, one is enough to repair the replica.
       else if (!isSame && (isWaiting || entry.question === place)) differing |= 1 << place
     }
@@ -193,15 +204,15 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
 
   #answer(place: number, nowMs: number, state: CoordinatorState, context: CoordinatorContext): void {
     const entry = this.entries[place]!
-    const { taken, record, answered } = entry
-    assert(countOf(answered & entry.asked) === taken.needs.needed, 'R different replicas have confirmed an answer')
+    const { routed, record, answered } = entry
+    assert(countOf(answered & entry.asked) === routed.needs.needed, 'R different replicas have confirmed an answer')
     assert((this.unanswered & (1 << place)) !== 0, 'a get is answered once')
     this.release(place, state)
-    const { request, route, needs } = taken
+    const { request, route, needs } = routed
     const acks = request.options.receipt === true ? replicasIn(answered, route.set) : undefined
-    answer(request.replyTo, gotOf(taken, record, needs.needed, acks, true, false, context), state, context)
-    state.figures.get.record((nowMs - taken.startedMs) / 1000)
-    const ms = nowMs - taken.begunMs
+    answer(request.replyTo, gotOf(routed, record, needs.needed, acks, true, false, context), state, context)
+    state.figures.get.record((nowMs - routed.startedMs) / 1000)
+    const ms = nowMs - routed.begunMs
     if (state.slow.samples(ms, nowMs)) noteEnded(endedRequest(request, this.#withProgress(entry)), ms, state, context)
   }
 
@@ -211,19 +222,19 @@ class GetList extends RequestList<ListedGet, Compared> implements RequestInFligh
       const place = firstOf(rest)
       const entry = this.entries[place]!
       if (this.release(place, state)) {
-        const taken = takeAgain(this.#withProgress(entry), state, context)
-        if (taken !== undefined) startRead(state, taken, new ClientRead(taken), context, true)
-      } else if (entry.taken.route.view === state.ring?.view) startRead(state, entry.taken, discard, context, true)
+        const routed = routeAgain(this.#withProgress(entry), state, context)
+        if (routed !== undefined) startRead(state, routed, new ClientRead(routed), context, true)
+      } else if (entry.routed.route.view === state.ring?.view) startRead(state, entry.routed, discard, context, true)
     }
     this.#left |= places
   }
 
-  #withProgress(entry: ListedGet): Taken<GetRequest> {
-    const { taken } = entry
-    const slots = slotsOf(this.id, taken, 'read', taken.startedMs)
+  #withProgress(entry: ListedGet): RoutedRequest<GetRequest> {
+    const { routed } = entry
+    const slots = slotsOf(this.id, routed, 'read', routed.startedMs)
     slots.asked(slots.ownSlot)
     slots.answered(slots.ownSlot, false)
     this.replay(entry, slots, false)
-    return withPart(taken, 'read', slots)
+    return withPart(routed, 'read', slots)
   }
 }

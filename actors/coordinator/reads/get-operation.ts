@@ -14,7 +14,7 @@ import {
   type RequestInFlight,
   quorumFault,
   timeoutFault,
-  type Taken
+  type RoutedRequest
 } from '../coordinator-state.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 import type { LateThreads } from '../reply-times.ts'
@@ -58,7 +58,7 @@ export class GetOperation implements RequestInFlight {
   readonly id: number
   readonly deadlineMs: number
   readonly bytes = 0
-  readonly #taken: Taken
+  readonly #routed: RoutedRequest
   /** Ask every replica, so that a stale one is found and repaired. */
   readonly #asksAll: boolean
   /** From this time on, fallbacks may answer for owners that are merely slow. */
@@ -79,20 +79,20 @@ export class GetOperation implements RequestInFlight {
   #isOverdue = false
 
   /** @param isUrgent see `startRead` */
-  constructor(id: number, taken: Taken, consumer: GetConsumer, isUrgent: boolean, context: CoordinatorContext) {
-    const { set } = taken.route
+  constructor(id: number, routed: RoutedRequest, consumer: GetConsumer, isUrgent: boolean, context: CoordinatorContext) {
+    const { set } = routed.route
     const nowMs = context.now()
     this.id = id
-    this.deadlineMs = taken.deadlineMs
-    this.#taken = taken
+    this.deadlineMs = routed.deadlineMs
+    this.#routed = routed
     this.#consumer = consumer
     this.#isUrgent = isUrgent
     this.#asksAll =
       isUrgent ||
       context.random() < context.resources.settings.readRepairChance ||
       set.replicas.some(({ host }) => wantsRepair(host))
-    this.#fallbackAtMs = fallbackAtOf(isUrgent ? taken.startedMs : nowMs, taken.deadlineMs)
-    this.#slots = slotsOf(id, taken, 'read', nowMs)
+    this.#fallbackAtMs = fallbackAtOf(isUrgent ? routed.startedMs : nowMs, routed.deadlineMs)
+    this.#slots = slotsOf(id, routed, 'read', nowMs)
     if (this.#slots.verdict !== 'unmet') return
     // One fallback per missing owner: whichever host stood in for that owner is among them.
     for (let slot = 0; slot < set.present; slot++) if (this.#slots.is(slot, 'failed')) this.#addFallback(slot)
@@ -158,7 +158,12 @@ export class GetOperation implements RequestInFlight {
     if (!this.#isAnswered) {
       this.#isAnswered = true
       noteAnswer(state)
-      this.#consumer.refused(timeoutFault('read', this.#taken.needs.needed, this.answers, undefined), this.#slots, state, context)
+      this.#consumer.refused(
+        timeoutFault('read', this.#routed.needs.needed, this.answers, undefined),
+        this.#slots,
+        state,
+        context
+      )
     }
     this.#finish(state, context)
   }
@@ -174,13 +179,13 @@ export class GetOperation implements RequestInFlight {
 
   /** Adds a fallback for the owner in `target`. @returns false if there is none left, or none may answer */
   #addFallback(target: number): boolean {
-    return this.#taken.request.options.sloppy !== false && this.#slots.standIn(target) >= 0
+    return this.#routed.request.options.sloppy !== false && this.#slots.standIn(target) >= 0
   }
 
   /** Adds one fallback for each missing answer. */
   #addFallbacks(): void {
     const { set } = this.#slots
-    let missing = this.#taken.needs.needed - this.answers
+    let missing = this.#routed.needs.needed - this.answers
     for (let slot = 0; slot < set.present && missing > 0; slot++) {
       if (this.#slots.is(slot, 'answered') || this.#slots.hasStandIn(slot)) continue
       if (!this.#addFallback(slot)) return
@@ -211,8 +216,8 @@ export class GetOperation implements RequestInFlight {
     const replyTo = context.replyRef<VnodeReply>(correlationOf(this.id, slot))
     const message: VnodeMessage =
       what.kind === 'read'
-        ? { kind: 'read', key: this.#taken.request.key, replyTo }
-        : { kind: 'compare', key: this.#taken.request.key, digest: what.digest, replyTo }
+        ? { kind: 'read', key: this.#routed.request.key, replyTo }
+        : { kind: 'compare', key: this.#routed.request.key, digest: what.digest, replyTo }
     context.send(replica.vnode, message, budgetOf(this, context), this.#slots.traceparentOf(slot))
   }
 
@@ -221,7 +226,7 @@ export class GetOperation implements RequestInFlight {
     const hasFallbacks = this.#slots.count > set.replicas.length
     const answered = this.#slots.is(set.selfSlot, 'answered') ? 1 : 0
     const asksAll = this.#asksAll || hasFallbacks || set.groups.length > 0
-    this.#askMore(asksAll ? this.#slots.count : this.#taken.needs.needed - answered, context)
+    this.#askMore(asksAll ? this.#slots.count : this.#routed.needs.needed - answered, context)
   }
 
   /** Whether some quorum cannot be met without a host that is not an owner yet. Such a host is busy, and lacks most keys. */
@@ -262,7 +267,7 @@ export class GetOperation implements RequestInFlight {
     noteAnswer(state)
     const slots = this.#slots
     if (slots.verdict === 'unmet') {
-      const why = quorumFault('read', this.#taken.needs.needed, slots.counted().length, slots.set, undefined)
+      const why = quorumFault('read', this.#routed.needs.needed, slots.counted().length, slots.set, undefined)
       this.#consumer.refused(why, slots, state, context)
       return this.#finish(state, context)
     }
@@ -300,7 +305,7 @@ export class GetOperation implements RequestInFlight {
   #merge(): Siblings {
     let merged = decodeSiblingsOrEmpty(this.#first)
     for (const bytes of this.#theirs?.values() ?? []) merged = merge(merged, decodeSiblingsOrEmpty(bytes))
-    return keptBy(this.#taken.route.properties.resolver, merged)
+    return keptBy(this.#routed.route.properties.resolver, merged)
   }
 
   /** Runs when all replies are in or the read has timed out. Sends stale replicas what they lack (read repair). */
@@ -316,9 +321,9 @@ export class GetOperation implements RequestInFlight {
       state.figures.repaired.add()
       context.send(replica.vnode, {
         kind: 'replicate',
-        key: this.#taken.request.key,
+        key: this.#routed.request.key,
         siblings: bytes,
-        resolver: this.#taken.route.properties.resolver,
+        resolver: this.#routed.route.properties.resolver,
         durability: 'committed',
         replyTo: context.replyRef<VnodeReply>(0)
       })

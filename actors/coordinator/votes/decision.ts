@@ -20,7 +20,7 @@ import {
   end,
   noteAnswer,
   type RequestInFlight,
-  type Taken
+  type RoutedRequest
 } from '../coordinator-state.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 import { routeBy, routeOf } from '../request-route.ts'
@@ -362,26 +362,26 @@ export class Decision {
 /** Handles a request for a key of a consistent bucket. @param erasesByMs see `DecidedRequest` */
 export function decide(
   state: CoordinatorState,
-  taken: Taken,
+  routed: RoutedRequest,
   context: CoordinatorContext,
   erasesByMs?: number
 ): Fault | undefined {
-  const { request, route, startedMs, deadlineMs } = taken
+  const { request, route, startedMs, deadlineMs } = routed
   if (route.properties.type !== 'consistent') return fault('unavailable', 'the type of the bucket has changed')
   const isForLock = route.bucket === lockBucket && erasesByMs === undefined
   const lockMisuse = isForLock ? lockMisuseOf(request, state.ring!) : undefined
   let { home } = route.properties
   if (isForLock && lockMisuse === undefined) home = settleLockHome(home, state, context)
-  const misuse = lockMisuse ?? misuseOf(taken, home, state)
+  const misuse = lockMisuse ?? misuseOf(routed, home, state)
   if (misuse !== undefined) return fault('bad_request', `the bucket ${route.bucket} ${misuse}`, { outcome: 'refused' })
   const decided: DecidedRequest = {
     request,
     startedMs,
     deadlineMs,
-    progress: taken,
-    needed: taken.needs.needed,
+    progress: routed,
+    needed: routed.needs.needed,
     stored: request.kind === 'put' ? state.compression.toStore(request, route.properties.compression, context) : noValue,
-    expiresMs: expiresMsOf(taken, context),
+    expiresMs: expiresMsOf(routed, context),
     erasesByMs
   }
   state.unanswered++
@@ -406,7 +406,7 @@ function settleLockHome(saved: string | undefined, state: CoordinatorState, cont
 }
 
 /** @param home the datacenter that decides the bucket's keys */
-function misuseOf({ request }: Taken, home: string | undefined, state: CoordinatorState): string | undefined {
+function misuseOf({ request }: RoutedRequest, home: string | undefined, state: CoordinatorState): string | undefined {
   if (request.kind === 'put' && request.contentType === mutationType)
     return 'holds consistent values, which have no operations: put the whole value, with If-Match to be sure that it has not changed'
   if (home !== undefined && home !== state.ring?.self?.dc)

@@ -3,7 +3,7 @@ import type { Key } from '../../../model/key.ts'
 import { limits } from '../../../model/limits.ts'
 import { hasEnded } from '../../../model/lock-holder.ts'
 import type { Sibling } from '../../../model/siblings.ts'
-import { wireOfAll, wireOfEveryday } from '../../../model/wire-version.ts'
+import { wireOfAll, wireOfSetsAndLocks } from '../../../model/wire-version.ts'
 import type { RingIndex } from '../../ring/ring-index.ts'
 import { hostsOfAll } from '../../ring/ring-view.ts'
 import type { StoreRequest } from '../coordinator-protocol.ts'
@@ -86,7 +86,7 @@ export class LockLeases {
 
 /** Why the bucket of locks refuses a request. Completes "the bucket NAME …". */
 export function lockMisuseOf(request: StoreRequest, { view }: RingIndex): string | undefined {
-  if (wireOfAll(hostsOfAll(view)) < wireOfEveryday)
+  if (wireOfAll(hostsOfAll(view)) < wireOfSetsAndLocks)
     return 'holds locks, and some hosts run a release without them: upgrade all hosts first'
   if (request.kind === 'get') return undefined
   const isTake = request.kind === 'put' && request.mode === 'create'

@@ -10,7 +10,7 @@ import type {
   GetRequest,
   Got,
   PutRequest,
-  RecallRequest,
+  HostCheck,
   Receipt,
   Refused,
   StoreRequest,
@@ -106,20 +106,20 @@ const put: MessageCodec<PutRequest> = {
   kind: 'put',
   write(message, writer) {
     const hasConditions = message.ifMatch !== '' || message.ttlSeconds !== 0
-    const isWhole = isWholeTtl(message.ttlSeconds)
+    const hasWholeTtl = isWholeTtl(message.ttlSeconds)
     writer.latin1(message.key)
     writeOptions(message.options, writer)
     writer.u8(message.hops)
     writer.u8(
       (message.context === undefined ? 0 : message.isContextImplied === true ? flagContext : flagContext | flagGivenContext) |
         modeFlags[message.mode] |
-        (isWhole ? 0 : flagFineTtl) |
+        (hasWholeTtl ? 0 : flagFineTtl) |
         (hasConditions ? flagConditions : 0)
     )
     if (message.context !== undefined) writeContext(message.context, writer)
     if (hasConditions) {
       writer.latin1(message.ifMatch)
-      if (isWhole) writer.varint(message.ttlSeconds)
+      if (hasWholeTtl) writer.varint(message.ttlSeconds)
       else writer.f64(message.ttlSeconds)
     }
     writer.utf8(message.contentType)
@@ -220,14 +220,14 @@ const refused: MessageCodec<Refused> = {
   }
 }
 
-const recall: MessageCodec<RecallRequest> = {
+const hostCheck: MessageCodec<HostCheck> = {
   tag: 24,
-  kind: 'recall',
+  kind: 'host-check',
   write(message, writer) {
     writer.varint(message.put)
   },
   read(reader) {
-    return { kind: 'recall', put: reader.varint(), replyTo: noReplyTo }
+    return { kind: 'host-check', put: reader.varint(), replyTo: noReplyTo }
   }
 }
 
@@ -257,6 +257,6 @@ export const clientCodecs = [
   peeked,
   peekedList,
   refused,
-  recall,
+  hostCheck,
   undelivered
 ] as unknown as readonly MessageCodec<never>[]

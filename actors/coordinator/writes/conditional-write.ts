@@ -18,7 +18,7 @@ import {
   type CoordinatorState,
   receiptOf,
   type Route,
-  type Taken
+  type RoutedRequest
 } from '../coordinator-state.ts'
 import { readEach } from '../datacenters/each-read.ts'
 import { missingDatacenter } from '../datacenters/other-datacenters.ts'
@@ -27,9 +27,9 @@ import type { GetConsumer } from '../reads/get-operation.ts'
 import { keepTtl } from '../option-table.ts'
 import { revivalFault } from './kept-expiry.ts'
 import { put, putAgain } from './put-operation.ts'
-import { expiresMsOf, type TakenWrite, type WriteBasis, type WriteRequest } from './put-terms.ts'
+import { expiresMsOf, type RoutedWrite, type WriteBasis, type WriteRequest } from './put-terms.ts'
 import { askedOf, needsOf, readStrengthOf } from '../request-needs.ts'
-import { isConditional, takeAgain } from '../request-route.ts'
+import { isConditional, routeAgain } from '../request-route.ts'
 
 /** How many times to recheck a condition if the key was written between the check and the write. */
 const conditionTriesMax = 8
@@ -52,17 +52,17 @@ interface Finding {
  */
 export function writeAfterRead(
   state: CoordinatorState,
-  taken: TakenWrite,
+  routed: RoutedWrite,
   context: CoordinatorContext,
   triesLeft = conditionTriesMax
 ): void {
-  const { request } = taken
-  readFirst(state, taken, context, found => {
+  const { request } = routed
+  readFirst(state, routed, context, found => {
     const { known, exists } = found
     const isTouch = request.kind === 'put' && request.mode === 'touch'
     const deletesNothing = request.kind === 'delete' && request.context === undefined && known === emptySiblings
-    if (isTouch ? !exists : deletesNothing) return answerUnchanged(state, taken, found, context)
-    const seen = seenBy(taken, known.context)
+    if (isTouch ? !exists : deletesNothing) return answerUnchanged(state, routed, found, context)
+    const seen = seenBy(routed, known.context)
     return {
       seen,
       log: request.kind === 'delete' ? logOfDeleted(known, seen) : undefined,
@@ -84,7 +84,7 @@ function keptExpiry(request: WriteRequest, { known, wallMs }: Finding): number |
 }
 
 /** What a write replaces. @param known the context of a quorum */
-function seenBy({ request, route }: TakenWrite, known: CausalContext): CausalContext {
+function seenBy({ request, route }: RoutedWrite, known: CausalContext): CausalContext {
   const isSet =
     request.kind === 'put' && request.mode === 'set' && !(request.isSetImplied && isOfLaterEra(known, route.properties.era))
   if (isSet) return join(known, request.context ?? emptyContext)
@@ -97,9 +97,9 @@ function seenBy({ request, route }: TakenWrite, known: CausalContext): CausalCon
  * @see docs/decisions/0042-set-and-touch.md
  */
 export const setBasis: WriteBasis = Object.freeze<WriteBasis>({
-  contested(state, taken, written, context) {
+  contested(state, routed, written, context) {
     state.figures.setsRepeated.add()
-    readFirst(state, taken, context, ({ known }) => ({ seen: join(seenBy(taken, known.context), written) }), true)
+    readFirst(state, routed, context, ({ known }) => ({ seen: join(seenBy(routed, known.context), written) }), true)
   }
 })
 
@@ -108,19 +108,23 @@ export const setBasis: WriteBasis = Object.freeze<WriteBasis>({
  * replicas hold. The vnode then applies the mutation to its own record (`applied`), so changes to one key don't wait for each
  * other. A put of plain JSON replaces the value, and a create sets it if there is none.
  */
-export function changeValue(state: CoordinatorState, taken: Taken<PutRequest>, context: CoordinatorContext): Fault | undefined {
-  const mutation = mutationIn(taken.request, taken.route)
+export function changeValue(
+  state: CoordinatorState,
+  routed: RoutedRequest<PutRequest>,
+  context: CoordinatorContext
+): Fault | undefined {
+  const mutation = mutationIn(routed.request, routed.route)
   if (isFault(mutation)) return { ...mutation, outcome: 'refused' }
-  const { mode, ttlSeconds, contentType } = taken.request
-  readFirst(state, taken, context, found => {
+  const { mode, ttlSeconds, contentType } = routed.request
+  readFirst(state, routed, context, found => {
     const { known, exists, isBlind } = found
     // A removal that finds nothing still has its id remembered, unless it is refused.
     if (!exists && isRemoval(mutation) && (mutation.id === undefined || isBlind))
-      return answerUnchanged(state, taken, found, context, mode === 'touch' ? undefined : emptyValueOf(mutation))
+      return answerUnchanged(state, routed, found, context, mode === 'touch' ? undefined : emptyValueOf(mutation))
     const update = { mutation, known, hasEarlierHosts: state.ring!.wire < wireOfAnyIds, keepsExpiry: ttlSeconds === keepTtl }
     if (mode === 'touch') return { update, changed: again => answerUnchanged(state, again, found, context) }
     // If the value expires before the vnode has its turn, a put expires with it. An operation begins a new value.
-    const expiresMs = contentType === mutationType ? undefined : keptExpiry(taken.request, found)
+    const expiresMs = contentType === mutationType ? undefined : keptExpiry(routed.request, found)
     return { update, expiresMs, readWallMs: found.wallMs, condition: mode === 'create' ? { kind: 'absent' } : undefined }
   })
   return undefined
@@ -133,41 +137,41 @@ export function changeValue(state: CoordinatorState, taken: Taken<PutRequest>, c
  */
 function readFirst(
   state: CoordinatorState,
-  taken: TakenWrite,
+  routed: RoutedWrite,
   context: CoordinatorContext,
   basisOf: (found: Finding) => WriteBasis | undefined,
   hasWritten = false
 ): void {
-  const { request } = taken
+  const { request } = routed
   const outcome = hasWritten ? 'indeterminate' : 'refused'
   const consumer: GetConsumer = {
     got({ siblings, slots, hasSloppyDatacenter }) {
-      const read = withPart(taken, 'read', slots)
+      const read = withPart(routed, 'read', slots)
       const known = siblings.length === 0 ? emptySiblings : decodeSiblings(siblings)
       const wallMs = context.wallMs()
       const exists = hasValue(known, wallMs)
       const isBlind = known === emptySiblings && slots.present.primaries === 0
       const unmet =
         unmetCondition(request, exists, siblings) ??
-        (exists ? undefined : revivalFault(request, known, expiresMsOf(taken, context), wallMs))
+        (exists ? undefined : revivalFault(request, known, expiresMsOf(routed, context), wallMs))
       if (unmet !== undefined) return refuseRequest(request, unmet, state, context, read)
-      const strength = readStrengthOf(taken.route, slots.present.needed, slots.isStrict && hasSloppyDatacenter !== true)
+      const strength = readStrengthOf(routed.route, slots.present.needed, slots.isStrict && hasSloppyDatacenter !== true)
       const given = basisOf({ known, exists, wallMs, strength, isBlind })
       const basis = given && { read: strength, ...given }
       if (hasWritten) return putAgain(state, read, basis!, context)
-      const next = basis && takeAgain(read, state, context)
+      const next = basis && routeAgain(read, state, context)
       if (next !== undefined) put(state, next, basis!, context)
     },
-    refused: (why, slots) => refuseRequest(request, { ...why, outcome }, state, context, withPart(taken, 'read', slots))
+    refused: (why, slots) => refuseRequest(request, { ...why, outcome }, state, context, withPart(routed, 'read', slots))
   }
-  const needs = needsOf(askedOf(request, 'read'), taken.route, 'read')
-  if ('code' in needs) return refuseRequest(request, { ...needs, outcome }, state, context, taken)
+  const needs = needsOf(askedOf(request, 'read'), routed.route, 'read')
+  if ('code' in needs) return refuseRequest(request, { ...needs, outcome }, state, context, routed)
   const missing = missingDatacenter(state, request.options)
-  if (missing !== undefined) return refuseRequest(request, { ...missing, outcome }, state, context, taken)
+  if (missing !== undefined) return refuseRequest(request, { ...missing, outcome }, state, context, routed)
   const isEverywhere = request.options.level === 'each_quorum' && state.shipments.others.length > 0
   if (isEverywhere && request.kind === 'delete' && !isConditional(request))
-    readEach(state, { ...taken, needs }, context, result => consumer.got(result, state, context))
-  else startRead(state, { ...taken, needs }, consumer, context)
+    readEach(state, { ...routed, needs }, context, result => consumer.got(result, state, context))
+  else startRead(state, { ...routed, needs }, consumer, context)
 }
 
 function mutationIn(request: PutRequest, { bucket, properties }: Route): Mutation | Fault {
@@ -222,15 +226,15 @@ export function unmetCondition(request: PutRequest | DeleteRequest, exists: bool
  */
 function answerUnchanged(
   state: CoordinatorState,
-  taken: TakenWrite,
+  routed: RoutedWrite,
   { strength: grade, isBlind }: Finding,
   context: CoordinatorContext,
   value?: Uint8Array
 ): undefined {
-  const { request } = taken
+  const { request } = routed
   const epoch = state.ring?.view.epoch ?? ''
   const receipt = request.options.receipt === true ? receiptOf(grade, 0, [], 'committed', epoch, context) : undefined
   const reply = { kind: 'written', context: emptyContext, strength: grade, answered: 0, epoch, receipt, value } as const
-  if (isBlind) refuseRequest(request, ownersAway, state, context, taken)
+  if (isBlind) refuseRequest(request, ownersAway, state, context, routed)
   else answer(request.replyTo, reply, state, context)
 }

@@ -17,7 +17,7 @@ import {
   end,
   noteAnswer,
   type RequestInFlight,
-  type Taken
+  type RoutedRequest
 } from '../coordinator-state.ts'
 import { startRead } from '../reads/client-read.ts'
 import type { GetConsumer } from '../reads/get-operation.ts'
@@ -34,18 +34,18 @@ const clocksMin = 2
  */
 export function findUnexpired(
   state: CoordinatorState,
-  taken: Taken,
+  routed: RoutedRequest,
   context: CoordinatorContext,
   done: (unexpired: Siblings) => void
 ): void {
-  const { set, partition, view } = taken.route
-  const own = readIfSound(context.resources.store, partition, taken.request.key)
+  const { set, partition, view } = routed.route
+  const own = readIfSound(context.resources.store, partition, routed.request.key)
   if (own === undefined || expiredVersions(decodeSiblings(own), context.wallMs()).length === 0) return done(emptySiblings)
   const owners = set.replicas.filter(({ isPresent, isReachable }) => isPresent && isReachable)
   const asked = [...owners, ...set.fallbacks].slice(0, Math.max(owners.length, clocksMin))
   const onTimes = (times: ReadonlyMap<Replica, HostTime>): void => {
     const needed = owners.filter(owner => times.has(owner)).length
-    const meetsWrites = needed > 0 && readStrengthOf(taken.route, needed, true) === 'strong'
+    const meetsWrites = needed > 0 && readStrengthOf(routed.route, needed, true) === 'strong'
     if (!meetsWrites || times.size < Math.min(clocksMin, view.hosts.length)) return done(emptySiblings)
     const consumer: GetConsumer = {
       got({ siblings, slots }) {
@@ -57,10 +57,10 @@ export function findUnexpired(
       },
       refused: () => done(emptySiblings)
     }
-    const deadlineMs = fallbackAtOf(context.now(), taken.deadlineMs)
-    startRead(state, { ...taken, deadlineMs, needs: { needed, primaries: needed, durable: 0 } }, consumer, context)
+    const deadlineMs = fallbackAtOf(context.now(), routed.deadlineMs)
+    startRead(state, { ...routed, deadlineMs, needs: { needed, primaries: needed, durable: 0 } }, consumer, context)
   }
-  new TimeRound(state.nextOperation++, fallbackAtOf(context.now(), taken.deadlineMs), asked, onTimes).start(state, context)
+  new TimeRound(state.nextOperation++, fallbackAtOf(context.now(), routed.deadlineMs), asked, onTimes).start(state, context)
 }
 
 /** Asks the hosts of some replicas for their time. It ends with the answers that it has by its deadline. */

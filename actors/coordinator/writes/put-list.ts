@@ -16,7 +16,7 @@ import {
   acceptWrite,
   durabilityOf,
   type Minted,
-  type TakenWrite,
+  type RoutedWrite,
   type WriteBasis,
   writeOf,
   type WriteRequest
@@ -34,16 +34,16 @@ interface ListedPut extends Listed<WriteRequest> {
 }
 
 /** @returns false if the write needs an operation of its own */
-export function listPut(taken: TakenWrite, basis: WriteBasis, state: CoordinatorState, context: CoordinatorContext): boolean {
-  const { set, properties } = taken.route
-  if (!mayBeListed(taken, state) || state.shipments.tags !== undefined) return false
-  if (countOf(reachableOf(set)) < (set.mayFallBack ? set.present : taken.needs.needed)) return false
-  const durability = durabilityOf(taken)
+export function listPut(routed: RoutedWrite, basis: WriteBasis, state: CoordinatorState, context: CoordinatorContext): boolean {
+  const { set, properties } = routed.route
+  if (!mayBeListed(routed, state) || state.shipments.tags !== undefined) return false
+  if (countOf(reachableOf(set)) < (set.mayFallBack ? set.present : routed.needs.needed)) return false
+  const durability = durabilityOf(routed)
   const lists = state.putLists[properties.resolver]
   const open = lists[durability]
-  const list = open instanceof PutList && open.takes(taken) ? open : new PutList(properties.resolver, durability, state)
+  const list = open instanceof PutList && open.takes(routed) ? open : new PutList(properties.resolver, durability, state)
   lists[durability] = list
-  list.add(taken, basis, state, context)
+  list.add(routed, basis, state, context)
   return true
 }
 
@@ -67,16 +67,16 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     this.#durability = durability
   }
 
-  takes({ route }: TakenWrite): boolean {
+  takes({ route }: RoutedWrite): boolean {
     return (
       this.stage === 'open' && !this.isFull && this.#mints === 0 && this.#bytes < limits.listBytesMax && this.mayAsk(route.set)
     )
   }
 
-  add(taken: TakenWrite, basis: WriteBasis, state: CoordinatorState, context: CoordinatorContext): void {
-    const { request, route, startedMs, deadlineMs } = taken
+  add(routed: RoutedWrite, basis: WriteBasis, state: CoordinatorState, context: CoordinatorContext): void {
+    const { request, route, startedMs, deadlineMs } = routed
     const { replicas, selfSlot } = route.set
-    const entry = { taken, basis, asked: 1 << selfSlot, answered: 0, minted: undefined, storedMs: 0, operation: undefined }
+    const entry = { routed, basis, asked: 1 << selfSlot, answered: 0, minted: undefined, storedMs: 0, operation: undefined }
     const dueMs = Math.max(fallbackAtOf(startedMs, deadlineMs), startedMs + state.writeTimes.patienceMs(deadlineMs - startedMs))
     const place = this.enter(entry, dueMs, state, context)
     for (const { lists, isSelf, isReachable } of replicas) if (isReachable && !isSelf) this.peerFor(lists)
@@ -85,7 +85,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     state.bytes += bytes
     this.#ownAwaited |= 1 << place
     const replyTo = context.replyRef<VnodeReply>(correlationOf(this.id, place))
-    context.send(replicas[selfSlot]!.vnode, writeOf(taken, basis, undefined, replyTo, state, context), budgetOf(taken, context))
+    context.send(replicas[selfSlot]!.vnode, writeOf(routed, basis, undefined, replyTo, state, context), budgetOf(routed, context))
   }
 
   /** A write that is minted later gets an operation of its own. */
@@ -96,8 +96,8 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     for (let place = 0; place < this.entries.length; place++) {
       const entry = this.entries[place]!
       if (entry.minted === undefined || entry.operation !== undefined) continue
-      const { set, partition } = entry.taken.route
-      const item = { place, partition, key: entry.taken.request.key, siblings: entry.minted.siblings }
+      const { set, partition } = entry.routed.route
+      const item = { place, partition, key: entry.routed.request.key, siblings: entry.minted.siblings }
       for (let slot = 0; slot < set.present; slot++)
         if (slot !== set.selfSlot && set.replicas[slot]!.isReachable) this.ask(entry, slot, item)
     }
@@ -126,7 +126,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
       return
     }
     if (reply.kind !== 'minted') this.#ownAwaited &= ~(1 << place)
-    const { selfSlot } = entry.taken.route.set
+    const { selfSlot } = entry.routed.route.set
     if (reply.kind === 'stored') this.#stored(place, selfSlot, (entry.storedMs = context.recently()), state, context)
     else this.#passOn(place, selfSlot, reply, state, context)
     this.#endIfDone(state)
@@ -162,7 +162,7 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
     } else if (slot < firstPeerSlot && (this.#ownAwaited & (1 << slot)) !== 0) {
       // A vnode of this thread was missed, so the slot is the place of its write.
       this.#ownAwaited &= ~(1 << slot)
-      this.#passOn(slot, this.entries[slot]!.taken.route.set.selfSlot, reason, state, context)
+      this.#passOn(slot, this.entries[slot]!.routed.route.set.selfSlot, reason, state, context)
     }
     this.#endIfDone(state)
   }
@@ -181,8 +181,8 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
   /** Operations refuse the writes that have no answer, and leave hints for the owners that have given none. */
   expired(state: CoordinatorState, context: CoordinatorContext): void {
     this.depart(state, context)
-    for (const [place, { taken, asked, answered, operation }] of this.entries.entries()) {
-      const needsHints = asked !== answered && taken.route.set.mayFallBack
+    for (const [place, { routed, asked, answered, operation }] of this.entries.entries()) {
+      const needsHints = asked !== answered && routed.route.set.mayFallBack
       if (operation === undefined && (needsHints || (this.unanswered & (1 << place)) !== 0))
         this.#leave(place, state, context).expired(state, context)
     }
@@ -198,18 +198,21 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
 
   #stored(place: number, slot: number, nowMs: number, state: CoordinatorState, context: CoordinatorContext): void {
     const entry = this.entries[place]!
-    const { taken, minted } = entry
-    const isAnswer = (this.unanswered & (1 << place)) !== 0 && countOf(entry.answered) + 1 === taken.needs.needed
+    const { routed, minted } = entry
+    const isAnswer = (this.unanswered & (1 << place)) !== 0 && countOf(entry.answered) + 1 === routed.needs.needed
     // Only an operation can tell operators what a slow write did.
-    if (entry.operation !== undefined || (isAnswer && state.slow.samples(nowMs - taken.begunMs, nowMs)))
+    if (entry.operation !== undefined || (isAnswer && state.slow.samples(nowMs - routed.begunMs, nowMs)))
       return this.#passOn(place, slot, { kind: 'stored', durability: this.#durability }, state, context)
     entry.answered |= 1 << slot
     if (!isAnswer) return
     assert(minted !== undefined, 'a write is minted before it is stored')
-    assert(countOf(entry.answered & entry.asked) === taken.needs.needed, 'W different replicas have stored an acknowledged write')
+    assert(
+      countOf(entry.answered & entry.asked) === routed.needs.needed,
+      'W different replicas have stored an acknowledged write'
+    )
     this.release(place, state)
-    const acks = taken.request.options.receipt === true ? replicasIn(entry.answered, taken.route.set) : undefined
-    acceptWrite(taken, entry.basis, minted, { answered: taken.needs.needed, acks, isStrict: true }, nowMs, state, context)
+    const acks = routed.request.options.receipt === true ? replicasIn(entry.answered, routed.route.set) : undefined
+    acceptWrite(routed, entry.basis, minted, { answered: routed.needs.needed, acks, isStrict: true }, nowMs, state, context)
   }
 
   #passOn(
@@ -228,8 +231,8 @@ class PutList extends RequestList<ListedPut, Replicated> implements RequestInFli
   /** An operation takes the write over, with all that has happened to it so far. */
   #leave(place: number, state: CoordinatorState, context: CoordinatorContext): PutOperation {
     const entry = this.entries[place]!
-    const { taken, minted } = entry
-    const operation = (entry.operation = new PutOperation(state, taken, entry.basis, taken.startedMs, this.id))
+    const { routed, minted } = entry
+    const operation = (entry.operation = new PutOperation(state, routed, entry.basis, routed.startedMs, this.id))
     const { slots } = operation
     const isDurable = this.#durability === 'flushed'
     slots.asked(slots.ownSlot)

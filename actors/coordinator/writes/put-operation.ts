@@ -21,10 +21,10 @@ import { endedRequest, noteEnded, noteRefused, refuseRequest, withPart } from '.
 import type { EndedRequest } from '../tracing/kept-request.ts'
 import { missingDatacenter, type OtherDatacenters, otherDatacentersOf, shipTo } from '../datacenters/other-datacenters.ts'
 import { findUnexpired } from './expired-siblings.ts'
-import { acceptWrite, durabilityOf, type Minted, type TakenWrite, type WriteBasis, writeOf } from './put-terms.ts'
+import { acceptWrite, durabilityOf, type Minted, type RoutedWrite, type WriteBasis, writeOf } from './put-terms.ts'
 import type { ReplicaSlots } from '../replica-slots.ts'
 import { fallbackAtOf, needsOf, slotsOf } from '../request-needs.ts'
-import { passToFirst, routeBy, takeAgain } from '../request-route.ts'
+import { passToFirst, routeBy, routeAgain } from '../request-route.ts'
 
 /** How many times a write may get a later stamp because an owner has a newer version. */
 const stampTriesMax = 4
@@ -34,23 +34,23 @@ const joiningPauseMs = 50
 const none: readonly number[] = Object.freeze([])
 
 /** Starts the operation that answers a write. Permissions and limits were checked before. */
-export function put(state: CoordinatorState, taken: TakenWrite, basis: WriteBasis, context: CoordinatorContext): void {
-  const missing = missingDatacenter(state, taken.request.options)
-  if (missing === undefined) new PutOperation(state, taken, basis, context.now()).start(state, context)
+export function put(state: CoordinatorState, routed: RoutedWrite, basis: WriteBasis, context: CoordinatorContext): void {
+  const missing = missingDatacenter(state, routed.request.options)
+  if (missing === undefined) new PutOperation(state, routed, basis, context.now()).start(state, context)
   else
-    refuseRequest(taken.request, { ...missing, outcome: basis.hasWritten ? 'indeterminate' : 'refused' }, state, context, taken)
+    refuseRequest(routed.request, { ...missing, outcome: basis.hasWritten ? 'indeterminate' : 'refused' }, state, context, routed)
 }
 
 /** Starts another write for a request that has sent a version already. It is not forwarded, since that would hide the first. */
-export function putAgain(state: CoordinatorState, taken: TakenWrite, given: WriteBasis, context: CoordinatorContext): void {
+export function putAgain(state: CoordinatorState, routed: RoutedWrite, given: WriteBasis, context: CoordinatorContext): void {
   const basis = { hasWritten: true, ...given } as const
   // The earlier route stays if this host may no longer mint.
-  const route = routeBy(state.ring!, state, taken.request.key)
+  const route = routeBy(state.ring!, state, routed.request.key)
   const needs =
-    route.set.replicas[route.set.selfSlot]?.isPresent === true ? needsOf(taken.request.options, route, 'write') : undefined
-  if (needs === undefined) put(state, taken, basis, context)
-  else if ('code' in needs) refuseRequest(taken.request, { ...needs, outcome: 'indeterminate' }, state, context, taken)
-  else put(state, { ...taken, route, needs }, basis, context)
+    route.set.replicas[route.set.selfSlot]?.isPresent === true ? needsOf(routed.request.options, route, 'write') : undefined
+  if (needs === undefined) put(state, routed, basis, context)
+  else if ('code' in needs) refuseRequest(routed.request, { ...needs, outcome: 'indeterminate' }, state, context, routed)
+  else put(state, { ...routed, route, needs }, basis, context)
 }
 
 /**
@@ -65,7 +65,7 @@ export class PutOperation implements RequestInFlight {
   readonly deadlineMs: number
   readonly bytes: number
   readonly slots: ReplicaSlots
-  readonly #taken: TakenWrite
+  readonly #routed: RoutedWrite
   readonly #basis: WriteBasis
   /** Set if there are other datacenters. */
   readonly #others: OtherDatacenters | undefined
@@ -77,17 +77,17 @@ export class PutOperation implements RequestInFlight {
   #joiningAttempts = 0
 
   /** @param since the list in which the write began, if it did */
-  constructor(state: CoordinatorState, taken: TakenWrite, basis: WriteBasis, startedMs: number, since?: number) {
-    const { request, route } = taken
+  constructor(state: CoordinatorState, routed: RoutedWrite, basis: WriteBasis, startedMs: number, since?: number) {
+    const { request, route } = routed
     this.id = state.nextOperation++
     this.since = since
-    this.deadlineMs = taken.deadlineMs
+    this.deadlineMs = routed.deadlineMs
     this.bytes = request.kind === 'put' ? request.value.length : 0
-    this.#taken = taken
+    this.#routed = routed
     this.#basis = basis
     this.#others =
       isProbeKey(request.key) || since !== undefined ? undefined : otherDatacentersOf(state, route.partition, request.options)
-    this.slots = slotsOf(this.id, taken, 'write', startedMs)
+    this.slots = slotsOf(this.id, routed, 'write', startedMs)
     const { replicas, mayFallBack, selfSlot } = route.set
     if (!mayFallBack) return
     // A host that is not an owner coordinates only if no owner can be reached. It is then the first to stand in for one.
@@ -107,7 +107,7 @@ export class PutOperation implements RequestInFlight {
     if (replica === undefined) throw new RangeError('a host that holds no replica cannot mint')
     this.slots.asked(slot, context.recently())
     const standIn = replica.isFallback ? this.slots.ownerOf(slot).host.uid : undefined
-    const write = writeOf(this.#taken, this.#basis, standIn, context.replyRef(correlationOf(this.id, slot)), state, context)
+    const write = writeOf(this.#routed, this.#basis, standIn, context.replyRef(correlationOf(this.id, slot)), state, context)
     context.send(replica.vnode, write, budgetOf(this, context), this.slots.traceparentOf(slot))
   }
 
@@ -191,7 +191,7 @@ export class PutOperation implements RequestInFlight {
       const late = this.slots.present.verdict === 'met' ? this.#others?.each?.late : undefined
       const why: Fault =
         late === undefined
-          ? timeoutFault(this.#operationName(), this.#taken.needs.needed, this.#stored(), 'indeterminate')
+          ? timeoutFault(this.#operationName(), this.#routed.needs.needed, this.#stored(), 'indeterminate')
           : { ...late, outcome: 'indeterminate' }
       this.#refuse(why, state, context)
     }
@@ -242,7 +242,7 @@ export class PutOperation implements RequestInFlight {
   }
 
   #operationName(): string {
-    return this.#taken.request.kind === 'delete' ? 'delete' : 'write'
+    return this.#routed.request.kind === 'delete' ? 'delete' : 'write'
   }
 
   #stored(): number {
@@ -267,10 +267,10 @@ export class PutOperation implements RequestInFlight {
   }
 
   #messageFor(slot: number, correlation: number, context: CoordinatorContext): VnodeMessage {
-    const { key } = this.#taken.request
-    const { resolver } = this.#taken.route.properties
+    const { key } = this.#routed.request
+    const { resolver } = this.#routed.route.properties
     const { siblings } = this.#minted!
-    const durability = durabilityOf(this.#taken)
+    const durability = durabilityOf(this.#routed)
     const replyTo = context.replyRef<VnodeReply>(correlation)
     return this.slots.isOwner(slot)
       ? { kind: 'replicate', key, siblings, resolver, durability, replyTo }
@@ -285,7 +285,7 @@ export class PutOperation implements RequestInFlight {
       () => this.#proceed(state, context),
       () => context.recently()
     )
-    shipTo(others, { key: this.#taken.request.key, siblings, deadlineMs: this.deadlineMs }, minter.host, watcher, state, context)
+    shipTo(others, { key: this.#routed.request.key, siblings, deadlineMs: this.deadlineMs }, minter.host, watcher, state, context)
   }
 
   #proceed(state: CoordinatorState, context: CoordinatorContext): void {
@@ -297,16 +297,16 @@ export class PutOperation implements RequestInFlight {
     if (this.#verdict() === 'unmet') return this.#refuse(this.#unmet(), state, context)
     // A stand-in knows nothing of what the owners hold.
     if (!this.slots.isStrict && this.#isContested(state, context)) return
-    const taken = this.#taken
+    const routed = this.#routed
     this.#isAnswered = true
     noteAnswer(state)
     const counted = this.slots.counted()
-    const acks = taken.request.options.receipt === true ? counted : undefined
+    const acks = routed.request.options.receipt === true ? counted : undefined
     const quorum = { answered: counted.length, acks, isStrict: this.slots.isStrict, others: this.#others }
     const nowMs = context.now()
-    acceptWrite(taken, this.#basis, this.#minted!, quorum, nowMs, state, context)
-    const ms = nowMs - taken.begunMs
-    if (!isProbeKey(taken.request.key) && (ms >= state.slow.fromMs || taken.trace !== undefined))
+    acceptWrite(routed, this.#basis, this.#minted!, quorum, nowMs, state, context)
+    const ms = nowMs - routed.begunMs
+    if (!isProbeKey(routed.request.key) && (ms >= state.slow.fromMs || routed.trace !== undefined))
       noteEnded(this.#ended(), ms, state, context)
   }
 
@@ -314,7 +314,7 @@ export class PutOperation implements RequestInFlight {
     const outcome = this.#minted === undefined ? 'refused' : 'indeterminate'
     const missing = this.#others?.each?.missing
     if (missing !== undefined) return { ...missing, outcome }
-    const { needed } = this.#taken.needs
+    const { needed } = this.#routed.needs
     const last = this.#lastFault
     // A full or failing disk is reported as such, because an operator has to act on it. Any other failure is reported as missing
     // replicas.
@@ -324,9 +324,9 @@ export class PutOperation implements RequestInFlight {
   }
 
   #ended(): EndedRequest {
-    const { request, begunMs } = this.#taken
+    const { request, begunMs } = this.#routed
     const others = this.#others?.each?.spans(this.slots.startedMs + (this.slots.mintedMs ?? 0), begunMs)
-    return { ...endedRequest(request, withPart(this.#taken, 'write', this.slots)), others }
+    return { ...endedRequest(request, withPart(this.#routed, 'write', this.slots)), others }
   }
 
   #notMinted(why: Fault, state: CoordinatorState, context: CoordinatorContext): void {
@@ -339,21 +339,21 @@ export class PutOperation implements RequestInFlight {
 
   /** The key is full, but perhaps of expired values. The write is made once more, without them. */
   #makeRoom(state: CoordinatorState, context: CoordinatorContext): void {
-    const taken = this.#handOver(state)
-    findUnexpired(state, taken, context, unexpired => {
-      const next = takeAgain(taken, state, context)
+    const routed = this.#handOver(state)
+    findUnexpired(state, routed, context, unexpired => {
+      const next = routeAgain(routed, state, context)
       if (next !== undefined) put(state, next, { unexpired, ...this.#basis }, context)
     })
   }
 
   /** In a last-write-wins bucket, one of the first W owners has a version with a later stamp. The write is made again after it. */
   #isOutstamped(newerMs: number, state: CoordinatorState, context: CoordinatorContext): boolean {
-    const { seen = this.#taken.request.context ?? emptyContext, after, renews, expiresMs, read } = this.#basis
+    const { seen = this.#routed.request.context ?? emptyContext, after, renews, expiresMs, read } = this.#basis
     const triesLeft = after?.triesLeft ?? stampTriesMax
     // A touch has to lose against any later write.
-    if (this.#taken.route.properties.resolver !== 'last-write-wins' || triesLeft === 0 || renews !== undefined) return false
+    if (this.#routed.route.properties.resolver !== 'last-write-wins' || triesLeft === 0 || renews !== undefined) return false
     if (this.#isAnswered || this.#minted === undefined) return false
-    if (this.#taken.request.kind === 'delete' && this.#taken.request.clears !== undefined) return false
+    if (this.#routed.request.kind === 'delete' && this.#routed.request.clears !== undefined) return false
     const basis = { seen: join(seen, this.#minted.context), expiresMs, read, after: { newerMs, triesLeft: triesLeft - 1 } }
     putAgain(state, this.#handOver(state), basis, context)
     return true
@@ -368,11 +368,11 @@ export class PutOperation implements RequestInFlight {
   }
 
   /** Another operation answers the client. @returns the request, with what it has done here */
-  #handOver(state: CoordinatorState): TakenWrite {
+  #handOver(state: CoordinatorState): RoutedWrite {
     this.#isAnswered = true
     noteAnswer(state)
     end(this, state)
-    return withPart(this.#taken, 'write', this.slots)
+    return withPart(this.#routed, 'write', this.slots)
   }
 
   #refuse(given: Fault, state: CoordinatorState, context: CoordinatorContext): void {
@@ -380,7 +380,7 @@ export class PutOperation implements RequestInFlight {
     this.#isAnswered = true
     noteAnswer(state)
     noteRefused({ ...this.#ended(), fault: why }, state, context)
-    refuse(this.#taken.request.replyTo, why, state, context)
+    refuse(this.#routed.request.replyTo, why, state, context)
     if (!this.slots.isWaiting) end(this, state)
   }
 }

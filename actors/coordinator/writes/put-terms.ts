@@ -15,7 +15,7 @@ import { valueAfter } from '../../vnode/value-update.ts'
 import type { VnodeMessage, VnodeReply } from '../../vnode/vnode-protocol.ts'
 import type { WriteCondition } from '../../vnode/write-condition.ts'
 import type { Accepted, DeleteRequest, PutRequest, Strength, Written } from '../coordinator-protocol.ts'
-import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type Taken } from '../coordinator-state.ts'
+import { answer, type CoordinatorContext, type CoordinatorState, receiptOf, type RoutedRequest } from '../coordinator-state.ts'
 import { type OtherDatacenters, withOtherDatacenters } from '../datacenters/other-datacenters.ts'
 import { readStrengthOf } from '../request-needs.ts'
 import { isLedHere } from '../request-route.ts'
@@ -25,7 +25,7 @@ import { isLedHere } from '../request-route.ts'
  */
 
 export type WriteRequest = PutRequest | DeleteRequest
-export type TakenWrite = Taken<WriteRequest>
+export type RoutedWrite = RoutedRequest<WriteRequest>
 export type Minted = Extract<VnodeReply, { kind: 'minted' }>
 
 /** What earlier steps of the request have found. */
@@ -38,7 +38,7 @@ export interface WriteBasis {
   /** What a delete keeps of a mergeable value: see `logOfDeleted`. */
   readonly log?: Uint8Array | undefined
   /** Continues the request if the key has changed since the condition was checked. Nothing was written. */
-  readonly changed?: ((taken: TakenWrite) => void) | undefined
+  readonly changed?: ((routed: RoutedWrite) => void) | undefined
   /** For a touch of plain values: what a quorum holds. */
   readonly renews?: Siblings | undefined
   /** Set if the key was full: see `findUnexpired`. */
@@ -46,7 +46,7 @@ export interface WriteBasis {
   /** The expiry that the write keeps; default: see `expiresMsOf`. */
   readonly expiresMs?: number | undefined
   /** Continues a set that may have missed a version. @param written the context of what it has written so far */
-  readonly contested?: (state: CoordinatorState, taken: TakenWrite, written: CausalContext, context: CoordinatorContext) => void
+  readonly contested?: (state: CoordinatorState, routed: RoutedWrite, written: CausalContext, context: CoordinatorContext) => void
   /** The guarantee of the read on which the write rests. The reply claims no more. */
   readonly read?: Strength | undefined
   /** Time of the read before a mutation. The reply has the new value, even if that has expired since. */
@@ -61,20 +61,20 @@ export const plainBasis: WriteBasis = Object.freeze({})
 export const noValue: TypedValue = Object.freeze({ value: new Uint8Array(0), contentType: '' })
 const updatedValue: TypedValue = Object.freeze({ ...noValue, contentType: 'application/json' })
 
-export function durabilityOf({ request, route, needs }: TakenWrite): Durability {
+export function durabilityOf({ request, route, needs }: RoutedWrite): Durability {
   return needs.durable > 0 ? 'flushed' : (request.options.durability ?? route.properties.durability)
 }
 
 /** The message for the vnode that mints. @param standIn uid of the owner for which this host stands in */
 export function writeOf(
-  taken: TakenWrite,
+  routed: RoutedWrite,
   { seen, condition, update, log, after, renews, unexpired, expiresMs }: WriteBasis,
   standIn: number | undefined,
   replyTo: Ref<VnodeReply>,
   state: CoordinatorState,
   context: CoordinatorContext
 ): VnodeMessage {
-  const { request, route } = taken
+  const { request, route } = routed
   const { compression, resolver, era } = route.properties
   const tombstone = request.kind === 'delete'
   const stored =
@@ -100,17 +100,17 @@ export function writeOf(
     modifiedMs: Math.max(context.wallMs(), (after?.newerMs ?? -1) + 1),
     clears: tombstone ? request.clears : undefined,
     isFirst: isLedHere(state, request, route, context),
-    expiresMs: expiresMs ?? expiresMsOf(taken, context),
+    expiresMs: expiresMs ?? expiresMsOf(routed, context),
     owes: isProbeKey(request.key) ? undefined : state.shipments.tags,
     resolver,
-    durability: durabilityOf(taken),
+    durability: durabilityOf(routed),
     standIn,
     replyTo
   }
 }
 
 /** A time to live of `limits.ttlSecondsMax` means that the value never expires, even if the bucket has a time to live. */
-export function expiresMsOf({ request, route }: Taken, context: CoordinatorContext): number {
+export function expiresMsOf({ request, route }: RoutedRequest, context: CoordinatorContext): number {
   if (request.kind !== 'put') return 0
   const ttlSeconds = request.ttlSeconds > 0 ? request.ttlSeconds : route.properties.ttl
   return ttlSeconds === 0 || ttlSeconds >= limits.ttlSecondsMax
@@ -129,7 +129,7 @@ interface WriteQuorum {
 
 /** Answers a write that has its quorum, counts it, and tells the event publisher. */
 export function acceptWrite(
-  taken: TakenWrite,
+  routed: RoutedWrite,
   { update, renews, contested, read = 'strong', readWallMs }: WriteBasis,
   { siblings, context: written }: Minted,
   { answered, acks, isStrict, others }: WriteQuorum,
@@ -137,7 +137,7 @@ export function acceptWrite(
   state: CoordinatorState,
   context: CoordinatorContext
 ): void {
-  const { request, route, needs } = taken
+  const { request, route, needs } = routed
   const { view, wire } = state.ring!
   const { present } = route.set
   const grade = weakerOf(
@@ -148,7 +148,7 @@ export function acceptWrite(
   const isTouch = request.kind === 'put' && request.mode === 'touch'
   const isMutation = update !== undefined && !isTouch
   const isGone = (request.kind === 'delete' || isMutation) && !hasValue(decodeSiblings(siblings), context.wallMs())
-  const receipt = acks && receiptOf(grade, needs.needed, acks, durabilityOf(taken), view.epoch, context)
+  const receipt = acks && receiptOf(grade, needs.needed, acks, durabilityOf(routed), view.epoch, context)
   const reply: Written = {
     kind: 'written',
     context: written,
@@ -162,7 +162,7 @@ export function acceptWrite(
   }
   answer(request.replyTo, reply, state, context)
   if (isInternalKey(request.key)) return
-  state.figures.put.record((nowMs - taken.startedMs) / 1000)
+  state.figures.put.record((nowMs - routed.startedMs) / 1000)
   if (request.kind === 'delete') state.figures.deleted.add()
   if (state.door === undefined) return
   const { contentType } = request.kind === 'delete' ? noValue : update === undefined ? request : updatedValue

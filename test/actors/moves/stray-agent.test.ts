@@ -28,10 +28,10 @@ class StrayRig extends WorkerRig {
     this.reply(this.take('h4', 'scan'), { kind: 'page', pairs, next })
   }
 
-  /** Answers that a partition holds a record, and gives the token for clearing it. */
+  /** Answers that a partition holds a record, and gives the token for eviction it. */
   begin(): void {
     this.page([key])
-    this.reply(this.take('h4', 'begin-clearing'), { kind: 'clearing', partition: 3, token: 'T' })
+    this.reply(this.take('h4', 'begin-eviction'), { kind: 'eviction', partition: 3, token: 'T' })
   }
 
   /** All owners store the next record. */

@@ -17,7 +17,7 @@ const decoded = (bytes: Uint8Array): Message => hostCodec.read(new Reader().open
 
 t.test('acknowledgements: any of them, encoded and decoded → unchanged', async () => {
   const message = fc.oneof(
-    fc.record({ kind: fc.constant('recall'), put: number }),
+    fc.record({ kind: fc.constant('host-check'), put: number }),
     fc.record(
       {
         kind: fc.constant('stored'),

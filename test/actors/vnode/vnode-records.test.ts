@@ -1,5 +1,5 @@
 import t from 'tap'
-import { encodeFrame } from '../../../actors/vnode/record-frame.ts'
+import { encodeParcel } from '../../../actors/vnode/parcel.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
 import type { Ref } from '../../../bus/bus.ts'
 import { vnodeIdOf } from '../../../model/version-vector.ts'
@@ -22,7 +22,7 @@ const ways: Record<string, Way> = {
   }),
   'a restore': (siblings, replyTo) => ({
     kind: 'offer',
-    frame: encodeFrame(pairsOf(siblings)),
+    frame: encodeParcel(pairsOf(siblings)),
     isDry: false,
     work: 'backup',
     replyTo

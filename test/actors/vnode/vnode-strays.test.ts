@@ -1,6 +1,6 @@
 import t from 'tap'
 import { allBuckets } from '../../../actors/ring/key-classes.ts'
-import { encodeFrame, rootOf, type FramedPair } from '../../../actors/vnode/record-frame.ts'
+import { encodeParcel, rootOf, type ParcelPair } from '../../../actors/vnode/parcel.ts'
 import { decodeFloor, encodeFloor, floorKeysOf } from '../../../actors/ring/floor-codec.ts'
 import type { KeptFloor } from '../../../actors/ring/floor-codec.ts'
 import type { VnodeMessage, VnodeReply } from '../../../actors/vnode/vnode-protocol.ts'
@@ -30,8 +30,8 @@ const take = (more: Partial<Extract<VnodeMessage, { kind: 'take' }>> = {}): Requ
   return replyTo => ({ kind: 'take', ...page, ...more, replyTo })
 }
 const offer =
-  (pairs: readonly FramedPair[], isDry = false): Request =>
-  replyTo => ({ kind: 'offer', frame: encodeFrame(pairs), isDry, work: 'backup', replyTo })
+  (pairs: readonly ParcelPair[], isDry = false): Request =>
+  replyTo => ({ kind: 'offer', frame: encodeParcel(pairs), isDry, work: 'backup', replyTo })
 const write: Request = replyTo => ({
   kind: 'write',
   key,
@@ -49,7 +49,7 @@ const read: Request = replyTo => ({ kind: 'read', key, replyTo })
 const forget =
   (token: string, strays = [stray]): Request =>
   replyTo => ({ kind: 'forget-strays', token, strays, replyTo })
-const begin: Request = replyTo => ({ kind: 'begin-clearing', buckets: allBuckets, replyTo })
+const begin: Request = replyTo => ({ kind: 'begin-eviction', buckets: allBuckets, replyTo })
 
 /** Sends a request to the vnode. @throws {Error} it does not answer with this kind of reply within `ms` */
 function ask<K extends VnodeReply['kind']>(rig: CoordinatorRig, kind: K, message: Request, ms = 10): Reply<K> {
@@ -62,7 +62,7 @@ function ask<K extends VnodeReply['kind']>(rig: CoordinatorRig, kind: K, message
 }
 
 function tokenOf(rig: CoordinatorRig): string {
-  return ask(rig, 'clearing', begin).token
+  return ask(rig, 'eviction', begin).token
 }
 
 /** A vnode that holds the record, and optionally both copies of the floor. */
@@ -89,7 +89,7 @@ t.test('strays: a request with a valid token → erases the record that it names
 })
 
 t.test(
-  'I12: clearing begins → floors are erased from memory and disk before any record, even if the power fails then',
+  'I12: eviction begins → floors are erased from memory and disk before any record, even if the power fails then',
   async t => {
     const rig = rigWithRecord(true)
     t.ok(ask(rig, 'record', read).floor !== undefined, 'the vnode has a floor')
@@ -135,7 +135,7 @@ for (const [event, message] of [
   ['confirms a record to a former owner', offer([{ key, siblings: new Uint8Array(0), digest: stray.digest }])],
   ['creates a dot', write],
   ['is asked to prepare a floor', replyTo => ({ kind: 'prepare-floor', n: 3, replyTo })],
-  ['is asked to begin clearing again', begin]
+  ['is asked to begin eviction again', begin]
 ] as [string, Request][]) {
   t.test(`I18: the vnode ${event} → its token becomes invalid, and nothing is erased`, async t => {
     const rig = rigWithRecord()
@@ -153,7 +153,7 @@ for (const [event, message] of [
     rig.sendToVnode(message)
     rig.run(10)
     const replies = rig.replies.splice(0) as unknown as VnodeReply[]
-    t.equal(replies.filter(({ kind }) => kind === 'clearing').length, message === begin ? 1 : 0)
+    t.equal(replies.filter(({ kind }) => kind === 'eviction').length, message === begin ? 1 : 0)
     t.equal(replies.filter(({ kind }) => kind === 'failed').length, 1)
   })
 }
@@ -172,17 +172,17 @@ t.test('strays: reads and hints → the token stays valid; a crash of the vnode 
   t.match(ask(rig, 'failed', forget(next)), { fault: { code: 'unavailable' } })
 })
 
-t.test('I18: clearing begins while a partition is taken over → the intake is lost, including its last page', async t => {
+t.test('I18: eviction begins while a partition is taken over → the intake is lost, including its last page', async t => {
   const rig = rigWithRecord()
   rig.sendToVnode(take({ pairs: [{ key, siblings: recordBy('h2', 4) }] }))
   rig.sendToVnode(begin)
   rig.run(10)
   const kinds = (rig.replies.splice(0) as unknown as VnodeReply[]).map(({ kind }) => kind)
-  t.same(kinds.sort(), ['clearing', 'intake-lost'])
+  t.same(kinds.sort(), ['eviction', 'intake-lost'])
 })
 
 t.test(
-  'I12: clearing begins while a floor that was taken over is being written → refused, and the floor stays valid',
+  'I12: eviction begins while a floor that was taken over is being written → refused, and the floor stays valid',
   async t => {
     const rig = rigWithRecord()
     rig.sendToVnode(take({ floors: [floor], pairs: [{ key, siblings: record }] }))
@@ -254,7 +254,7 @@ t.test('I12: a record arrives after the roots of a takeover were found equal →
   t.equal(ask(rig, 'record', read).floor, undefined)
 })
 
-/** A host that clears the partition step by step, as its stray agent does. */
+/** A host that evicts the partition step by step, as its stray agent does. */
 class ClearingHost {
   readonly rig = rigWithRecord()
   #step: 'begin' | 'send' | 'forget' = 'begin'

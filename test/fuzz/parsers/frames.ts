@@ -189,6 +189,6 @@ function drawnRequest(draw: Draw): Message {
     { kind: 'put', ...about, ...write, ...value, replyTo },
     { kind: 'peek', ...about, slot: draw.below(18), isDigest: false, epoch: '0a1b2c3d', replyTo },
     { kind: 'peek-list', options, epoch: '0a1b2c3d', asked, replyTo },
-    { kind: 'recall', put: draw.whole(), replyTo }
+    { kind: 'host-check', put: draw.whole(), replyTo }
   ]) as Message
 }

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { decodeFrame, encodeFrame } from '../../../actors/vnode/record-frame.ts'
+import { decodeParcel, encodeParcel } from '../../../actors/vnode/parcel.ts'
 import assert from 'node:assert/strict'
 import { decodeFloor, encodeFloor } from '../../../actors/ring/floor-codec.ts'
 import { isFault } from '../../../model/fault.ts'
@@ -23,7 +23,7 @@ import { planOfText, planText } from '../../../model/staged-plan.ts'
 import { decodeWords, differingChildren, differingKeys, encodeListed } from '../../../model/tree-codec.ts'
 import { MalformedValue, plainVersions } from '../../../model/value-coding.ts'
 import { hash32 } from '../../../model/hash.ts'
-import { plainFrames, recordHeaderBytes, recordSeed, writeChecksum } from '../../../storage/record.ts'
+import { plainFormat, recordHeaderBytes, recordSeed, writeChecksum } from '../../../storage/record.ts'
 import { CorruptRecord } from '../../../storage/record-store.ts'
 import { fuzzed, type FuzzedParser } from '../fuzzed-parser.ts'
 import { hostileJson, jsonLike } from '../hostile-json.ts'
@@ -65,8 +65,8 @@ export const recordParsers: readonly FuzzedParser[] = [
     covers: ['storage/record.ts'],
     make(draw) {
       const payload = draw.bytes(1_024)
-      const bytes = Buffer.alloc(plainFrames.sizeOf(payload))
-      plainFrames.write(bytes, 0, 7, key, payload)
+      const bytes = Buffer.alloc(plainFormat.sizeOf(payload))
+      plainFormat.write(bytes, 0, 7, key, payload)
       return bytes
     },
     seal(bytes) {
@@ -75,20 +75,20 @@ export const recordParsers: readonly FuzzedParser[] = [
       writeChecksum(copy, 0, hash32(copy.subarray(recordHeaderBytes), recordSeed(7, key)))
       return copy
     },
-    call: bytes => plainFrames.read(bytes, bytes.length, 7, key),
+    call: bytes => plainFormat.read(bytes, bytes.length, 7, key),
     refusals: [CorruptRecord]
   }),
   fuzzed<Buffer>({
-    name: 'frames of records',
-    covers: ['actors/vnode/record-frame.ts'],
+    name: 'parcels of records',
+    covers: ['actors/vnode/parcel.ts'],
     make: draw =>
-      encodeFrame(draw.list(8, () => ({ key, siblings: Buffer.alloc(draw.below(3), 1), digest: draw.whole() }))) as Buffer,
+      encodeParcel(draw.list(8, () => ({ key, siblings: Buffer.alloc(draw.below(3), 1), digest: draw.whole() }))) as Buffer,
     seal(bytes) {
       const copy = Buffer.from(bytes)
       if (copy.length >= 4) copy.writeUInt32LE(crc32(copy.subarray(4)))
       return copy
     },
-    call: decodeFrame
+    call: decodeParcel
   }),
   fuzzed<Buffer>({
     name: 'Merkle trees',

@@ -5,14 +5,14 @@ import type { Key } from '../../model/key.ts'
 import type { RecordStore } from '../../storage/record-store.ts'
 
 /** A record as a store holds it, after its checksum was verified and without encryption. */
-export interface FramedPair {
+export interface ParcelPair {
   readonly key: Key
   /** Empty if `digest` is set, which means that the receiver already has the record. */
   readonly siblings: Uint8Array
   readonly digest?: number | undefined
 }
 
-export const damagedFrame = fault('unavailable', 'a frame of records fails its checksum: send it again', { outcome: 'refused' })
+export const damagedParcel = fault('unavailable', 'a parcel of records fails its checksum: send it again', { outcome: 'refused' })
 
 const checksumBytes = 4
 /** Two lengths and a digest. */
@@ -36,9 +36,9 @@ export function hasRoot(store: RecordStore, partition: number, root: PartitionRo
 
 /**
  * Packs records into one message, without decoding them: a CRC-32 of the rest, then each key and record with its length. An empty
- * record is followed by its digest.
+ * record is followed by its digest. On the wire, the member that holds a parcel is called `frame`.
  */
-export function encodeFrame(pairs: readonly FramedPair[]): Uint8Array {
+export function encodeParcel(pairs: readonly ParcelPair[]): Uint8Array {
   let bytes = checksumBytes
   for (const { key, siblings } of pairs) bytes += overheadBytesMax + key.length + siblings.length
   const writer = new Writer(bytes)
@@ -48,17 +48,17 @@ export function encodeFrame(pairs: readonly FramedPair[]): Uint8Array {
     writer.bytes(siblings)
     if (siblings.length === 0) writer.f64(digest)
   }
-  const frame = writer.view()
-  frame.writeUInt32LE(crc32(frame.subarray(checksumBytes)))
-  return frame
+  const parcel = writer.view()
+  parcel.writeUInt32LE(crc32(parcel.subarray(checksumBytes)))
+  return parcel
 }
 
-/** @returns records that are views of `frame`; undefined if it is damaged */
-export function decodeFrame(frame: Uint8Array): FramedPair[] | undefined {
-  const reader = new Reader().open(frame)
-  const pairs: FramedPair[] = []
+/** @returns records that are views of `parcel`; undefined if it is damaged */
+export function decodeParcel(parcel: Uint8Array): ParcelPair[] | undefined {
+  const reader = new Reader().open(parcel)
+  const pairs: ParcelPair[] = []
   try {
-    if (reader.u32() !== crc32(frame.subarray(checksumBytes))) return undefined
+    if (reader.u32() !== crc32(parcel.subarray(checksumBytes))) return undefined
     while (reader.remaining > 0) {
       const key = reader.latin1() as Key
       const siblings = reader.bytes()

@@ -41,7 +41,7 @@ function shapeOf(table: Table): Shape {
   return table.getStats() as unknown as Shape
 }
 
-void t.test('table: 16,000 pairs in key order over 8 partitions → pages are full, and no scan returns a fence', async t => {
+void t.test('table: 16,000 pairs in key order over 8 partitions → pages are full, and no scan returns a spacer', async t => {
   const harness = new LmdbHarness({ sealAfterMs: 5 })
   t.teardown(() => harness.end())
   const pairs = 16_000
@@ -59,7 +59,7 @@ void t.test('table: 16,000 pairs in key order over 8 partitions → pages are fu
   t.same(scanAll(store, partitions, 100), [])
 })
 
-void t.test('table: partitions have pairs but no fences, as older versions left them → they get none', async t => {
+void t.test('table: partitions have pairs but no spacers, as older versions left them → they get none', async t => {
   const harness = new LmdbHarness({ sealAfterMs: 5 })
   t.teardown(() => harness.end())
   await fill(harness, 80)
